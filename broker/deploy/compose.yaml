@@ -10,7 +10,6 @@ x-node: &node
   stop_grace_period: 60s
   read_only: true
   cap_drop: [ALL]
-  # Replaces the image's listener by those of the file.
   command: [--config, /etc/mqtt-broker/broker.yaml]
   configs:
     - { source: broker, target: /etc/mqtt-broker/broker.yaml }

@@ -1,10 +1,13 @@
 //! `mqtt-broker`: see `mqtt-broker --help`.
 
+mod default_listener;
+mod environment;
+
 use std::io::{ErrorKind, IsTerminal as _, Write as _};
 use std::process::ExitCode;
 
 use anyhow::{Context as _, Result};
-use clap::{CommandFactory as _, FromArgMatches as _};
+use clap::{Args as _, CommandFactory as _, FromArgMatches as _};
 use mqtt_broker::cli::{self, Cli, Command, LocalArguments, PasswdOptions, Question, Run};
 use mqtt_broker::config::Config;
 use mqtt_broker::local::{Access, Local};
@@ -31,12 +34,17 @@ fn main() -> ExitCode {
     // First of all, since SIGTERM may arrive at any time, and the first process of a container ignores it without a
     // handler.
     let stop = listen_to_signals();
-    forget_empty_variables();
-    let compression = forget_span_compression();
+    environment::forget_empty_variables();
+    let flags = Run::augment_args(clap::Command::new("mqtt-broker"));
+    environment::normalize_switches(&flags);
+    let compression = environment::forget_span_compression();
     let (cli, passwd) = parse_arguments();
     let (set_log_filter, from_environment) = start_log();
     if let (Some(variable), None) = (compression, &cli.command) {
         tracing::warn!("{variable} is ignored: spans are sent without compression");
+    }
+    if cli.command.is_none() {
+        environment::unknown_variables(&flags).iter().for_each(|warning| tracing::warn!("{warning}"));
     }
     // A person runs these commands, so their errors go to the terminal instead of the log.
     let answers_a_person = cli.command.is_some() || cli.run.check_config;
@@ -54,9 +62,10 @@ fn main() -> ExitCode {
 }
 
 fn parse_arguments() -> (Cli, PasswdOptions) {
-    let mut command = Cli::command().version(version());
+    let mut command = Cli::command().version(version()).arg(default_listener::flag());
     let matches = command.get_matches_mut();
-    let cli = Cli::from_arg_matches(&matches).unwrap_or_else(|error| error.format(&mut command).exit());
+    let mut cli = Cli::from_arg_matches(&matches).unwrap_or_else(|error| error.format(&mut command).exit());
+    default_listener::apply(&matches, &mut cli.run);
     (cli, PasswdOptions::asked_by(&matches))
 }
 
@@ -74,28 +83,6 @@ fn listen_to_signals() -> Result<(Runtime, StopSignals)> {
     let stop = StopSignals::listen().context("listening to SIGTERM and SIGINT")?;
     drop(entered);
     Ok((runtime, stop))
-}
-
-/// Unsets variables that are empty: compose files write `NAME=${OTHER}` and mean an unset variable.
-fn forget_empty_variables() {
-    let is_read = |name: &str| ["MQTT_BROKER_", "MQTT_BACKUP_", "OTEL_"].iter().any(|start| name.starts_with(start));
-    let empty = std::env::vars_os().filter(|(name, value)| value.is_empty() && name.to_str().is_some_and(is_read));
-    for (name, _) in empty.collect::<Vec<_>>() {
-        // SAFETY: this is the only thread, and nothing has read the environment yet.
-        unsafe { std::env::remove_var(name) };
-    }
-}
-
-/// Unsets the variables with which the exporter of spans would refuse to start, whatever their value; collectors do not need
-/// compression. Returns one that has asked for it.
-fn forget_span_compression() -> Option<&'static str> {
-    let names = ["OTEL_EXPORTER_OTLP_TRACES_COMPRESSION", "OTEL_EXPORTER_OTLP_COMPRESSION"];
-    let asking = names.into_iter().find(|name| std::env::var_os(name).is_some_and(|value| value != "none"));
-    for name in names {
-        // SAFETY: this is the only thread.
-        unsafe { std::env::remove_var(name) };
-    }
-    asking
 }
 
 /// Starts the log; returns a function that changes its filter, and whether the environment sets the filter.

@@ -11,3 +11,4 @@ mod local;
 mod manual;
 pub(crate) mod old_broker;
 mod shell;
+mod variables;
