@@ -5,6 +5,8 @@ on:
 permissions:
   contents: read
 jobs:
+  soak:
+    uses: ./.github/workflows/soak.yaml
   build:
     strategy:
       matrix:
@@ -25,7 +27,7 @@ jobs:
           name: ${{ matrix.machine }}
           path: ${{ runner.temp }}/dist
   publish:
-    needs: build
+    needs: [build, soak]
     runs-on: ubuntu-24.04
     permissions:
       contents: write

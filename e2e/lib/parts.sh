@@ -2,6 +2,7 @@
 # Runs the parts of e2e/test or e2e/soak one after another, and reports on them. Sourced after settings.sh, never run.
 #
 # The script names its parts in PARTS, and has a function part_NAME for each. A part ends at its first failing command.
+# If the script has a function `check_evidence PART LOG`, that can still fail a part that has ended well.
 
 TIER=e2e/${0##*/}
 PART_LOGS=$CACHE/${0##*/}-logs
@@ -49,6 +50,10 @@ run_part() {
     status=1
   fi
   end_process_groups
+  if ((status == 0)) && declare -F check_evidence >/dev/null; then
+    check_evidence "$part" "$log" >"$scratch/objections" || status=1
+    tee -a "$log" <"$scratch/objections"
+  fi
   if ((status != 0)); then
     failed+=("$part")
     result=FAILED

@@ -31,8 +31,13 @@ run_tests() {
     [ -z "${of:-}${named:-}" ] || [ -z "$only" ] || return 0
     fail "no test of '$TIER $part' matches '$only'" "'cargo test' lists each ignored test with its part"
   fi
-  "${CARGO_TEST[@]}" "$@" --ignored --exact "${names[@]}" 2>&1 | without_empty_programs
+  # A test says in its output what it has skipped.
+  [[ $TIER != e2e/soak || " $* " == *" --show-output "* ]] || set -- "$@" --show-output
+  "${CARGO_TEST[@]}" "$@" --ignored --exact "${names[@]}" 2>&1 | without_empty_programs | with_skips
 }
+
+# A test that is asked for by name and still ignored is a skipped one.
+with_skips() { sed -uE 's/^test (\S+) \.\.\. ignored,?/SKIPPED: \1,/'; }
 
 # Most test programs have no test of a part.
 without_empty_programs() { sed -uE '/^ +Running |^running 0 tests|^test result: ok\. 0 passed|^$/d'; }

@@ -86,7 +86,8 @@ fn run_inside(test: &str) {
 fn rounds_of_faults_break_no_line_of_the_contract() {
     let there = from_environment::<String>("FAULTS_BROKERS");
     if std::env::var_os(INSIDE).is_none() && there.is_none() {
-        return run_inside("faults::rounds_of_faults_break_no_line_of_the_contract");
+        let path = std::any::type_name_of_val(&rounds_of_faults_break_no_line_of_the_contract);
+        return run_inside(path.split_once("::").expect("a path begins with its crate").1);
     }
     let seed = from_environment("FAULTS_SEED").unwrap_or(SEED);
     let rounds = from_environment("FAULTS_ROUNDS").unwrap_or(ROUNDS);

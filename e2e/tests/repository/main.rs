@@ -10,3 +10,4 @@ mod docs;
 mod ledger;
 mod plugin_files;
 mod release;
+mod soak;
