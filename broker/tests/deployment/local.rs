@@ -23,7 +23,7 @@ fn a_cluster_with_users_rules_and_websocket_works_when_it_says_ready() {
     }
     let log = shell.read("log");
     assert!(log.contains(&format!("console: http://127.0.0.1:{admin}/\n")), "{log}");
-    assert!(shell.run(&format!("curl -sSf --noproxy '*' http://127.0.0.1:{admin}/")).contains("console.js"));
+    assert!(shell.run(&format!("curl -sSf --noproxy '*' http://127.0.0.1:{admin}/")).contains("load.js"));
 
     let alice = "-h 127.0.0.1 -u alice -P secret -V 5 -q 1";
     shell.run(&format!("mosquitto_pub {alice} -p {port} -r -t a/b -m hello"));
