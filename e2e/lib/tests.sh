@@ -40,7 +40,7 @@ run_tests() {
 with_skips() { sed -uE 's/^test (\S+) \.\.\. ignored,?/SKIPPED: \1,/'; }
 
 # Most test programs have no test of a part.
-without_empty_programs() { sed -uE '/^ +Running |^running 0 tests|^test result: ok\. 0 passed|^$/d'; }
+without_empty_programs() { sed -uE '/^ +Running |^running 0 tests|^test result: ok\. 0 passed|^successes:$|^$/d'; }
 
 # The broker of the process suites: optimised, with assertions. It is a by-product of compiling the simulation.
 use_optimised_broker() {

@@ -220,7 +220,7 @@ paged_query! {
         pub group: String,
         /// Where to begin. Ignored with `after`, so a client may keep it in its URL.
         #[serde(default, skip_serializing_if = "String::is_empty")]
-        #[schemars(extend("default" = "earliest", "anyOf" = [{ "$ref": "#/components/schemas/QueuePosition" }, { "const": "" }]))]
+        #[schemars(extend("default" = "earliest", "not" = { "const": "current" }, "anyOf" = [{ "$ref": "#/components/schemas/QueuePosition" }, { "const": "" }]))]
         pub since: String,
         /// Only those whose topic this topic filter matches.
         #[serde(default, skip_serializing_if = "String::is_empty")]
