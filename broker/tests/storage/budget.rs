@@ -260,8 +260,14 @@ fn delivered_messages_never_fill_a_volume() {
 #[test]
 #[ignore = "e2e/test databases"]
 fn delivered_messages_never_fill_redis() {
-    let (_server, place) = redis(32 * MIB);
+    let (server, place) = redis(32 * MIB);
     passes_through_one(&place, 32 * MIB, 3, 20_000);
+    // The allocator of Redis rounds up by a quarter at most. The last file of each start may have more slack.
+    let with_slack = "local count = 0 for _, key in ipairs(redis.call('KEYS', '*')) do \
+        if redis.call('TYPE', key).ok == 'string' and redis.call('MEMORY', 'USAGE', key) > 1.25 * redis.call('STRLEN', key) + 4096 \
+        then count = count + 1 end end return count";
+    let answer = server.ask(&format!("EVAL \"{with_slack}\" 0")).expect("an answer");
+    assert!([":0", ":1", ":2"].contains(&answer.as_str()), "files with slack{answer}");
 }
 
 #[test]

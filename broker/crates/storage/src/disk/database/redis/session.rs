@@ -25,6 +25,9 @@ return redis.call('HINCRBY', node, purpose, 1)
 ";
 
 /// Changes a file if this connection may, and counts that as a heartbeat. Returns 0 if it may not.
+///
+/// Redis allocates up to twice the length of a small string that grows. A write therefore replaces the `other` file, which is complete, by
+/// a copy that has no such slack. A server without `COPY`, or without memory for it, keeps the original.
 const CHANGE: &str = "
 local node, files, file, other = KEYS[1], KEYS[2], KEYS[3], KEYS[4]
 local process, purpose, turn, change, name, at, value, uses_reserve = unpack(ARGV)
@@ -33,6 +36,9 @@ if change ~= 'write' or uses_reserve == '1' then redis.call('HDEL', node, 'none'
 if change == 'write' then
     redis.call('SETRANGE', file, at, value)
     redis.call('SADD', files, name)
+    if other ~= file and redis.pcall('COPY', other, other .. ':copy') == 1 then
+        redis.call('RENAME', other .. ':copy', other)
+    end
 elseif change == 'truncate' and at == '0' then
     redis.call('UNLINK', file)
     redis.call('SREM', files, name)
@@ -49,6 +55,9 @@ redis.call('HINCRBY', node, 'read', 1)
 return 1
 ";
 
+/// The slack of a string is at most 1 MiB, so that of a longer file is not worth a copy.
+const TRIMMED_BYTES_MAX: u64 = 4 << 20;
+
 pub(super) struct RedisSession {
     connection: Connection,
     keys: Keys,
@@ -58,6 +67,8 @@ pub(super) struct RedisSession {
     generation: i64,
     change: Script,
     uses_reserve: Arc<AtomicBool>,
+    /// The short file that was last appended to.
+    grown: Option<FileName>,
 }
 
 impl RedisSession {
@@ -74,7 +85,16 @@ impl RedisSession {
         let generation: Option<i64> = connect.invoke_async(&mut connection.commands).await?;
         let generation = generation.ok_or_else(|| Failure::fenced(&server.node))?;
         let (keys, process, uses_reserve) = (server.keys.clone(), server.process.clone(), server.uses_reserve.clone());
-        Ok(RedisSession { connection, keys, process, purpose, generation, change: Script::new(CHANGE), uses_reserve })
+        Ok(RedisSession {
+            connection,
+            keys,
+            process,
+            purpose,
+            generation,
+            change: Script::new(CHANGE),
+            uses_reserve,
+            grown: None,
+        })
     }
 
     /// The answer to [`Request::Measure`].
@@ -90,6 +110,13 @@ impl RedisSession {
             0 => Bytes::new(),
             _ => [size, free, reserve_left].map(u64::to_be_bytes).concat().into(),
         })
+    }
+
+    /// The first write of a file trims the one that grew before it.
+    async fn write(&mut self, file: FileName, offset: u64, bytes: &[u8]) -> Result<(), Failure> {
+        let complete = self.grown.take().filter(|_| offset == 0);
+        self.grown = (offset > 0 && offset + bytes.len() as u64 <= TRIMMED_BYTES_MAX).then_some(file);
+        self.change("write", file, offset, bytes, complete.unwrap_or(file)).await
     }
 
     async fn change(
@@ -116,7 +143,7 @@ impl Session for RedisSession {
     async fn carry_out(&mut self, request: &Request) -> Result<Bytes, Failure> {
         match request {
             Request::Heartbeat => self.change("none", FileName::Identity, 0, &[], FileName::Identity).await?,
-            Request::Write { file, offset, bytes } => self.change("write", *file, *offset, bytes, *file).await?,
+            Request::Write { file, offset, bytes } => self.write(*file, *offset, bytes).await?,
             Request::Truncate { file, length } => self.change("truncate", *file, *length, &[], *file).await?,
             Request::Rename { from, to } => {
                 self.change("rename", *from, 0, to.to_file_name().as_bytes(), *to).await?;
