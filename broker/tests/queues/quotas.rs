@@ -5,7 +5,7 @@ use std::ops::Range;
 use mqtt_test_support::cluster::Cluster;
 use serde_json::json;
 
-use super::scene::{declare, take, text_of};
+use super::scene::{declare, take, text_of, until_figure};
 use super::*;
 
 const QUOTA_BYTES: u64 = 2 << 20;
@@ -120,4 +120,26 @@ fn a_team_over_its_quota_pays_alone() {
         ["limit_bytes", "messages_dropped_total", "messages_refused_total"].map(|name| metric(broker, name, "b"));
     assert_eq!(of_b, [Some(QUOTA_BYTES), Some(0), Some(0)]);
     assert_eq!(numbers(&mut connected(address, &Connect::kept(V5, "b-away")).0, 64), Vec::from_iter(0..64));
+}
+
+#[test]
+#[ignore = "e2e/test processes"]
+fn k7_k19_a_queue_that_refuses_publishers_still_gets_every_will_and_presence_event() {
+    const DEVICES: usize = 20;
+    let cluster = Cluster::start(1, &format!("presence: {{ client_ids: [pump-*] }}\nquotas:\n{}", quota_of("a")));
+    let (address, broker) = (cluster.addresses[0], &cluster.brokers[0]);
+    declare(broker, "a-all", json!({ "filters": ["a/#", "$SYS/presence/#"], "groups": [{ "name": "g" }] }));
+    let mut stored = 0;
+    broker.until("publishers are refused", || {
+        let before = stored;
+        stored += flood(address, "a/jobs", stored..stored + 1).len();
+        stored == before
+    });
+    for number in 0..DEVICES {
+        let mut connect = Connect::clean(V5, &format!("pump-{number}")).will(&format!("a/gone/{number}"), "gone");
+        connect.will.as_mut().unwrap().qos = 1 + (number % 2) as u8;
+        connected(address, &connect).0.hang_up();
+    }
+    until_figure(broker, "a-all", "/messages", stored + 3 * DEVICES);
+    assert_eq!(flood(address, "a/jobs", 0..1), [0; 0]);
 }

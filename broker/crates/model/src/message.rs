@@ -69,6 +69,9 @@ pub struct MessageFields {
     pub serial: u64,
 }
 
+/// The [serial](MessageFields::serial) of every published will from cluster version 6 on. Like 0, it identifies no message.
+pub const WILL_SERIAL: u64 = u64::MAX;
+
 impl Message {
     /// A message with these fields.
     pub fn new(fields: MessageFields) -> Message {

@@ -112,7 +112,7 @@ impl BanKind {
         let network = Network::parse(value).filter(|_| value.split_once('/').is_none_or(is_plain));
         network.map(|network| network.to_string().into()).ok_or_else(|| {
             BanError::Invalid(format!(
-                "{value:?} is no IP address or network; write it without a port, as 192.0.2.7, 192.0.2.0/24 or 2001:db8::/32"
+                "{value:?} is not an IP address or network; write it without a port, as 192.0.2.7, 192.0.2.0/24 or 2001:db8::/32"
             ))
         })
     }

@@ -288,10 +288,10 @@ pub(crate) const PRESENCE_STATES_BYTES_MIN: usize = 4 << 20;
 pub(crate) const PRESENCE_BATCH_BYTES_MAX: usize = 64 << 10;
 /// Bytes in the outboxes beyond which the copies of an event are dropped and counted. The rest of the outboxes stays for publishers.
 pub(crate) const PRESENCE_OUTBOX_BYTES_MAX: usize = SHARD_OUTBOX_BYTES_MAX / 2;
-/// Events that a queue whose policy is to refuse stores beyond its `messages_max`. Further ones are dropped and counted.
-pub(crate) const PRESENCE_RESERVE_ITEMS: u64 = 100_000;
+/// Wills and presence events that a queue whose policy is to refuse stores beyond its `messages_max`. Further ones are dropped and counted.
+pub(crate) const QUEUE_RESERVE_ITEMS: u64 = 100_000;
 /// The same beyond its `bytes_max`.
-pub(crate) const PRESENCE_RESERVE_BYTES: u64 = 64 << 20;
+pub(crate) const QUEUE_RESERVE_BYTES: u64 = 64 << 20;
 /// Milliseconds for which an event waits while the outboxes have more than a quarter of that.
 pub(crate) const PRESENCE_WAIT_MS: u64 = 5_000;
 

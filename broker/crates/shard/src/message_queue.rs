@@ -49,6 +49,7 @@ use crate::outbox::Requester;
 use crate::queue::stored::{Outline, Stored};
 use crate::queue::{QueueTotals, Queued};
 use crate::queue_policy::Overflow;
+use crate::space::reserve::may_use_reserve;
 use crate::state_machine::Shard;
 
 #[doc(hidden)]
@@ -206,7 +207,13 @@ impl Shard {
     pub(crate) fn append(&mut self, id: PartitionId, message: EncodedMessage, is_moved: bool) -> Outcome {
         let (free, recoveries, outline) = (self.unprotected_bytes(), self.recoveries(), Outline::of(&message.view()));
         let (quota, of_quota) = self.quota_overflow(id, message.bytes().len()).unzip();
-        let of_store = self.store_overflow(id, message.bytes().len());
+        let is_reserved = || {
+            !is_moved
+                && may_use_reserve(self.exact_version, &message.view())
+                && self.partition_has_reserve(id, message.bytes().len())
+        };
+        let shortage = of_quota.or_else(|| self.store_overflow(id, message.bytes().len()));
+        let shortage = shortage.filter(|overflow| *overflow != Overflow::Refuse || !is_reserved());
         let MessageQueues { partitions, totals, candidates, .. } = &mut self.message_queues;
         let Some(partition) = partitions.get_mut(&id) else { return Outcome::Stored(0) };
         let message = Stored::of_encoded(&self.spill_buffer, message, outline, self.now_ms);
@@ -215,7 +222,7 @@ impl Shard {
         let bytes = queued.size();
         let declared = &partition.queue.declaration;
         let must_store = is_moved && (!declared.dead_letters || declared.overflow == Overflow::Refuse);
-        let admission = match of_quota.or(of_store) {
+        let admission = match shortage {
             _ if must_store => Admission::Store,
             Some(overflow) if !is_moved || overflow != Overflow::Refuse => {
                 if let Some(number) = quota {

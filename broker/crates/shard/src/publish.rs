@@ -15,6 +15,7 @@ use crate::queue_policy::Overflow;
 use crate::receivers::{Match, Receivers};
 use crate::session::subscriptions::filter_work;
 use crate::space::NoRoom;
+use crate::space::reserve::may_use_reserve;
 use crate::state_machine::Shard;
 use crate::steps::Rest;
 
@@ -90,7 +91,7 @@ impl Shard {
     /// sessions, most get it in the next steps or entries (`broadcasts`); the entry is committed, so no failure can prevent that.
     pub(crate) fn publish(&mut self, encoded: EncodedMessage, publisher: Publisher, effects: &mut Vec<Effect>) {
         self.space.publishes += 1;
-        let message = encoded.view();
+        let (message, version) = (encoded.view(), self.exact_version);
         if let Some(address) = message.recipient.and_then(PartitionAddress::parse) {
             let (partition, is_moved) = (address.partition, address.group.is_some());
             let outcome = self.append(partition, encoded, is_moved);
@@ -98,12 +99,14 @@ impl Shard {
         }
         if let Some(recipient) = message.recipient {
             let (member, bytes) = (Member::parse(recipient), message.size() + QUEUE_ENTRY_BYTES);
-            let outcome =
-                match member.map_or(Ok(()), |member| self.check_space(member.client_id, bytes, false, effects)) {
-                    Ok(()) if self.has_room_for(message.size()) => self.dispatch(encoded.decode(), effects),
-                    Ok(()) => Outcome::Refused(Refusal::Quota),
-                    no_room => Fate::of(no_room).outcome(1),
-                };
+            let space = member.map_or(Ok(()), |member| {
+                self.check_space(member.client_id, bytes, false, || may_use_reserve(version, &message), effects)
+            });
+            let outcome = match space {
+                Ok(()) if self.has_room_for(message.size()) => self.dispatch(encoded.decode(), effects),
+                Ok(()) => Outcome::Refused(Refusal::Quota),
+                no_room => Fate::of(no_room).outcome(1),
+            };
             return self.published(publisher, outcome, effects);
         }
         let (receivers, matches) = Receivers::of(&message, &self.matching, &mut self.work);
@@ -126,7 +129,8 @@ impl Shard {
         let is_all_or_none = matches > 1 && message.qos == QoS::ExactlyOnce && self.exact_version.has_refused_copies();
         let may_refuse =
             || if may_be_pending { self.may_store_refuse() } else { self.may_refuse() || self.queued.has_protected() };
-        match is_all_or_none && may_refuse() {
+        // A will does not come again, so one full queue must not keep it from the others.
+        match is_all_or_none && may_refuse() && !may_use_reserve(self.exact_version, message) {
             true => SpaceCheck::First(Receivers::of(message, &self.matching, &mut self.work).0.into()),
             false => SpaceCheck::Each,
         }
@@ -213,7 +217,14 @@ impl Shard {
         }
         identifiers.sort_unstable();
         let queued = Queued { message: message.clone(), qos, retain, received: false, identifiers: identifiers.into() };
-        self.check_space(&client_id, queued.size(), is_promised, effects)?;
+        let version = self.exact_version;
+        self.check_space(
+            &client_id,
+            queued.size(),
+            is_promised,
+            || may_use_reserve(version, &message.encoded().view()),
+            effects,
+        )?;
         self.enqueue_for(&client_id, queued, effects).map_err(NoRoom::Overflow)?;
         if is_held {
             effects.push(Effect::Deliverable(client_id));

@@ -5,6 +5,7 @@
 pub mod holders;
 pub(crate) mod orders;
 pub mod quota;
+pub mod reserve;
 mod usage;
 
 use std::collections::BTreeMap;
@@ -162,17 +163,20 @@ impl Shard {
         of_store.admit(self.space.holder_limits.as_ref(), session, overflow, bytes).map_err(|no_room| (no_room, None))
     }
 
-    /// The same, and counts the message if not. One that `is_promised` to its publisher is not refused any more.
+    /// The same, and counts the message if not. One that `is_promised` to its publisher is not refused any more, and nor is one that may
+    /// use the reserve, while that lasts.
     pub(crate) fn check_space(
         &mut self,
         client_id: &str,
         bytes: usize,
         is_promised: bool,
+        may_use_reserve: impl FnOnce() -> bool,
         effects: &mut Vec<Effect>,
     ) -> Result<(), NoRoom> {
         match self.find_room(client_id, bytes) {
             Ok(()) => Ok(()),
             Err((NoRoom::Refused, _)) if is_promised => Ok(()),
+            Err((NoRoom::Refused, _)) if may_use_reserve() && self.session_has_reserve(client_id, bytes) => Ok(()),
             Err(shortage) => Err(self.turn_away(client_id, shortage, effects)),
         }
     }
@@ -203,6 +207,7 @@ impl Shard {
         let limits = self.space.holder_limits.as_ref().filter(|_| self.space.applies);
         limits.is_some_and(|limits| self.retained.lasting_bytes() as u64 >= limits.retained_bytes_max)
             && !message.topic.starts_with("$SYS/")
+            && !self.may_replace_from_reserve(message, limits)
             && (self.retained.grows_by(message) || faults::has_added(AddedBug::RefuseReplacements))
     }
 

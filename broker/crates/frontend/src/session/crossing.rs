@@ -6,6 +6,8 @@
 
 use std::collections::{HashSet, VecDeque};
 
+use mqtt_model::message::WILL_SERIAL;
+
 /// Messages remembered for each side. Older ones may be sent twice.
 const REMEMBERED_MAX: usize = 8 * 1024;
 /// Ticks for which they are remembered after the last change.
@@ -71,8 +73,11 @@ impl Crossing {
             Source::Worker => (&mut self.live, &self.queued),
             Source::Shard => (&mut self.queued, &self.live),
         };
-        let first = serial == 0 || !other.serials.contains(&serial);
-        if first && serial != 0 {
+        if matches!(serial, 0 | WILL_SERIAL) {
+            return true;
+        }
+        let first = !other.serials.contains(&serial);
+        if first {
             own.put(serial);
         }
         first

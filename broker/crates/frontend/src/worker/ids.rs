@@ -1,6 +1,7 @@
 //! The numbers and names that a worker hands out.
 
 use mqtt_model::identity::ClientId;
+use mqtt_model::message::WILL_SERIAL;
 use rand::rngs::{SmallRng, StdRng};
 use rand::{Rng, SeedableRng};
 
@@ -32,7 +33,7 @@ impl Ids {
     /// A number that identifies a message on all workers of all nodes for as long as necessary: workers count from
     /// random 64-bit numbers.
     pub(crate) fn serial(&mut self) -> u64 {
-        self.serial = self.serial.wrapping_add(1).max(1);
+        self.serial = self.serial % (WILL_SERIAL - 1) + 1;
         self.serial
     }
 

@@ -109,8 +109,8 @@ capabilities! {
     has_opening_terms: V6..;
     /// An offline presence state that has to make room is one of the namespace that has most.
     has_presence_shares: V6..;
-    /// A queue whose policy is to refuse stores presence events beyond its limits.
-    has_presence_reserve: V6..;
+    /// A full queue stores wills and presence events within a reserve.
+    has_queue_reserve: V6..;
     /// The live messages of a persistent session wait for its retained ones in the shard, before they get their numbers.
     has_postponements: V6..;
     /// A leased message that has expired before it was sent does not count as acknowledged.

@@ -14,7 +14,7 @@ use super::sweep::Sweep;
 use crate::backlog::Backlog;
 use crate::limits;
 use crate::queue::budget::protected_room;
-use crate::queue::overflow::may_use_reserve;
+use crate::queue::overflow::may_exceed_limits;
 use crate::queue::{Account, QueueTotals, Queued};
 use crate::queue_policy::Overflow;
 
@@ -220,7 +220,7 @@ impl Partition {
             }
             if !can_fit || self.log.is_empty() || !(is_history || overflow == Overflow::DropOldest) {
                 let is_reserved =
-                    has_room && may_use_reserve(version, overflow, queued) && self.is_within_reserve(bytes);
+                    has_room && may_exceed_limits(version, overflow, queued) && self.is_within_reserve(bytes);
                 return if is_reserved { Admission::Store } else { self.turn_away(overflow) };
             }
             self.state.dropped += u64::from(!is_history);
@@ -229,12 +229,12 @@ impl Partition {
         Admission::Store
     }
 
-    /// Whether a presence event of so many bytes fits into this partition's share of the limits and the reserve.
+    /// Whether a will or a presence event of so many bytes fits into this partition's share of the limits and the reserve.
     fn is_within_reserve(&self, bytes: usize) -> bool {
         let ((messages_max, bytes_max), has) = (self.limits(), self.held());
         let beyond = |limit: u64, reserve| limit.saturating_add(self.share_of(Some(reserve)).unwrap_or_default());
-        (has.items as u64) < beyond(messages_max, limits::PRESENCE_RESERVE_ITEMS)
-            && (has.bytes + bytes) as u64 <= beyond(bytes_max, limits::PRESENCE_RESERVE_BYTES)
+        (has.items as u64) < beyond(messages_max, limits::QUEUE_RESERVE_ITEMS)
+            && (has.bytes + bytes) as u64 <= beyond(bytes_max, limits::QUEUE_RESERVE_BYTES)
     }
 
     /// Counts a new message for which there is no room.

@@ -4,7 +4,7 @@
 use std::sync::Arc;
 
 use mqtt_model::identity::{ClientId, NodeIncarnation, ShardId};
-use mqtt_model::message::{EncodedMessage, Message};
+use mqtt_model::message::{EncodedMessage, Message, WILL_SERIAL};
 
 use crate::command::*;
 use crate::limits;
@@ -82,6 +82,9 @@ impl Shard {
         let Some((mut message, user)) = self.wills.fire(client_id, epoch) else { return Outcome::NotFound };
         if self.version.has_pages() && fanout.recipients.iter().any(|(_, to)| PartitionAddress::parse(to).is_some()) {
             message.fields_mut().author = user;
+        }
+        if self.exact_version.has_queue_reserve() {
+            message.fields_mut().serial = WILL_SERIAL;
         }
         // Nobody can be told that there is no room.
         let room = limits::SHARD_OUTBOX_BYTES_MAX.saturating_sub(self.traffic.bytes()) / message.size().max(1);

@@ -3,7 +3,6 @@
 use mqtt_model::cluster_version::ExactVersion;
 use mqtt_model::identity::ClientId;
 use mqtt_model::message::QoS;
-use mqtt_model::presence;
 
 use crate::command::Effect;
 use crate::limits;
@@ -12,6 +11,7 @@ use crate::queue::relief::relief_bytes;
 use crate::queue::{Account, QueueTotals, Queued};
 use crate::queue_policy::{Overflow, QueueLimits, QueuePolicy};
 use crate::session::{Session, SessionPlace};
+use crate::space::reserve::may_use_reserve;
 use crate::state_machine::Shard;
 use crate::steps::Rest;
 
@@ -48,10 +48,10 @@ impl QueueLimits {
             && totals.admits(session.account(), bytes, free, shard_max)
     }
 
-    /// The limits for a presence event, which has no publisher that could be refused.
-    fn with_presence_reserve(self) -> QueueLimits {
-        let messages_max = self.messages_max.saturating_add(limits::PRESENCE_RESERVE_ITEMS);
-        QueueLimits { messages_max, bytes_max: self.bytes_max.saturating_add(limits::PRESENCE_RESERVE_BYTES), ..self }
+    /// The limits for a will or a presence event.
+    fn with_reserve(self) -> QueueLimits {
+        let messages_max = self.messages_max.saturating_add(limits::QUEUE_RESERVE_ITEMS);
+        QueueLimits { messages_max, bytes_max: self.bytes_max.saturating_add(limits::QUEUE_RESERVE_BYTES), ..self }
     }
 
     fn is_full(&self, session: &Session, bytes: usize) -> bool {
@@ -170,8 +170,8 @@ impl Shard {
         let (policy, bytes) = (self.queue_policy.limits(session.class), queued.size());
         let has_room = |session: &Session, totals: &QueueTotals| {
             let is_within_reserve = || {
-                may_use_reserve(self.exact_version, policy.overflow, &queued)
-                    && !policy.with_presence_reserve().is_full(session, bytes)
+                may_exceed_limits(self.exact_version, policy.overflow, &queued)
+                    && !policy.with_reserve().is_full(session, bytes)
             };
             (!policy.is_full(session, bytes) || is_within_reserve())
                 && policy.is_within_share(session, bytes, totals, room)
@@ -215,9 +215,7 @@ pub(crate) fn may_drop(queued: &Queued, number: u64, sent_to: u64) -> bool {
     !queued.received && (queued.qos != QoS::ExactlyOnce || number > sent_to)
 }
 
-/// Whether a full queue stores a message all the same, within a reserve: a presence event can be neither refused nor slowed down (K19).
-pub(crate) fn may_use_reserve(version: ExactVersion, overflow: Overflow, queued: &Queued) -> bool {
-    overflow == Overflow::Refuse
-        && version.has_presence_reserve()
-        && queued.message.encoded().view().topic.starts_with(presence::TOPIC_PREFIX)
+/// Whether a queue at a limit of its own stores a message all the same, within [its reserve](crate::space::reserve).
+pub(crate) fn may_exceed_limits(version: ExactVersion, overflow: Overflow, queued: &Queued) -> bool {
+    overflow == Overflow::Refuse && may_use_reserve(version, &queued.message.encoded().view())
 }

@@ -66,6 +66,10 @@ pub struct HolderLimits {
     pub retained_bytes_max: u64,
     /// The same for its wills, except small ones.
     pub will_bytes_max: u64,
+    /// The message queues that have used up their [reserve](super::reserve).
+    pub exhausted_queues: BTreeSet<QueueId>,
+    /// The users whose sessions together have used up theirs.
+    pub exhausted_users: BTreeSet<Arc<str>>,
 }
 
 /// A command of a shard's leader, for which [`Command`](crate::Command) has no room. It follows an entry of the log, and is applied
@@ -134,6 +138,10 @@ impl HolderLimits {
     pub(super) fn keeps_up(&self, session: &Session, message_bytes: usize) -> bool {
         let bytes = session.durable.queue.bytes() as u64;
         session.holder.is_some() && self.is_within_reader_reserve(bytes, bytes + message_bytes as u64)
+    }
+
+    pub(super) fn is_limit_exceeded(&self) -> bool {
+        self.reader_bytes_max.is_some()
     }
 
     pub(crate) fn is_within_reader_reserve(&self, bytes: u64, grown_bytes: u64) -> bool {

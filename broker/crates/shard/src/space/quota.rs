@@ -91,7 +91,7 @@ impl QuotaState {
         }
     }
 
-    fn limits(&self, number: usize) -> Option<&QuotaLimits> {
+    pub(super) fn limits(&self, number: usize) -> Option<&QuotaLimits> {
         self.record.standings.get(number)?.limits.as_ref()
     }
 
@@ -185,7 +185,9 @@ impl Shard {
     pub(crate) fn exceeds_quota(&mut self, message: &Message) -> bool {
         let Some(number) = self.retained.quotas.number_of(&message.topic) else { return false };
         let is_full = |limits: &QuotaLimits| self.retained.quotas.bytes(number) >= limits.retained_bytes_max;
-        let exceeds = self.space.quotas.limits(number).is_some_and(is_full) && self.retained.grows_by(message);
+        let exceeds = self.space.quotas.limits(number).is_some_and(is_full)
+            && self.retained.grows_by(message)
+            && !self.may_replace_from_reserve(message, self.space.quotas.holder_limits(number));
         self.space.quotas.count(number, Overflow::Refuse, exceeds.into());
         exceeds
     }

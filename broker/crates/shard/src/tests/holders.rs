@@ -32,6 +32,8 @@ pub(super) fn roomy() -> (Limits, HolderLimits) {
             full_users,
             retained_bytes_max,
             will_bytes_max: 12 * MIB,
+            exhausted_queues: BTreeSet::new(),
+            exhausted_users: BTreeSet::new(),
         },
     )
 }
@@ -160,6 +162,42 @@ fn k14_the_sessions_of_a_user_count_together_and_a_broadcast_once() {
     let (limits, holders) = short(MIB);
     limit(&mut replicas, (limits, HolderLimits { full_users: ["meters".into()].into(), ..holders }));
     assert_eq!((replicas.publish("m1", 0..1), replicas.publish("all", 0..1)), (1, 0));
+}
+
+pub(super) fn as_will(message: Message) -> Message {
+    Message::new(MessageFields { serial: mqtt_model::message::WILL_SERIAL, ..message.into_fields() })
+}
+
+#[test]
+fn k7_a_session_that_the_store_refuses_gets_wills_and_presence_events_within_its_reserve() {
+    for message in [as_will(numbered("t", 0)), as_will(exactly_once("t", 0)), numbered(&presence::topic("d"), 0)] {
+        let mut replicas = replicas();
+        for client_id in ["first", "second"] {
+            leave(&mut replicas, client_id, "back end", &message.topic);
+        }
+        let stored = |replicas: &mut Replicas, message: &Message| {
+            let outcomes = (0..200).map(|_| replicas.say(NODE_B, Command::Publish(message.clone().into())));
+            outcomes.filter(|outcome| *outcome == Outcome::Stored(2)).count()
+        };
+        let (limits, holders) = short(100_000);
+        let users = BTreeSet::from(["back end".into()]);
+        limit(&mut replicas, (limits, HolderLimits { full_users: users.clone(), exhausted_users: users, ..holders }));
+        assert_eq!(stored(&mut replicas, &message), 0, "its user has no reserve left");
+        limit(&mut replicas, short(100_000));
+        assert_eq!(stored(&mut replicas, &message), 400_000 / (message.size() + crate::limits::QUEUE_ENTRY_BYTES));
+    }
+}
+
+#[test]
+fn k7_a_small_will_replaces_a_shorter_state_although_the_retained_messages_are_full() {
+    let mut replicas = replicas();
+    let state = |topic, payload| Message::new(MessageFields { retain: true, ..message(topic, payload).into_fields() });
+    retain(&mut replicas, state("d/1", "online"));
+    let (limits, holders) = roomy();
+    limit(&mut replicas, (limits, HolderLimits { retained_bytes_max: 0, ..holders }));
+    let messages = [state("d/1", "offline"), as_will(state("d/2", "offline")), as_will(state("d/1", "offline"))];
+    let refused = messages.map(|message| matches!(retain(&mut replicas, message), Outcome::Refused(_)));
+    assert_eq!(refused, [true, true, false]);
 }
 
 #[test]

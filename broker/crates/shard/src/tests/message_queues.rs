@@ -321,6 +321,24 @@ fn k14_a_burst_does_not_outrun_the_limit_of_a_partition() {
 }
 
 #[test]
+fn k7_a_message_queue_that_the_store_refuses_gets_wills_within_its_reserve() {
+    for (is_exhausted, stored) in [(false, 1..=98), (true, 0..=0)] {
+        let mut queues = Queues::of(&[jobs(&[group("a")])]);
+        let partition = queues.partition("jobs");
+        let (mut limits, mut holders) = super::holders::short(100_000);
+        limits.full_queues.insert(partition.queue, Overflow::Refuse);
+        holders.exhausted_queues.extend(is_exhausted.then_some(partition.queue));
+        super::holders::limit(&mut queues.replicas, (limits, holders));
+        assert_eq!(queues.publish(0..1, 1), [Outcome::Refused(Refusal::Quota)]);
+        let address = PartitionAddress { partition, group: None }.text();
+        let will = super::holders::as_will(numbered("jobs/a", 0).with_recipient(address));
+        let outcomes = (0..200).map(|_| queues.replicas.say(NODE_B, Command::Publish(will.clone().into())));
+        let count = outcomes.filter(|outcome| *outcome == Outcome::Stored(1)).count();
+        assert!(stored.contains(&count), "{count}");
+    }
+}
+
+#[test]
 fn k14_the_reserve_of_readers_is_not_for_a_forgotten_group() {
     let mut queues = Queues::of(&[jobs(&[group("a")])]);
     super::holders::limit(&mut queues.replicas, super::holders::short(0));

@@ -310,7 +310,7 @@ fn k19_a_full_queue_that_refuses_messages_stores_events_within_its_reserve() {
     let batch = given.batch(&Fanout { here: true, ..Fanout::default() });
     given.say(NODE_B, PresenceCommand::Publish(batch).into());
     assert_eq!(given.queue("watcher").len(), 4);
-    let beyond = "x".repeat(limits::PRESENCE_RESERVE_BYTES as usize / 2);
+    let beyond = "x".repeat(limits::QUEUE_RESERVE_BYTES as usize / 2);
     let outcomes = [(); 2].map(|()| given.publish(&topic("large"), &beyond));
     assert_eq!(outcomes, [Outcome::Stored(1), Outcome::Refused(Refusal::Quota)]);
 }

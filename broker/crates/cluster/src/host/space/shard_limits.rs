@@ -55,8 +55,11 @@ impl ShardLimits {
         let change_max = self.limits.queues.store_bytes / (2 * CHANGE_PARTS);
         let ceiling_differs = |(old, new): (u64, u64)| old.abs_diff(new) > change_max || (old == 0) != (new == 0);
         let (queues, old_queues) = (&self.limits.queues, &old.limits.queues);
-        let [named, old_named] =
-            [self, old].map(|of| of.holders.as_ref().map(|holders| (&holders.full_users, &holders.dropping_queues)));
+        let [named, old_named] = [self, old].map(|of| {
+            of.holders.as_ref().map(|holders| {
+                (&holders.full_users, &holders.exhausted_users, &holders.dropping_queues, &holders.exhausted_queues)
+            })
+        });
         (queues.is_filling, &queues.full_queues) != (old_queues.is_filling, &old_queues.full_queues)
             || named != old_named
             || old.sizes().into_iter().zip(self.sizes()).any(size_differs)
@@ -73,6 +76,8 @@ impl ShardLimits {
             holders.retained_bytes_max = holders.retained_bytes_max.min(other.retained_bytes_max);
             holders.will_bytes_max = holders.will_bytes_max.min(other.will_bytes_max);
             holders.full_users.extend(other.full_users);
+            holders.exhausted_queues.extend(other.exhausted_queues);
+            holders.exhausted_users.extend(other.exhausted_users);
         }
         let (one, other) = (limits.queues, other.limits.queues);
         let queues = Limits {

@@ -13,6 +13,7 @@ use mqtt_shard::Overflow;
 use mqtt_shard::limits::QUEUE_SHARE_BYTES_MIN;
 use mqtt_shard::message_queue::QueueId;
 use mqtt_shard::space::holders::{HolderLimits, HolderUsage, READER_BYTES_MIN};
+use mqtt_shard::space::reserve::RESERVE_FACTOR;
 use mqtt_shard::space::{Limits, QueueName, scaled};
 
 use super::queues::MessageQueue;
@@ -116,7 +117,11 @@ impl Rule<'_> {
         let outlook = self.outlook(first_refused.map_or(i64::MAX, |bytes| self.room_of(bytes, free)));
 
         let largest_bytes_min = self.largest_bytes_min(floor);
-        let full_users = users.iter().filter(|(_, bytes)| **bytes >= holder_bytes_max);
+        let users_from = |bytes_min: u64| {
+            users.iter().filter(|(_, bytes)| **bytes >= bytes_min).map(|(user, _)| Arc::clone(user)).collect()
+        };
+        let exhausted_bytes = holder_bytes_max.saturating_mul(RESERVE_FACTOR);
+        let exhausted_queues = self.queues.declared.iter().filter(|(_, queue)| queue.bytes >= exhausted_bytes);
         let small_retained_room = self.small_holder_bytes(free) as i64 - self.retained() as i64;
         let is_dropping =
             |queue: &MessageQueue<'_>| queue.overflow == Overflow::DropOldest && queue.bytes >= drop_level;
@@ -130,10 +135,12 @@ impl Rule<'_> {
                 .map(|(id, _)| *id)
                 .collect(),
             reader_bytes_max,
-            full_users: full_users.map(|(user, _)| Arc::clone(user)).collect(),
+            full_users: users_from(holder_bytes_max),
             retained_bytes_max: self.room_of(self.retained(), free).max(small_retained_room).max(0) as u64,
             // No CONNECT waits for a plan, so the shards share this room.
             will_bytes_max: (self.room_of(self.wills(), free).max(0) as u64).div_ceil(self.reports.len().max(1) as u64),
+            exhausted_queues: exhausted_queues.map(|(id, _)| *id).collect(),
+            exhausted_users: users_from(exhausted_bytes),
         };
         let may_refuse_droppable = holder_bytes_max < drop_level + self.step() || !holders.full_users.is_empty();
         let reserve_bytes = reader_bytes_max.unwrap_or(QUEUE_SHARE_BYTES_MIN as u64).max(READER_BYTES_MIN);

@@ -114,6 +114,19 @@ fn k14_the_largest_holder_is_refused_first_and_after_a_warning() {
 }
 
 #[test]
+fn k7_the_reserve_of_a_full_holder_ends_while_smaller_ones_still_have_room() {
+    for (size, exhausted) in [(585, 0), (595, 1)] {
+        let stores = holding([refusing_queue(size, 0)]);
+        assert_eq!((stores.is_queue_full(), stores.holder_limits(1).exhausted_queues.len()), (true, exhausted));
+        assert!(stores.queue_limits(1).protected_bytes_max > 100 * MIB);
+        assert_eq!(
+            holding([of_user("fleet", &vec![1; size as usize])]).holder_limits(1).exhausted_users.len(),
+            exhausted
+        );
+    }
+}
+
+#[test]
 fn k14_the_sessions_of_a_user_are_refused_together() {
     let mut stores = holding([of_user("fleet", &[1; 200]), of_user("fleet", &[1; 200]), of_user("back end", &[30])]);
     assert_eq!(stores.holder_limits(2).full_users, BTreeSet::new());
