@@ -15,6 +15,8 @@ pub type At = Duration;
 
 /// How long the network and the clients may take to show an acknowledgement or a takeover.
 pub const MARGIN: Duration = Duration::from_secs(2);
+/// A node that is cut off while it resumes from a pause closes its connections within this time (K3).
+const CUT_OFF_MAX: Duration = Duration::from_secs(3);
 
 /// The id of a message: each publisher numbers its messages from 1, over all its topics.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -130,7 +132,7 @@ impl History {
     /// When a connection ended: when its node began to stand still, if it ended as soon as that was over.
     fn end(&self, to: Option<At>) -> Option<At> {
         let to = to?;
-        let pauses = self.stood_still.iter().filter(|(from, until)| (*from..=*until + MARGIN).contains(&to));
+        let pauses = self.stood_still.iter().filter(|(from, until)| (*from..=*until + CUT_OFF_MAX).contains(&to));
         Some(pauses.map(|(from, _)| *from).min().unwrap_or(to))
     }
 
