@@ -11,6 +11,8 @@
 //! broker, and must not share its bugs. This project's broker runs with its default settings, except for a single
 //! worker on its single core.
 
+#![cfg(target_os = "linux")]
+
 mod admin_api;
 pub mod backlog;
 pub mod backup;

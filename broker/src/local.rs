@@ -188,14 +188,7 @@ fn start(program: &Path, node: &Node) -> Result<Child> {
     command.arg("--config").arg(&node.file).stdin(Stdio::null()).stdout(Stdio::inherit()).stderr(Stdio::inherit());
     // A separate process group: Ctrl-C then reaches only this process, which ends the nodes itself.
     command.process_group(0);
-    // SAFETY: only `prctl` is called between fork and exec, and it is async-signal-safe. It makes the kernel end the
-    // node if this process is killed.
-    unsafe {
-        command.pre_exec(|| match libc::prctl(libc::PR_SET_PDEATHSIG, libc::SIGTERM) {
-            0 => Ok(()),
-            _ => Err(std::io::Error::last_os_error()),
-        });
-    }
+    mqtt_platform::end_with_parent(&mut command);
     Ok(command.spawn()?)
 }
 

@@ -4,7 +4,7 @@ use tracing_subscriber::EnvFilter;
 use tracing_subscriber::filter::ParseError;
 
 /// Module paths and their public paths. The first match counts.
-const PATHS: [(&str, &str); 22] = [
+const PATHS: [(&str, &str); 23] = [
     ("mqtt_admin_api", "mqtt_broker::admin_api"),
     ("mqtt_admin", "mqtt_broker::admin"),
     ("mqtt_auth::login_server", "mqtt_broker::login_server"),
@@ -22,6 +22,7 @@ const PATHS: [(&str, &str); 22] = [
     ("mqtt_http", "mqtt_broker::http_client"),
     ("mqtt_model", "mqtt_broker"),
     ("mqtt_pages", "mqtt_broker::pages"),
+    ("mqtt_platform", "mqtt_broker"),
     ("mqtt_postgres", "mqtt_broker::storage::disk::database"),
     ("mqtt_replication", "mqtt_broker::replication"),
     ("mqtt_runtime", "mqtt_broker"),

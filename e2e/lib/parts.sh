@@ -67,7 +67,7 @@ has_failed() { [[ " ${failed[*]} " == *" $1 "* ]]; }
 causes() {
   local found
   found=$(awk '
-    /^---- .* stdout ----$/ { in_failure = 1; next }
+    /^---- .* ----$/ { in_failure = 1; next }
     /^test result:/ { in_failure = 0 }
     /^(stack backtrace:|note: run with|failures:)/ { left = 0 }
     in_failure && /panicked at|^Error: |repeat it:/ { left = 5 }

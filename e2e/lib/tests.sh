@@ -5,17 +5,20 @@
 # shellcheck disable=SC2154 # `scratch` and `part` are set by parts.sh
 
 export CARGO_TERM_COLOR=never
+# The simulations seed tokio's own random choices, which needs this flag. It doubles the size of each task, so nothing is shipped with it.
+export RUSTFLAGS='--cfg tokio_unstable'
 # Without a package, every command compiles the dependencies with the same features, and so only once.
 CARGO_TEST=(cargo test --locked --no-fail-fast)
 OPTIMISED=(--profile simulation --package mqtt-broker)
 
-# ignored_tests: a line "NAME COMMAND" for each ignored test. libtest prints a reason only when it is asked to run the test.
+# ignored_tests: a line "NAME COMMAND" for each ignored test. libtest prints a reason only when it is asked to run the test, and
+# libtest-mimic puts it in parentheses.
 ignored_tests() {
   local names list=$scratch/ignored
   if [ ! -e "$list" ]; then
     "${CARGO_TEST[@]}" --quiet -- --list --ignored | sed -n 's/: test$//p' >"$list.names" || return
     mapfile -t names <"$list.names"
-    "${CARGO_TEST[@]}" -- --exact "${names[@]}" 2>/dev/null | sed -En 's/^test (\S+) .*\.\.\. ignored,?/\1/p' >"$list"
+    "${CARGO_TEST[@]}" -- --exact "${names[@]}" 2>/dev/null | sed -En 's/ignored \((.*)\)$/ignored, \1/; s/^test (\S+) .*\.\.\. ignored,?/\1/p' >"$list"
   fi
   cat "$list"
 }
@@ -37,7 +40,7 @@ run_tests() {
 }
 
 # A test that is asked for by name and still ignored is a skipped one.
-with_skips() { sed -uE 's/^test (\S+) \.\.\. ignored,?/SKIPPED: \1,/'; }
+with_skips() { sed -uE 's/^test (\S+) +\.\.\. ignored,?/SKIPPED: \1,/'; }
 
 # Most test programs have no test of a part.
 without_empty_programs() { sed -uE '/^ +Running |^running 0 tests|^test result: ok\. 0 passed|^successes:$|^$/d'; }

@@ -30,7 +30,7 @@ impl Drop for Repeatable {
     fn drop(&mut self) {
         if std::thread::panicking() {
             let Self { test, seed } = self;
-            eprintln!("seed {seed} failed, repeat it: SIMULATION_SEED={seed} cargo test --lib {test} -- --nocapture");
+            eprintln!("seed {seed} failed, repeat it: SIMULATION_SEED={seed} ONLY={test} e2e/test cargo");
         }
     }
 }

@@ -92,7 +92,7 @@ fn receive(mut stream: TcpStream, received: &Mutex<Received>) -> Result<()> {
             let packet = &input[done..done + length];
             ensure!(
                 wire::kind(packet) == wire::PUBLISH && wire::qos(packet) == 1,
-                "{packet:02x?} is no PUBLISH at QoS 1"
+                "{packet:02x?} is not a PUBLISH at QoS 1"
             );
             let topic = &packet[wire::header_len(packet) + 2..wire::packet_id_offset(packet)];
             received.tally.note(topic, wire::payload(packet))?;

@@ -181,7 +181,7 @@ fn topic(device: u32) -> String {
 fn hop(cluster: &Cluster, options: &Options, record: &mut dyn FnMut(Sample)) -> Result<()> {
     for (title, name) in HOPS {
         let kind = crate::scenario::all(0).into_iter().find(|known| known.name == name).map(|known| known.kind);
-        let Some(Kind::Closed(load)) = kind else { bail!("{name} is no closed-loop load") };
+        let Some(Kind::Closed(load)) = kind else { bail!("{name} is not a closed-loop load") };
         // The load asks for the CPU time when its window begins, and when it ends.
         let (before, cost) = (RefCell::new(None::<Reading>), RefCell::new(None));
         let measured = load::run(&cluster.running.nodes, load, options.warm_up, options.seconds, || {

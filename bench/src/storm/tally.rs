@@ -93,7 +93,7 @@ impl Tally {
         let (mut tally, mut words) = (Tally::default(), line.split_whitespace());
         for number in tally.counts.iter_mut().chain(&mut tally.last_us) {
             *number =
-                words.next().and_then(|word| word.parse().ok()).with_context(|| format!("{line:?} is no tally"))?;
+                words.next().and_then(|word| word.parse().ok()).with_context(|| format!("{line:?} is not a tally"))?;
         }
         Ok(tally)
     }

@@ -20,6 +20,8 @@ mod refusals;
 mod revocation;
 mod slow_handshakes;
 mod stopping;
+// Its devices vanish behind a socket filter.
+#[cfg(target_os = "linux")]
 mod tcp_keepalive;
 mod token_providers;
 mod tokens;

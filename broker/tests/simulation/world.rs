@@ -21,7 +21,7 @@ use mqtt_broker::storage::{Crash, Faults, SimulatedDisk};
 use mqtt_cluster::links::net::memory::Shape;
 use rand::rngs::StdRng;
 use rand::{Rng, SeedableRng};
-use tokio::runtime::{Builder, RngSeed};
+use tokio::runtime::Runtime;
 use tokio::task::{JoinHandle, LocalSet, spawn_local};
 use tokio::time::{Instant, sleep};
 use tracing_subscriber::fmt::format::Writer;
@@ -134,18 +134,29 @@ pub(crate) struct Place {
     pub starts: Rc<Cell<u64>>,
 }
 
+#[cfg(tokio_unstable)]
+fn seeded_runtime(seed: u64) -> Runtime {
+    let seed = tokio::runtime::RngSeed::from_bytes(&seed.to_le_bytes());
+    tokio::runtime::Builder::new_current_thread()
+        .enable_time()
+        .start_paused(true)
+        .rng_seed(seed)
+        .build()
+        .expect("a runtime")
+}
+
+#[cfg(not(tokio_unstable))]
+fn seeded_runtime(_seed: u64) -> Runtime {
+    panic!("a seed repeats its history only with `--cfg tokio_unstable`; run this test with `e2e/test simulation`")
+}
+
 /// Runs a scenario in the world of `seed`, with time that passes only when nobody has anything to do. Gives what the scenario
 /// gives, and the history.
 pub(crate) fn simulate<T, F: Future<Output = T>>(seed: u64, scenario: impl FnOnce(Rc<World>) -> F) -> (T, Vec<String>) {
     replication::seed(seed);
     let replicas = Replicas::observe();
     notice_panics();
-    let runtime = Builder::new_current_thread()
-        .enable_time()
-        .start_paused(true)
-        .rng_seed(RngSeed::from_bytes(&seed.to_le_bytes()))
-        .build()
-        .expect("a runtime");
+    let runtime = seeded_runtime(seed);
     let outcome = LocalSet::new().block_on(&runtime, async {
         let _log = std::env::var("SIMULATION_LOG").ok().map(|filter| log(&filter));
         let mut rng = StdRng::seed_from_u64(seed);

@@ -1,6 +1,5 @@
 //! The log on each place: what is durable comes back, once, to one process, and damage is found.
 
-use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
 use std::time::Duration;
 
@@ -9,7 +8,6 @@ use mqtt_broker::config::Config;
 use mqtt_broker::identity::{GroupId, NodeId, NodeIncarnation};
 use mqtt_broker::storage::{GroupLog, Health, Log, Options, Place, Recovered, Store};
 use mqtt_test_support::servers::{Postgres, Redis, Server};
-use rustix::thread::{CapabilitySet, CapabilitySets, capabilities, set_capabilities};
 use tokio::sync::oneshot;
 
 use crate::storage::proxy::Proxy;
@@ -121,7 +119,12 @@ fn everything_durable_comes_back_from_a_directory() {
 
 #[test]
 #[ignore = "e2e/test databases"]
+#[cfg(target_os = "linux")]
 fn a_directory_is_made_and_opened_in_a_parent_that_cannot_be_read() {
+    use std::os::unix::fs::PermissionsExt;
+
+    use rustix::thread::{CapabilitySet, CapabilitySets, capabilities, set_capabilities};
+
     let parent = tempfile::tempdir().expect("a folder");
     let set_mode = |mode| std::fs::set_permissions(parent.path(), PermissionsExt::from_mode(mode)).expect("a mode");
     set_mode(0o311);

@@ -65,7 +65,7 @@ target_directory() {
   cargo metadata --format-version 1 --no-deps --manifest-path "$ROOT/Cargo.toml" | sed 's/.*"target_directory":"\([^"]*\)".*/\1/'
 }
 
-# What is shipped, compiled as the Dockerfiles do: without the flags of .cargo/config.toml, which tests alone need.
+# What is shipped, compiled as the Dockerfiles do: without the flags of e2e/lib/tests.sh, which tests alone need.
 compile_shipped() {
   RUSTFLAGS='' cargo build --release --locked --no-default-features --features mqtt-bridge/kafka \
     -p mqtt-broker -p mqtt-bridge -p mqtt-operator --manifest-path "$ROOT/Cargo.toml"

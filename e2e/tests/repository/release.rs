@@ -91,3 +91,16 @@ async fn the_archive_serves_a_message_and_chart_and_images_have_the_version() ->
     assert_eq!(client("mosquitto_sub").args(["-C", "1"]).output().await?, "from the archive\n");
     Ok(())
 }
+
+#[tokio::test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs Linux")]
+async fn a_program_that_needs_a_newer_glibc_than_rhel_9_is_refused() -> Result<()> {
+    let tools = tempfile::tempdir()?;
+    std::os::unix::fs::symlink(root().join("e2e/tests/repository/readelf"), tools.path().join("readelf"))?;
+    let path = format!("{}:{}", tools.path().display(), std::env::var("PATH")?);
+    for (versions, is_accepted) in [("2.4 2.34 2.17", true), ("2.4 2.39 2.34", false), ("2.100", false), ("", false)] {
+        let checked = Program::new(root().join("e2e/glibc")).args([versions]).env("PATH", &path).output().await;
+        assert_eq!(checked.is_ok(), is_accepted, "{versions}: {checked:?}");
+    }
+    Ok(())
+}

@@ -6,7 +6,6 @@ use std::{fmt::Debug, time::Duration};
 use rand::Rng;
 use serde_json::{Value, json};
 use tokio::{
-    runtime::RngSeed,
     sync::watch,
     task::JoinHandle,
     time::{Instant, sleep},
@@ -67,6 +66,7 @@ fn it_comes_to_rest_whatever_becomes_of_its_watches() {
 }
 
 #[test]
+#[cfg_attr(not(tokio_unstable), ignore = "e2e/test cargo")]
 fn the_same_seed_has_the_same_course() {
     let (first, second) = (course(0), course(0));
     let differ = first.iter().zip(&second).position(|(first, second)| first != second);
@@ -107,13 +107,10 @@ fn course(seed: u64) -> Vec<String> {
 /// Runs a world in a runtime of its own, so that nothing is left of another.
 pub(super) fn in_a_runtime<T>(seed: u64, world: impl Future<Output = T>) -> T {
     fastrand::seed(seed);
-    let runtime = tokio::runtime::Builder::new_current_thread()
-        .enable_time()
-        .start_paused(true)
-        .rng_seed(RngSeed::from_bytes(&seed.to_le_bytes()))
-        .build()
-        .unwrap();
-    runtime.block_on(world)
+    let mut builder = tokio::runtime::Builder::new_current_thread();
+    #[cfg(tokio_unstable)]
+    builder.rng_seed(tokio::runtime::RngSeed::from_bytes(&seed.to_le_bytes()));
+    builder.enable_time().start_paused(true).build().unwrap().block_on(world)
 }
 
 /// Returns what stops it, and its task.

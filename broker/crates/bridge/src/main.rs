@@ -63,7 +63,11 @@ static ALLOCATOR: tikv_jemallocator::Jemalloc = tikv_jemallocator::Jemalloc;
 /// What a large message has needed goes back to the system within a second, also when the bridge is idle.
 // SAFETY: the name is the allocator's own, and it reads a string that ends with 0 from here.
 #[unsafe(export_name = "_rjem_malloc_conf")]
-static ALLOCATOR_OPTIONS: &std::ffi::CStr = c"background_thread:true,dirty_decay_ms:1000";
+static ALLOCATOR_OPTIONS: &std::ffi::CStr = if mqtt_platform::HAS_ALLOCATOR_THREADS {
+    c"background_thread:true,dirty_decay_ms:1000"
+} else {
+    c"dirty_decay_ms:1000"
+};
 
 /// Carries messages from mqtt-broker into PostgreSQL, Kafka, another broker or an HTTP server, or from Kafka or another broker into it.
 #[derive(Parser)]

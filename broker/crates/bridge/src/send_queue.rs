@@ -1,8 +1,9 @@
 //! The bytes that a socket has not got rid of. On a slow line, only they show that a large message is on its way.
 
-use std::os::fd::{AsFd as _, AsRawFd as _, BorrowedFd, OwnedFd};
+use std::os::fd::{AsFd as _, OwnedFd};
 use std::time::Duration;
 
+use mqtt_platform::send_queue_bytes;
 use tokio::net::TcpStream;
 use tokio::time::{Instant, sleep_until};
 
@@ -14,7 +15,7 @@ const CHECKS_PER_TIMEOUT: u32 = 4;
 /// It keeps the socket open.
 pub(crate) struct SendQueue {
     socket: OwnedFd,
-    bytes: libc::c_int,
+    bytes: usize,
 }
 
 impl SendQueue {
@@ -25,23 +26,15 @@ impl SendQueue {
     /// Whether the other side's system has acknowledged bytes since the last call.
     pub(crate) fn has_shrunk(&mut self) -> bool {
         let before = self.bytes;
-        self.bytes = length(self.socket.as_fd()).unwrap_or(before);
+        self.bytes = send_queue_bytes(self.socket.as_fd()).unwrap_or(before);
         self.bytes < before
     }
 }
 
-/// The length of a socket's send queue.
-pub(crate) fn length(socket: BorrowedFd<'_>) -> Option<libc::c_int> {
-    let mut bytes = 0;
-    // SAFETY: the socket is open, and the call writes one integer.
-    let result = unsafe { libc::ioctl(socket.as_raw_fd(), libc::TIOCOUTQ as _, &raw mut bytes) };
-    (result == 0).then_some(bytes)
-}
-
-/// The timeout of a request: it ends when the [`length`] of the send queue has not changed for so long. `on_flow` learns of each change.
+/// The timeout of a request: it ends when the `length` of the send queue has not changed for so long. `on_flow` learns of each change.
 pub(crate) async fn until_stalled(
     timeout: Duration,
-    length: impl Fn() -> Option<libc::c_int>,
+    length: impl Fn() -> Option<usize>,
     mut on_flow: impl FnMut(),
 ) -> Duration {
     let (interval, mut bytes) = (FLOW_CHECK_INTERVAL.min(timeout / CHECKS_PER_TIMEOUT), 0);
@@ -67,7 +60,7 @@ mod tests {
     async fn a_timeout_runs_from_the_last_change_of_the_send_queue() {
         for (flow_seconds, expected) in [(0, 30), (100, 130)] {
             let begun_at = Instant::now();
-            let length = || Some(flow_seconds - (begun_at.elapsed().as_secs() as libc::c_int).min(flow_seconds));
+            let length = || Some(flow_seconds - (begun_at.elapsed().as_secs() as usize).min(flow_seconds));
             until_stalled(Duration::from_secs(30), length, || {}).await;
             assert_eq!(begun_at.elapsed().as_secs(), expected);
         }

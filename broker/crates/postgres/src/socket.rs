@@ -2,6 +2,7 @@
 
 use std::io;
 use std::net::SocketAddr;
+use std::os::fd::AsFd as _;
 
 use socket2::{SockRef, TcpKeepalive};
 use tokio::io::{AsyncRead, AsyncWrite};
@@ -32,8 +33,7 @@ pub async fn connect(address: SocketAddr) -> io::Result<TcpStream> {
     let socket = SockRef::from(&stream);
     let keepalive = TcpKeepalive::new().with_time(limits::KEEPALIVE_IDLE);
     socket.set_tcp_keepalive(&keepalive.with_interval(limits::KEEPALIVE_INTERVAL))?;
-    #[cfg(target_os = "linux")]
-    socket.set_tcp_user_timeout(Some(limits::UNACKNOWLEDGED_TIMEOUT))?;
+    mqtt_platform::set_unacknowledged_timeout(stream.as_fd(), limits::UNACKNOWLEDGED_TIMEOUT)?;
     Ok(stream)
 }
 

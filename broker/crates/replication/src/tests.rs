@@ -259,12 +259,10 @@ fn history(group: &Group<History>) -> Vec<String> {
 
 fn simulate<F: Future<Output = T>, T>(seed_value: u64, run: impl FnOnce(Nodes) -> F) -> T {
     seed(seed_value);
-    let runtime = tokio::runtime::Builder::new_current_thread()
-        .enable_all()
-        .start_paused(true)
-        .rng_seed(tokio::runtime::RngSeed::from_bytes(&seed_value.to_le_bytes()))
-        .build()
-        .unwrap();
+    let mut builder = tokio::runtime::Builder::new_current_thread();
+    #[cfg(tokio_unstable)]
+    builder.rng_seed(tokio::runtime::RngSeed::from_bytes(&seed_value.to_le_bytes()));
+    let runtime = builder.enable_all().start_paused(true).build().unwrap();
     LocalSet::new().block_on(&runtime, run(Nodes::default()))
 }
 

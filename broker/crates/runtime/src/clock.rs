@@ -41,7 +41,7 @@ struct Shared {
 impl Clock {
     /// The clocks of the system.
     pub fn system() -> Clock {
-        Clock::of(Box::new(|| read(libc::CLOCK_BOOTTIME)), Box::new(|| read(libc::CLOCK_REALTIME)))
+        Clock::of(Box::new(|| read(mqtt_platform::STEADY_CLOCK)), Box::new(|| read(libc::CLOCK_REALTIME)))
     }
 
     /// Clocks with the given sources: steady milliseconds since any moment, and wall milliseconds since the Unix epoch.
@@ -136,7 +136,7 @@ impl fmt::Debug for Clock {
 /// Reads a system clock in milliseconds.
 fn read(clock: libc::clockid_t) -> u64 {
     let mut now = libc::timespec { tv_sec: 0, tv_nsec: 0 };
-    // SAFETY: `now` is valid for writing. Both clocks exist on every Linux that Rust supports; on an error `now` stays 0.
+    // SAFETY: `now` is valid for writing. Both clocks exist on every supported system; on an error `now` stays 0.
     unsafe { libc::clock_gettime(clock, &raw mut now) };
     let (seconds, nanos) = (u64::try_from(now.tv_sec).unwrap_or(0), u64::try_from(now.tv_nsec).unwrap_or(0));
     seconds * 1_000 + nanos / 1_000_000

@@ -14,9 +14,12 @@ pub fn raise_limit() -> io::Result<u64> {
     if unsafe { libc::getrlimit(libc::RLIMIT_NOFILE, &raw mut limit) } != 0 {
         return Err(io::Error::last_os_error());
     }
-    let raised = libc::rlimit { rlim_cur: limit.rlim_max, ..limit };
+    let raised = libc::rlimit {
+        rlim_cur: mqtt_platform::DESCRIPTORS_MAX.map_or(limit.rlim_max, |max| max.min(limit.rlim_max)),
+        ..limit
+    };
     // SAFETY: the call only reads `raised`, which lives long enough.
-    if limit.rlim_cur < limit.rlim_max && unsafe { libc::setrlimit(libc::RLIMIT_NOFILE, &raw const raised) } == 0 {
+    if limit.rlim_cur < raised.rlim_cur && unsafe { libc::setrlimit(libc::RLIMIT_NOFILE, &raw const raised) } == 0 {
         return Ok(raised.rlim_cur);
     }
     Ok(limit.rlim_cur)

@@ -220,6 +220,7 @@ mod tests {
     use super::*;
 
     #[test]
+    #[cfg_attr(not(target_os = "linux"), ignore = "needs Linux")]
     fn memory_is_scarce_from_three_quarters_of_the_limit_on() {
         assert_eq!(pressure(u64::MAX, 0), Pressure::None, "nothing bounds it");
         assert_eq!([700, 760, 910].map(|used| pressure(used, 1000)), [Pressure::None, Pressure::Soft, Pressure::Hard]);

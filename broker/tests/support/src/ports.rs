@@ -1,13 +1,11 @@
 //! Loopback ports that belong to this process until it ends.
 //!
-//! A block of ports is reserved by binding an abstract Unix socket with its number. Like a port, such a name is unique in a network
-//! namespace and needs no privilege, and the kernel frees it with the process.
+//! A block of TCP ports is reserved by binding the UDP port with its first number. That needs no privilege, and the kernel frees it with
+//! the process.
 
 use std::io::ErrorKind;
-use std::net::SocketAddr;
+use std::net::{SocketAddr, UdpSocket};
 use std::ops::Range;
-use std::os::linux::net::SocketAddrExt as _;
-use std::os::unix::net::{self, UnixDatagram};
 use std::sync::Mutex;
 
 /// Below the ephemeral range, from which the kernel serves outgoing connections and listeners on port 0.
@@ -50,9 +48,8 @@ fn reserve(offsets: &[u16]) -> u16 {
     panic!("no free ports in {PORTS:?}");
 }
 
-fn lock(first: u16) -> Option<UnixDatagram> {
-    let name = net::SocketAddr::from_abstract_name(format!("mqtt-test-ports-{first}")).unwrap();
-    let lock = match UnixDatagram::bind_addr(&name) {
+fn lock(first: u16) -> Option<UdpSocket> {
+    let lock = match UdpSocket::bind(loopback(first)) {
         Err(error) if error.kind() == ErrorKind::AddrInUse => return None,
         bound => bound.unwrap(),
     };

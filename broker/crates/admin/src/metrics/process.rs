@@ -97,6 +97,7 @@ mod tests {
     use super::*;
 
     #[test]
+    #[cfg_attr(not(target_os = "linux"), ignore = "needs Linux")]
     fn a_process_knows_itself() {
         let process = Process::read();
         assert!(process.started_at > Some(1e9) && process.cpu_seconds >= Some(0.0), "{process:?}");

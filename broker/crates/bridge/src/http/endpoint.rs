@@ -21,7 +21,7 @@ use crate::broker::TlsFiles;
 use crate::config::Credential;
 use crate::limits::HTTP_ANSWER_BYTES_MAX;
 use crate::mapping::json;
-use crate::send_queue::{self, until_stalled};
+use crate::send_queue::until_stalled;
 
 const AGENT: &str = concat!("mqtt-bridge/", env!("CARGO_PKG_VERSION"));
 /// Parameters of InfluxDB and ClickHouse that are no secret, and that their errors quote.
@@ -150,7 +150,8 @@ impl Endpoint {
             headers.extend(content.headers);
             headers.extend(self.headers.clone());
             let socket = RequestSocket::of(&mut request);
-            let timeout = until_stalled(timeout, || send_queue::length(socket.duplicate()?.as_fd()), || {});
+            let timeout =
+                until_stalled(timeout, || mqtt_platform::send_queue_bytes(socket.duplicate()?.as_fd()), || {});
             self.client.submit(request, HTTP_ANSWER_BYTES_MAX.0, timeout).await
         };
         sent.await.map_err(|error| self.explain(&error))

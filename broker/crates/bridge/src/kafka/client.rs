@@ -84,11 +84,7 @@ impl Access {
 
     pub(super) fn create<C: FromClientConfigAndContext<Observer>>(config: &ClientConfig) -> Result<C> {
         // librdkafka uses the allocator of the C library, where each of its many threads would keep the freed memory of a batch.
-        #[cfg(all(target_os = "linux", target_env = "gnu"))]
-        // SAFETY: it takes two numbers, and locks what it changes.
-        unsafe {
-            libc::mallopt(libc::M_ARENA_MAX, ARENAS_MAX);
-        }
+        mqtt_platform::limit_malloc_arenas(ARENAS_MAX);
         let password = config.get("sasl.password").filter(|password| !password.is_empty()).map(str::to_owned);
         let observer = Observer { password, deliveries: Mutex::default(), trouble: Mutex::default() };
         config.create_with_context(observer).map_err(|error| match error {

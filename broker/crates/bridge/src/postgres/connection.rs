@@ -19,7 +19,7 @@ use crate::limits::{
     ANSWER_TIMEOUT, DATABASE_BUFFER_BYTES_MAX, DATABASE_BYTES_PER_SECOND_MIN, LOCK_TIMEOUT, SLOW_STATEMENT_TRANSFER,
     STATEMENT_TIMEOUT, TRANSACTION_IDLE_TIMEOUT,
 };
-use crate::send_queue::{self, until_stalled};
+use crate::send_queue::until_stalled;
 use crate::target::Failure;
 
 /// Held while a table is created, since readers and bridges start together.
@@ -137,8 +137,9 @@ impl Connection {
     async fn within<T>(&self, work: impl Future<Output = T>) -> Result<T, Error> {
         let limit =
             ANSWER_TIMEOUT + Duration::from_secs((self.next_bytes.take() / DATABASE_BYTES_PER_SECOND_MIN) as u64);
-        let (slow_from, length) =
-            (Instant::now() + SLOW_STATEMENT_TRANSFER, || send_queue::length(self.socket.as_ref()?.as_fd()));
+        let (slow_from, length) = (Instant::now() + SLOW_STATEMENT_TRANSFER, || {
+            mqtt_platform::send_queue_bytes(self.socket.as_ref()?.as_fd())
+        });
         let on_flow = || self.is_link_slow.update(|is_slow| is_slow || Instant::now() > slow_from);
         tokio::select! {
             biased;

@@ -1,7 +1,7 @@
 //! How fast the network path to a client is, as the kernel's congestion control sees it, and waiting until little lies unsent on it.
 
 use std::io;
-use std::os::fd::AsRawFd as _;
+use std::os::fd::{AsFd as _, AsRawFd as _};
 use std::task::{Context, Poll, ready};
 
 use tokio::io::Interest;
@@ -18,17 +18,10 @@ pub(crate) struct Path {
 
 impl Path {
     /// `None` if the system does not tell. Costs a system call.
-    #[cfg(target_os = "linux")]
     pub(crate) fn of(socket: &TcpStream) -> Option<Path> {
-        let info = super::activity::tcp_info(socket)?;
-        let window_bytes = u64::from(info.tcpi_snd_cwnd) * u64::from(info.tcpi_snd_mss);
-        let bytes_per_second = window_bytes.saturating_mul(1_000_000).checked_div(info.tcpi_rtt.into())?;
-        Some(Path { window_bytes, bytes_per_second })
-    }
-
-    #[cfg(not(target_os = "linux"))]
-    pub(crate) fn of(_socket: &TcpStream) -> Option<Path> {
-        None
+        let info = mqtt_platform::tcp_info(socket.as_fd())?;
+        let bytes_per_second = info.window_bytes.saturating_mul(1_000_000).checked_div(info.round_trip_us)?;
+        Some(Path { window_bytes: info.window_bytes, bytes_per_second })
     }
 }
 

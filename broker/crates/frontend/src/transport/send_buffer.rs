@@ -1,5 +1,6 @@
 //! The kernel's send buffer of a TCP connection. It grows to megabytes for a client that does not read.
 
+use std::os::fd::AsFd as _;
 use std::time::Duration;
 
 use socket2::SockRef;
@@ -11,21 +12,13 @@ pub struct SendBuffer<'s>(pub(super) &'s TcpStream);
 impl SendBuffer<'_> {
     /// Bytes that are not sent yet, or not acknowledged by the peer.
     pub fn bytes(&self) -> usize {
-        use std::os::fd::AsRawFd as _;
-
-        let mut bytes: libc::c_int = 0;
-        // SAFETY: the socket is open, and the call writes one integer or fails.
-        unsafe { libc::ioctl(self.0.as_raw_fd(), libc::TIOCOUTQ, &raw mut bytes) };
-        usize::try_from(bytes).unwrap_or(0)
+        mqtt_platform::send_queue_bytes(self.0.as_fd()).unwrap_or(0)
     }
 
     /// The socket takes no more while so many bytes are unsent; 0 restores the system's default. Bytes in flight do not count, so
     /// this slows down no client that reads.
     pub fn limit_unsent(&self, bytes: u32) {
-        #[cfg(target_os = "linux")]
-        let _ = SockRef::from(self.0).set_tcp_notsent_lowat(bytes);
-        #[cfg(not(target_os = "linux"))]
-        let _ = bytes;
+        mqtt_platform::limit_unsent(self.0.as_fd(), bytes);
     }
 
     /// Makes closing the socket discard the buffer. Otherwise the kernel keeps it for minutes, for a peer that may read again.

@@ -28,14 +28,7 @@ pub(super) fn fetch<T>(value: &T) {
 /// Asks for huge pages for the allocation of `items`, if it is large. Random accesses would otherwise exceed the
 /// processor's cache of page addresses. To be called before the memory is used.
 pub(super) fn prefer_huge_pages<T>(items: &Vec<T>) {
-    let bytes = items.capacity() * mem::size_of::<T>();
-    #[cfg(target_os = "linux")]
-    if bytes >= HUGE_BYTES_MIN {
-        const PAGE: usize = 4096;
-        let start = (items.as_ptr() as usize).next_multiple_of(PAGE);
-        let end = (items.as_ptr() as usize + bytes) & !(PAGE - 1);
-        // SAFETY: these pages belong to the vector's allocation, and the advice does not change their content. An error
-        // is harmless: the kernel then has no huge pages.
-        unsafe { libc::madvise(start as *mut libc::c_void, end - start, libc::MADV_HUGEPAGE) };
+    if items.capacity() * mem::size_of::<T>() >= HUGE_BYTES_MIN {
+        mqtt_platform::prefer_huge_pages(items);
     }
 }

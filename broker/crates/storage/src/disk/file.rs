@@ -320,8 +320,7 @@ impl Files {
     /// Reads past the kernel's cache, where the file system can.
     fn read_from_disk(&mut self, file: FileName, length: usize) -> io::Result<Bytes> {
         let path = self.path(file);
-        let direct = OpenOptions::new().read(true).custom_flags(libc::O_DIRECT).open(&path);
-        let bytes = match direct.and_then(|opened| read_direct(&opened, length)) {
+        let bytes = match mqtt_platform::open_uncached(&path).and_then(|opened| read_direct(&opened, length)) {
             // In memory, for instance: there is no disk.
             Err(error) if error.kind() == io::ErrorKind::InvalidInput => Bytes::from(fs::read(&path)?),
             read => read?,

@@ -54,6 +54,7 @@ fn mapped(path: &std::path::Path) -> usize {
 }
 
 #[test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs Linux")]
 fn what_is_too_much_for_memory_is_in_files_that_go_with_it() {
     let directory = tempfile::tempdir().unwrap();
     let path = directory.path().join("data");
@@ -86,6 +87,7 @@ fn what_is_too_much_for_memory_is_in_files_that_go_with_it() {
 }
 
 #[test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs Linux")]
 fn a_file_goes_when_it_is_full_and_nothing_of_it_is_kept() {
     let directory = tempfile::tempdir().unwrap();
     on_files(async {

@@ -32,7 +32,7 @@ use crate::limits::{
 /// How long files that were read stay in use, so that a renewed certificate is used without a restart.
 const FILES_MS: u64 = 1_000;
 /// The priority of the thread, as of `nice`.
-const NICENESS: libc::c_int = 10;
+const NICENESS: i32 = 10;
 
 /// Streams of peers with a certificate of the cluster.
 pub(super) type Incoming = mpsc::Receiver<TlsStream<Socket>>;
@@ -54,8 +54,7 @@ impl Handshakes {
         std::thread::Builder::new()
             .name("peer-tls".into())
             .spawn(move || {
-                // SAFETY: no pointers are involved. On Linux, 0 is the calling thread. If it fails, the priority stays.
-                unsafe { libc::setpriority(libc::PRIO_PROCESS, 0, NICENESS) };
+                mqtt_platform::set_thread_niceness(NICENESS);
                 // An error says that the sender was dropped.
                 let _ = runtime.block_on(ended);
             })

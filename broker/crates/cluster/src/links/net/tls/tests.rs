@@ -213,6 +213,7 @@ fn k13_who_connects_without_a_certificate_keeps_no_peer_out() {
 }
 
 #[test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs Linux")]
 fn k13_an_address_that_connects_too_often_is_refused_until_the_next_second() {
     on_one_thread(async {
         let ([a, b], ca) = (directories(), Ca::new());
