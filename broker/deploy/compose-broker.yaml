@@ -5,8 +5,7 @@ listeners:
 auth:
   password_file: /run/credentials/users
 admin:
-  # To reach the console from outside the container: listen on 0.0.0.0, add a token_file and publish the port.
-  listen: 127.0.0.1:8080
+  listen: 0.0.0.0:8080
 cluster:
   listen: 0.0.0.0:7883
   peers: ["mqtt-1:7883", "mqtt-2:7883", "mqtt-3:7883"]

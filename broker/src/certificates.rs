@@ -72,7 +72,7 @@ impl Node {
             let one = one.trim_start_matches('[').trim_end_matches(']').to_owned();
             ensure!(
                 ServerName::try_from(one.as_str()).is_ok(),
-                "{text}: {one:?} is no DNS name or IP address; write NAME or NAME=HOST,HOST, without ports"
+                "{text}: {one:?} is not a DNS name or IP address; write NAME or NAME=HOST,HOST, without ports"
             );
             if !names.contains(&one) {
                 names.push(one);

@@ -15,6 +15,7 @@ pub use mqtt_ctl::flags::{
 #[doc(hidden)]
 pub use mqtt_ctl::flags::{EmqxUsers, ImportTarget, MosquittoConf, PresenceArguments, RebalanceArguments};
 use mqtt_ctl::{LocalBroker, host_and_port};
+use mqtt_runtime::credential_variables::{self, ADMIN_TOKEN};
 pub use passwd::{passwd, passwd_with};
 
 use crate::config::Config;
@@ -45,7 +46,7 @@ fn local_broker(config: Option<&Path>) -> Result<LocalBroker> {
     let Config { admin, listeners, .. } = Config::load(&Run { admin: listen, ..run })?;
     Ok(LocalBroker {
         admin: admin.as_ref().map(|admin| admin.listen),
-        token_file: admin.and_then(|admin| admin.token_file),
+        token_file: admin.and_then(|admin| admin.token_file).or_else(|| credential_variables::path(ADMIN_TOKEN)),
         listeners: listeners.into_iter().map(|listener| listener.url).collect(),
     })
 }

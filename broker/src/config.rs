@@ -6,6 +6,7 @@
 //! is used.
 
 mod additions;
+mod credentials;
 mod devices;
 mod error;
 pub mod file;
@@ -30,6 +31,7 @@ pub use mqtt_frontend::listener::settings::{
 };
 use mqtt_model::cluster_version::{ClusterVersion, ExactVersion};
 use mqtt_model::shared_subscription::Strategy;
+use mqtt_runtime::credential_variables::{self, ADMIN_TOKEN};
 use mqtt_runtime::{spans, yaml_limits};
 use mqtt_shard::QueuePolicy;
 use mqtt_shard::space::quota::Quotas;
@@ -270,7 +272,7 @@ impl Config {
         let replication = file.replication.unwrap_or_default();
         let limits = file.limits.unwrap_or_default();
         let auth = file.auth.unwrap_or_default();
-        let password_file = run.password_file.clone().or(auth.password_file);
+        let password_file = credentials::password_file(run.password_file.clone().or(auth.password_file))?;
         let jwt = login::issuers(auth.jwt.unwrap_or_default())?;
         let login_server = auth.http.map(login::server).transpose()?;
         let has_users = password_file.is_some() || !jwt.is_empty() || login_server.is_some();
@@ -534,19 +536,21 @@ fn admin(run: &Run, file: Option<file::Admin>) -> Result<Option<Admin>, ConfigEr
     let probe_listen = file.as_ref().and_then(|file| file.probe_listen.as_deref());
     let allow_anonymous =
         run.admin_allow_anonymous || file.as_ref().is_some_and(|file| file.allow_anonymous == Some(true));
-    if allow_anonymous && file.as_ref().is_some_and(|file| file.token_file.is_some() || file.read_token_file.is_some())
-    {
+    let token_file = credential_variables::path(ADMIN_TOKEN).or_else(|| file.as_ref()?.token_file.clone());
+    let read_token_file = file.as_ref().and_then(|file| file.read_token_file.clone());
+    if allow_anonymous && (token_file.is_some() || read_token_file.is_some()) {
         let key = if run.admin_allow_anonymous { "--admin-allow-anonymous" } else { "admin.allow_anonymous" };
-        let remedy = "it contradicts admin.token_file and admin.read_token_file; remove it, or them";
-        return Err(ConfigError::value(key, true, remedy));
+        let remedy =
+            format!("it contradicts admin.token_file and admin.read_token_file, and {ADMIN_TOKEN}; remove it, or them");
+        return Err(ConfigError::value(key, true, &remedy));
     }
     Ok(Some(Admin {
         listen,
         allow_anonymous,
         probe_listen: probe_listen.map(|text| listen::socket_address("admin.probe_listen", text)).transpose()?,
         open_metrics: file.as_ref().and_then(|file| file.open_metrics).unwrap_or(true),
-        read_token_file: file.as_ref().and_then(|file| file.read_token_file.clone()),
-        token_file: file.and_then(|file| file.token_file),
+        read_token_file,
+        token_file,
     }))
 }
 
@@ -657,9 +661,7 @@ fn strategy(file: Option<String>) -> Result<Strategy, ConfigError> {
 }
 
 fn host_name() -> String {
-    let name = std::fs::read_to_string("/proc/sys/kernel/hostname").unwrap_or_default();
-    let name = name.trim();
-    if name.is_empty() { "mqtt-broker".to_owned() } else { name.to_owned() }
+    Some(mqtt_platform::host_name()).filter(|name| !name.is_empty()).unwrap_or_else(|| "mqtt-broker".to_owned())
 }
 
 #[cfg(test)]

@@ -4,10 +4,17 @@
 use std::env;
 
 use clap::{ArgAction, Command};
+use mqtt_runtime::credential_variables::{ADMIN_TOKEN, PASSWORD, USER};
 
 const PREFIX: &str = "MQTT_BROKER_";
-/// The variables that belong to no flag. The second plants a bug in a build for tests.
-const OTHER_VARIABLES: [&str; 2] = ["MQTT_BROKER_LOG", "MQTT_BROKER_BREAK"];
+/// The variables that belong to no flag. The last plants a bug in a build for tests.
+const OTHER_VARIABLES: [&str; 5] = [USER, PASSWORD, ADMIN_TOKEN, "MQTT_BROKER_LOG", "MQTT_BROKER_BREAK"];
+/// They follow the flags in `--help`.
+pub(crate) const HELP: &str = "\
+Variables without a flag:
+  MQTT_BROKER_USER, MQTT_BROKER_PASSWORD  One user, instead of a password file
+  MQTT_BROKER_ADMIN_TOKEN                 The token of the admin API and the console, instead of admin.token_file
+  MQTT_BROKER_LOG                         The log filter, such as `debug`";
 
 /// Unsets variables that are empty: compose files write `NAME=${OTHER}` and mean an unset variable.
 pub(crate) fn forget_empty_variables() {

@@ -28,7 +28,8 @@ static ALLOCATOR: tikv_jemallocator::Jemalloc = tikv_jemallocator::Jemalloc;
 /// What was freed goes back to the system also when the thread that used it is idle.
 // SAFETY: the name is the allocator's own, and it reads a string that ends with 0 from here.
 #[unsafe(export_name = "_rjem_malloc_conf")]
-pub static ALLOCATOR_OPTIONS: &std::ffi::CStr = c"background_thread:true";
+pub static ALLOCATOR_OPTIONS: &std::ffi::CStr =
+    if mqtt_platform::HAS_ALLOCATOR_THREADS { c"background_thread:true" } else { c"" };
 
 fn main() -> ExitCode {
     // First of all, since SIGTERM may arrive at any time, and the first process of a container ignores it without a
@@ -62,7 +63,7 @@ fn main() -> ExitCode {
 }
 
 fn parse_arguments() -> (Cli, PasswdOptions) {
-    let mut command = Cli::command().version(version()).arg(default_listener::flag());
+    let mut command = Cli::command().version(version()).arg(default_listener::flag()).after_help(environment::HELP);
     let matches = command.get_matches_mut();
     let mut cli = Cli::from_arg_matches(&matches).unwrap_or_else(|error| error.format(&mut command).exit());
     default_listener::apply(&matches, &mut cli.run);

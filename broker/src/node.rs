@@ -177,6 +177,7 @@ pub async fn start(config: Config, run: Run, set_log_filter: Option<SetLogFilter
     }
     let (admin, tokens) = admin.map_or_else(Default::default, |(bound, tokens)| (Some(bound), tokens));
     let tokens = Arc::new(tokens);
+    let console = config.admin.as_ref().map(|admin| mqtt_ctl::reachable(admin.listen));
     let open_metrics = config.admin.as_ref().is_some_and(|admin| admin.open_metrics);
     let allow_anonymous = config.admin.as_ref().is_some_and(|admin| admin.allow_anonymous);
     let (reload, requests) = mpsc::channel(1);
@@ -230,6 +231,9 @@ pub async fn start(config: Config, run: Run, set_log_filter: Option<SetLogFilter
         limits: Box::new(move || auth.limits()),
     };
     tokio::spawn(mqtt_admin::serve(admin, state));
+    if let Some(address) = console {
+        tracing::info!("the console is at http://{address}/");
+    }
     Ok(Node { cluster, ended, restore_failed, _reload: reload, sending })
 }
 

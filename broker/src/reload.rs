@@ -25,6 +25,7 @@ pub use mqtt_admin_api::settings::Report;
 use mqtt_auth::{Acl, Issuer, IssuerSettings, KeySet, KeySource, Passwords, Policy, Warning, login_server};
 use mqtt_frontend::listener::ListenerState;
 use mqtt_runtime::bounded_file;
+use mqtt_runtime::credential_variables::read_admin_token;
 use mqtt_runtime::limits::REVOCATION_FILES_MAX;
 use mqtt_storage::Place;
 use tokio::sync::{mpsc, watch};
@@ -36,7 +37,7 @@ pub(crate) use self::passwords::at_start as passwords_at_start;
 use self::text::Text;
 use crate::config::flags::Run;
 use crate::config::{Admin, Config, Listen, ListenTls};
-use crate::limits::{ClientLimits, TOKEN_KEYS_BYTES_MAX, VALUE_FILE_BYTES_MAX};
+use crate::limits::{ClientLimits, TOKEN_KEYS_BYTES_MAX};
 
 /// Interval at which files are checked. A changed file is read when it looks the same twice, so that a file is not read
 /// while it is being written.
@@ -560,7 +561,7 @@ fn read_token(key: &'static str, path: &Path) -> Result<String> {
     let name = path.display();
     let text = match path.is_dir() {
         true => text::read(path).context(key)?,
-        false => bounded_file::read_to_string(path, VALUE_FILE_BYTES_MAX).with_context(|| format!("{key}: {name}"))?,
+        false => read_admin_token(path).with_context(|| format!("{key}: {name}"))?,
     };
     let token = text.trim().to_owned();
     anyhow::ensure!(!token.is_empty(), "{key}: {name}: is empty; write a token into it");

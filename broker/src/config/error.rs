@@ -94,7 +94,7 @@ impl ConfigError {
             }
         } else if said.starts_with("invalid type") {
             // The parser quotes the whole text, and this may be the wrong file, with secrets in it.
-            what = "this is no configuration, which has lines like `listeners:`; check --config".to_owned();
+            what = "this is not a configuration, which has lines like `listeners:`; check --config".to_owned();
         } else if said.contains("missing field `") {
             what.push_str("; add it");
         }

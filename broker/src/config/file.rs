@@ -95,7 +95,7 @@ pub struct File {
     /// Persistent sessions.
     #[doc(hidden)]
     pub sessions: Option<Sessions>,
-    /// The retained state of each client on `$SYS/presence/CLIENT_ID`. It needs cluster version 5, and the same settings on every node.
+    /// The retained state of each client on `$SYS/presence/CLIENT_ID`. It needs the same settings on every node.
     #[doc(hidden)]
     pub presence: Option<Presence>,
     /// Queues of persistent sessions, of the cluster that this node bootstraps. `PUT /api/v1/queues` of the admin API changes them
@@ -163,7 +163,7 @@ pub struct Storage {
 #[serde(deny_unknown_fields)]
 pub struct Sessions {
     /// A session ends, with its subscriptions and its queue, when its client has been away for this long, whatever expiry the client has
-    /// asked for and also in MQTT 3.1.1. 0 is no limit. It needs cluster version 5, and the same value on every node.
+    /// asked for and also in MQTT 3.1.1. 0 is no limit. It needs the same value on every node.
     /// Default: `0`.
     /// Range: 0 to 4294967295.
     /// Reload: yes.
@@ -499,11 +499,11 @@ pub struct Queues {
     /// Default: `drop_oldest`.
     pub overflow: Option<Overflow>,
     /// Messages in one queue. With `drop_oldest`, messages that may be in flight to a connected client do not count.
-    /// Default: what the disk holds; before cluster version 4, 100000.
+    /// Default: what the disk holds.
     /// Range: 1 to 1000000000000000.
     pub messages_max: Option<u64>,
     /// Size of those messages together, with topics, properties and 64 bytes for each.
-    /// Default: what the disk holds; before cluster version 4, 67108864.
+    /// Default: what the disk holds.
     /// Range: 1 to 1000000000000000.
     pub bytes_max: Option<u64>,
     /// Up to 32 classes of sessions with other limits, by user or client id. The first class that matches a session applies.

@@ -163,7 +163,7 @@ fn an_unknown_key_is_named_with_its_place_and_the_nearest() {
 fn a_file_of_secrets_that_is_taken_for_the_configuration_is_not_quoted() {
     for secret in ["s3cr3t-token\n", "ann:$argon2id$s3cr3t\nbob:$argon2id$s3cr3t\n", "4711471147\n"] {
         let said = load(secret).map(drop).unwrap_err();
-        assert!(said.contains("no configuration") && !said.contains("s3cr3t") && !said.contains("4711"), "{said}");
+        assert!(said.contains("not a configuration") && !said.contains("s3cr3t") && !said.contains("4711"), "{said}");
     }
 }
 

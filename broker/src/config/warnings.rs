@@ -10,6 +10,7 @@ impl Config {
     /// Warnings about settings that are valid but may surprise.
     pub fn warnings(&self) -> Vec<String> {
         let mut warnings: Vec<String> = self.admin.iter().filter_map(of_admin).collect();
+        warnings.extend(super::credentials::warning(self));
         warnings.extend(self.listeners.iter().filter_map(of_listener));
         warnings.extend(self.cluster.iter().filter_map(of_peers));
         warnings.extend(of_raised_limits(&self.limits));

@@ -1,10 +1,11 @@
 //! Reads the two password files. Different people may write them, so each is reloaded although the other is invalid.
 
 use std::path::Path;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
 use anyhow::{Context as _, Result, anyhow, ensure};
-use mqtt_auth::{PasswordError, Passwords};
+use mqtt_auth::{PasswordError, Passwords, hash_password};
+use mqtt_runtime::credential_variables::{self as variables, PASSWORD, USER};
 
 use super::{Report, log_warnings, note, text};
 use crate::config::Config;
@@ -41,6 +42,9 @@ pub(super) fn reload(config: &Config, before: Option<&Arc<Passwords>>, report: &
 
 /// Reads a file or a folder, which is to replace `before`.
 pub(super) fn read(path: &Path, before: Option<&Passwords>) -> Result<Arc<Passwords>> {
+    if variables::is_path_of(USER, path) {
+        return of_variables();
+    }
     let text = text::read_parts(path)?;
     let in_its_file = |error: PasswordError| {
         anyhow!("{}: {}; write it with `mqtt-broker passwd`", text.place(error.line), error.what)
@@ -51,6 +55,17 @@ pub(super) fn read(path: &Path, before: Option<&Passwords>) -> Result<Arc<Passwo
         passwords.check_complete(before).map_err(in_its_file)?;
     }
     Ok(Arc::new(passwords))
+}
+
+/// The user of the environment variables. They never change, and a new salt would look like a new password.
+fn of_variables() -> Result<Arc<Passwords>> {
+    static HASHED: OnceLock<Arc<Passwords>> = OnceLock::new();
+    if let Some(passwords) = HASHED.get() {
+        return Ok(passwords.clone());
+    }
+    let lines = hash_password(&variables::value(USER)?, variables::value(PASSWORD)?.as_bytes(), false).context(USER)?;
+    let passwords = Passwords::parse(&lines).map_err(|error| anyhow!("{USER}: {}", error.what))?;
+    Ok(HASHED.get_or_init(|| Arc::new(passwords)).clone())
 }
 
 fn combine(users: Arc<Passwords>, devices: Option<Arc<Passwords>>) -> Arc<Passwords> {

@@ -41,7 +41,7 @@ fn files_are_added_and_never_overwritten() {
 fn what_cannot_be_made_is_named() {
     let shell = with_node();
     for (nodes, words) in
-        [("ca", "authority"), ("../x", "no DNS name"), ("b=h:7883", "without ports"), ("b b", "twice")]
+        [("ca", "authority"), ("../x", "not a DNS name"), ("b=h:7883", "without ports"), ("b b", "twice")]
     {
         shell.fails(&format!("{MAKE} {nodes}"), words);
     }

@@ -4,6 +4,7 @@
 use std::fs;
 
 use mqtt_test_support::broker::free_address;
+use mqtt_test_support::servers::{Postgres, Server as _};
 use serde_yaml::Value;
 
 use crate::deployment::shell::Shell;
@@ -11,6 +12,7 @@ use crate::deployment::shell::Shell;
 const PAGE: &str = include_str!("../../../docs/src/operating/without-kubernetes.md");
 const UNIT: &str = include_str!("../../deploy/mqtt-broker.service");
 const COMPOSE: &str = include_str!("../../deploy/compose.yaml");
+const BRIDGE: &str = include_str!("../../deploy/compose-bridge.yaml");
 
 /// The code block of the page that has these words.
 fn block(words: &str) -> &'static str {
@@ -79,8 +81,8 @@ fn three_machines_that_follow_the_page_pass_a_message() {
 }
 
 #[test]
-#[ignore = "e2e/test processes"]
-fn the_services_of_the_compose_file_pass_a_message() {
+#[ignore = "e2e/test databases"]
+fn the_services_of_the_compose_file_pass_a_message_into_a_table() {
     let (mut shell, network) = (Shell::new(), Network::new());
     let mut compose: Value = serde_yaml::from_str(COMPOSE).unwrap();
     compose.apply_merge().unwrap();
@@ -120,9 +122,34 @@ fn the_services_of_the_compose_file_pass_a_message() {
         assert_eq!(shell.run(&format!("{command} --check-config")), "the configuration is valid\n");
         shell.start(&command);
     }
+    let first = &compose["services"]["mqtt-1"];
+    let check = texts(&first["healthcheck"]["test"])[1..].join(" ");
+    let check = check.replace(first["configs"][0]["target"].as_str().unwrap(), "1.yaml");
+    shell.run("echo 'export MQTT_BROKER_ADMIN_TOKEN=$MQTT_ADMIN_TOKEN' >token.sh");
+    shell.until(&format!(". token.sh; MQTT_BROKER_ADVERTISE=mqtt-1:7883 {check}"));
     let status = block("compose up").lines().find_map(|line| line.strip_prefix("docker compose exec mqtt-1 ")).unwrap();
     let clients: Vec<&str> = block("mosquitto_pub").lines().filter(|line| line.starts_with("mosquitto")).collect();
+    let status = &format!(". token.sh; {status}");
     until_all_run(&shell, &network.on(1, status));
     let said = shell.until(&network.on(1, &format!("{status}\n{}", clients.join("\n"))));
     assert!(said.contains("mqtt-1") && said.ends_with("world\n"), "{said}");
+
+    let declare = texts(&compose["services"]["queue"]["command"]).join(" ");
+    shell.run(&network.on(1, &format!(". token.sh; mqtt-broker {declare}")));
+    let database = Postgres::start();
+    let url = Postgres::url(database.address());
+    let config =
+        (1..=3).fold(BRIDGE.to_owned(), |text, at| text.replace(&format!("mqtt-{at}"), &format!("10.0.0.{at}")));
+    let config = network.on(1, &config).replace("/run/secrets/", "");
+    let config = config.replace("postgres://postgres@postgres/postgres\n    passwordFile: password", &url);
+    fs::write(shell.path("bridge.yaml"), config).unwrap();
+    shell.run("echo $MQTT_PASSWORD >password");
+    let bridge = &compose["services"]["bridge"];
+    let command =
+        |words: &[String]| words.join(" ").replace(bridge["configs"][0]["target"].as_str().unwrap(), "bridge.yaml");
+    shell.start(&command(&texts(&bridge["entrypoint"])));
+    let publish = block("--profile bridge").lines().find(|line| line.starts_with("mosquitto_pub")).unwrap();
+    shell.run(&network.on(1, &format!("{publish} -h 10.0.0.1")));
+    shell.until(&format!("psql '{url}' -c 'SELECT topic FROM readings' | grep plant/oven"));
+    shell.run(&command(&texts(&bridge["healthcheck"]["test"])[1..]));
 }

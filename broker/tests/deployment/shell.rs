@@ -1,7 +1,7 @@
 //! A folder in which commands are typed, with the broker on the `PATH`.
 
 use std::fs;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 use std::time::{Duration, Instant};
 
@@ -33,8 +33,10 @@ impl Shell {
         let programs = broker.parent().unwrap();
         let mut command = Command::new("bash");
         command.args(["-euc", script]).current_dir(self.folder.path()).stdin(Stdio::null());
-        command.env("PATH", format!("{}:{}", programs.display(), std::env::var("PATH").unwrap()));
-        command.env("MQTT_PASSWORD", "secret").env("MQTT_BROKER_WORKERS", "1");
+        // An optimised broker has no bridge beside it.
+        let others = Path::new(env!("CARGO_BIN_EXE_mqtt-broker")).parent().unwrap();
+        command.env("PATH", format!("{}:{}:{}", programs.display(), others.display(), std::env::var("PATH").unwrap()));
+        command.env("MQTT_PASSWORD", "secret").env("MQTT_ADMIN_TOKEN", "token").env("MQTT_BROKER_WORKERS", "1");
         command
     }
 

@@ -1,5 +1,7 @@
 //! A broker that is configured by environment variables, as in a container.
 
+use mqtt_test_support::broker::free_address;
+
 use crate::deployment::shell::Shell;
 
 /// The command of the image, as a check.
@@ -37,4 +39,36 @@ fn a_mistyped_variable_gets_a_warning_and_those_of_kubernetes_get_none() {
     let said = Shell::new().run(&format!("{injected} MQTT_BROKER_DATADIR=secret mqtt-broker --check-config 2>&1"));
     let warning = r#""MQTT_BROKER_DATADIR" is unknown, and is ignored; the nearest known one is MQTT_BROKER_DATA_DIR"#;
     assert!(said.contains(warning) && said.matches("is unknown").count() == 1 && !said.contains("secret"), "{said}");
+}
+
+#[test]
+#[ignore = "e2e/test processes"]
+fn variables_alone_give_a_user_and_a_console_behind_a_token() {
+    let (mut shell, mqtt, admin) = (Shell::new(), free_address(), free_address());
+    let credentials = "MQTT_BROKER_USER=alice MQTT_BROKER_PASSWORD='se cret' MQTT_BROKER_ADMIN_TOKEN=t0ken";
+    shell.start(&format!("{credentials} MQTT_BROKER_LISTEN=mqtt://{mqtt} MQTT_BROKER_ADMIN={admin} mqtt-broker"));
+    let publish = format!("mosquitto_pub -p {} -q 1 -t a -m b", mqtt.port());
+    shell.until(&format!("{publish} -u alice -P 'se cret'"));
+    shell.fails(&publish, "not authorised");
+    shell.fails(&format!("{publish} -u alice -P secret"), "Connection Refused");
+    let ctl = format!("mqtt-broker ctl --admin {admin}");
+    shell.fails(&format!("{ctl} status"), "MQTT_BROKER_ADMIN_TOKEN");
+    shell.fails(&format!("MQTT_BROKER_ADMIN_TOKEN=other {ctl} status"), "is wrong");
+    let reloaded = shell.run(&format!("curl -fsS -X POST -H 'Authorization: Bearer t0ken' {admin}/api/v1/reload"));
+    shell.run(&format!("MQTT_BROKER_ADMIN_TOKEN=t0ken {ctl} status; {publish} -u alice -P 'se cret'"));
+    let log = shell.read("log");
+    assert!(log.contains(&format!("the console is at http://{admin}/")), "{log}");
+    assert!(!["se cret", "t0ken", "is unknown", "ERROR"].iter().any(|word| log.contains(word)), "{reloaded}\n{log}");
+}
+
+#[test]
+#[ignore = "e2e/test processes"]
+fn credentials_that_are_incomplete_or_contradict_a_setting_stop_the_start() {
+    let (shell, check) = (Shell::new(), "mqtt-broker --check-config");
+    shell.fails(&format!("MQTT_BROKER_USER=alice MQTT_BROKER_PASSWORD= {check}"), "set both");
+    shell.fails(&format!("MQTT_BROKER_USER=a:b MQTT_BROKER_PASSWORD=c {check}"), "MQTT_BROKER_USER");
+    shell.fails(&format!("MQTT_BROKER_USER=a MQTT_BROKER_PASSWORD=b {check} --password-file users"), "contradicts");
+    let with_token = format!("MQTT_BROKER_ADMIN_TOKEN=t {check}");
+    shell.fails(&format!("{with_token} --admin 127.0.0.1:1 --admin-allow-anonymous"), "contradicts");
+    assert!(shell.run(&with_token).contains("there is no admin server"));
 }

@@ -8,9 +8,9 @@ use bytes::Bytes;
 use hyper::StatusCode;
 use mqtt_admin_api::limits::{ADMIN_PAGE_MAX, ANSWER_BYTES_MAX};
 use mqtt_admin_api::{Client, Error, Page, Request, Verbatim};
-use mqtt_runtime::limits::VALUE_FILE_BYTES_MAX;
+use mqtt_runtime::credential_variables::{ADMIN_TOKEN, read_admin_token};
+use mqtt_runtime::note;
 use mqtt_runtime::terminal::printable;
-use mqtt_runtime::{bounded_file, note};
 use serde::de::DeserializeOwned;
 use serde_json::json;
 
@@ -89,9 +89,7 @@ impl AdminClient {
     }
 
     fn client(&self) -> Result<Client> {
-        let read = |path: &PathBuf| {
-            bounded_file::read_to_string(path, VALUE_FILE_BYTES_MAX).with_context(|| path.display().to_string())
-        };
+        let read = |path: &PathBuf| read_admin_token(path).with_context(|| path.display().to_string());
         let token = self.token_file.as_ref().map(read).transpose()?;
         let client = Client::new(self.address, token.map(|token| token.trim().to_owned()));
         Ok(Client { answer_bytes_max: self.answer_bytes_max, ..client })
@@ -101,7 +99,8 @@ impl AdminClient {
         let (address, Some(status)) = (self.address, error.status()) else { return error.into() };
         let what = match (status, &self.token_file) {
             (StatusCode::UNAUTHORIZED, None) => format!(
-                "the broker at {address} needs the token of its admin.token_file; give --token-file, or its configuration with --config"
+                "the broker at {address} needs the token of its admin.token_file; give --token-file, or its configuration with --config, \
+                 or set {ADMIN_TOKEN}"
             ),
             (StatusCode::UNAUTHORIZED, Some(file)) => format!(
                 "the token in {} is wrong for the broker at {address}; give --token-file with that of its admin.token_file",

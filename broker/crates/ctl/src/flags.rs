@@ -47,10 +47,10 @@ pub struct AdminAccess {
     #[arg(long, global = true, value_name = "FILE", env = "MQTT_BROKER_CONFIG")]
     pub config: Option<PathBuf>,
     /// Address of an admin API, with or without http://; a name stands for all of its addresses. Repeat it to ask several brokers [default: that of the
-    /// configuration]
+    /// configuration, or without one 127.0.0.1:2883]
     #[arg(long, global = true, value_name = "HOST:PORT", env = "MQTT_BROKER_ADMIN", value_delimiter = ',')]
     pub admin: Vec<String>,
-    /// File with the token of the admin API [default: that of the configuration]
+    /// File with the token of the admin API [default: the token in MQTT_BROKER_ADMIN_TOKEN, or that of the configuration]
     #[arg(long, global = true, value_name = "FILE")]
     pub token_file: Option<PathBuf>,
 }

@@ -1,12 +1,15 @@
 //! Where the brokers are: at the addresses of the flags, or else where the configuration of this machine's broker says.
 
-use std::net::{SocketAddr, ToSocketAddrs as _};
+use std::net::{IpAddr, Ipv4Addr, SocketAddr, ToSocketAddrs as _};
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context as _, Result, ensure};
 
 use crate::admin_client::AdminClient;
 use crate::flags::AdminAccess;
+
+/// Where a command without flags, variables or a configuration asks: the broker of the README, or the first node of `mqtt-broker local`.
+const ADMIN_DEFAULT: SocketAddr = SocketAddr::new(IpAddr::V4(Ipv4Addr::LOCALHOST), 2883);
 
 /// What a command needs from the configuration of the broker that runs beside it.
 pub struct LocalBroker {
@@ -39,7 +42,10 @@ impl Locator {
             addresses.extend(host_and_port(name).to_socket_addrs().with_context(wrong)?);
         }
         if addresses.is_empty() {
-            addresses.push(local.admin.context("the configuration has no admin.listen: give --config or --admin")?);
+            let default = self.access.config.is_none().then_some(ADMIN_DEFAULT);
+            addresses.push(
+                local.admin.or(default).context("the configuration has no admin.listen: give --config or --admin")?,
+            );
         }
         addresses.sort();
         addresses.dedup();

@@ -4,6 +4,7 @@
 
 pub mod bounded_file;
 pub mod clock;
+pub mod credential_variables;
 pub mod descriptors;
 pub mod event_loop;
 pub mod latency;

@@ -90,7 +90,7 @@ impl PeerCertificate {
         let ca = ca_file.display();
         faults.extend(self.refusals(ca_file, valid)?.into_iter().find_map(|error| match error {
             Error::InvalidCertificate(CertificateError::UnknownIssuer | CertificateError::BadSignature) => Some(format!(
-                "its issuer {:?} is no authority of {ca}, or has another key: have that authority sign it, add the issuer to {ca}, \
+                "its issuer {:?} is not an authority of {ca}, or has another key: have that authority sign it, add the issuer to {ca}, \
                  or append the intermediate certificates to the node's",
                 parsed.issuer().to_string()
             )),

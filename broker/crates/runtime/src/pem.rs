@@ -58,7 +58,7 @@ pub fn authorities(path: &Path) -> Result<RootCertStore> {
 pub fn roots(certificates: &[CertificateDer<'_>], path: &Path) -> Result<RootCertStore> {
     let mut roots = RootCertStore::empty();
     for certificate in certificates {
-        roots.add(certificate.clone()).with_context(|| format!("{} is no CA certificate", path.display()))?;
+        roots.add(certificate.clone()).with_context(|| format!("{} is not a CA certificate", path.display()))?;
     }
     Ok(roots)
 }
