@@ -1,8 +1,9 @@
 //! The demo: installs the operator and three brokers, kills a broker, scales from three brokers to five and back, lets a back end be
-//! away, and checks that no acknowledged message is lost.
+//! away, has a bridge read a message queue, and checks that no acknowledged message is lost.
 //!
 //! The same demo also runs as a test. Each step has a time limit, and a failure names the step.
 
+mod bridge;
 pub mod processes;
 pub mod programs;
 pub mod requirements;
@@ -119,6 +120,7 @@ pub async fn tell(cluster: &Cluster, load: fn(&str) -> Load, progress: &mut Prog
     let scaled = judge(progress, "3 to 5 to 3", pair.settle().await?, ledger).await?;
 
     back_end_is_away(&endpoint, progress).await?;
+    bridge::as_resource(cluster, &endpoint, progress).await?;
     Ok(vec![killed, scaled])
 }
 
@@ -178,8 +180,12 @@ impl Pair {
 
     /// Waits until the subscriber has received this many more messages.
     async fn more(&mut self, messages: usize) -> Result<()> {
-        let Some((_, subscriber)) = &mut self.0 else { return Ok(()) };
-        subscriber.has_received(subscriber.received() + messages, TRAFFIC_DEADLINE).await
+        let Some((publisher, subscriber)) = &mut self.0 else { return Ok(()) };
+        let count = subscriber.received() + messages;
+        tokio::select! {
+            received = subscriber.has_received(count, TRAFFIC_DEADLINE) => received,
+            failed = publisher.keep_running() => failed,
+        }
     }
 
     /// Ends the publisher and waits for all messages; returns the numbers of acknowledged and received messages.

@@ -84,9 +84,9 @@ async fn run(arguments: Demo) -> Result<()> {
         }
     }
     let outcome = unless_interrupted(async {
-        progress.step("The broker, compiled");
-        let programs = programs::compile(&[programs::BROKER]).await?;
-        processes::tell(&programs.join(programs::BROKER), &mut progress).await
+        progress.step("The broker and the bridge, compiled");
+        let programs = programs::compile(&[programs::BROKER, programs::BRIDGE]).await?;
+        processes::tell(&programs, &mut progress).await
     })
     .await?;
     summarise(&[outcome], progress.finish());

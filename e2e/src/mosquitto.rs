@@ -19,6 +19,8 @@ use crate::wait;
 const LIFE: Duration = Duration::from_secs(86_400);
 /// Interval of a publisher's messages.
 const PACE: Duration = Duration::from_millis(20);
+const RESTART_INTERVAL: Duration = Duration::from_millis(250);
+const CONNECT_DEADLINE: Duration = Duration::from_secs(15);
 
 /// Reason codes from here on report an error.
 const REFUSALS: u8 = 0x80;
@@ -34,7 +36,10 @@ struct Diary {
     verdicts: Vec<u8>,
     /// The program's message about the end of its connection.
     lost: Option<String>,
+    /// The number of the next message.
     sent: u64,
+    /// The number of the first message of the running publisher, whose packet ids begin at 1.
+    first: u64,
     last_line: String,
 }
 
@@ -53,7 +58,7 @@ impl Client {
     /// which `mosquitto_sub` ends with MQTT 5.0; so it uses 3.1.1 and reconnects.
     pub async fn subscriber(cluster: &Cluster, service: &Endpoint, id: &str, topic: &str) -> Result<Self> {
         let program = mosquitto(cluster, "mosquitto_sub", service, id, topic).args(["-c"]);
-        let client = Self::start(match cluster.is_local() {
+        let mut client = Self::start(match cluster.is_local() {
             true => program.args(["-V", "mqttv5", "-x", "3600"]),
             false => program.args(["-V", "mqttv311"]),
         })?;
@@ -63,7 +68,7 @@ impl Client {
 
     /// Starts `mosquitto_pub -l` (MQTT 3.1.1) and waits until it is connected; it sends nothing yet.
     pub async fn publisher(cluster: &Cluster, service: &Endpoint, id: &str, topic: &str) -> Result<Self> {
-        let client =
+        let mut client =
             Self::start(mosquitto(cluster, "mosquitto_pub", service, id, topic).args(["-V", "mqttv311", "-l"]))?;
         client.wait("mosquitto_pub connected", |diary| diary.connected).await?;
         Ok(client)
@@ -72,7 +77,7 @@ impl Client {
     /// Starts `mosquitto_pub -l -r` (MQTT 5.0) for [`Client::say`], and waits until it is connected.
     pub async fn speaker(cluster: &Cluster, service: &Endpoint, id: &str, topic: &str) -> Result<Self> {
         let program = mosquitto(cluster, "mosquitto_pub", service, id, topic);
-        let client = Self::start(program.args(["-V", "mqttv5", "-r", "-l"]))?;
+        let mut client = Self::start(program.args(["-V", "mqttv5", "-r", "-l"]))?;
         client.wait("mosquitto_pub connected", |diary| diary.connected).await?;
         Ok(client)
     }
@@ -120,13 +125,10 @@ impl Client {
         self.read(|diary| diary.received.len())
     }
 
-    /// Waits until a subscriber has received this many messages. `mosquitto_sub` exits at any refused CONNECT, also at
-    /// "Server unavailable" during a failover; it is then started again, and resumes its session.
+    /// Waits until a subscriber has received this many messages.
     pub async fn has_received(&mut self, count: usize, deadline: Duration) -> Result<()> {
         let mut look = || {
-            if self.child.try_wait()?.is_some() {
-                (self.child, self.readers) = spawn(&mut self.program, &self.diary)?;
-            }
+            self.restart_if_ended()?;
             let now = self.received();
             Ok(wait::seen(now >= count, || {
                 format!("{now}, and its last line is '{}'", self.read(|diary| diary.last_line.clone()))
@@ -136,9 +138,36 @@ impl Client {
             .await
     }
 
+    /// Starts a publisher again whenever it ends; returns only if that fails.
+    pub async fn keep_running(&mut self) -> Result<()> {
+        loop {
+            self.restart_if_ended()?;
+            tokio::time::sleep(RESTART_INTERVAL).await;
+        }
+    }
+
+    /// Both programs exit at any refused CONNECT, also at "Server unavailable" during a failover. A new subscriber resumes the session, and
+    /// a new publisher begins with the first message that was not acknowledged.
+    fn restart_if_ended(&mut self) -> Result<()> {
+        if self.child.try_wait()?.is_none() || !self.readers.iter().all(JoinHandle::is_finished) {
+            return Ok(());
+        }
+        let writer = self.writer.take().inspect(JoinHandle::abort);
+        {
+            let mut diary = self.diary.lock().unwrap_or_else(PoisonError::into_inner);
+            diary.first = (diary.first..).find(|number| !diary.acknowledged.contains(number)).unwrap_or_default();
+            diary.lost = None;
+        }
+        (self.child, self.readers) = spawn(&mut self.program, &self.diary)?;
+        writer.map_or(Ok(()), |_| self.publish())
+    }
+
     /// Ends a publisher's input and waits until all messages are acknowledged and the program has ended; returns their
     /// number.
     pub async fn finish(mut self, deadline: Duration) -> Result<usize> {
+        let sent = self.read(|diary| diary.sent) as usize;
+        self.wait_within("mosquitto_pub has its acknowledgements", deadline, |diary| diary.acknowledged.len() >= sent)
+            .await?;
         if let Some(writer) = self.writer.take() {
             writer.abort();
             // Dropping the task closes the pipe.
@@ -165,11 +194,16 @@ impl Client {
         Ok(Self { program, child, diary, readers, writer: None })
     }
 
-    async fn wait(&self, what: &str, holds: impl Fn(&Diary) -> bool) -> Result<()> {
-        wait::until(what, Duration::from_secs(15), async || {
+    async fn wait(&mut self, what: &str, holds: impl Fn(&Diary) -> bool) -> Result<()> {
+        self.wait_within(what, CONNECT_DEADLINE, holds).await
+    }
+
+    async fn wait_within(&mut self, what: &str, deadline: Duration, holds: impl Fn(&Diary) -> bool) -> Result<()> {
+        let mut look = || {
+            self.restart_if_ended()?;
             Ok(self.read(|diary| wait::seen(holds(diary), || format!("its last line is '{}'", diary.last_line))))
-        })
-        .await
+        };
+        wait::until(what, deadline, || std::future::ready(look())).await
     }
 
     fn read<T>(&self, look: impl FnOnce(&Diary) -> T) -> T {
@@ -199,7 +233,8 @@ async fn read_lines(output: impl AsyncRead + Unpin, diary: Arc<Mutex<Diary>>) {
 }
 
 async fn write_lines(mut input: ChildStdin, diary: Arc<Mutex<Diary>>) {
-    for number in 0_u64.. {
+    let first = diary.lock().unwrap_or_else(PoisonError::into_inner).first;
+    for number in first.. {
         if input.write_all(format!("message {number}\n").as_bytes()).await.is_err() {
             return;
         }
@@ -222,7 +257,7 @@ impl Diary {
             let verdict = number("RC:").and_then(|code| u8::try_from(code).ok()).unwrap_or(0);
             self.verdicts.push(verdict);
             if verdict < REFUSALS {
-                self.acknowledged.extend(number("Mid: "));
+                self.acknowledged.extend(number("Mid: ").map(|id| self.first + id.saturating_sub(1)));
             }
         }
         self.connected |= line.contains("received CONNACK (0)");
@@ -237,6 +272,25 @@ impl Diary {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[tokio::test]
+    async fn a_publisher_that_was_refused_goes_on_with_the_first_unacknowledged_message() {
+        let folder = tempfile::tempdir().unwrap();
+        // It is refused at once, then after two of three messages, and then no more.
+        let script = r#"cd "$0"; echo >>starts; start=$(wc -l <starts); [ $start != 1 ] || exit 3
+            echo 'received CONNACK (0)'; id=0
+            while read -r line; do
+                id=$((id + 1)); [ $start$id != 23 ] || exit 3
+                echo "$line" >>taken; echo "received PUBACK (Mid: $id, RC:0)"
+            done"#;
+        let mut client = Client::start(Program::new("sh").args(["-c", script]).args([folder.path()])).unwrap();
+        client.wait("connected", |diary| diary.connected).await.unwrap();
+        client.publish().unwrap();
+        client.wait("five are acknowledged", |diary| diary.acknowledged.len() >= 5).await.unwrap();
+        let count = client.finish(CONNECT_DEADLINE).await.unwrap();
+        let taken = std::fs::read_to_string(folder.path().join("taken")).unwrap();
+        assert_eq!(taken, String::from_iter((0..count).map(|number| format!("message {number}\n"))));
+    }
 
     #[test]
     fn the_debug_output_is_understood() {

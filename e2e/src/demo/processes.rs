@@ -26,8 +26,9 @@ const PEER_OFFSET: u16 = 2000;
 const FIRST_PORTS: std::ops::Range<u16> = 21_000..21_900;
 const METRICS_DEADLINE: Duration = Duration::from_secs(2);
 
-/// Runs the demo with this broker program. Nothing of it is left afterwards.
-pub async fn tell(program: &Path, progress: &mut Progress) -> Result<Outcome> {
+/// Runs the demo with the programs in this folder. Nothing of it is left afterwards.
+pub async fn tell(programs: &Path, progress: &mut Progress) -> Result<Outcome> {
+    let program = &programs.join(super::programs::BROKER);
     progress.step("Three brokers that are one, as processes of this machine");
     let folder = tempfile::tempdir().context("making a folder for the brokers' data")?;
     let port = free_ports()?;
@@ -56,10 +57,13 @@ pub async fn tell(program: &Path, progress: &mut Progress) -> Result<Outcome> {
     running[0] = nodes[0].start()?;
     replicated(&nodes, RECOVERY_DEADLINE).await?;
     progress.say("node-0 is back, and every shard has all its replicas");
-    let outcome = match judge(progress, "a broker killed", None, ledger).await {
-        Ok(outcome) => back_end_is_away(&endpoint, progress).await.map(|()| outcome),
-        failed => failed,
+    let rest = async {
+        let outcome = judge(progress, "a broker killed", None, ledger).await?;
+        back_end_is_away(&endpoint, progress).await?;
+        super::bridge::as_process(programs, loopback(port + ADMIN_OFFSET), &endpoint, progress).await?;
+        Ok(outcome)
     };
+    let outcome = rest.await;
     // Their folder can be removed only when they no longer write to it.
     for process in &mut running {
         process.kill().await?;

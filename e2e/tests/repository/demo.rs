@@ -12,13 +12,15 @@ fn script(path: &Path, body: &str) -> Result<()> {
     Ok(std::fs::set_permissions(path, std::fs::Permissions::from_mode(0o755))?)
 }
 
-/// Runs the demo as a user who is not root and whose Docker engine is down. The broker is compiled already, so cargo only
-/// names its folder.
+/// Runs the demo as a user who is not root and whose Docker engine is down. The programs are compiled already, so cargo only
+/// names their folder.
 fn demo_without_root_or_docker(arguments: &[&str]) -> Result<(bool, String)> {
     let folder = tempfile::tempdir()?;
     let tools = folder.path();
     std::fs::create_dir(tools.join("demo"))?;
     std::os::unix::fs::symlink(broker::program(), tools.join("demo/mqtt-broker"))?;
+    let bridge = Path::new(env!("CARGO_BIN_EXE_e2e")).with_file_name("mqtt-bridge");
+    std::os::unix::fs::symlink(bridge, tools.join("demo/mqtt-bridge"))?;
     script(&tools.join("id"), "echo 1000")?;
     script(&tools.join("docker"), "echo 'Cannot connect to the Docker daemon' >&2; exit 1")?;
     let metadata = serde_json::json!({ "target_directory": tools });
@@ -38,6 +40,7 @@ fn without_root_or_docker_three_processes_show_the_ledger_and_the_demo_says_why(
         "killing node-0",
         "lost 0",
         "the back end is back, and has received all 20000",
+        "the bridge has carried all 1000 messages",
         "Left out without Kubernetes: the operator",
     ] {
         assert!(printed.contains(words), "no {words:?} in\n{printed}");
