@@ -130,7 +130,7 @@ async fn another_takes_over_from_a_killed_one(cluster: &Cluster) -> Result<()> {
     let installation = Installation::on(cluster);
     let leader = leader(cluster).await?;
     let pods = installation.operator_pods().await?;
-    let pod = pods.iter().find(|pod| pod.name == leader.name).with_context(|| format!("{leader:?} is no pod"))?;
+    let pod = pods.iter().find(|pod| pod.name == leader.name).with_context(|| format!("{leader:?} is not a pod"))?;
     installation.kill(pod).await?;
     another_leads(cluster, &leader, TRAFFIC_DEADLINE).await
 }

@@ -18,16 +18,17 @@ mod foundation;
 mod install;
 mod ipv6;
 mod issuer;
-mod libtest;
 mod neighbours;
 mod plugin;
 mod postgres;
+mod production;
 mod queues;
 mod random;
 mod reading;
 mod rest;
 mod restore;
 mod rules;
+mod runner;
 mod scope;
 mod side;
 mod stop;
@@ -38,18 +39,14 @@ mod users;
 mod volume;
 mod workers;
 
-use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::pin::Pin;
 use std::process::ExitCode;
-use std::task::Poll;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
-use anyhow::{Context, Result, anyhow};
-use clap::Parser;
+use anyhow::Result;
 
 use On::{Any, Empty, Local};
 use fixture::Fixture;
-use libtest::{Arguments, Summary};
 
 /// How long messages may take to arrive, or a broker to recover.
 const TRAFFIC_DEADLINE: Duration = Duration::from_secs(60);
@@ -223,6 +220,9 @@ static TESTS: &[Test] = &[
     Test("an_operator_looks_at_one_namespace_or_two_and_has_rights_nowhere_else", CLUSTER, 300, Local, |on| {
         Box::pin(scope::an_operator_looks_where_it_was_told(&on.cluster))
     }),
+    Test("the_manual_leads_to_production", PLATFORMS, 900, Local, |on| {
+        Box::pin(production::the_page_leads_to_a_drill(&on.cluster))
+    }),
     Test("another_domain_and_namespace_lock_nobody_out", PLATFORMS, 900, Local, |on| {
         Box::pin(restore::another_domain_and_namespace_lock_nobody_out(&on.cluster))
     }),
@@ -243,80 +243,8 @@ static TESTS: &[Test] = &[
     }),
 ];
 
-#[tokio::main(flavor = "current_thread")]
-async fn main() -> ExitCode {
-    let arguments = Arguments::parse();
-    let only = std::env::var("MQTT_E2E_ONLY").unwrap_or_default();
-    let is_selected = |name: &str| arguments.selects(name) && only.split(',').any(|word| name.contains(word));
-    let selected: Vec<Test> = TESTS.iter().copied().filter(|Test(name, ..)| is_selected(name)).collect();
-    if arguments.list {
-        arguments.print_list(selected.iter().map(|Test(name, ..)| *name));
-        return ExitCode::SUCCESS;
-    }
-
-    println!("\nrunning {} tests", selected.len());
-    let began = Instant::now();
-    let mut summary = Summary { filtered_out: TESTS.len() - selected.len(), ..Summary::default() };
-    let mut tests = Vec::new();
-    for test @ Test(name, command, ..) in selected {
-        // `MQTT_E2E=1` runs a test that is long, or needs further images, only by its whole name.
-        let is_named = only.split(',').chain(arguments.filters.iter().map(String::as_str)).any(|word| word == name);
-        if arguments.ignored || (is_set("MQTT_E2E") && (is_named || ![PLATFORMS, KEDA, ROLL].contains(&command))) {
-            tests.push(test);
-        } else {
-            summary.ignore(name, command);
-        }
-    }
-    if let Some(Test(last, ..)) = tests.last()
-        && let Err(error) = run_all(&tests, &mut summary).await
-    {
-        summary.failures.push((last, error));
-    }
-    summary.print(began.elapsed())
-}
-
-/// Fails only if the cluster can't be reserved or taken down. The results of the tests go to `summary`.
-async fn run_all(tests: &[Test], summary: &mut Summary) -> Result<()> {
-    let mut fixture = Fixture::hold().context("no cluster to test on")?;
-    for &test @ Test(name, _, _, on, _) in tests {
-        if on == Local && !fixture.cluster.is_local() {
-            summary.ignore(name, "needs the local cluster");
-            continue;
-        }
-        match run(test, &mut fixture).await {
-            Ok(()) => {
-                println!("test {name} ... ok");
-                fixture.passed.push(name);
-                summary.passed += 1;
-            }
-            Err(error) => {
-                fixture.print_diagnosis().await;
-                println!("{error:#}\ntest {name} ... FAILED");
-                summary.failures.push((name, error));
-                if let Err(error) = fixture.take_down().await {
-                    println!("taking the cluster down: {error:#}");
-                }
-            }
-        }
-    }
-    fixture.take_down().await.context("taking the cluster down")
-}
-
-async fn run(Test(name, _, seconds, on, body): Test, fixture: &mut Fixture) -> Result<()> {
-    let began = Instant::now();
-    fixture.set_up(on).await.context("setup")?;
-    let setup = began.elapsed();
-    let mut body = body(fixture);
-    // A panic would otherwise end the run and leave the cluster up.
-    let caught = std::future::poll_fn(|context| {
-        catch_unwind(AssertUnwindSafe(|| body.as_mut().poll(context))).unwrap_or_else(|panic| {
-            let message = panic.downcast_ref::<String>().map(String::as_str).or(panic.downcast_ref::<&str>().copied());
-            Poll::Ready(Err(anyhow!("panicked: {}", message.unwrap_or_default())))
-        })
-    });
-    let result = tokio::time::timeout(Duration::from_secs(seconds), caught).await;
-    println!("{name} took {:.1?} after a setup of {setup:.1?}", began.elapsed() - setup);
-    result.map_err(|_| anyhow!("did not end within {seconds} s"))?
+fn main() -> ExitCode {
+    runner::main()
 }
 
 /// Of the tests that together use every right of the operator, those that have not passed on this cluster.
