@@ -1373,7 +1373,7 @@ spec:
                     maxItems: 16
                     type: array
                     x-kubernetes-validations:
-                    - message: 'filters: one is no topic filter, + stands for one whole level and # for the last ones'
+                    - message: 'filters: one is not a topic filter, + stands for one whole level and # for the last ones'
                       rule: self.all(one, one.matches('^(([^/+#]*|[+])/)*([^/+#]*|[+#])$'))
                     - message: 'filters: none may begin with $share/ or $dead/, use groups and their deadLetterQueue'
                       rule: self.all(one, !one.startsWith('$share/') && !one.startsWith('$dead/'))
@@ -1617,7 +1617,7 @@ spec:
                         minItems: 1
                         type: array
                         x-kubernetes-validations:
-                        - message: 'filters: one is no topic filter, + stands for one whole level and # for the last ones'
+                        - message: 'filters: one is not a topic filter, + stands for one whole level and # for the last ones'
                           rule: self.all(one, one.matches('^(([^/+#]*|[+])/)*([^/+#]*|[+#])$'))
                       passwordSecret:
                         description: Secret with the password. `key` defaults to `password`.
@@ -2447,7 +2447,7 @@ spec:
                             minItems: 1
                             type: array
                             x-kubernetes-validations:
-                            - message: 'filters: one is no topic filter, + stands for one whole level and # for the last ones'
+                            - message: 'filters: one is not a topic filter, + stands for one whole level and # for the last ones'
                               rule: self.all(one, one.matches('^(([^/+#]*|[+])/)*([^/+#]*|[+#])$'))
                           rate:
                             description: 'The most messages a second. Unset: no limit.'
@@ -2912,9 +2912,7 @@ spec:
                     maxItems: 1000
                     type: array
                   confinedNamespaces:
-                    description: |-
-                      Namespaces whose users, queues and bridges this broker takes only within prefixes, whether or not `allowedNamespaces` lists them.
-                      Needs cluster version 5.
+                    description: Namespaces whose users, queues and bridges this broker takes only within prefixes, whether or not `allowedNamespaces` lists them.
                     items:
                       description: A namespace whose users, queues and bridges stay within prefixes.
                       properties:
@@ -4450,9 +4448,7 @@ spec:
                 description: Queues of persistent sessions.
                 properties:
                   bytesMax:
-                    description: |-
-                      Size of those messages together, with topics, properties and 64 bytes for each. Unset: the disk is the limit. Before cluster
-                      version 4, it defaults to 64 MiB, and more than 128 MiB count as that.
+                    description: 'Size of those messages together, with topics, properties and 64 bytes for each. Unset: the disk is the limit.'
                     maximum: 1000000000000000.0
                     minimum: 1.0
                     nullable: true
@@ -4528,7 +4524,7 @@ spec:
                   messagesMax:
                     description: |-
                       Messages in one queue. With `DropOldest`, messages that may be in flight to a connected client do not count. Unset: the disk is
-                      the limit. Before cluster version 4, it defaults to 100000, and more than 10000000 count as that.
+                      the limit.
                     format: int64
                     maximum: 1000000000000000.0
                     minimum: 1.0
@@ -4551,9 +4547,7 @@ spec:
                     description: Limits of each shard. One user gets about half of the sessions and of the retained messages.
                     properties:
                       queueBytesMax:
-                        description: |-
-                          Size of all queues of one shard; a message in several queues counts once. Unset: the disk is the limit. Before cluster version 4,
-                          it defaults to 256 MiB, and more than 2 GiB count as that.
+                        description: 'Size of all queues of one shard; a message in several queues counts once. Unset: the disk is the limit.'
                         format: int64
                         maximum: 1000000000000000.0
                         minimum: 16777216.0
@@ -5200,7 +5194,7 @@ spec:
                   absenceSecondsMax:
                     description: |-
                       A session ends, with its subscriptions and its queue, when its client has been away for this long, whatever expiry the client has
-                      asked for and also in MQTT 3.1.1. It needs cluster version 5. Unset or 0: no limit.
+                      asked for and also in MQTT 3.1.1. Unset or 0: no limit.
                     format: int64
                     maximum: 4294967295.0
                     minimum: 0.0
@@ -5756,7 +5750,7 @@ spec:
                 maxItems: 16
                 type: array
                 x-kubernetes-validations:
-                - message: 'filters: one is no topic filter, + stands for one whole level and # for the last ones'
+                - message: 'filters: one is not a topic filter, + stands for one whole level and # for the last ones'
                   rule: self.all(one, one.matches('^(([^/+#]*|[+])/)*([^/+#]*|[+#])$'))
                 - message: 'filters: none may begin with $share/ or $dead/, use groups and their deadLetterQueue'
                   rule: self.all(one, !one.startsWith('$share/') && !one.startsWith('$dead/'))
@@ -5786,7 +5780,7 @@ spec:
                       minimum: 1.0
                       type: integer
                     metadata:
-                      description: MQTT 5.0 members get the id, time, publisher and attempt of each message as user properties. Needs cluster version 5.
+                      description: MQTT 5.0 members get the id, time, publisher and attempt of each message as user properties.
                       type: boolean
                     name:
                       description: Members subscribe to `$share/NAME/FILTER`. On a broker, a name belongs to the namespace that had it first.
@@ -5804,7 +5798,7 @@ spec:
                       - None
                       type: string
                     prefetch:
-                      description: Most messages in flight from each partition to one member. Left out, it follows the pace of each member; before cluster version 5 it is 32.
+                      description: Most messages in flight from each partition to one member. Left out, it follows the pace of each member.
                       format: int32
                       maximum: 1024.0
                       minimum: 1.0
@@ -6157,7 +6151,7 @@ spec:
                   hashed:
                     description: |-
                       The key holds the hash of the password, as a password file has it behind the user name: Mosquitto's `$6$` or `$7$`, or argon2id.
-                      From cluster version 5 on, it may also be bcrypt or a hash of `ctl import emqx`.
+                      It may also be bcrypt or a hash of `ctl import emqx`.
                     nullable: true
                     type: boolean
                   key:

@@ -171,7 +171,7 @@ spec:
                     maxItems: 16
                     type: array
                     x-kubernetes-validations:
-                    - message: 'filters: one is no topic filter, + stands for one whole level and # for the last ones'
+                    - message: 'filters: one is not a topic filter, + stands for one whole level and # for the last ones'
                       rule: self.all(one, one.matches('^(([^/+#]*|[+])/)*([^/+#]*|[+#])$'))
                     - message: 'filters: none may begin with $share/ or $dead/, use groups and their deadLetterQueue'
                       rule: self.all(one, !one.startsWith('$share/') && !one.startsWith('$dead/'))
@@ -415,7 +415,7 @@ spec:
                         minItems: 1
                         type: array
                         x-kubernetes-validations:
-                        - message: 'filters: one is no topic filter, + stands for one whole level and # for the last ones'
+                        - message: 'filters: one is not a topic filter, + stands for one whole level and # for the last ones'
                           rule: self.all(one, one.matches('^(([^/+#]*|[+])/)*([^/+#]*|[+#])$'))
                       passwordSecret:
                         description: Secret with the password. `key` defaults to `password`.
@@ -1245,7 +1245,7 @@ spec:
                             minItems: 1
                             type: array
                             x-kubernetes-validations:
-                            - message: 'filters: one is no topic filter, + stands for one whole level and # for the last ones'
+                            - message: 'filters: one is not a topic filter, + stands for one whole level and # for the last ones'
                               rule: self.all(one, one.matches('^(([^/+#]*|[+])/)*([^/+#]*|[+#])$'))
                           rate:
                             description: 'The most messages a second. Unset: no limit.'

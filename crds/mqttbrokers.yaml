@@ -111,9 +111,7 @@ spec:
                     maxItems: 1000
                     type: array
                   confinedNamespaces:
-                    description: |-
-                      Namespaces whose users, queues and bridges this broker takes only within prefixes, whether or not `allowedNamespaces` lists them.
-                      Needs cluster version 5.
+                    description: Namespaces whose users, queues and bridges this broker takes only within prefixes, whether or not `allowedNamespaces` lists them.
                     items:
                       description: A namespace whose users, queues and bridges stay within prefixes.
                       properties:
@@ -1649,9 +1647,7 @@ spec:
                 description: Queues of persistent sessions.
                 properties:
                   bytesMax:
-                    description: |-
-                      Size of those messages together, with topics, properties and 64 bytes for each. Unset: the disk is the limit. Before cluster
-                      version 4, it defaults to 64 MiB, and more than 128 MiB count as that.
+                    description: 'Size of those messages together, with topics, properties and 64 bytes for each. Unset: the disk is the limit.'
                     maximum: 1000000000000000.0
                     minimum: 1.0
                     nullable: true
@@ -1727,7 +1723,7 @@ spec:
                   messagesMax:
                     description: |-
                       Messages in one queue. With `DropOldest`, messages that may be in flight to a connected client do not count. Unset: the disk is
-                      the limit. Before cluster version 4, it defaults to 100000, and more than 10000000 count as that.
+                      the limit.
                     format: int64
                     maximum: 1000000000000000.0
                     minimum: 1.0
@@ -1750,9 +1746,7 @@ spec:
                     description: Limits of each shard. One user gets about half of the sessions and of the retained messages.
                     properties:
                       queueBytesMax:
-                        description: |-
-                          Size of all queues of one shard; a message in several queues counts once. Unset: the disk is the limit. Before cluster version 4,
-                          it defaults to 256 MiB, and more than 2 GiB count as that.
+                        description: 'Size of all queues of one shard; a message in several queues counts once. Unset: the disk is the limit.'
                         format: int64
                         maximum: 1000000000000000.0
                         minimum: 16777216.0
@@ -2399,7 +2393,7 @@ spec:
                   absenceSecondsMax:
                     description: |-
                       A session ends, with its subscriptions and its queue, when its client has been away for this long, whatever expiry the client has
-                      asked for and also in MQTT 3.1.1. It needs cluster version 5. Unset or 0: no limit.
+                      asked for and also in MQTT 3.1.1. Unset or 0: no limit.
                     format: int64
                     maximum: 4294967295.0
                     minimum: 0.0

@@ -98,7 +98,7 @@ spec:
                 maxItems: 16
                 type: array
                 x-kubernetes-validations:
-                - message: 'filters: one is no topic filter, + stands for one whole level and # for the last ones'
+                - message: 'filters: one is not a topic filter, + stands for one whole level and # for the last ones'
                   rule: self.all(one, one.matches('^(([^/+#]*|[+])/)*([^/+#]*|[+#])$'))
                 - message: 'filters: none may begin with $share/ or $dead/, use groups and their deadLetterQueue'
                   rule: self.all(one, !one.startsWith('$share/') && !one.startsWith('$dead/'))
@@ -128,7 +128,7 @@ spec:
                       minimum: 1.0
                       type: integer
                     metadata:
-                      description: MQTT 5.0 members get the id, time, publisher and attempt of each message as user properties. Needs cluster version 5.
+                      description: MQTT 5.0 members get the id, time, publisher and attempt of each message as user properties.
                       type: boolean
                     name:
                       description: Members subscribe to `$share/NAME/FILTER`. On a broker, a name belongs to the namespace that had it first.
@@ -146,7 +146,7 @@ spec:
                       - None
                       type: string
                     prefetch:
-                      description: Most messages in flight from each partition to one member. Left out, it follows the pace of each member; before cluster version 5 it is 32.
+                      description: Most messages in flight from each partition to one member. Left out, it follows the pace of each member.
                       format: int32
                       maximum: 1024.0
                       minimum: 1.0

@@ -90,7 +90,7 @@ fn a_message_arrives_as_it_was_given_and_a_wrong_one_is_refused() {
 
     for (body, status, words) in [
         (json!({ "topic": "a/#" }), 400, "wildcards"),
-        (json!({ "topic": "" }), 400, "no topic name"),
+        (json!({ "topic": "" }), 400, "not a topic name"),
         (json!({ "topic": "a/\0" }), 400, "U+0000"),
         (json!({ "topic": "a/\r" }), 400, "control character"),
         (json!({ "topic": "a/\r", "qos": 0 }), 400, "control character"),

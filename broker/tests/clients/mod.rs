@@ -138,7 +138,7 @@ fn rumqttc_does_a_round() -> Result<()> {
 #[ignore = "e2e/test processes"]
 fn mosquitto_pub_and_sub_exchange_messages() -> Result<()> {
     let channels = Doors::open()?;
-    let ca_file = channels.ca_file.to_str().context("a path that is no text")?;
+    let ca_file = channels.ca_file.to_str().context("a path that is not text")?;
     for (way, address, tls) in [("tcp", channels.plain, vec![]), ("tls", channels.secure, vec!["--cafile", ca_file])] {
         let port = address.port().to_string();
         for version in ["mqttv31", "mqttv311", "mqttv5"] {

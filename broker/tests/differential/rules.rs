@@ -1,4 +1,5 @@
-//! The accepted differences between Mosquitto and our broker. `docs/src/moving-in.md` lists each under its name, with its reason.
+//! The accepted differences between Mosquitto and our broker. `docs/src/moving-in.md` lists each under its name, and
+//! `docs/internals/access.md` has the reasons.
 //!
 //! A rule applies only to the case that it names. If both brokers are in the same state afterwards, it explains the difference and
 //! the conversation goes on; otherwise it keeps conversations out of that case.

@@ -88,7 +88,7 @@ impl Kind {
 
     pub(crate) fn named(name: &str) -> Result<Kind> {
         let found = Kind::ALL.into_iter().find(|kind| kind.name() == name);
-        found.with_context(|| format!("{name:?} is no kind: {}", Kind::ALL.map(Kind::name).join(", ")))
+        found.with_context(|| format!("{name:?} is not a kind: {}", Kind::ALL.map(Kind::name).join(", ")))
     }
 
     /// Whether a broker can get over it without a person. RabbitMQ stops accepting messages while a disk is full, and takes a

@@ -191,8 +191,8 @@ fn what_is_no_backup_is_not_deleted() {
     for (key, content) in [("notes", "some notes that somebody wants to keep"), ("empty", "")] {
         let file = server.file(key);
         fs::write(&file, content).unwrap();
-        fails_with(server.ctl(&["delete", &format!("s3://bucket/{key}")]), &["no backup"]);
-        fails_with(server.ctl(&["delete", file.to_str().unwrap()]), &["no backup"]);
+        fails_with(server.ctl(&["delete", &format!("s3://bucket/{key}")]), &["not a backup"]);
+        fails_with(server.ctl(&["delete", file.to_str().unwrap()]), &["not a backup"]);
         assert!(file.exists());
     }
     let file = server.file("backup").display().to_string();

@@ -154,7 +154,7 @@ fn nobody_writes_to_sys_by_publish_or_will() {
         assert_eq!(client.answered(PUBACK, id), 0x87, "{topic}");
     }
     let mut client = connected(address, &Connect::clean(V5, "other"));
-    client.publishes(2, "$SYSTEM/mine", &[], "is no report");
+    client.publishes(2, "$SYSTEM/mine", &[], "is not a report");
     watcher.nothing();
 }
 

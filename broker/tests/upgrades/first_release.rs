@@ -80,7 +80,7 @@ fn directories_that_may_lack_something_are_refused() {
     is_refused(&[&one, &one], &["are of the same node"]);
     is_refused(&[&one, &two, &other.path().join("data")], &["belong to different clusters"]);
     is_refused(&[later.path().join("data")], &["has log format 2 of a later release"]);
-    is_refused(&[cluster.path()], &["is no data directory"]);
+    is_refused(&[cluster.path()], &["is not a data directory"]);
     flip_a_bit(&two.join("log-0000000000000001"));
     is_refused(&directories(&cluster, &[0, 1, 2]), &["1/data is damaged", "leave it out"]);
 }

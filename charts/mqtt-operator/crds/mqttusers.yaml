@@ -153,7 +153,7 @@ spec:
                   hashed:
                     description: |-
                       The key holds the hash of the password, as a password file has it behind the user name: Mosquitto's `$6$` or `$7$`, or argon2id.
-                      From cluster version 5 on, it may also be bcrypt or a hash of `ctl import emqx`.
+                      It may also be bcrypt or a hash of `ctl import emqx`.
                     nullable: true
                     type: boolean
                   key:

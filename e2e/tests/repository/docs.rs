@@ -479,7 +479,7 @@ fn commands_that_need_a_cluster_name_what_there_is() {
                 {
                     let kind = object.split(['/', '.', ',']).next().unwrap();
                     let known = kind.starts_with('-') || kinds.contains(&kind);
-                    assert!(known, "{place}: {kind} is no kind that is known here");
+                    assert!(known, "{place}: {kind} is not a kind that is known here");
                 }
                 if let Some(condition) = command.split("--for=condition=").nth(1) {
                     let condition = condition.split_whitespace().next().unwrap();

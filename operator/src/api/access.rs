@@ -47,7 +47,6 @@ pub struct Auth {
     pub allowed_namespaces: Vec<String>,
 
     /// Namespaces whose users, queues and bridges this broker takes only within prefixes, whether or not `allowedNamespaces` lists them.
-    /// Needs cluster version 5.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 100))]
     #[x_kube(merge_strategy = ListMerge::Map(vec!["name".to_owned()]))]

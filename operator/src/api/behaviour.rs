@@ -107,13 +107,12 @@ pub struct Queues {
     pub overflow: Overflow,
 
     /// Messages in one queue. With `DropOldest`, messages that may be in flight to a connected client do not count. Unset: the disk is
-    /// the limit. Before cluster version 4, it defaults to 100000, and more than 10000000 count as that.
+    /// the limit.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 1, max = UNLIMITED))]
     pub messages_max: Option<i64>,
 
-    /// Size of those messages together, with topics, properties and 64 bytes for each. Unset: the disk is the limit. Before cluster
-    /// version 4, it defaults to 64 MiB, and more than 128 MiB count as that.
+    /// Size of those messages together, with topics, properties and 64 bytes for each. Unset: the disk is the limit.
     #[serde(default, skip_serializing_if = "Option::is_none", deserialize_with = "super::size::read")]
     #[schemars(schema_with = "super::size::positive")]
     pub bytes_max: Option<i64>,
@@ -199,8 +198,7 @@ pub struct ShardLimits {
     #[schemars(range(min = 1_048_576, max = 1_073_741_824))]
     pub retained_bytes_max: i64,
 
-    /// Size of all queues of one shard; a message in several queues counts once. Unset: the disk is the limit. Before cluster version 4,
-    /// it defaults to 256 MiB, and more than 2 GiB count as that.
+    /// Size of all queues of one shard; a message in several queues counts once. Unset: the disk is the limit.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 16_777_216, max = UNLIMITED))]
     pub queue_bytes_max: Option<i64>,
@@ -269,13 +267,13 @@ pub enum LogFormat {
 #[serde(rename_all = "camelCase")]
 pub struct Sessions {
     /// A session ends, with its subscriptions and its queue, when its client has been away for this long, whatever expiry the client has
-    /// asked for and also in MQTT 3.1.1. It needs cluster version 5. Unset or 0: no limit.
+    /// asked for and also in MQTT 3.1.1. Unset or 0: no limit.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 0, max = 4_294_967_295_i64))]
     pub absence_seconds_max: Option<i64>,
 }
 
-/// The retained state of each client on `$SYS/presence/CLIENT_ID`. It needs cluster version 5. A change reaches the brokers while they run.
+/// The retained state of each client on `$SYS/presence/CLIENT_ID`. A change reaches the brokers while they run.
 #[derive(Serialize, Deserialize, KubeSchema, Clone, Debug, Default, PartialEq)]
 #[serde(rename_all = "camelCase")]
 pub struct Presence {

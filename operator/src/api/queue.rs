@@ -147,7 +147,7 @@ pub struct Group {
     #[schemars(range(min = 1, max = 86_400))]
     pub ack_timeout_seconds: i32,
 
-    /// Most messages in flight from each partition to one member. Left out, it follows the pace of each member; before cluster version 5 it is 32.
+    /// Most messages in flight from each partition to one member. Left out, it follows the pace of each member.
     #[serde(default, skip_serializing_if = "is_unset")]
     #[schemars(range(min = 1, max = 1024))]
     pub prefetch: i32,
@@ -162,7 +162,7 @@ pub struct Group {
     #[schemars(length(min = 1, max = 253))]
     pub dead_letter_queue: Option<String>,
 
-    /// MQTT 5.0 members get the id, time, publisher and attempt of each message as user properties. Needs cluster version 5.
+    /// MQTT 5.0 members get the id, time, publisher and attempt of each message as user properties.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     #[doc(hidden)]
     pub metadata: bool,
@@ -262,7 +262,7 @@ pub struct QueueColumns {
 /// The rule for a list of topic filters, and its message.
 pub(super) const FILTERS_RULE: (&str, &str) = (
     "self.all(one, one.matches('^(([^/+#]*|[+])/)*([^/+#]*|[+#])$'))",
-    "filters: one is no topic filter, + stands for one whole level and # for the last ones",
+    "filters: one is not a topic filter, + stands for one whole level and # for the last ones",
 );
 
 pub(super) fn filters(_: &mut SchemaGenerator) -> Schema {
@@ -335,8 +335,8 @@ mod tests {
             ),
             ("{deadLetters: true, groups: [{name: a}]}", None, ""),
             ("{}", None, "filters is empty"),
-            ("{filters: [a, a/#/b]}", None, "filters: one is no topic filter"),
-            ("{filters: [a+]}", None, "filters: one is no topic filter"),
+            ("{filters: [a, a/#/b]}", None, "filters: one is not a topic filter"),
+            ("{filters: [a+]}", None, "filters: one is not a topic filter"),
             ("{filters: [$share/g/a]}", None, "filters: none may begin"),
             ("{filters: [$dead/#]}", None, "filters: none may begin"),
             ("{deadLetters: true, filters: [a]}", None, "filters: a queue with deadLetters"),

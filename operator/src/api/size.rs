@@ -19,7 +19,7 @@ pub(super) fn read<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<
         Written::Number(bytes) => Ok(bytes),
         Written::Quantity(text) => quantity::milli(&text)
             .and_then(|milli| i64::try_from((milli / 1000).min(UNLIMITED.into())).ok())
-            .ok_or_else(|| D::Error::custom(format!("{text:?} is no size: write one such as 1Gi"))),
+            .ok_or_else(|| D::Error::custom(format!("{text:?} is not a size: write one such as 1Gi"))),
     };
     Option::<Written>::deserialize(deserializer)?.map(bytes).transpose()
 }

@@ -159,7 +159,7 @@ pub struct PasswordSecret {
     #[schemars(length(min = 1, max = 253))]
     pub key: String,
     /// The key holds the hash of the password, as a password file has it behind the user name: Mosquitto's `$6$` or `$7$`, or argon2id.
-    /// From cluster version 5 on, it may also be bcrypt or a hash of `ctl import emqx`.
+    /// It may also be bcrypt or a hash of `ctl import emqx`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub hashed: Option<bool>,
 }

@@ -184,7 +184,7 @@ impl Host<'_> {
         }
         if let Some((index, filter)) = queue.spec.filters.iter().enumerate().find(|(_, one)| !users::is_filter(one)) {
             let message =
-                format!("filters[{index}]: {filter:?} is no topic filter that a user could be allowed: correct it");
+                format!("filters[{index}]: {filter:?} is not a topic filter that a user could be allowed: correct it");
             return Err(Verdict::no("Invalid", message));
         }
         if own.is_none() {

@@ -240,7 +240,8 @@ pub(super) fn rules(spec: &MqttUserSpec) -> Result<String, Refusal> {
     let mut lines = String::new();
     for (access, filter) in allowed.chain(denied) {
         if !is_filter(filter) {
-            let message = format!("{filter:?} is no topic filter: + stands for one whole level, # for the last ones");
+            let message =
+                format!("{filter:?} is not a topic filter: + stands for one whole level, # for the last ones");
             return Err(Refusal::new("Invalid", message));
         }
         lines.push_str(&format!("topic {access} {filter}\n"));

@@ -19,7 +19,7 @@ operations! {
 
     /// Bans a client id, a user or an address, or replaces that ban, and disconnects whom it names.
     ///
-    /// 409 at the limit or before cluster version 4.
+    /// 409 at the limit.
     add_ban: POST "/bans" {
         body: NewBan,
         answer: 200 Ban,

@@ -95,7 +95,7 @@ operations! {
 
     /// Moves one message that a group has not finished to its dead-letter queue: `{"id": "5f0c6e1a9b3d7c42-1-7"}`.
     ///
-    /// 409 if the group has no dead-letter queue, or has members and has not read the message yet. It needs cluster version 6.
+    /// 409 if the group has no dead-letter queue, or has members and has not read the message yet.
     reject_message_queue_message: POST "/message-queues/{name}/groups/{group}/reject" {
         path: [name: QueueName, group: QueueGroupName],
         body: Reject,
@@ -249,7 +249,7 @@ pub struct QueuedMessages {
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(default)]
 pub struct QueuedMessage {
-    /// No other message ever has it. From cluster version 5 on a dead letter keeps its id and its time.
+    /// No other message ever has it. A dead letter keeps its id and its time.
     pub id: String,
     /// When it was stored, by the cluster's clock.
     pub stored_at_ms: u64,

@@ -188,7 +188,7 @@ pub struct Outlook {
     pub seconds_until_full: Option<u64>,
     /// Up to five, the largest first. Sessions are among them once the store is a quarter full.
     pub largest_queues: Vec<LargeQueue>,
-    /// Left out before cluster version 6.
+    /// Left out until an upgrade from 0.4 is finalized.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(with = "Contents")]
     pub contents: Option<Contents>,

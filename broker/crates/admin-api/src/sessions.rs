@@ -31,7 +31,7 @@ operations! {
         answer: 204 (),
     }
 
-    /// Counts the sessions whose clients have been away for longer than `absent_seconds`; from cluster version 5 on.
+    /// Counts the sessions whose clients have been away for longer than `absent_seconds`.
     count_absent_sessions: GET "/absent-sessions" {
         query: AbsentQuery,
         answer: 200 AbsentSessions,
@@ -49,13 +49,13 @@ operations! {
         answer: 200 SessionMessagePage,
     }
 
-    /// Drops the first message of a session's queue, also one in flight; from cluster version 4 on.
+    /// Drops the first message of a session's queue, also one in flight.
     drop_first_session_message: POST "/session/drop" {
         query: DropQuery,
         answer: 200 Dropped,
     }
 
-    /// Drops all messages of a session's queue; its subscriptions stay; from cluster version 4 on.
+    /// Drops all messages of a session's queue; its subscriptions stay.
     purge_session: POST "/session/purge" {
         query: OfClient,
         answer: 200 SessionPurged,

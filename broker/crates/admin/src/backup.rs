@@ -36,7 +36,7 @@ async fn answer(shared: &Shared, request: Option<BackupRequest>) -> Response {
     let Some(request) = request else {
         return refuse(
             StatusCode::BAD_REQUEST,
-            "the body is no request of a backup; take one with `mqtt-broker ctl backup FILE`",
+            "the body is not a request of a backup; take one with `mqtt-broker ctl backup FILE`",
         );
     };
     respond(ask_cluster(shared, |answer| ClusterRequest::Backup(request, answer)).await)

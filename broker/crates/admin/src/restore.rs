@@ -39,7 +39,7 @@ async fn read(shared: &Shared, request: Request) -> Result<RestoreRequest, Respo
     }
     let body = Bytes::from_request(request, &()).await.map_err(IntoResponse::into_response)?;
     mqtt_backup::decode_request(&body).map_err(|error| {
-        let what = format!("the body is no request of a restore ({error:#}); use `mqtt-broker ctl backup restore`");
+        let what = format!("the body is not a request of a restore ({error:#}); use `mqtt-broker ctl backup restore`");
         refuse(StatusCode::BAD_REQUEST, &what)
     })
 }

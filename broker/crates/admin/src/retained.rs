@@ -95,7 +95,7 @@ pub(super) async fn end(State(shared): State<Arc<Shared>>, topic: Topic) -> Resp
 async fn find(shared: &Shared, topic: Topic) -> Result<Message, Response> {
     let topic = topic.ok().map(|Path(topic)| topic).filter(|topic| valid_topic_name(topic));
     let Some(topic) = topic else {
-        let what = "this is no topic name; write it percent-encoded, a/b as a%2Fb, without wildcards";
+        let what = "this is not a topic name; write it percent-encoded, a/b as a%2Fb, without wildcards";
         return Err(refuse(StatusCode::BAD_REQUEST, what));
     };
     let found = read(shared, topic, None, 1).await?.messages.pop();

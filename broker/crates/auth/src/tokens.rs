@@ -177,7 +177,7 @@ impl KeySet {
             keys: Vec<Value>,
         }
         let written: Written =
-            serde_json::from_slice(text).map_err(|error| format!("is no JSON Web Key Set: {error}"))?;
+            serde_json::from_slice(text).map_err(|error| format!("is not a JSON Web Key Set: {error}"))?;
         if written.keys.len() > TOKEN_KEYS_MAX {
             return Err(format!("has {} keys, more than {TOKEN_KEYS_MAX}", written.keys.len()));
         }

@@ -89,7 +89,7 @@ impl<R: Read> BlockReader<R> {
         if !head.starts_with(MAGIC) && !MAGIC.starts_with(&head) {
             ensure!(
                 blocks > 0,
-                "it is no backup, or it is damaged at byte 0; name a file that `mqtt-broker ctl backup` wrote"
+                "it is not a backup, or it is damaged at byte 0; name a file that `mqtt-broker ctl backup` wrote"
             );
             bail!(damaged());
         }
@@ -121,7 +121,7 @@ impl<R: Read> BlockReader<R> {
 impl Block {
     /// Decompresses in one step, which needs no window beside the content, whatever the frame asks for.
     pub(crate) fn content(self) -> Result<Vec<u8>> {
-        let announced = get_frame_content_size(&self.0).ok().context("a block is no Zstandard frame")?;
+        let announced = get_frame_content_size(&self.0).ok().context("a block is not a Zstandard frame")?;
         let bytes = announced.unwrap_or(BLOCK_BYTES_MAX as u64);
         ensure!(bytes <= BLOCK_BYTES_MAX as u64, "a block has more than {BLOCK_BYTES_MAX} bytes");
         decompress(&self.0, bytes as usize)

@@ -56,7 +56,7 @@ impl Keys {
                 (Ok(identity), _) => self.add_classic(identity),
                 (_, Ok(identity)) => self.add_post_quantum(identity),
                 _ if line.starts_with("age1") => bail!("line {number} is a public key; {remedy}"),
-                _ => bail!("line {number} is no secret key; {remedy}"),
+                _ => bail!("line {number} is not a secret key; {remedy}"),
             }
         }
         ensure!(!self.identities.is_empty(), "it has no secret key; {remedy}");
@@ -70,7 +70,7 @@ impl Keys {
             (Ok(recipient), _) => add_once(&mut self.classic, recipient),
             (_, Ok(recipient)) => add_once(&mut self.post_quantum, recipient),
             _ if Keys::is_secret(text) => bail!("it is a secret key; {remedy}"),
-            _ => bail!("it is no public key of age; {remedy}"),
+            _ => bail!("it is not an age public key; {remedy}"),
         }
         let count = self.classic.len() + self.post_quantum.len();
         ensure!(count <= RECIPIENTS_MAX, "there are more than {RECIPIENTS_MAX} recipients; name fewer");

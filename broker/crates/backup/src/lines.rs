@@ -288,9 +288,9 @@ impl Context {
         Ok(match (line, &*self) {
             (Line::Session { client_id, expiry_seconds, owner, user, first_number }, _) => {
                 let first_number = first_number.unwrap_or(1);
-                ensure!(!client_id.is_empty() && !client_id.contains('\0'), "{client_id:?} is no client id");
+                ensure!(!client_id.is_empty() && !client_id.contains('\0'), "{client_id:?} is not a client id");
                 ensure!(expiry_seconds > 0, "expiry_seconds is 0, so the session is not persistent");
-                ensure!((1..NUMBER_MAX).contains(&first_number), "first_number {first_number} is no queue number");
+                ensure!((1..NUMBER_MAX).contains(&first_number), "first_number {first_number} is not a queue number");
                 *self = Context::Session(client_id.clone());
                 Record::Session(SessionRecord { client_id, expiry_seconds, owner, user, first_number })
             }
@@ -339,14 +339,14 @@ impl Context {
             }
             (Line::Presence(event), _) => {
                 let fits = (1..=CLIENT_ID_BYTES_MAX).contains(&event.client_id.len());
-                ensure!(fits, "{:?} is no client id", event.client_id);
+                ensure!(fits, "{:?} is not a client id", event.client_id);
                 Record::Presence(event)
             }
             (Line::Unassigned { shared, message }, _) => {
                 Record::Unassigned { shared: checked_shared(shared)?, message: message.checked()? }
             }
             (Line::Partition { queue, index, first, filters, histories }, _) => {
-                ensure!(first < NUMBER_MAX, "first {first} is no offset");
+                ensure!(first < NUMBER_MAX, "first {first} is not an offset");
                 let history = |(below, digits): (u64, String)| anyhow::Ok((below, u64::from_str_radix(&digits, 16)?));
                 let histories = histories.into_iter().map(history).collect::<Result<_>>().context("histories")?;
                 let filters = filters.into_iter().map(checked_filter).collect::<Result<_>>()?;
@@ -420,8 +420,8 @@ impl Content {
             publisher,
             author,
         } = self;
-        ensure!(topic.len() <= BOUNDS.text_bytes, "a text of {} bytes is no topic name", topic.len());
-        ensure!(valid_topic_name(&topic) && is_mqtt_text(&topic), "{topic:?} is no topic name");
+        ensure!(topic.len() <= BOUNDS.text_bytes, "a text of {} bytes is not a topic name", topic.len());
+        ensure!(valid_topic_name(&topic) && is_mqtt_text(&topic), "{topic:?} is not a topic name");
         ensure!(Properties::are_of_message(&properties), "the properties are not those of an MQTT 5 message");
         let (qos, publisher, recipient, serial) = (qos_of(qos)?, publisher.unwrap_or_default(), None, 0);
         let message = Message::new(MessageFields {
@@ -459,25 +459,25 @@ fn qos_of(bits: u8) -> Result<QoS> {
 
 fn check_identifiers(identifiers: &[u32]) -> Result<()> {
     match identifiers.iter().find(|one| !IDENTIFIERS.contains(*one)) {
-        Some(wrong) => bail!("{wrong} is no subscription identifier"),
+        Some(wrong) => bail!("{wrong} is not a subscription identifier"),
         None => Ok(()),
     }
 }
 
 fn checked_origin((id, stored_at_ms): (String, u64)) -> Result<Origin> {
     Ok(Origin {
-        id: MessageId::parse(&id).with_context(|| format!("origin {id:?} is no id of a message"))?,
+        id: MessageId::parse(&id).with_context(|| format!("origin {id:?} is not an id of a message"))?,
         stored_at_ms,
     })
 }
 
 fn checked_filter(filter: Arc<str>) -> Result<Arc<str>> {
-    ensure!(parse_filter(&filter).is_some() && is_mqtt_text(&filter), "{filter:?} is no topic filter");
+    ensure!(parse_filter(&filter).is_some() && is_mqtt_text(&filter), "{filter:?} is not a topic filter");
     Ok(filter)
 }
 
 fn checked_shared(filter: Arc<str>) -> Result<Arc<str>> {
-    ensure!(shared_filter(&filter).is_some(), "{filter:?} is no shared subscription");
+    ensure!(shared_filter(&filter).is_some(), "{filter:?} is not a shared subscription");
     checked_filter(filter)
 }
 

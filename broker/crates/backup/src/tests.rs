@@ -77,16 +77,16 @@ fn the_bans_of_a_header_are_kept_and_checked() {
     let lines = LINES.replacen("}]}]}}", bans, 1);
     assert!(lines != LINES && unpacked(&packed(&lines).unwrap()) == lines);
     let refused = packed(&lines.replace("2.0/24", "2.0/33")).unwrap_err();
-    assert!(refused.contains("line 1 is invalid: a ban: \"192.0.2.0/33\" is no IP address"), "{refused}");
+    assert!(refused.contains("line 1 is invalid: a ban: \"192.0.2.0/33\" is not an IP address"), "{refused}");
 }
 
 #[test]
 fn a_wrong_line_is_named() {
     for (right, wrong, error) in [
-        (r#""client_id":"pump""#, r#""client_id":"""#, "line 2 is invalid: \"\" is no client id"),
-        (r#""filter":"pumps/+""#, r#""filter":"pumps/#/x""#, "line 3 is invalid: \"pumps/#/x\" is no topic filter"),
+        (r#""client_id":"pump""#, r#""client_id":"""#, "line 2 is invalid: \"\" is not a client id"),
+        (r#""filter":"pumps/+""#, r#""filter":"pumps/#/x""#, "line 3 is invalid: \"pumps/#/x\" is not a topic filter"),
         (r#""no_local""#, r#""nolocal""#, "line 3 is invalid: unknown field `nolocal`"),
-        (r#""topic":"pumps/1""#, r#""topic":"pumps/+""#, "line 5 is invalid: \"pumps/+\" is no topic name"),
+        (r#""topic":"pumps/1""#, r#""topic":"pumps/+""#, "line 5 is invalid: \"pumps/+\" is not a topic name"),
         (r#""payload":"b24=""#, r#""payload":"on!""#, "line 5 is invalid: no base64"),
         (r#""properties":"AQE=""#, r#""properties":"/w==""#, "line 5 is invalid: the properties"),
         (r#""index":1"#, r#""index":2"#, "declares no queue \"jobs\" with a partition 2"),

@@ -48,8 +48,8 @@ impl Expression {
         ensure!(!source.trim().is_empty(), "the expression is empty: write one, such as json.temp");
         ensure!(source.len() <= EXPRESSION_BYTES_MAX, "the expression has more than {EXPRESSION_BYTES_MAX} bytes");
         let mut program = ENVIRONMENT.parser().parse(source).map_err(|errors| match errors.errors.first() {
-            Some(error) => anyhow!("{source}: this is no CEL at column {}: {}", error.pos.1, error.msg),
-            None => anyhow!("{source}: this is no CEL"),
+            Some(error) => anyhow!("{source}: this is not CEL at column {}: {}", error.pos.1, error.msg),
+            None => anyhow!("{source}: this is not CEL"),
         })?;
         if let Some(path) = Path::of(&program.expr, &[]) {
             return Ok(Expression { paths: vec![path], program: None });

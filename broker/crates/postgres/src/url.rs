@@ -101,7 +101,7 @@ impl Url {
         let (encryption, tls) = tls(&mut parameters, ca_file, keys)?;
         let startup = startup(&mut parameters, encryption)?;
         let seconds = parameters.text("connect_timeout")?.map(|seconds| seconds.parse::<i32>()).transpose();
-        let seconds = seconds.map_err(|_| "connect_timeout is no number of seconds")?.filter(|seconds| *seconds > 0);
+        let seconds = seconds.map_err(|_| "connect_timeout is not a number of seconds")?.filter(|seconds| *seconds > 0);
         let connect_timeout = seconds.map_or(limits::CONNECT_TIMEOUT, |seconds| Duration::from_secs(seconds as u64));
         let balances_load = parameters.choice("load_balance_hosts", &["disable", "random"])? == Some("random");
         // Whatever it says, the client needs a server that takes writes.
@@ -207,9 +207,10 @@ fn hosts(authority: &str, parameters: &mut Parameters<'_>) -> Result<Vec<Host>, 
     }
     let host = |(index, name): (usize, String)| {
         let port = ports.get(index).or(ports.first()).filter(|port| !port.is_empty());
-        let port = port.map_or(Ok(PORT_DEFAULT), |port| port.parse()).map_err(|_| "a port is no number up to 65535")?;
+        let port =
+            port.map_or(Ok(PORT_DEFAULT), |port| port.parse()).map_err(|_| "a port is not a number up to 65535")?;
         let address = addresses.get(index).filter(|address| !address.is_empty()).map(|address| address.parse());
-        Ok(Host { name, address: address.transpose().map_err(|_| "hostaddr is no IP address")?, port })
+        Ok(Host { name, address: address.transpose().map_err(|_| "hostaddr is not an IP address")?, port })
     };
     names.into_iter().enumerate().map(host).collect()
 }
@@ -370,7 +371,7 @@ mod tests {
             ("gssencmode=require", "gssencmode must be"),
             ("sslnegotiation=direct", "needs sslmode=require"),
             ("port=1,2", "differ"),
-            ("port=70000", "no number"),
+            ("port=70000", "not a number"),
             ("secret", "has no `=`"),
         ] {
             let error = Url::parse(&format!("postgres://me:secret@db/x?{query}"), None, KEYS).unwrap_err();

@@ -97,7 +97,7 @@ fn k9_a_request_is_refused_while_it_is_read() {
                 payload: "a".into(),
                 ..Default::default()
             }))]),
-            "no topic name",
+            "not a topic name",
         ),
     ] {
         let refusal = within(DECODED_BYTES_MAX, || format!("{:#}", decode_request(&body).unwrap_err()));

@@ -47,7 +47,7 @@ fn lock(path: &Path) -> Result<Option<File>> {
     fs::read_dir(path).with_context(|| format!("the data directory {shown} cannot be read"))?;
     ensure!(
         path.join(NODE_FILE).is_file(),
-        "{shown} is no data directory, since it has no file '{NODE_FILE}': give the `data_dir` of a node"
+        "{shown} is not a data directory, since it has no file '{NODE_FILE}': give the `data_dir` of a node"
     );
     let file = match File::open(path.join(LOCK_FILE)) {
         Err(error) if error.kind() == ErrorKind::NotFound => return Ok(None),

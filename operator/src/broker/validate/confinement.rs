@@ -55,7 +55,7 @@ fn check_spelling(spec: &ConfinedNamespace, report: &mut impl FnMut(&str, String
     let ConfinedNamespace { name, topic_prefixes, name_prefixes, stored_bytes_max } = spec;
     let is_of_label = |letter: char| letter.is_ascii_lowercase() || letter.is_ascii_digit() || letter == '-';
     if name.is_empty() || !name.chars().all(is_of_label) {
-        report("name", format!("is {name:?}, which is no namespace: use lower-case letters, digits and '-'"));
+        report("name", format!("is {name:?}, which is not a namespace: use lower-case letters, digits and '-'"));
     }
     if topic_prefixes.is_empty() {
         report("topicPrefixes", "is empty: list a prefix such as shop/".to_owned());
@@ -123,7 +123,7 @@ mod tests {
             ("{name: bridge-open, topicPrefixes: [b/]}", "of namespace open"),
             ("{name: a, topicPrefixes: [b/]}", "of an earlier entry"),
             ("{name: ns, topicPrefixes: [b/]}", "the broker's own namespace"),
-            ("{name: b.c, topicPrefixes: [b/]}", "no namespace"),
+            ("{name: b.c, topicPrefixes: [b/]}", "not a namespace"),
             ("{name: b, topicPrefixes: [b/], storedBytesMax: 0}", "at least 1"),
         ] {
             let first = json!({"name": "a", "topicPrefixes": ["a/"], "namePrefixes": ["team-"]});

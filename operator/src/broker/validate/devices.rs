@@ -21,7 +21,7 @@ pub(super) fn check(spec: &MqttBrokerSpec, report: &mut impl FnMut(&str, String)
         );
     }
     for filter in devices.allow.iter().map(|one| &one.topic).chain(&devices.deny).filter(|filter| !is_filter(filter)) {
-        let message = format!("{filter:?} is no topic filter: + stands for one whole level, # for the last ones");
+        let message = format!("{filter:?} is not a topic filter: + stands for one whole level, # for the last ones");
         report("spec.auth.devices", message);
     }
     check_parts("spec.auth.devices.passwords", devices.passwords.as_ref(), report);
@@ -33,7 +33,7 @@ fn check_parts(field: &str, parts: Option<&SecretParts>, report: &mut impl FnMut
         report(field, format!("has {} secretNames, must have 1 to {SECRET_PARTS_MAX}", secret_names.len()));
     }
     for name in secret_names.iter().filter(|name| !is_secret_name(name)) {
-        report(field, format!("{name:?} is no name of a Secret: use only a-z, 0-9, '-' and '.'"));
+        report(field, format!("{name:?} is not a name of a Secret: use only a-z, 0-9, '-' and '.'"));
     }
 }
 
@@ -48,8 +48,8 @@ mod tests {
         validate(&broker(&passwords(&["a"; SECRET_PARTS_MAX]))).unwrap();
         for (spec, words) in [
             (&passwords(&["a"; SECRET_PARTS_MAX + 1])[..], "has 65 secretNames"),
-            (&passwords(&["../a"]), "no name of a Secret"),
-            ("{auth: {devices: {deny: ['a/%u#']}}}", "no topic filter"),
+            (&passwords(&["../a"]), "not a name of a Secret"),
+            ("{auth: {devices: {deny: ['a/%u#']}}}", "not a topic filter"),
             ("{auth: {allowAnonymous: true, devices: {}}}", "clients that log in"),
             (
                 "{listeners: [{name: a, type: mqtts, tls: {secretName: a, revocationLists: {secretNames: [a]}}}]}",

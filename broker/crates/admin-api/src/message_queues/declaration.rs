@@ -92,8 +92,8 @@ pub struct GroupDeclaration {
     /// A delivery has failed if it is not acknowledged within this time.
     #[schemars(range(min = 1, max = 86400), extend("default" = 30))]
     pub ack_timeout_seconds: Option<u32>,
-    /// Messages in flight from each partition to one member. Left out, it follows the pace of each member; before cluster version 5 it
-    /// is 32. From version 6 on, 0 reserves the group for a bridge, and it takes no members.
+    /// Messages in flight from each partition to one member. Left out, it follows the pace of each member.
+    /// 0 reserves the group for a bridge, and it takes no members.
     #[schemars(range(min = 0, max = 1024))]
     pub prefetch: Option<u16>,
     /// Failed deliveries until a message moves to the dead-letter queue.
@@ -102,8 +102,7 @@ pub struct GroupDeclaration {
     /// A queue with `dead_letters`.
     pub dead_letter_queue: Option<String>,
     // Older brokers refuse the next two keys, so set them only to true, in requests and in answers.
-    /// MQTT 5.0 members get the user properties `queue-message-id`, `queue-stored-at-ms`, `queue-publisher` and `queue-attempt`. Needs
-    /// cluster version 5.
+    /// MQTT 5.0 members get the user properties `queue-message-id`, `queue-stored-at-ms`, `queue-publisher` and `queue-attempt`.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(extend("default" = false))]
     pub metadata: Option<bool>,

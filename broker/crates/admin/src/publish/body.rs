@@ -30,7 +30,7 @@ impl Publication {
         let Object::<publish::Publication>(given) = large_bodies::json(body).map_err(|error| {
             // It may quote a whole payload.
             let error: String = error.to_string().chars().take(300).collect();
-            format!(r#"the body is no message: {error}; send {{"topic": "a/b", "payload": "TEXT", "qos": 1, "retain": false}}"#)
+            format!(r#"the body is not a message: {error}; send {{"topic": "a/b", "payload": "TEXT", "qos": 1, "retain": false}}"#)
         })?;
         check_topic("topic", &given.topic)?;
         let qos = given.qos.unwrap_or(1);
@@ -115,9 +115,9 @@ fn check_topic(key: &str, topic: &str) -> Result<(), String> {
     check_length(key, topic.len())?;
     match valid_topic_name(topic) {
         true => Ok(()),
-        false => {
-            Err(format!("{key} is no topic name; write 1 to {TOPIC_LEVELS_MAX} levels without the wildcards + and #"))
-        }
+        false => Err(format!(
+            "{key} is not a topic name; write 1 to {TOPIC_LEVELS_MAX} levels without the wildcards + and #"
+        )),
     }
 }
 
@@ -130,5 +130,5 @@ fn check_length(key: &str, bytes: usize) -> Result<(), String> {
 }
 
 fn from_base64(key: &str, text: &str) -> Result<Vec<u8>, String> {
-    BASE64_STANDARD.decode(text).map_err(|error| format!("{key} is no base64 with padding: {error}"))
+    BASE64_STANDARD.decode(text).map_err(|error| format!("{key} is not base64 with padding: {error}"))
 }

@@ -46,7 +46,7 @@ pub(crate) async fn store(State(shared): State<Arc<Shared>>, body: Bytes) -> Res
 /// The messages of a body, if all are valid.
 fn messages(body: &[u8], now_ms: u64) -> Result<Vec<Message>, String> {
     let RetainedBatch { retained } = large_bodies::json(body).map_err(|error| {
-        format!(r#"the body is no list of messages: {error}; send {{"retained": [{{"topic": "a", "payload": "BASE64", "qos": 1}}]}}"#)
+        format!(r#"the body is not a list of messages: {error}; send {{"retained": [{{"topic": "a", "payload": "BASE64", "qos": 1}}]}}"#)
     })?;
     if retained.len() > ADMIN_PAGE_MAX {
         return Err(format!("the body has {} messages; send at most {ADMIN_PAGE_MAX} at a time", retained.len()));
@@ -61,7 +61,8 @@ fn message(given: NewRetained, now_ms: u64) -> Result<Message, String> {
         return Err("the topic is invalid; write a topic name without wildcards, outside of $SYS".to_owned());
     }
     let qos = QoS::from_bits(given.qos).ok_or_else(|| format!("qos is {}; write 0, 1 or 2", given.qos))?;
-    let bytes = |name: &str, text: &str| STANDARD.decode(text).map_err(|error| format!("{name} is no base64: {error}"));
+    let bytes =
+        |name: &str, text: &str| STANDARD.decode(text).map_err(|error| format!("{name} is not base64: {error}"));
     let (payload, raw) = (bytes("payload", &given.payload)?, bytes("properties", &given.properties)?);
     if payload.is_empty() {
         return Err("the payload is empty; DELETE /api/v1/retained/TOPIC deletes a message".to_owned());

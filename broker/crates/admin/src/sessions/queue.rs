@@ -156,7 +156,7 @@ fn removed(verb: &str, count: Option<u64>, answer: impl Serialize) -> Response {
 fn read_id(text: Option<String>) -> Result<Option<QueuedId>, Response> {
     let Some(text) = text else { return Ok(None) };
     QueuedId::parse(&text).map(Some).ok_or_else(|| {
-        let what = format!("{text:?} is no id of a message; GET /api/v1/session/messages?client_id=ID lists them");
+        let what = format!("{text:?} is not an id of a message; GET /api/v1/session/messages?client_id=ID lists them");
         refuse(StatusCode::BAD_REQUEST, &what)
     })
 }

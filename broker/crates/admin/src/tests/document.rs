@@ -146,7 +146,7 @@ fn matches(schema: &Value, value: &Value, at: &str) {
     let kinds = &schema["type"];
     assert!(
         kinds == own || kinds.as_array().is_some_and(|kinds| kinds.contains(&own.into())),
-        "{at}: {value} is no {kinds}"
+        "{at}: {value} is not a {kinds}"
     );
     for item in value.as_array().into_iter().flatten() {
         matches(&schema["items"], item, at);

@@ -74,7 +74,7 @@ pub(super) fn read(status: StatusCode, body: Result<Bytes>, claimed: &str, now: 
         (204, _) => accept(b"{}", claimed, now).unwrap_or_else(Reply::Invalid),
         (200, Some("allow")) => body.and_then(|body| accept(&body, claimed, now)).unwrap_or_else(Reply::Invalid),
         _ => Reply::Invalid(body.err().unwrap_or_else(|| {
-            anyhow!("the answer ({status}) is no decision; answer 204, or 200 with a `result` of allow, deny or ignore in JSON")
+            anyhow!("the answer ({status}) is not a decision; answer 204, or 200 with a `result` of allow, deny or ignore in JSON")
         })),
     }
 }
@@ -146,7 +146,7 @@ impl AclRule {
                 effect = if effect == Effect::Deny { Effect::DenyFilter } else { effect };
             }
             rules.push(effect, action, &filter, is_pattern).with_context(|| {
-                format!("{topic:?} is no topic filter, or begins with $share/; give the filter of the messages")
+                format!("{topic:?} is not a topic filter, or begins with $share/; give the filter of the messages")
             })?;
         }
         Ok(())

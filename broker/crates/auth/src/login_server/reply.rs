@@ -58,7 +58,7 @@ impl Reply {
             (200..=299, Some(true)) => body.and_then(|body| accept(&body, claimed)).unwrap_or_else(Reply::Invalid),
             _ => Reply::Invalid(body.err().unwrap_or_else(|| {
                 anyhow!(
-                    "the answer ({status}) is no decision; answer 200 with {{\"allow\": true}} or {{\"allow\": false}}, \
+                    "the answer ({status}) is not a decision; answer 200 with {{\"allow\": true}} or {{\"allow\": false}}, \
                      or set auth.http.format: emqx for a server that was written for EMQX"
                 )
             })),

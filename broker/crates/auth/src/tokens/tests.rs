@@ -113,7 +113,7 @@ fn a_hostile_token_is_refused_and_the_reason_is_known() {
         assert!(why.contains(word), "{token}: {why}");
     }
     for password in ["", "secret", "a.b.c", "..", &format!("{good}.x.y"), "eyJhbGciOiJub25lIn0.W10."] {
-        assert!(login(&issuers, password.as_bytes(), NOW).is_none(), "{password:?} is no token");
+        assert!(login(&issuers, password.as_bytes(), NOW).is_none(), "{password:?} is not a token");
     }
     assert!(login(&[], good.as_bytes(), NOW).is_none());
 }

@@ -4,7 +4,7 @@
 const OF_THE_RESOURCE: [(&str, &str); 3] = [
     ("filters", "declare the queue with `mqtt-broker ctl queue declare QUEUE --filter FILTER --group GROUP`"),
     ("brokerRef", "write `broker: { url: \"mqtt://HOST:1883\" }`"),
-    ("apiVersion", "this is a resource for `kubectl apply`, and no configuration of the program"),
+    ("apiVersion", "this is a resource for `kubectl apply`, not a configuration of the program"),
 ];
 
 pub(super) fn explain(error: &serde_yaml::Error, text: &str) -> String {

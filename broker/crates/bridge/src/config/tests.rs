@@ -65,7 +65,7 @@ fn a_mistake_about_another_broker_is_named() {
         (OUT, "rate: 0", "to.mqtt.rate"),
         (OUT, "addPrefix: 'site/#'", "to.mqtt.addPrefix"),
         (OUT, "filters: [a]", "to.mqtt.inbound.filters"),
-        (OUT, "inbound: { filters: ['a/#/b'] }", "to.mqtt.inbound.filters: \"a/#/b\" is no topic filter"),
+        (OUT, "inbound: { filters: ['a/#/b'] }", "to.mqtt.inbound.filters: \"a/#/b\" is not a topic filter"),
         (OUT, "version: 3.1.1, addPrefix: site/, inbound: { filters: ['site/#'] }", "every message would come back"),
         (OUT, "caFile: x", "to.mqtt.caFile and to.mqtt.certFile need TLS"),
         (&OUT.replace("to: {", "to: { postgres: {},"), "", "exactly one"),

@@ -97,7 +97,7 @@ impl Points {
             other => as_text(other.clone()).and_then(|text| time::of_text(&text)),
         };
         at.and_then(|at| at.timestamp_nanos_opt())
-            .ok_or_else(|| format!("{value} is no time between the years 1678 and 2261"))
+            .ok_or_else(|| format!("{value} is not a time between the years 1678 and 2261"))
     }
 }
 

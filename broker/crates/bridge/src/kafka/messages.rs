@@ -47,7 +47,7 @@ impl Route {
                 (Some(id @ PropertyId::ResponseTopic), Some(value)) if valid_topic_name(value) => {
                     properties.text(id, value)
                 }
-                _ => with_user_property(properties, text(name).ok_or("the name of a header is no text")?, value)?,
+                _ => with_user_property(properties, text(name).ok_or("the name of a header is not text")?, value)?,
             };
         }
         if let Some(key) = key.filter(|_| !self.topic_from_key) {
@@ -61,14 +61,14 @@ impl Route {
 
     fn topic(&self, record: &Fetched<'_>) -> Result<String, String> {
         let name = match self.topic_from_key {
-            true => text(record.key.ok_or("the record has no key")?).ok_or("the key is no text for a topic name")?,
+            true => text(record.key.ok_or("the record has no key")?).ok_or("the key is not text for a topic name")?,
             false => record.topic,
         };
         let topic = format!("{}{name}", self.prefix);
         // No producer of records is to speak for the broker or for a bridge.
         match valid_topic_name(&topic) && !topic.starts_with('$') && topic.len() <= TEXT_BYTES_MAX {
             true => Ok(topic),
-            false => Err(format!("{} is no topic name for a client", Value::Text(topic.into()))),
+            false => Err(format!("{} is not a topic name for a client", Value::Text(topic.into()))),
         }
     }
 }
@@ -132,12 +132,12 @@ mod tests {
         let long = vec![b'a'; TEXT_BYTES_MAX + 1];
         for (key, header, expected) in [
             (None, None, "the record has no key"),
-            (Some(&b"\xff"[..]), None, "the key is no text"),
-            (Some(&long), None, "the key is no text"),
-            (Some(b""), None, "\"\" is no topic name"),
-            (Some(b"a/#"), None, "\"a/#\" is no topic name"),
-            (Some(b"$bridges/a"), None, "\"$bridges/a\" is no topic name"),
-            (Some(b"a"), Some((&b"\xff"[..], &b""[..])), "the name of a header is no text"),
+            (Some(&b"\xff"[..]), None, "the key is not text"),
+            (Some(&long), None, "the key is not text"),
+            (Some(b""), None, "\"\" is not a topic name"),
+            (Some(b"a/#"), None, "\"a/#\" is not a topic name"),
+            (Some(b"$bridges/a"), None, "\"$bridges/a\" is not a topic name"),
+            (Some(b"a"), Some((&b"\xff"[..], &b""[..])), "the name of a header is not text"),
             (Some(b"a"), Some((b"big", &long)), "\"big\" has 65536 bytes"),
         ] {
             let record = Fetched { key, headers: header.into_iter().collect(), ..Fetched::default() };

@@ -69,7 +69,7 @@ pub(crate) fn check_topic_name(name: &str) -> Result<(), String> {
     {
         true => Ok(()),
         false => Err(format!(
-            "{} is no name for a Kafka topic, which has up to {TOPIC_NAME_BYTES_MAX} letters, digits, `.`, `_` and `-`",
+            "{} is not a name for a Kafka topic, which has up to {TOPIC_NAME_BYTES_MAX} letters, digits, `.`, `_` and `-`",
             Value::Text(name.into())
         )),
     }
@@ -91,7 +91,7 @@ impl Mapping {
             Topic::Computed(expression) => match expression.evaluate(message)? {
                 Value::Text(name) | Value::Number(name) => name,
                 Value::Document(name) => name.into(),
-                other => return Err(format!("{other} is no text")),
+                other => return Err(format!("{other} is not text")),
             },
         };
         check_topic_name(&name)?;

@@ -74,7 +74,7 @@ pub(super) fn from_cel(value: cel::Value) -> Result<Value<'static>, String> {
             let members = map.map.iter().map(|(name, value)| Ok((name.to_string(), as_json(value)?)));
             Value::Json(json::object(members.collect::<Result<BTreeMap<_, _>, String>>()?).into())
         }
-        other => match <&OptionalValue>::try_from(&other).map_err(|_| "the result is no value")?.value() {
+        other => match <&OptionalValue>::try_from(&other).map_err(|_| "the result is not a value")?.value() {
             Some(value) => from_cel(value.clone())?,
             None => Value::Null,
         },

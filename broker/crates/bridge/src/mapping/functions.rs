@@ -82,8 +82,9 @@ fn timestamp<'b, 'v>(
     convert: impl Fn(f64) -> Option<DateTime<Utc>>,
 ) -> Outcome<'b, 'v> {
     let at = arguments.first().and_then(|argument| as_number(argument.as_ref())).and_then(convert);
-    let at =
-        at.ok_or_else(|| ExecutionError::function_error(function, "this is no number of a time up to the year 9999"))?;
+    let at = at.ok_or_else(|| {
+        ExecutionError::function_error(function, "this is not a number of a time up to the year 9999")
+    })?;
     Ok(CowVal::owned(CelTimestamp::from(at.fixed_offset())))
 }
 

@@ -45,7 +45,7 @@ impl Filters {
         let (mut subscriptions, mut trie) = (Vec::new(), Trie::new());
         for filter in filters {
             let rule = "+ and # are whole levels, and # is the last";
-            let parts = parse_filter(&filter).with_context(|| format!("{filter:?} is no topic filter: {rule}"))?;
+            let parts = parse_filter(&filter).with_context(|| format!("{filter:?} is not a topic filter: {rule}"))?;
             trie.insert(parts.filter, ());
             let options = SubscriptionOptions {
                 qos: QoS::AtLeastOnce,

@@ -60,7 +60,7 @@ impl Kind {
             Value::Document(text) => Some(*text),
             _ => None,
         };
-        let unfit = |what: &str| format!("{value} is no {what}");
+        let unfit = |what: &str| format!("{value} is not a {what}");
         let no_time = || unfit("time in seconds, milliseconds or RFC 3339; use parseTime for another format");
         Ok(match (self, value) {
             (Kind::Integer | Kind::Number, Value::Bool(truth)) => if *truth { "1" } else { "0" }.into(),
@@ -165,15 +165,15 @@ mod tests {
     #[test]
     fn what_would_be_guessed_or_cut_is_refused() {
         for (type_name, json, expected) in [
-            ("integer", "21.5", "21.5 is no whole number"),
-            ("bigint", "4503599627370497.5", "is no whole number"),
-            ("real", r#""21,5""#, r#""21,5" is no number"#),
-            ("real", r#""""#, r#""" is no number"#),
-            ("date", r#""01/02/2026""#, "is no time"),
-            ("date", r#""01-02-26""#, "is no time"),
-            ("date", r#""now""#, "is no time"),
-            ("date", "20261301123000", "is no time"),
-            ("date", "1e300", "is no time"),
+            ("integer", "21.5", "21.5 is not a whole number"),
+            ("bigint", "4503599627370497.5", "is not a whole number"),
+            ("real", r#""21,5""#, r#""21,5" is not a number"#),
+            ("real", r#""""#, r#""" is not a number"#),
+            ("date", r#""01/02/2026""#, "is not a time"),
+            ("date", r#""01-02-26""#, "is not a time"),
+            ("date", r#""now""#, "is not a time"),
+            ("date", "20261301123000", "is not a time"),
+            ("date", "1e300", "is not a time"),
             ("text", r#""a\u0000b""#, "NUL"),
         ] {
             let error = input(type_name, &json::value(json).unwrap()).unwrap_err();

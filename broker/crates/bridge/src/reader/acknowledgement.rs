@@ -61,11 +61,11 @@ mod tests {
             position.reject(
                 *place,
                 *place,
-                format!("column temp: the value of the message {} is no number", place.offset).into(),
+                format!("column temp: the value of the message {} is not a number", place.offset).into(),
             );
         }
         for (bytes_max, first) in
-            [(1 << 20, "column temp: the value of the message 1 is no number"), (10_000, "column temp: the value o")]
+            [(1 << 20, "column temp: the value of the message 1 is not a number"), (10_000, "column temp: the value o")]
         {
             let built = properties(&page, &position, bytes_max).unwrap();
             let values = built.properties().iter().map(|(_, value)| match value {

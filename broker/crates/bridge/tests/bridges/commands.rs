@@ -58,7 +58,10 @@ fn a_check_names_what_is_wrong_and_a_dry_run_changes_nothing() {
     let (has_run, said) = run("--dry-run", &config);
     let outcomes: Vec<&str> = said.lines().filter_map(|line| Some(line.split_once(" plant/a -> ")?.1)).collect();
     assert!(has_run, "{said}");
-    assert_eq!(outcomes, [r#"{"topic":"plant/a","n":0}"#, "filtered", "dead letter: column n: 2.5 is no whole number"]);
+    assert_eq!(
+        outcomes,
+        [r#"{"topic":"plant/a","n":0}"#, "filtered", "dead letter: column n: 2.5 is not a whole number"]
+    );
     assert_eq!(scene.backlog(), "3");
     assert_eq!(
         scene.database.ask("SELECT count(*), to_regclass('mqtt_bridge_positions'), to_regclass('fresh') FROM readings"),

@@ -164,7 +164,7 @@ fn describe(folder: &str, rows: &[Row], others: usize) -> String {
         text += "locked: the key is missing or wrong, and the time is that of the file; give the key with --identity FILE\n";
     }
     if others > 0 {
-        text += &format!("other files, which are no backups: {others}\n");
+        text += &format!("other files, which are not backups: {others}\n");
     }
     text
 }

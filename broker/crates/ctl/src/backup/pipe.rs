@@ -18,7 +18,7 @@ struct Output(Option<Vec<u8>>);
 
 /// Has `fill` write to standard output. After an error without [`PartlySent`], nothing is written.
 pub(super) fn write<T>(fill: impl FnOnce(&mut dyn Write) -> Result<T>) -> Result<T> {
-    ensure!(!io::stdout().is_terminal(), "a backup is no text; redirect the output, or name a file");
+    ensure!(!io::stdout().is_terminal(), "a backup is not text; redirect the output, or name a file");
     let mut output = Output(Some(Vec::new()));
     let filled =
         fill(&mut output).map_err(|error| if output.0.is_none() { error.context(PartlySent) } else { error })?;
@@ -29,7 +29,7 @@ pub(super) fn write<T>(fill: impl FnOnce(&mut dyn Write) -> Result<T>) -> Result
 /// All of standard input, in a temporary file.
 pub(super) fn spool_input() -> Result<Bytes> {
     let (folder, mut input) = (std::env::temp_dir(), io::stdin().lock());
-    ensure!(!input.is_terminal(), "a backup is no text; redirect the input, or name a file");
+    ensure!(!input.is_terminal(), "a backup is not text; redirect the input, or name a file");
     let no_room = "cannot keep standard input; set TMPDIR to a folder with room for the backup, or name a file";
     let mut spool = Spool::new(&folder).context(no_room)?;
     loop {

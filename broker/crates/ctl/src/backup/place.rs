@@ -118,7 +118,7 @@ impl Place {
     /// Reads the beginning and the end. `None` if it does not exist.
     pub(super) fn probe(&self, keys: &Keys) -> Result<Option<Probe>> {
         let probe = match self {
-            Place::Standard | Place::Spooled(_) => bail!("it is no ordinary file; name one, or s3://BUCKET/KEY"),
+            Place::Standard | Place::Spooled(_) => bail!("it is not an ordinary file; name one, or s3://BUCKET/KEY"),
             Place::File(file) => {
                 check_ordinary(file)?;
                 open_file(file)?.map(|file| Probe::of(BufReader::new(file), keys))
@@ -132,7 +132,7 @@ impl Place {
     pub(super) fn delete(&self, keys: &Keys) -> Result<bool> {
         let delete = || -> Result<bool> {
             let state = self.probe(keys)?.map(|probe| probe.state);
-            ensure!(state != Some(FileState::Foreign), "it is no backup; check the name, or remove it otherwise");
+            ensure!(state != Some(FileState::Foreign), "it is not a backup; check the name, or remove it otherwise");
             let removed = match self {
                 Place::Standard | Place::Spooled(_) => None,
                 Place::File(file) => {
@@ -196,7 +196,7 @@ impl<W: Write> Write for Counted<W> {
 
 fn check_ordinary(file: &Path) -> Result<()> {
     let is_other = fs::metadata(file).is_ok_and(|known| !known.is_file());
-    ensure!(!is_other, "{} is no ordinary file; name one, s3://BUCKET/KEY, or - for a pipe", file.display());
+    ensure!(!is_other, "{} is not an ordinary file; name one, s3://BUCKET/KEY, or - for a pipe", file.display());
     Ok(())
 }
 

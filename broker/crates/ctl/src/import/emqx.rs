@@ -86,7 +86,7 @@ fn users_of<'r>(records: &'r [Record], wanted: &EmqxUsers, notes: &mut Notes) ->
                 ),
             ),
             (None, _) => {
-                notes.add(number, format!("{name:?} is no superuser, since is_superuser is neither true nor false"))
+                notes.add(number, format!("{name:?} is not a superuser, since is_superuser is neither true nor false"))
             }
             (Some(false), _) => {}
         }

@@ -51,7 +51,7 @@ pub async fn read(socket: &mut (impl AsyncRead + Unpin)) -> Result<Option<Socket
 /// Parses a line of version 1, including its end.
 fn parse_v1(line: &[u8]) -> Result<Option<SocketAddr>, &'static str> {
     let line = line.strip_suffix(b"\r\n").ok_or("the line does not end")?;
-    let line = std::str::from_utf8(line).map_err(|_| "the line is no text")?;
+    let line = std::str::from_utf8(line).map_err(|_| "the line is not text")?;
     let mut words = line.split(' ');
     if words.next() != Some("PROXY") {
         return Err("the line does not begin with PROXY");

@@ -113,7 +113,7 @@ async fn read_head(stream: &mut Stream) -> Result<Option<(Vec<u8>, Vec<u8>)>, Ha
             return Err(HandshakeError::Upgrade(match chunk[0] {
                 0x10 => "MQTT where HTTP is expected; the client needs the mqtt listener",
                 0x16 => "TLS where HTTP is expected; the client needs the wss or mqtts listener",
-                _ => "what came is no HTTP",
+                _ => "what came is not HTTP",
             }));
         }
         let searched = bytes.len().saturating_sub(3);
@@ -139,7 +139,7 @@ fn accept(
     match request.parse(head) {
         Ok(httparse::Status::Complete(_)) => {}
         Err(httparse::Error::TooManyHeaders) => return Err(TOO_LARGE),
-        _ => return Err((BAD_REQUEST, "this is no HTTP request")),
+        _ => return Err((BAD_REQUEST, "this is not an HTTP request")),
     }
     if request.method != Some("GET") || request.version != Some(1) {
         return Err(("405 Method Not Allowed", "a WebSocket is asked for by GET in HTTP/1.1"));

@@ -36,7 +36,7 @@ fn a_mistake_is_named_and_no_secret_is() {
         ("linger.ms", "linger.sm", "did you mean `linger.ms`?"),
         ("linger.ms: 20", "partitioner: random", "keeps no order"),
         ("levels[1]", "level[1]", "to.kafka.key: "),
-        ("key: levels[1]", "topic: plant/oven", "to.kafka.topic: \"plant/oven\" is no name"),
+        ("key: levels[1]", "topic: plant/oven", "to.kafka.topic: \"plant/oven\" is not a name"),
         ("key: levels[1]", "topic: mqtt-bridge-positions", "the topic of the positions"),
         ("key: levels[1]", "topic: a\ntopicFrom: topic", "both set"),
         ("key: levels[1]", "delivery: atLeastOnce\npositionsTopic: a", "of no use"),

@@ -48,9 +48,9 @@ fn expressions_give_each_part_and_a_topic_must_be_one_of_the_users() {
     for (topic, payload, expected) in [
         ("plant/oven", r#"{"temp":21}"#, r#"{"topic":"oven","key":null,"value":"{\"f\":42}","headers":{"temp":"21"}}"#),
         ("plant/oven", "{}", "value: json.temp is missing"),
-        ("plant", "{}", "topicFrom: null is no text"),
-        ("plant/a b", "{}", "topicFrom: \"a b\" is no name"),
-        ("plant/__consumer_offsets", "{}", "topicFrom: \"__consumer_offsets\" is no name"),
+        ("plant", "{}", "topicFrom: null is not text"),
+        ("plant/a b", "{}", "topicFrom: \"a b\" is not a name"),
+        ("plant/__consumer_offsets", "{}", "topicFrom: \"__consumer_offsets\" is not a name"),
         ("plant/positions", "{}", "topicFrom: positions is the topic of the positions"),
     ] {
         let outcome = outcome(&mapping, &Entry { topic, payload: payload.as_bytes(), ..Entry::default() });

@@ -91,7 +91,7 @@ fn nothing_is_skipped_silently_and_nothing_circles() {
     assert!(payload == "tame" && properties.contains("unit") && properties.contains("0/2"), "{payload} {properties}");
     let (payload, properties) = next(&mut rejected);
     assert!(
-        payload == "wild" && properties.contains("orders/0/1") && properties.contains("is no topic name"),
+        payload == "wild" && properties.contains("orders/0/1") && properties.contains("is not a topic name"),
         "{properties}"
     );
     outbound.until_metric("filtered_total 1");

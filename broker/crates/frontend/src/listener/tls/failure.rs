@@ -45,7 +45,7 @@ pub(in crate::listener) fn in_prefix(prefix: &[u8]) -> Option<String> {
         _ if prefix.starts_with(b"PROXY ") || prefix.starts_with(b"\r\n\r\n\0") => {
             Some("a PROXY header where TLS is expected: set proxy_protocol of the listener".to_owned())
         }
-        _ => Some("this is no TLS; a client that speaks plain MQTT or HTTP needs the mqtt or ws listener".to_owned()),
+        _ => Some("this is not TLS; a client that speaks plain MQTT or HTTP needs the mqtt or ws listener".to_owned()),
     }
 }
 
