@@ -88,7 +88,8 @@ fn an_address_may_be_a_url_and_a_missing_token_is_named() {
 fn destructive_commands_ask_first_only_at_a_terminal() {
     let (broker, mut client) = start("a", "");
     let typed = |arguments: &str, reply: &str| {
-        let master = openpt(OpenptFlags::RDWR | OpenptFlags::NOCTTY | OpenptFlags::CLOEXEC).unwrap();
+        let master = openpt(OpenptFlags::RDWR | OpenptFlags::NOCTTY).unwrap();
+        rustix::io::fcntl_setfd(&master, rustix::io::FdFlags::CLOEXEC).unwrap();
         grantpt(&master).unwrap();
         unlockpt(&master).unwrap();
         let name = ptsname(&master, Vec::new()).unwrap();
