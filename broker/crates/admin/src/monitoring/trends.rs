@@ -38,6 +38,8 @@ struct Partition {
     /// Messages that it has refused or dropped.
     lost: u64,
     lost_at_ms: Option<u64>,
+    /// Its backlog at the last sample, if it was full.
+    full_at: Option<u64>,
 }
 
 impl Trends {
@@ -45,8 +47,14 @@ impl Trends {
         let mut before = std::mem::take(&mut self.partitions);
         for status in led {
             let (key, lost) = ((status.queue.clone(), status.partition.index.into()), status.refused + status.dropped);
-            let mut partition = before.remove(&key).unwrap_or(Partition { lost, ..Partition::default() });
-            if std::mem::replace(&mut partition.lost, lost) < lost {
+            // What a partition has lost before its first sample counts if it is still full.
+            let is_full = status.room_bytes == 0;
+            let unseen = || Partition { lost: if is_full { 0 } else { lost }, ..Partition::default() };
+            let mut partition = before.remove(&key).unwrap_or_else(unseen);
+            // A full partition grows only by wills and presence events.
+            let uses_reserve = is_full && partition.full_at.is_some_and(|backlog| backlog < status.backlog);
+            partition.full_at = is_full.then_some(status.backlog);
+            if std::mem::replace(&mut partition.lost, lost) < lost || uses_reserve {
                 partition.lost_at_ms = Some(steady_ms);
             }
             // Without groups, nobody is meant to take the messages.
@@ -103,6 +111,8 @@ pub(super) fn recent_growth(backlogs: &[u64]) -> Option<u64> {
 
 #[cfg(test)]
 mod tests {
+    use mqtt_shard::message_queue::{PartitionId, QueueId};
+
     use super::*;
 
     #[test]
@@ -113,6 +123,38 @@ mod tests {
         let settled = [&[0][..], &[5_000; 12]].concat();
         for calm in [&[][..], &[9_000], &[0, 10, 20], &[0, 0, 500], &[0, 3_000, 2_000], &settled] {
             assert_eq!(recent_growth(calm), None, "{calm:?}");
+        }
+    }
+
+    #[test]
+    fn a_full_queue_is_named_if_it_has_refused_before_the_first_sample_or_uses_its_reserve() {
+        let status = |(room_bytes, refused, backlog)| PartitionStatus {
+            partition: PartitionId { queue: QueueId(1), index: 0 },
+            queue: "q".into(),
+            revision: 0,
+            is_routed: true,
+            first: 0,
+            end: backlog,
+            bytes: 0,
+            backlog,
+            oldest_at_ms: None,
+            room_bytes,
+            seconds_until_full: None,
+            refused,
+            dropped: 0,
+            groups: Vec::new(),
+            gaps: 0,
+            expired: 0,
+        };
+        for (samples, is_named) in [
+            ([(0, 1, 5), (0, 1, 5)], true),
+            ([(0, 0, 5), (0, 0, 6)], true),
+            ([(9, 1, 4), (9, 1, 4)], false),
+            ([(9, 0, 4), (0, 0, 5)], false),
+        ] {
+            let mut trends = Trends::default();
+            samples.into_iter().for_each(|sample| trends.sample(0, &[status(sample)], Takeovers::default()));
+            assert_eq!(!trends.full_queues(0).is_empty(), is_named, "{samples:?}");
         }
     }
 

@@ -67,7 +67,7 @@ fn queues(node: &NodeFacts) -> impl Iterator<Item = Finding> {
         of_queue(
             "queue_full",
             queue,
-            format!("Message queue {queue} is full and has lately refused or dropped messages."),
+            format!("Message queue {queue} is full and has lately refused or dropped messages, or used its reserve."),
         )
     });
     let growing = node
