@@ -31,7 +31,7 @@ pub use mqtt_frontend::listener::settings::{
 };
 use mqtt_model::cluster_version::{ClusterVersion, ExactVersion};
 use mqtt_model::shared_subscription::Strategy;
-use mqtt_runtime::credential_variables::{self, ADMIN_TOKEN};
+use mqtt_runtime::credential_variables::ADMIN_TOKEN;
 use mqtt_runtime::{spans, yaml_limits};
 use mqtt_shard::QueuePolicy;
 use mqtt_shard::space::quota::Quotas;
@@ -536,7 +536,7 @@ fn admin(run: &Run, file: Option<file::Admin>) -> Result<Option<Admin>, ConfigEr
     let probe_listen = file.as_ref().and_then(|file| file.probe_listen.as_deref());
     let allow_anonymous =
         run.admin_allow_anonymous || file.as_ref().is_some_and(|file| file.allow_anonymous == Some(true));
-    let token_file = credential_variables::path(ADMIN_TOKEN).or_else(|| file.as_ref()?.token_file.clone());
+    let token_file = credentials::token_file(file.as_ref().and_then(|file| file.token_file.clone()))?;
     let read_token_file = file.as_ref().and_then(|file| file.read_token_file.clone());
     if allow_anonymous && (token_file.is_some() || read_token_file.is_some()) {
         let key = if run.admin_allow_anonymous { "--admin-allow-anonymous" } else { "admin.allow_anonymous" };

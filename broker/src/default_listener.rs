@@ -32,3 +32,11 @@ pub(crate) fn apply(matches: &ArgMatches, run: &mut Run) {
         run.listen.push(url.clone());
     }
 }
+
+/// A warning if the certificate of the flags serves no listener, so that clients get plaintext where TLS was meant.
+pub(crate) fn unused_certificate(run: &Run) -> Option<&'static str> {
+    let has_tls = run.listen.iter().any(|url| ["mqtts://", "wss://"].iter().any(|scheme| url.starts_with(scheme)));
+    ((run.tls_cert.is_some() || run.tls_key.is_some()) && !has_tls).then_some(
+        "--tls-cert and --tls-key are ignored, because --listen names no TLS listener; set it, or MQTT_BROKER_LISTEN, to mqtts://HOST:PORT",
+    )
+}

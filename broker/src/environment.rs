@@ -57,9 +57,9 @@ pub(crate) fn unknown_variables(command: &Command) -> Vec<String> {
     let of_flags = command.get_arguments().filter_map(|flag| flag.get_env()?.to_str());
     let known: Vec<&str> = of_flags.chain(OTHER_VARIABLES).collect();
     let warning = |(name, value): (String, String)| {
-        let is_unknown = name.starts_with(PREFIX) && !known.contains(&&*name) && !is_service_link(&name, &value);
-        let nearest =
-            known.iter().min_by_key(|known| strsim::damerau_levenshtein(&name, known)).filter(|_| is_unknown)?;
+        let own = name.strip_prefix(PREFIX).filter(|_| !known.contains(&&*name) && !is_service_link(&name, &value))?;
+        let likeness = |known: &str| strsim::jaro_winkler(own, known.trim_start_matches(PREFIX));
+        let nearest = known.iter().max_by(|one, other| likeness(one).total_cmp(&likeness(other)))?;
         Some(format!("the variable {name:?} is unknown, and is ignored; the nearest known one is {nearest}"))
     };
     let texts = env::vars_os().map(|(name, value)| (name.to_string_lossy().into(), value.to_string_lossy().into()));

@@ -46,6 +46,7 @@ fn main() -> ExitCode {
     }
     if cli.command.is_none() {
         environment::unknown_variables(&flags).iter().for_each(|warning| tracing::warn!("{warning}"));
+        default_listener::unused_certificate(&cli.run).inspect(|warning| tracing::warn!("{warning}"));
     }
     // A person runs these commands, so their errors go to the terminal instead of the log.
     let answers_a_person = cli.command.is_some() || cli.run.check_config;

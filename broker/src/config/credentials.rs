@@ -15,8 +15,23 @@ pub(super) fn password_file(file: Option<PathBuf>) -> Result<Option<PathBuf>, Co
             let remedy = format!("it contradicts {USER}; add that user to the file, and unset the variables");
             Err(ConfigError::value("auth.password_file", file.display(), &remedy))
         }
-        _ => Err(ConfigError::value(USER, format!("and {PASSWORD}"), "set both, or neither")),
+        (user, ..) => {
+            let missing = if user.is_none() { USER } else { PASSWORD };
+            Err(ConfigError::value(
+                missing,
+                "is empty or not set",
+                &format!("set both {USER} and {PASSWORD}, or neither"),
+            ))
+        }
     }
+}
+
+/// What stands for the token of the variable, or else the file.
+pub(super) fn token_file(file: Option<PathBuf>) -> Result<Option<PathBuf>, ConfigError> {
+    if variables::value(ADMIN_TOKEN).is_ok_and(|token| !token.is_ascii()) {
+        return Err(ConfigError::value(ADMIN_TOKEN, "is not ASCII", "choose a token that fits into an HTTP header"));
+    }
+    Ok(variables::path(ADMIN_TOKEN).or(file))
 }
 
 pub(super) fn warning(config: &Config) -> Option<String> {

@@ -17,6 +17,8 @@ fn the_listener_of_the_image_gives_way_to_a_variable_and_to_a_file() {
     let (shell, check) = (Shell::new(), check_in_image());
     shell.fails(&check, "0.0.0.0:1883");
     shell.fails(&format!("MQTT_BROKER_LISTEN=mqtts://0.0.0.0:8883 {check}"), "give a certificate");
+    let without_tls = format!("MQTT_BROKER_ALLOW_ANONYMOUS=1 MQTT_BROKER_TLS_CERT=a MQTT_BROKER_TLS_KEY=b {check}");
+    assert!(shell.run(&without_tls).contains("names no TLS listener"));
     shell.run(r#"echo 'listeners: [{url: "mqtts://0.0.0.0:8883"}]' >tls.yaml; echo 'node: {name: a}' >none.yaml"#);
     shell.fails(&format!("MQTT_BROKER_CONFIG=tls.yaml {check}"), "give a certificate");
     shell.fails(&format!("MQTT_BROKER_CONFIG=none.yaml {check}"), "0.0.0.0:1883");
@@ -39,6 +41,12 @@ fn a_mistyped_variable_gets_a_warning_and_those_of_kubernetes_get_none() {
     let said = Shell::new().run(&format!("{injected} MQTT_BROKER_DATADIR=secret mqtt-broker --check-config 2>&1"));
     let warning = r#""MQTT_BROKER_DATADIR" is unknown, and is ignored; the nearest known one is MQTT_BROKER_DATA_DIR"#;
     assert!(said.contains(warning) && said.matches("is unknown").count() == 1 && !said.contains("secret"), "{said}");
+    for (typed, meant) in
+        [("USERNAME", "USER"), ("PASS", "PASSWORD"), ("ADMIN_TOKN", "ADMIN_TOKEN"), ("LISTNE", "LISTEN")]
+    {
+        let said = Shell::new().run(&format!("MQTT_BROKER_{typed}=x mqtt-broker --check-config"));
+        assert!(said.contains(&format!("nearest known one is MQTT_BROKER_{meant}\n")), "{said}");
+    }
 }
 
 #[test]
@@ -70,5 +78,6 @@ fn credentials_that_are_incomplete_or_contradict_a_setting_stop_the_start() {
     shell.fails(&format!("MQTT_BROKER_USER=a MQTT_BROKER_PASSWORD=b {check} --password-file users"), "contradicts");
     let with_token = format!("MQTT_BROKER_ADMIN_TOKEN=t {check}");
     shell.fails(&format!("{with_token} --admin 127.0.0.1:1 --admin-allow-anonymous"), "contradicts");
+    shell.fails(&format!("MQTT_BROKER_ADMIN_TOKEN=töken {check} --admin 127.0.0.1:1"), "is not ASCII");
     assert!(shell.run(&with_token).contains("there is no admin server"));
 }
