@@ -5,7 +5,7 @@ pub(super) mod access;
 pub(super) mod bridges;
 pub(super) mod changes;
 mod declaration;
-mod description;
+pub(crate) mod description;
 pub(super) mod flow;
 pub(super) mod position;
 pub(super) mod replay;

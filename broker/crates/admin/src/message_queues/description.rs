@@ -80,7 +80,7 @@ fn parts<'p>(partitions: &'p [PartitionStatus], group: &str) -> Option<Vec<&'p G
     partitions.iter().map(|partition| partition.groups.iter().find(|part| *part.name == *group)).collect()
 }
 
-fn is_full(partition: &PartitionStatus) -> bool {
+pub(crate) fn is_full(partition: &PartitionStatus) -> bool {
     let mean_bytes = partition.bytes / partition.end.saturating_sub(partition.first).max(1);
     let has_overflowed = partition.refused + partition.dropped > 0;
     partition.room_bytes < mean_bytes.max(1) || (has_overflowed && partition.room_bytes < partition.bytes / FULL_PARTS)

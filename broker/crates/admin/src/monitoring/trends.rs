@@ -11,6 +11,7 @@ use super::limits::{
 };
 use super::outlook::FillRate;
 use super::session_memory::SessionMemory;
+use crate::message_queues::description;
 
 const SAMPLES_PER_MINUTE: usize = (60_000 / SAMPLE_MS) as usize;
 
@@ -39,7 +40,7 @@ struct Partition {
     lost: u64,
     lost_at_ms: Option<u64>,
     /// Its backlog at the last sample, if it was full.
-    full_at: Option<u64>,
+    backlog_if_full: Option<u64>,
 }
 
 impl Trends {
@@ -48,12 +49,12 @@ impl Trends {
         for status in led {
             let (key, lost) = ((status.queue.clone(), status.partition.index.into()), status.refused + status.dropped);
             // What a partition has lost before its first sample counts if it is still full.
-            let is_full = status.room_bytes == 0;
+            let is_full = description::is_full(status);
             let unseen = || Partition { lost: if is_full { 0 } else { lost }, ..Partition::default() };
             let mut partition = before.remove(&key).unwrap_or_else(unseen);
-            // A full partition grows only by wills and presence events.
-            let uses_reserve = is_full && partition.full_at.is_some_and(|backlog| backlog < status.backlog);
-            partition.full_at = is_full.then_some(status.backlog);
+            // A partition that refuses publishers still grows by wills and presence events.
+            let uses_reserve = is_full && partition.backlog_if_full.is_some_and(|backlog| backlog < status.backlog);
+            partition.backlog_if_full = is_full.then_some(status.backlog);
             if std::mem::replace(&mut partition.lost, lost) < lost || uses_reserve {
                 partition.lost_at_ms = Some(steady_ms);
             }
