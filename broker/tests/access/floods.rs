@@ -21,6 +21,9 @@ fn served_within() -> Duration {
 const ALLOCATORS: [(&str, u64); 2] = [("dirty_decay_ms:0", 64 << 20), ("", 256 << 20)];
 /// How long a flood lasts.
 const FLOOD: Duration = Duration::from_secs(3);
+/// A publisher that is not read for so long connects again. Each connection may add 8 MiB to the backlog of a subscriber, until that has
+/// taken nothing for `limits.congestion_ms`. So this time decides how far the backlog grows.
+const RECONNECT_AFTER: Duration = Duration::from_millis(250);
 
 fn start(allocator: &str, limits: &str) -> (Broker, SocketAddr) {
     let address = free_address();
@@ -151,7 +154,7 @@ fn a_flood_to_one_who_does_not_read_keeps_nobody_waiting() {
             let growth = served_during(&broker, address, || {
                 let mut stream = TcpStream::connect(address).unwrap();
                 stream.write_all(&Connect::clean(version, "hostile").bytes()).unwrap();
-                stream.set_write_timeout(Some(Duration::from_millis(100))).unwrap();
+                stream.set_write_timeout(Some(RECONNECT_AFTER)).unwrap();
                 let start = Instant::now();
                 let mut written = 0;
                 // It reads no acknowledgement either.
@@ -165,7 +168,7 @@ fn a_flood_to_one_who_does_not_read_keeps_nobody_waiting() {
                                 let Ok(again) = TcpStream::connect(address) else { continue 'flood };
                                 stream = again;
                                 let _ = stream.write_all(&Connect::clean(version, "hostile").bytes());
-                                let _ = stream.set_write_timeout(Some(Duration::from_millis(100)));
+                                let _ = stream.set_write_timeout(Some(RECONNECT_AFTER));
                             }
                         }
                     }
