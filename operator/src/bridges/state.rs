@@ -14,7 +14,7 @@ use mqtt_admin_api::{
 use super::connection::Connection;
 use crate::{
     api::{BRIDGE_CONTAINER, MqttQueue, MqttUser},
-    broker::status::one_line,
+    broker::status::{last_lines, one_line},
     confinement::NARROWED,
     kubernetes::readiness::{self, CONSUMER_REASONS, Verdict},
 };
@@ -161,7 +161,9 @@ fn hindrance(pod: &Pod) -> Option<String> {
             Some("the bridge ran out of memory: raise resources.limits.memory".to_owned())
         }
         Some(end) => Some(
-            end.message.clone().unwrap_or_else(|| format!("the bridge has ended with exit code {}", end.exit_code)),
+            end.message
+                .as_deref()
+                .map_or_else(|| format!("the bridge has ended with exit code {}", end.exit_code), last_lines),
         ),
         None => state.waiting.as_ref()?.message.clone(),
     }

@@ -38,7 +38,7 @@ use crate::{
 
 pub(crate) use self::{
     conditions::{Course, whole_seconds},
-    diagnosis::one_line,
+    diagnosis::{last_lines, one_line},
     space::{is_hindered, overflow},
     warnings::warnings,
 };

@@ -161,7 +161,7 @@ fn of_container(what: &str, container: &ContainerStatus) -> Option<Diagnosis> {
                 ),
             });
         }
-        let said = ended.message.as_deref().map(one_line).filter(|said| !said.is_empty());
+        let said = ended.message.as_deref().map(last_lines).filter(|said| !said.is_empty());
         let message = format!("{what} does not stay up: its last run ended with exit code {}", ended.exit_code);
         let message = said.map_or(message.clone(), |said| format!("{message}: {said}"));
         return Some(Diagnosis { reason: "Crashing", message });
@@ -173,11 +173,27 @@ fn of_container(what: &str, container: &ContainerStatus) -> Option<Diagnosis> {
     Some(Diagnosis { reason: "NotStarting", message: format!("{what} does not start ({reason}): {}", one_line(why)) })
 }
 
-/// The end of a text, on one line.
+/// A text on one line. A long one loses its middle, since an error begins with its subject and ends with its cause or remedy.
 pub(crate) fn one_line(text: &str) -> String {
-    let line = text.split_whitespace().collect::<Vec<_>>().join(" ");
-    let length = line.chars().count();
-    line.chars().skip(length.saturating_sub(QUOTE_CHARS_MAX)).collect()
+    const ELLIPSIS: &str = " ... ";
+    const END_CHARS: usize = (QUOTE_CHARS_MAX - ELLIPSIS.len()) / 2;
+    let line: Vec<char> = text.split_whitespace().collect::<Vec<_>>().join(" ").chars().collect();
+    if line.len() <= QUOTE_CHARS_MAX {
+        return String::from_iter(line);
+    }
+    let (head, tail) = (&line[..END_CHARS], &line[line.len() - END_CHARS..]);
+    format!("{}{ELLIPSIS}{}", String::from_iter(head), String::from_iter(tail))
+}
+
+/// As many of the last lines of a log as fit into a quote, and at least the last, on one line.
+pub(crate) fn last_lines(log: &str) -> String {
+    let mut log = log.trim();
+    while log.chars().count() > QUOTE_CHARS_MAX
+        && let Some((_, later)) = log.split_once('\n')
+    {
+        log = later;
+    }
+    one_line(log)
 }
 
 /// Why a broker that runs is of no use, in its own words, or why it can't be asked.
@@ -348,6 +364,22 @@ mod tests {
             let found = judge(&pod(&status));
             assert_eq!(found.as_ref().map(|found| (found.reason, found.message.as_str())), diagnosis, "{status}");
         }
+    }
+
+    #[test]
+    fn a_crash_is_quoted_from_the_beginning_of_its_error_however_long_that_is() {
+        let quoted = |log: &str| {
+            let ended = serde_json::json!({ "terminated": { "exitCode": 1, "message": log } });
+            let message = judge(&pod(&container(&format!("state: {ended}")))).unwrap().message;
+            message.split_once("exit code 1: ").unwrap().1.to_owned()
+        };
+        let earlier = "INFO starting\n".repeat(100);
+        let keys = "`größe`, ".repeat(100);
+        let long = quoted(&format!("{earlier}ERROR unknown field `lisen`, expected {keys}; did you mean `listen`?\n"));
+        assert!(long.starts_with("ERROR unknown field `lisen`") && long.ends_with("did you mean `listen`?"), "{long}");
+        let short = quoted(&format!("{earlier}ERROR no such file\n"));
+        assert!(short.starts_with("INFO starting ") && short.ends_with("starting ERROR no such file"), "{short}");
+        assert!([long, short].iter().all(|quote| quote.chars().count() <= QUOTE_CHARS_MAX));
     }
 
     #[test]
