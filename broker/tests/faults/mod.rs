@@ -188,7 +188,7 @@ fn live_once(life: &Life<'_>, report: &mut Report) -> Result<()> {
     node::unmount(directory.path())
 }
 
-/// The same life for this project's broker and for RabbitMQ. What they do wrong goes into the report only.
+/// The same life for this project's broker and for RabbitMQ. Violations are counted and printed, and are no errors.
 fn live_beside(packages: &Path, seed: u64, rounds: u32, kinds: &[Kind], report: &mut Report) -> Result<()> {
     let kinds: Vec<Kind> = kinds.iter().copied().filter(|kind| kind.heals_by_itself()).collect();
     ensure!(!kinds.is_empty(), "RabbitMQ gets over none of these faults by itself");
@@ -205,7 +205,11 @@ fn live_beside(packages: &Path, seed: u64, rounds: u32, kinds: &[Kind], report: 
             if let Err(error) = outcome {
                 report.note(format!("{}, life {seed}, ended early: {error:#}", broker.name()));
             }
-            record(broker.name(), &load.finish(PATIENCE).await?, &rounds, report);
+            let history = load.finish(PATIENCE).await?;
+            let violations = record(broker.name(), &history, &rounds, report);
+            if !violations.is_empty() {
+                println!("{}", describe(&history, &violations));
+            }
             anyhow::Ok(())
         });
         if let Err(error) = lived {
@@ -298,10 +302,14 @@ fn draw(kinds: &[Kind], rng: &mut StdRng) -> Kind {
 
 fn judge(broker: &'static str, history: &History, rounds: &[Round], report: &mut Report) -> Result<()> {
     let violations = record(broker, history, rounds, report);
-    let stories: Vec<String> = violations.iter().take(10).map(|violation| history.story(violation)).collect();
-    ensure!(violations.is_empty(), "{} violations, the first of them:\n{}", violations.len(), stories.join("\n"));
+    ensure!(violations.is_empty(), "{}", describe(history, &violations));
     ensure!(history.published.len() > 5 * rounds.len(), "hardly any load: {} messages", history.published.len());
     Ok(())
+}
+
+fn describe(history: &History, violations: &[Violation]) -> String {
+    let stories: Vec<String> = violations.iter().take(10).map(|violation| history.story(violation)).collect();
+    format!("{} violations, the first of them:\n{}", violations.len(), stories.join("\n"))
 }
 
 /// Adds the rounds to the report, and returns the violations.
