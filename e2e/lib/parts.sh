@@ -63,14 +63,17 @@ run_part() {
 
 has_failed() { [[ " ${failed[*]} " == *" $1 "* ]]; }
 
-# causes LOG LINES: the panics of failed tests, else the compiler's errors, else the end of the log.
+# causes LOG LINES: why tests have failed, else the compiler's errors, else the end of the log.
 causes() {
   local found
+  # libtest prints a test's output before its cause, and libtest-mimic only the cause.
   found=$(awk '
-    /^---- .* ----$/ { in_failure = 1; next }
+    /^---- .* ----$/ { in_failure = 1; left = ($0 ~ / stdout ----$/) ? 0 : 5; next }
     /^test result:/ { in_failure = 0 }
     /^(stack backtrace:|note: run with|failures:)/ { left = 0 }
     in_failure && /panicked at|^Error: |repeat it:/ { left = 5 }
+    left > 0 && NF { print; left-- }' "$1")
+  [ -n "$found" ] || found=$(awk '
     /^error(\[E[0-9]+\])?: / && !/test failed|targets? failed|could not compile/ { left = 2 }
     left > 0 && NF { print; left-- }' "$1")
   if [ -n "$found" ]; then head -n "$2" <<<"$found"; else grep . "$1" | tail -n "$2" || true; fi | cut -c1-400
