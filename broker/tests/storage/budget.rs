@@ -76,6 +76,26 @@ fn redis(bytes: usize) -> (Redis, String) {
     (server, place)
 }
 
+#[derive(Debug)]
+struct RedisFile {
+    name: String,
+    length: usize,
+    memory_bytes: usize,
+}
+
+fn files_in(server: &Redis) -> Vec<RedisFile> {
+    let script = "local files = {} for _, key in ipairs(redis.call('KEYS', '*')) do if redis.call('TYPE', key).ok == 'string' then \
+        table.insert(files, key .. ':' .. redis.call('STRLEN', key) .. ':' .. redis.call('MEMORY', 'USAGE', key)) end end \
+        return redis.status_reply(table.concat(files, ' '))";
+    let answer = server.ask(&format!("EVAL \"{script}\" 0")).expect("an answer");
+    let parse = |file: &str| {
+        let mut fields = file.rsplit(':');
+        let (memory_bytes, length) = (fields.next()?.parse().ok()?, fields.next()?.parse().ok()?);
+        Some(RedisFile { name: fields.next()?.to_owned(), length, memory_bytes })
+    };
+    answer.split(' ').map(|file| parse(file).expect(&answer)).collect()
+}
+
 fn config(place: &str, address: SocketAddr) -> String {
     format!("node: {{ name: node, workers: 1 }}\n{place}\nlisteners: [{{ url: \"mqtt://{address}\" }}]")
 }
@@ -261,13 +281,20 @@ fn delivered_messages_never_fill_a_volume() {
 #[ignore = "e2e/test databases"]
 fn delivered_messages_never_fill_redis() {
     let (server, place) = redis(32 * MIB);
+    // With a retained message, a snapshot is long enough for its slack to show.
+    let (broker, address) = start(&place);
+    connected(address, &Connect::clean(V5, "client")).publishes(3, "kept", &[], &payload(0, WINDOW_BYTES));
+    drop(broker.kill());
     passes_through_one(&place, 32 * MIB, 3, 20_000);
-    // The allocator of Redis rounds up by a quarter at most. The last file of each start may have more slack.
-    let with_slack = "local count = 0 for _, key in ipairs(redis.call('KEYS', '*')) do \
-        if redis.call('TYPE', key).ok == 'string' and redis.call('MEMORY', 'USAGE', key) > 1.25 * redis.call('STRLEN', key) + 4096 \
-        then count = count + 1 end end return count";
-    let answer = server.ask(&format!("EVAL \"{with_slack}\" 0")).expect("an answer");
-    assert!([":0", ":1", ":2"].contains(&answer.as_str()), "files with slack{answer}");
+
+    let files = files_in(&server);
+    let has_message = |file: &RedisFile| file.name.starts_with("snapshot-") && file.length > WINDOW_BYTES;
+    assert!(files.iter().any(has_message), "{files:?}");
+    let last_segment = files.iter().map(|file| &file.name).filter(|name| name.starts_with("log-")).max();
+    for file in files.iter().filter(|file| Some(&file.name) != last_segment && !file.name.starts_with("partial-")) {
+        // The allocator of Redis rounds up by a quarter at most.
+        assert!(file.memory_bytes <= file.length + file.length / 4 + 4096, "a complete file has slack: {file:?}");
+    }
 }
 
 #[test]

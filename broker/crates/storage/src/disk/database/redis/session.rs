@@ -26,19 +26,16 @@ return redis.call('HINCRBY', node, purpose, 1)
 
 /// Changes a file if this connection may, and counts that as a heartbeat. Returns 0 if it may not.
 ///
-/// Redis allocates up to twice the length of a small string that grows. A write therefore replaces the `other` file, which is complete, by
-/// a copy that has no such slack. A server without `COPY`, or without memory for it, keeps the original.
+/// Redis allocates up to twice the length of a small string that grows. The `other` file is one that the change completes, and is replaced
+/// by a copy that has no such slack. A server without `COPY`, or without memory for it, keeps the original.
 const CHANGE: &str = "
 local node, files, file, other = KEYS[1], KEYS[2], KEYS[3], KEYS[4]
-local process, purpose, turn, change, name, at, value, uses_reserve = unpack(ARGV)
+local process, purpose, turn, change, name, at, value, uses_reserve, trimmed_max = unpack(ARGV)
 if redis.call('HGET', node, 'process') ~= process or redis.call('HGET', node, purpose) ~= turn then return 0 end
 if change ~= 'write' or uses_reserve == '1' then redis.call('HDEL', node, 'none') end
 if change == 'write' then
     redis.call('SETRANGE', file, at, value)
     redis.call('SADD', files, name)
-    if other ~= file and redis.pcall('COPY', other, other .. ':copy') == 1 then
-        redis.call('RENAME', other .. ':copy', other)
-    end
 elseif change == 'truncate' and at == '0' then
     redis.call('UNLINK', file)
     redis.call('SREM', files, name)
@@ -50,6 +47,9 @@ elseif change == 'rename' and redis.call('EXISTS', file) == 1 then
     redis.call('SADD', files, value)
 elseif change == 'start' and tonumber(redis.call('HGET', node, 'starts')) < tonumber(at) then
     redis.call('HSET', node, 'starts', at)
+end
+if other ~= file and redis.call('STRLEN', other) <= tonumber(trimmed_max) and redis.pcall('COPY', other, other .. ':copy') == 1 then
+    redis.call('RENAME', other .. ':copy', other)
 end
 redis.call('HINCRBY', node, 'read', 1)
 return 1
@@ -67,8 +67,6 @@ pub(super) struct RedisSession {
     generation: i64,
     change: Script,
     uses_reserve: Arc<AtomicBool>,
-    /// The short file that was last appended to.
-    grown: Option<FileName>,
 }
 
 impl RedisSession {
@@ -85,16 +83,7 @@ impl RedisSession {
         let generation: Option<i64> = connect.invoke_async(&mut connection.commands).await?;
         let generation = generation.ok_or_else(|| Failure::fenced(&server.node))?;
         let (keys, process, uses_reserve) = (server.keys.clone(), server.process.clone(), server.uses_reserve.clone());
-        Ok(RedisSession {
-            connection,
-            keys,
-            process,
-            purpose,
-            generation,
-            change: Script::new(CHANGE),
-            uses_reserve,
-            grown: None,
-        })
+        Ok(RedisSession { connection, keys, process, purpose, generation, change: Script::new(CHANGE), uses_reserve })
     }
 
     /// The answer to [`Request::Measure`].
@@ -112,11 +101,13 @@ impl RedisSession {
         })
     }
 
-    /// The first write of a file trims the one that grew before it.
+    /// The first write of a log segment completes the one before it. Every other file is completed by its rename.
     async fn write(&mut self, file: FileName, offset: u64, bytes: &[u8]) -> Result<(), Failure> {
-        let complete = self.grown.take().filter(|_| offset == 0);
-        self.grown = (offset > 0 && offset + bytes.len() as u64 <= TRIMMED_BYTES_MAX).then_some(file);
-        self.change("write", file, offset, bytes, complete.unwrap_or(file)).await
+        let complete = match file {
+            FileName::Segment(number) if offset == 0 => FileName::Segment(number.saturating_sub(1)),
+            _ => file,
+        };
+        self.change("write", file, offset, bytes, complete).await
     }
 
     async fn change(
@@ -131,7 +122,7 @@ impl RedisSession {
         asked.key(self.keys.files()).key(self.keys.file(file)).key(self.keys.file(other));
         asked.arg(&self.process).arg(self.purpose).arg(self.generation);
         asked.arg(change).arg(file.to_file_name()).arg(at).arg(value);
-        asked.arg(u8::from(self.uses_reserve.load(Ordering::Relaxed)).to_string());
+        asked.arg(u8::from(self.uses_reserve.load(Ordering::Relaxed)).to_string()).arg(TRIMMED_BYTES_MAX);
         match asked.invoke_async::<i64>(&mut self.connection.commands).await? {
             0 => Err(Failure::replaced()),
             _ => Ok(()),
