@@ -82,9 +82,17 @@ fn is_upgraded(release: Release, previous: &Path) {
 
     let more = STORE_MESSAGES..STORE_MESSAGES + 16;
     assert_eq!(cluster.publish_jobs(more), BTreeSet::new(), "the largest queue meets its policy");
-    devices.iter_mut().for_each(|device| device.publish(address, COMMANDS..2 * COMMANDS));
+    cluster.serves_a_reader();
+    // Cluster version 4 can fill a store beyond the reserve for small queues. Those then have room once the jobs are finished.
+    let mut command_devices = || devices.iter_mut().for_each(|device| device.publish(address, COMMANDS..2 * COMMANDS));
+    if release.has_space_rule() {
+        command_devices();
+    }
     forgotten.receive(address, sent - before[DEVICES]..sent);
     cluster.finish_jobs(jobs);
+    if !release.has_space_rule() {
+        command_devices();
+    }
 
     // The space of the jobs is free again, and only the session that outgrows it loses messages.
     let end = sent + STORE_MESSAGES * 3 / 4;
@@ -159,6 +167,17 @@ impl Cluster {
             client.answered(PUBACK, id) == 0
         };
         numbers.filter(is_accepted).collect()
+    }
+
+    /// A connected client with a persistent session gets its messages. The session ends afterwards.
+    fn serves_a_reader(&self) {
+        let address = self.nodes.clients[0];
+        let mut commands = Numbered::subscribe(address, "reader", 64);
+        let (reader, _) = connected(address, &Connect::kept(V5, "reader"));
+        commands.publish(address, 0..COMMANDS);
+        drop(reader);
+        commands.receive(address, 0..COMMANDS);
+        assert_eq!(self.brokers[0].call("DELETE /api/v1/sessions/reader", "").0, 204);
     }
 
     /// A member must get exactly these jobs.
