@@ -1,6 +1,7 @@
 //! Writes a message to the subscribers of this worker, or adds it to their backlogs.
 
 use std::cell::OnceCell;
+use std::hint::cold_path;
 use std::rc::Rc;
 use std::sync::Arc;
 
@@ -189,6 +190,8 @@ impl Connections {
 
     /// Delivers to one subscriber. `subscriber` combines its matching subscriptions, and `identifiers` are theirs. True
     /// if the subscriber should get the message.
+    ///
+    /// The rare branches are marked as cold. Otherwise the compiler takes the end, behind so many exits, for rare and inlines nothing there.
     pub(crate) fn deliver(
         &mut self,
         source: &Outgoing<'_>,
@@ -204,6 +207,7 @@ impl Connections {
         }
         let Some(connection) = self.slab.get_mut(slot as usize) else { return false };
         if !connection.may_read(source.content.topic) {
+            cold_path();
             self.counters.deliveries_denied += 1;
             return false;
         }
@@ -228,6 +232,7 @@ impl Connections {
         if session.params.packet_bytes_max != u32::MAX
             && packet_bytes(&source.content, &form) > session.params.packet_bytes_max as usize
         {
+            cold_path();
             self.counters.dropped_too_large += 1;
             if let Some(lease) = source.lease {
                 self.turn.end_lease(lease, LeaseEnd::Done);
@@ -235,16 +240,19 @@ impl Connections {
             return true;
         }
         if is_postponed {
+            cold_path();
             self.postpone(slot, Waiting { lease: None, ..source.waiting(topic, &form) });
             return true;
         }
         let (room, connection) = if connection.output.len() < self.limits.output_bytes_max {
             (true, connection)
         } else {
+            cold_path();
             (self.make_room(slot), &mut self.slab[slot as usize])
         };
         let State::Open(session) = &mut connection.state else { return false };
         let Admission::Send(packet_id) = session.admit(qos, room) else {
+            cold_path();
             self.defer(slot, source, source.waiting(topic, &form));
             return true;
         };
