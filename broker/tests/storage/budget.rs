@@ -281,7 +281,7 @@ fn delivered_messages_never_fill_a_volume() {
 #[ignore = "e2e/test databases"]
 fn delivered_messages_never_fill_redis() {
     let (server, place) = redis(32 * MIB);
-    // With a retained message, a snapshot is long enough for its slack to show.
+    // With a retained message, a long snapshot is among the files in every run.
     let (broker, address) = start(&place);
     connected(address, &Connect::clean(V5, "client")).publishes(3, "kept", &[], &payload(0, WINDOW_BYTES));
     drop(broker.kill());
@@ -292,8 +292,8 @@ fn delivered_messages_never_fill_redis() {
     assert!(files.iter().any(has_message), "{files:?}");
     let last_segment = files.iter().map(|file| &file.name).filter(|name| name.starts_with("log-")).max();
     for file in files.iter().filter(|file| Some(&file.name) != last_segment && !file.name.starts_with("partial-")) {
-        // The allocator of Redis rounds up by a quarter at most.
-        assert!(file.memory_bytes <= file.length + file.length / 4 + 4096, "a complete file has slack: {file:?}");
+        // The allocator of Redis rounds up by a quarter at most, and a key takes some bytes itself.
+        assert!(file.memory_bytes <= file.length + file.length / 4 + 256, "a complete file has slack: {file:?}");
     }
 }
 
