@@ -51,11 +51,6 @@ use_optimised_broker() {
   export BROKER=${BROKER:-$(target_directory)/simulation/mqtt-broker}
 }
 
-use_shipped_broker() {
-  [ -n "${BROKER:-}" ] || compile_shipped
-  export BROKER=${BROKER:-$(target_directory)/release/mqtt-broker}
-}
-
 # check_tiers: every ignored test names a part, and every file with a test is compiled into a test program.
 check_tiers() {
   local strays tier

@@ -71,6 +71,11 @@ compile_shipped() {
     -p mqtt-broker -p mqtt-bridge -p mqtt-operator --manifest-path "$ROOT/Cargo.toml"
 }
 
+use_shipped_broker() {
+  [ -n "${BROKER:-}" ] || compile_shipped
+  export BROKER=${BROKER:-$(target_directory)/release/mqtt-broker}
+}
+
 # fail WHAT REMEDY: the step that failed and what to do about it.
 fail() {
   printf '\n%s failed: %s\n  what to do: %s\n' "${0##*/}" "$1" "$2" >&2
