@@ -1,7 +1,7 @@
 //! `--default-listen`, by which the image listens on all addresses unless the user has chosen listeners.
 
 use clap::{Arg, ArgMatches};
-use mqtt_broker::cli::Run;
+use mqtt_node::cli::Run;
 use serde::Deserialize;
 use serde::de::IgnoredAny;
 

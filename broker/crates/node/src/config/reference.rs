@@ -12,10 +12,10 @@ use crate::limits::ClientLimits;
 const FILE_SOURCE: &str = include_str!("file.rs");
 const ADDED_SOURCE: &str = include_str!("additions/file.rs");
 /// Sections whose types belong to another module.
-const QUEUES_SOURCE: &str = include_str!("../../crates/shard/src/queue_policy.rs");
-const QUOTAS_SOURCE: &str = include_str!("../../crates/shard/src/space/quota/settings.rs");
-const LISTENER_SOURCE: &str = include_str!("../../crates/frontend/src/listener/settings.rs");
-const LIMITS_SOURCE: &str = include_str!("../../crates/auth/src/limits.rs");
+const QUEUES_SOURCE: &str = include_str!("../../../shard/src/queue_policy.rs");
+const QUOTAS_SOURCE: &str = include_str!("../../../shard/src/space/quota/settings.rs");
+const LISTENER_SOURCE: &str = include_str!("../../../frontend/src/listener/settings.rs");
+const LIMITS_SOURCE: &str = include_str!("../../../auth/src/limits.rs");
 const RELOAD_SOURCE: &str = include_str!("../reload.rs");
 
 /// One key of the configuration file.
@@ -232,7 +232,7 @@ fn every_key_has_a_meaning_and_says_the_truth_about_reloading() {
 fn the_reference_is_generated_from_the_types() {
     let mut out = String::from(
         "# Configuration of a broker\n\n\
-         <!-- Generated from broker/src/config/file.rs and broker/crates/auth/src/limits.rs by `UPDATE_DOCS=1 cargo test -p mqtt-broker --lib config::reference`. -->\n\n\
+         <!-- Generated from broker/crates/node/src/config/file.rs and broker/crates/auth/src/limits.rs by `UPDATE_DOCS=1 cargo test --lib config::reference`. -->\n\n\
          The configuration file is YAML; every key is optional unless its default is \"required\". A command-line flag takes\n\
          precedence over its environment variable, which takes precedence over the file; `mqtt-broker --help` lists both.\n\
          `mqtt-broker --config FILE --check-config` reports the first error with its line, value and remedy.\n\n\
@@ -265,7 +265,7 @@ fn the_reference_is_generated_from_the_types() {
             out.push_str(&format!("| `{path}` | {meaning} | {} | {default} | {range} | {reload} |\n", key.unit()));
         }
     }
-    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../docs/src/reference/configuration.md");
+    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../../docs/src/reference/configuration.md");
     if std::env::var_os("UPDATE_DOCS").is_some() {
         std::fs::write(&path, &out).unwrap();
     }

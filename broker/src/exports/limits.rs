@@ -1,7 +1,4 @@
-//! The released limits of all crates; those of the configuration and start-up are defined here. Limits that are the same
-//! in every installation are constants; the others come from the configuration, and their defaults are here.
-
-use std::time::Duration;
+//! The limits of all crates.
 
 pub use mqtt_admin::limits::{
     ADMIN_CONNECTIONS_PER_ADDRESS_MAX, ADMIN_EXCHANGE, ADMIN_HEAD, ADMIN_IDLE, ADMIN_REQUEST_WAIT, DRAIN_RATE,
@@ -57,6 +54,10 @@ pub use mqtt_frontend::limits::{
     WILL_TOPIC_SHOWN_BYTES_MAX, WRITE_SLICES_MAX,
 };
 pub use mqtt_model::limits::{LEVEL_PAGE_BYTES_MAX, RETAINED_FIRST_MS, TOPIC_LEVELS_MAX};
+pub use mqtt_node::limits::{
+    CHECK_THREADS_MAX, CLIENT_OMISSIONS_INTERVAL, LOG_FILTER_BYTES_MAX, START_TIMEOUT, TOKEN_KEYS_BYTES_MAX,
+    TOKEN_KEYS_TIMEOUT, USERS_BYTES_MAX, USERS_FILES_MAX, USERS_LINES_MAX, ZONE_FILE_TIMEOUT,
+};
 pub use mqtt_replication::limits::{
     APPLY_INTERVAL, BATCH_BYTES_MAX, BATCH_INTERVAL, COMMIT_INDEX_DELAY, ENTRIES_WORK_MAX, ENTRY_WORK,
     OFFER_RENEWED_AFTER, SCRUB_INTERVAL, SCRUB_PAUSE, SEGMENT_PIECE_BYTES, SEGMENT_PIECES_IN_FLIGHT_MAX,
@@ -107,38 +108,4 @@ pub use self::{
     SLICE_READS_MAX as TURN_READS_MAX, SLICE_WORK_MAX as TURN_WORK_MAX, SPANS_EXPORT_TIMEOUT as SPANS_PATIENCE,
     SPANS_SHUTDOWN_TIMEOUT as SPANS_END_PATIENCE, START_TIMEOUT as START_PATIENCE,
     TOKEN_KEYS_TIMEOUT as TOKEN_KEYS_PATIENCE, TRACE_IDLE_TIMEOUT as TRACE_PATIENCE,
-};
-
-/// Threads that check passwords; each needs about 20 MiB during a check.
-pub const CHECK_THREADS_MAX: usize = 4;
-
-/// Bytes of an issuer's key set. A larger one is refused, and the previous one stays in force.
-pub const TOKEN_KEYS_BYTES_MAX: usize = 256 << 10;
-/// How long a server may take to send the keys of an issuer.
-pub const TOKEN_KEYS_TIMEOUT: Duration = Duration::from_secs(10);
-
-// A file beyond one of these limits stops the start; at a reload, the previous setting stays in force.
-
-/// Bytes of `log.filter`.
-pub const LOG_FILTER_BYTES_MAX: usize = 16 << 10;
-/// Bytes of a password file or an access control list, or of all parts in its folder: about a million users.
-pub const USERS_BYTES_MAX: u64 = 128 << 20;
-/// Its lines.
-pub const USERS_LINES_MAX: usize = 4_000_000;
-/// The parts in its folder.
-pub const USERS_FILES_MAX: usize = 100_000;
-
-/// How often the log reports omitted lines about clients, if no later line has.
-pub const CLIENT_OMISSIONS_INTERVAL: Duration = Duration::from_secs(5);
-
-/// How long a start waits for `--zone-file` to be written.
-pub const ZONE_FILE_TIMEOUT: Duration = Duration::from_secs(5);
-/// How long clients that connect during the start of a node may wait before they are refused.
-pub const START_TIMEOUT: Duration = Duration::from_secs(2);
-
-// Limits that depend on each other.
-const _: () = {
-    assert!(SLOW_READER_RECEIPTS_BYTES_MAX < PUBLISHES_BYTES_MAX, "one waiting publisher must not block a node");
-    assert!(MEMBER_LEASES_ITEMS_MAX < WAITING_ITEMS_DEFAULT, "the leases of one shard must fit into a backlog");
-    assert!(ENTRIES_WORK_MAX <= APPLY_WORK_MAX, "catching up must not take longer slices than one entry");
 };

@@ -4,7 +4,7 @@ use tracing_subscriber::EnvFilter;
 use tracing_subscriber::filter::ParseError;
 
 /// Module paths and their public paths. The first match counts.
-const PATHS: [(&str, &str); 23] = [
+const PATHS: [(&str, &str); 24] = [
     ("mqtt_admin_api", "mqtt_broker::admin_api"),
     ("mqtt_admin", "mqtt_broker::admin"),
     ("mqtt_auth::login_server", "mqtt_broker::login_server"),
@@ -21,6 +21,7 @@ const PATHS: [(&str, &str); 23] = [
     ("mqtt_frontend", "mqtt_broker"),
     ("mqtt_http", "mqtt_broker::http_client"),
     ("mqtt_model", "mqtt_broker"),
+    ("mqtt_node", "mqtt_broker"),
     ("mqtt_pages", "mqtt_broker::pages"),
     ("mqtt_platform", "mqtt_broker"),
     ("mqtt_postgres", "mqtt_broker::storage::disk::database"),
@@ -72,7 +73,7 @@ mod tests {
         let subscriber = tracing_subscriber::registry().with(filter(text).unwrap());
         let passing = tracing::subscriber::with_default(subscriber, || {
             enabled!(
-                "mqtt_broker::node",
+                "mqtt_node::node",
                 "mqtt_cluster::node",
                 "mqtt_cluster::host::leader",
                 "mqtt_frontend::client_log",
@@ -84,8 +85,7 @@ mod tests {
 
     #[test]
     fn a_filter_selects_by_public_paths() {
-        let own =
-            ["mqtt_broker::node", "mqtt_cluster::node", "mqtt_cluster::host::leader", "mqtt_frontend::client_log"];
+        let own = ["mqtt_node::node", "mqtt_cluster::node", "mqtt_cluster::host::leader", "mqtt_frontend::client_log"];
         assert_eq!(passing("mqtt_broker=debug"), own);
         assert_eq!(passing("warn,mqtt_broker"), own);
         assert_eq!(passing("mqtt_broker::client_log=off,mqtt_broker=debug"), own[..3]);
@@ -104,7 +104,7 @@ mod tests {
 
     #[test]
     fn every_crate_has_a_public_path() {
-        for folder in std::fs::read_dir(concat!(env!("CARGO_MANIFEST_DIR"), "/crates")).unwrap() {
+        for folder in std::fs::read_dir(concat!(env!("CARGO_MANIFEST_DIR"), "/..")).unwrap() {
             let module = format!("mqtt_{}", folder.unwrap().file_name().display());
             assert!(public_path(&module).starts_with("mqtt_broker"), "{module}");
         }

@@ -43,9 +43,6 @@ use tokio::sync::{mpsc, oneshot, watch};
 use tokio::time::{Instant, sleep, timeout};
 pub use zone_file::with_zone_from_file;
 
-// Their paths in earlier releases.
-#[doc(hidden)]
-pub use crate::cli::{ctl, passwd, recover};
 use crate::config::flags::Run;
 use crate::config::{AddedConfig, Config, Listen, Peers, StorageSize};
 use crate::limits;

@@ -1,0 +1,6 @@
+//! Messages between the workers and the cluster thread.
+
+pub use mqtt_shard::bus::{
+    AwaitsTaking, Fallback, Flow, ForwardedAs, Interest, LeaseEnd, PeerMessage, Recipient, Recipients, RouteChange,
+    RouteOwner, SelectionRequest, Targets, ToCluster, ToWorker,
+};

@@ -1,0 +1,4 @@
+//! The released shapes of the types that have changed inside. They never change: each converts to or from its inner type, and the
+//! functions here delegate. No program of this project uses them.
+
+mod convert;

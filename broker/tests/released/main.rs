@@ -1,0 +1,1 @@
+//! Runs the released functions that convert and delegate, through their public paths, as a program of a user does.
