@@ -30,12 +30,14 @@ pub mod clock {
 
 /// The cluster version.
 pub mod cluster_version {
-    pub use mqtt_model::cluster_version::ClusterVersion;
+
+    pub use crate::released::cluster_version::ClusterVersion;
 }
 
 /// Bugs that tests plant on purpose, to prove that they would find them.
 pub mod faults {
-    pub use mqtt_model::faults::{Bug, has, plant};
+
+    pub use crate::released::faults::{Bug, has, plant};
 }
 
 /// The ids that several modules use.

@@ -2,3 +2,10 @@
 //! functions here delegate. No program of this project uses them.
 
 mod convert;
+mod forward;
+
+pub(crate) mod bus;
+pub(crate) mod cluster;
+pub(crate) mod cluster_version;
+pub(crate) mod faults;
+pub(crate) mod worker;

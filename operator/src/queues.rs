@@ -19,7 +19,7 @@ use std::{collections::BTreeMap, net::IpAddr, sync::Arc, time::Duration};
 use futures_util::{Stream, StreamExt, stream};
 use kube::{Resource, ResourceExt};
 use mqtt_admin_api::{cluster::Cluster, message_queues::MessageQueue};
-use mqtt_model::cluster_version::{ClusterVersion, ExactVersion};
+use mqtt_model::cluster_version::ClusterVersion;
 use tokio::time::sleep;
 
 pub(crate) use self::orphans::condition;
@@ -78,7 +78,7 @@ pub(crate) async fn look_after(
     let version = observed.known_cluster().ok().map(|cluster| cluster.cluster_version);
     let names = Names::of(broker);
     let can_reserve =
-        ExactVersion::ALL.into_iter().any(|one| one.has_opening_terms() && Some(one.number().into()) <= version);
+        ClusterVersion::ALL.into_iter().any(|one| one.has_opening_terms() && Some(one.number().into()) <= version);
     let groups_of_bridges = if can_reserve { bridges::groups(&names, context) } else { Default::default() };
     let host = Host { names, auth: &broker.spec.auth, version: version.map(cluster_version), groups_of_bridges };
     let queues = resources(&host.names, context);

@@ -11,17 +11,20 @@ pub mod control {
     /// The control group's state machine.
     pub mod state {
         pub use mqtt_cluster::control::state::{
-            Answered, Control, ControlAnswer, ControlCommand, ENDED_RUNS_MAX, Joiner, MEMBERS_MAX, Member, MemberState,
-            Proposal, RUN_BITS, process,
+            Answered, ControlAnswer, ENDED_RUNS_MAX, Joiner, MEMBERS_MAX, Member, MemberState, RUN_BITS, process,
         };
+
+        pub use crate::released::cluster::control::{Control, ControlCommand, Proposal};
     }
 
     /// What a node can report about the cluster.
     pub mod status {
         pub use mqtt_cluster::control::status::{
             DamagedReplica, FillCause, Lag, MemberReport, MemberStatus, Overflowed, Overflows, Overview, Report,
-            ShardReport, Stage, Status,
+            ShardReport, Stage,
         };
+
+        pub use crate::released::cluster::status::Status;
     }
 }
 
@@ -32,15 +35,22 @@ pub mod node {
     /// The public side of the cluster.
     pub mod api {
         pub use mqtt_cluster::node::api::{
-            BootstrapError, ClusterChannels, ClusterConfig, ClusterHandle, ClusterRequest, ClusterWorld, FactorError,
-            FinalizeError, Founding, HEARTBEAT, Inquiry, IsRemovedUser, LeaveError, LedSessions, MemberAnswer, Peek,
-            QueueError, QueueRequest, SessionRequest, TakeOver, channels, run, run_with_pause_max,
+            BootstrapError, FactorError, Founding, HEARTBEAT, Inquiry, IsRemovedUser, LeaveError, LedSessions,
+            MemberAnswer, Peek, TakeOver,
+        };
+
+        pub use crate::released::cluster::node::{
+            ClusterChannels, ClusterConfig, ClusterHandle, ClusterWorld, channels, run, run_with_pause_max,
+        };
+        pub use crate::released::cluster::requests::{
+            ClusterRequest, FinalizeError, QueueError, QueueRequest, SessionRequest,
         };
     }
 
     /// The requests of administrators about bans.
     pub mod bans {
-        pub use mqtt_cluster::node::bans::{BanFailure, BanRequest};
+
+        pub use crate::released::cluster::bans::{BanFailure, BanRequest};
     }
 
     /// Recovery after a majority is gone for good.

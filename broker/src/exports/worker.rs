@@ -3,7 +3,8 @@
 pub use mqtt_frontend::worker::{
     AdminRequest, ClientOrder, ClientSearch, ClientTraffic, ClientsWanted, ConnectedClient, Counters, FoundClients,
     MeteredClient, PublishedCounters, SeenLevel, SeenTopic, TopicOrder, TopicRate, TopicsRequest, UserConnections,
-    WorkerChannels, WorkerConfig, WorkerHandle, channels, run, spawn,
 };
+
+pub use crate::released::worker::{WorkerChannels, WorkerConfig, WorkerHandle, channels, run, spawn};
 #[doc(hidden)]
 pub use mqtt_frontend::worker::{Candidate, CandidatesWanted, RebalanceRequest};

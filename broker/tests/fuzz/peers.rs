@@ -6,11 +6,11 @@ use std::task::{Context, Poll};
 use std::{io, pin::Pin};
 
 use bytes::Bytes;
-use mqtt_broker::cluster::transport::frames::Frame;
-use mqtt_broker::cluster::transport::link::{LinkUser, Outbound, carry};
-use mqtt_broker::cluster::transport::net;
 use mqtt_broker::replication::StateMachine as _;
-use mqtt_broker::shard::Shard;
+use mqtt_cluster::links::frames::Frame;
+use mqtt_cluster::links::link::{LinkUser, Outbound, carry};
+use mqtt_cluster::links::net;
+use mqtt_shard::Shard;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 
 use crate::files::lived;

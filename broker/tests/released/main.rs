@@ -1,1 +1,3 @@
 //! Runs the released functions that convert and delegate, through their public paths, as a program of a user does.
+
+mod cluster;

@@ -7,21 +7,19 @@ use std::rc::Rc;
 use std::sync::Arc;
 use std::time::Duration;
 
-use mqtt_broker::auth::{AuthHandle, PasswordChecker, Policy};
-use mqtt_broker::cluster::control::state::RUN_BITS;
-use mqtt_broker::cluster::control::status::Status;
-use mqtt_broker::cluster::node::api::{
-    self, ClusterConfig, ClusterHandle, ClusterRequest, ClusterWorld, Founding, QueueRequest,
-};
+use mqtt_auth::{AuthHandle, PasswordChecker, Policy};
 use mqtt_broker::identity::{Incarnation, NodeId, NodeIncarnation};
-use mqtt_broker::listener::Accepted;
 use mqtt_broker::replication::Settings;
-use mqtt_broker::shard::QueuePolicy;
 use mqtt_broker::storage::{Crash, Disk, Log, Options, SizeLimit};
-use mqtt_broker::worker::{self, WorkerConfig};
-use mqtt_cluster::node::api::Additions;
-use mqtt_cluster::node::api::Contents;
+use mqtt_cluster::control::state::RUN_BITS;
+use mqtt_cluster::control::status::Status;
+use mqtt_cluster::node::api::{
+    self, ClusterConfig, ClusterHandle, ClusterRequest, ClusterWorld, Contents, Founding, QueueRequest,
+};
 use mqtt_cluster::node::network::NetworkStatus;
+use mqtt_frontend::listener::Accepted;
+use mqtt_frontend::worker::{self, WorkerConfig};
+use mqtt_shard::QueuePolicy;
 use mqtt_shard::message_queue::{Declaration, Query, QueryAnswer};
 use tokio::sync::{mpsc, oneshot, watch};
 use tokio::task::spawn_local;
@@ -72,8 +70,6 @@ struct Running {
     accepted: Vec<mpsc::Sender<Accepted>>,
     next: usize,
     cluster: ClusterHandle,
-    network: watch::Receiver<NetworkStatus>,
-    contents: watch::Receiver<Option<Contents>>,
 }
 
 impl Brokers {
@@ -158,11 +154,11 @@ impl Brokers {
 
     /// What a host says of its links, if it runs.
     pub(crate) fn network(&self, host: &str) -> Option<NetworkStatus> {
-        self.running.borrow().get(host).map(|running| running.network.borrow().clone())
+        self.running.borrow().get(host).map(|running| running.cluster.network.borrow().clone())
     }
 
     pub(crate) fn contents(&self, host: &str) -> Option<Contents> {
-        self.running.borrow().get(host)?.contents.borrow().clone()
+        self.running.borrow().get(host)?.cluster.contents.borrow().clone()
     }
 
     fn statuses(&self) -> Vec<Status> {
@@ -326,14 +322,7 @@ async fn run(place: Place, brokers: &Rc<Brokers>) -> anyhow::Result<()> {
     }
     drop(to_cluster);
     let (channels, cluster) = api::channels();
-    let additions = Additions::default();
-    let running = Running {
-        accepted,
-        next: 0,
-        cluster,
-        network: additions.network.subscribe(),
-        contents: additions.contents.subscribe(),
-    };
+    let running = Running { accepted, next: 0, cluster };
     brokers.running.borrow_mut().insert(place.host.clone(), running);
 
     let (may_found, has_founded, starts) = (brokers.clone(), brokers.clone(), place.starts.clone());
@@ -355,7 +344,7 @@ async fn run(place: Place, brokers: &Rc<Brokers>) -> anyhow::Result<()> {
         outlived: Box::new(move |start| starts.set(start)),
         is_memory_scarce: Box::new(|| false),
         is_removed_user: Box::new(|_| false),
-        initial_version: mqtt_broker::cluster_version::ClusterVersion::NEWEST,
+        initial_version: mqtt_model::cluster_version::ClusterVersion::NEWEST,
         congestion: Box::new(|| Duration::from_millis(500)),
         // The thread seems saturated, so that busy shards pause between their entries.
         runnable_time: {
@@ -367,6 +356,10 @@ async fn run(place: Place, brokers: &Rc<Brokers>) -> anyhow::Result<()> {
         queues: brokers.queues.borrow().clone(),
         repair_after: Duration::from_secs(300),
         commit_delay: Duration::ZERO,
+        pause_max: mqtt_cluster::limits::PAUSE_MAX_DEFAULT,
+        quotas: watch::Sender::default().subscribe(),
+        drop_floor: watch::Sender::default().subscribe(),
+        acl: Box::new(|| None),
         take_over: None,
         settings: Settings {
             snapshot_entries: brokers.snapshot_entries.get(),
@@ -377,5 +370,5 @@ async fn run(place: Place, brokers: &Rc<Brokers>) -> anyhow::Result<()> {
         seed: place.seed,
     };
     let around = ClusterWorld { origin, net: place.net, log, from_workers, to_workers, clock };
-    mqtt_cluster::node::api::run_with(config, additions, around, channels).await
+    api::run(config, around, channels).await
 }

@@ -7,7 +7,7 @@
 use std::panic::catch_unwind;
 use std::sync::Mutex;
 
-use mqtt_model::faults::{self, AddedBug, Bug};
+use mqtt_model::faults::{self, Bug};
 
 use crate::{chaos, clocks, groups, k1, k3, k6, k10, k14, k16, k19, links, pauses, space};
 
@@ -15,7 +15,7 @@ use crate::{chaos, clocks, groups, k1, k3, k6, k10, k14, k16, k19, links, pauses
 const SEEDS: u64 = 200;
 
 /// Histories that are made for one bug: chaos seldom gets there. Each panics if something is wrong.
-const STAGED: [(Bug, fn(u64)); 18] = [
+const STAGED: [(Bug, fn(u64)); 23] = [
     (Bug::ForgetVote, groups::votes_of_a_node_that_dies),
     (Bug::VoteFromEmptyReplica, groups::vote_of_a_node_without_its_disk),
     (Bug::ForgetLeases, k1::deaths_of_borrowers),
@@ -34,14 +34,11 @@ const STAGED: [(Bug, fn(u64)); 18] = [
     (Bug::DropForForeignFiles, space::everything_in_one_store),
     (Bug::CountEveryCopy, space::everything_in_one_store),
     (Bug::KeepHistory, space::everything_in_one_store),
-];
-
-const STAGED_ADDED: [(AddedBug, fn(u64)); 5] = [
-    (AddedBug::SkipPreVote, links::a_node_that_flaps),
-    (AddedBug::SkipProbation, links::a_node_that_flaps),
-    (AddedBug::DropFromSmaller, space::holders_that_cannot_shrink),
-    (AddedBug::OverfillDeadLetters, space::dead_letters_beyond_the_store),
-    (AddedBug::RefuseReplacements, space::holders_that_cannot_shrink),
+    (Bug::SkipPreVote, links::a_node_that_flaps),
+    (Bug::SkipProbation, links::a_node_that_flaps),
+    (Bug::DropFromSmaller, space::holders_that_cannot_shrink),
+    (Bug::OverfillDeadLetters, space::dead_letters_beyond_the_store),
+    (Bug::RefuseReplacements, space::holders_that_cannot_shrink),
 ];
 
 fn chaos(seed: u64) {
@@ -49,24 +46,22 @@ fn chaos(seed: u64) {
 }
 
 /// Whether a history shows that something is wrong.
-fn shows(history: fn(u64), bug: Option<&'static str>, seed: u64) -> bool {
-    faults::plant_named(bug);
+fn shows(history: fn(u64), bug: Option<Bug>, seed: u64) -> bool {
+    faults::plant(bug);
     let wrong = catch_unwind(|| history(seed)).is_err();
-    faults::plant_named(None);
+    faults::plant(None);
     wrong
 }
 
 /// The seed that found each bug last.
-fn found_by(bug: &str) -> Option<u64> {
+fn found_by(bug: Bug) -> Option<u64> {
     let lines = include_str!("bugs.txt").lines().filter_map(|line| line.split_once(' '));
-    lines.into_iter().find(|(name, _)| *name == bug)?.1.trim().parse().ok()
+    lines.into_iter().find(|(name, _)| *name == bug.name())?.1.trim().parse().ok()
 }
 
 /// The first seed that finds a bug, and finds nothing without it.
-fn search(bug: &'static str) -> Option<u64> {
-    let staged = STAGED.map(|(bug, history)| (bug.name(), history));
-    let mut staged = staged.into_iter().chain(STAGED_ADDED.map(|(bug, history)| (bug.name(), history)));
-    let history = staged.find(|(name, _)| *name == bug).map_or(chaos as fn(u64), |(_, history)| history);
+fn search(bug: Bug) -> Option<u64> {
+    let history = STAGED.into_iter().find(|(other, _)| *other == bug).map_or(chaos as fn(u64), |(_, history)| history);
     let mut seeds = found_by(bug).into_iter().chain(1..=SEEDS);
     seeds.find(|seed| shows(history, Some(bug), *seed) && !shows(history, None, *seed))
 }
@@ -75,11 +70,11 @@ fn search(bug: &'static str) -> Option<u64> {
 #[ignore = "e2e/soak bugs"]
 fn planted_bugs_are_found() {
     let asked = std::env::var("BUGS").ok();
-    let is_asked = |bug: &&str| match asked.as_deref() {
-        None => found_by(bug).is_some(),
-        Some(names) => names == "all" || names.split(',').any(|name| name == *bug),
+    let is_asked = |bug: &Bug| match asked.as_deref() {
+        None => found_by(*bug).is_some(),
+        Some(names) => names == "all" || names.split(',').any(|name| name == bug.name()),
     };
-    let left = Mutex::new(faults::names().filter(is_asked).collect::<Vec<_>>());
+    let left = Mutex::new(Bug::ALL.iter().copied().filter(is_asked).collect::<Vec<_>>());
     let results = Mutex::new(Vec::new());
     let threads = std::thread::available_parallelism().map_or(1, |threads| threads.get());
     std::thread::scope(|scope| {
@@ -88,7 +83,7 @@ fn planted_bugs_are_found() {
                 loop {
                     let Some(bug) = left.lock().expect("nobody panics with it").pop() else { return };
                     let seed = search(bug);
-                    println!("{bug}: {seed:?}");
+                    println!("{}: {seed:?}", bug.name());
                     results.lock().expect("nobody panics with it").push((bug, seed));
                 }
             });
@@ -98,16 +93,16 @@ fn planted_bugs_are_found() {
     if std::env::var_os("UPDATE_BUGS").is_some() {
         write(&results);
     }
-    let missed: Vec<_> = results.iter().filter(|(_, seed)| seed.is_none()).map(|(name, _)| name).collect();
+    let missed: Vec<_> = results.iter().filter(|(_, seed)| seed.is_none()).map(|(bug, _)| bug.name()).collect();
     assert!(missed.is_empty(), "not found within {SEEDS} seeds: {missed:?}");
 }
 
-fn write(results: &[(&str, Option<u64>)]) {
+fn write(results: &[(Bug, Option<u64>)]) {
     let path = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/simulation/bugs.txt");
-    let seed = |bug: &str| match results.iter().find(|(name, _)| *name == bug) {
+    let seed = |bug: Bug| match results.iter().find(|(other, _)| *other == bug) {
         Some((_, seed)) => *seed,
         None => found_by(bug),
     };
-    let lines = faults::names().filter_map(|bug| Some(format!("{bug} {}\n", seed(bug)?)));
+    let lines = Bug::ALL.iter().copied().filter_map(|bug| Some(format!("{} {}\n", bug.name(), seed(bug)?)));
     std::fs::write(path, lines.collect::<String>()).expect("tests/simulation/bugs.txt is written");
 }

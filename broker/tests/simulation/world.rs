@@ -13,11 +13,11 @@ use std::sync::{Arc, Once};
 use std::task::{Poll, Waker};
 use std::time::Duration;
 
-use mqtt_broker::cluster::transport::net::Net;
-use mqtt_broker::cluster::transport::net::memory::MemoryNet;
 use mqtt_broker::replication;
 use mqtt_broker::storage::disk::FileName;
 use mqtt_broker::storage::{Crash, Faults, SimulatedDisk};
+use mqtt_cluster::links::net::Net;
+use mqtt_cluster::links::net::memory::MemoryNet;
 use mqtt_cluster::links::net::memory::Shape;
 use rand::rngs::StdRng;
 use rand::{Rng, SeedableRng};

@@ -8,7 +8,7 @@ use mqtt_broker::identity::NodeId;
 use mqtt_broker::replication::{StateMachine, foresee};
 use mqtt_broker::shard::Shard;
 use mqtt_broker::storage::{Disk, GroupLog, Log, Options, Place, Store};
-use mqtt_cluster::control::state::ControlMachine;
+use mqtt_cluster::control::state::Control;
 use mqtt_test_support::broker::program;
 use mqtt_test_support::golden::hexadecimal;
 use mqtt_test_support::releases::Release;
@@ -162,7 +162,7 @@ async fn hashes_of_states(place: &Place) -> String {
     let mut lines = String::new();
     for group in recovered.groups {
         let hash = match group.shard() {
-            None => hash_of_state::<ControlMachine>(&log.group(group)).await,
+            None => hash_of_state::<Control>(&log.group(group)).await,
             Some(_) => hash_of_state::<Shard>(&log.group(group)).await,
         };
         writeln!(lines, "{} {hash}", group.0).unwrap();

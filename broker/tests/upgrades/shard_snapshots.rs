@@ -2,16 +2,16 @@
 
 use std::sync::Arc;
 
-use mqtt_broker::cluster_version::ClusterVersion;
 use mqtt_broker::identity::{ConnectionId, Incarnation, NodeId, NodeIncarnation, Principal, ShardId};
 use mqtt_broker::message::{Message, MessageFields, QoS, Subscription, SubscriptionOptions};
 use mqtt_broker::replication::StateMachine as _;
-use mqtt_broker::shard::*;
+use mqtt_model::cluster_version::ClusterVersion;
 use mqtt_shard::message_queue::{
     Catalog, Declaration, GroupDeclaration, MemberCommand, Membership, PartitionAddress, PartitionId, QueueCommand,
     Verdict,
 };
 use mqtt_shard::presence::{Peer, PresenceCommand};
+use mqtt_shard::*;
 use mqtt_test_support::golden;
 
 const NODE_A: NodeIncarnation = NodeIncarnation { node: NodeId(1), incarnation: Incarnation(2) };

@@ -8,7 +8,7 @@ use mqtt_e2e::installation::root;
 /// The Rust files of broker and operator, without those of tests and the definition of the versions.
 fn sources() -> Vec<PathBuf> {
     let (mut paths, mut files) =
-        (["broker/src", "broker/crates", "operator/src"].map(|folder| root().join(folder)).to_vec(), Vec::new());
+        (["broker/crates", "operator/src"].map(|folder| root().join(folder)).to_vec(), Vec::new());
     while let Some(path) = paths.pop() {
         if path.ends_with("tests") || path.ends_with("tests.rs") || path.ends_with("model/src/cluster_version.rs") {
             continue;
@@ -25,7 +25,6 @@ fn sources() -> Vec<PathBuf> {
 
 /// Whether a line of code names or imports a version, or says which one is needed. A match may give each version its format.
 fn names_a_version(line: &str) -> bool {
-    let line = line.replace("ExactVersion", "ClusterVersion");
     let is_before_digit = |words| line.split(words).skip(1).any(|rest| rest.starts_with(|c: char| c.is_ascii_digit()));
     let is_match_arm = line.starts_with("ClusterVersion::V") && line.split(' ').nth(1) == Some("=>");
     let names_one =
@@ -39,7 +38,6 @@ fn a_comparison_is_told_from_a_format() {
     assert!(names_a_version("version if version < ClusterVersion::V4 => refuse(),"));
     assert!(names_a_version("ClusterVersion::V4 <= version"));
     assert!(names_a_version("\"bans need cluster version 4\""));
-    assert!(names_a_version("version >= ExactVersion::V6"));
     assert!(!names_a_version("ClusterVersion::V4 => 9,"));
 }
 

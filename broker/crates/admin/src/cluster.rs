@@ -14,7 +14,7 @@ use mqtt_admin_api::cluster::{
 use mqtt_cluster::control::state;
 use mqtt_cluster::control::status::Status;
 use mqtt_cluster::node::api::{ClusterRequest, FactorError, FinalizeError, LeaveError};
-use mqtt_model::cluster_version::ExactVersion;
+use mqtt_model::cluster_version::ClusterVersion;
 use mqtt_model::identity::{NodeId, ShardId};
 use tokio::sync::oneshot;
 use tokio::time::timeout;
@@ -52,15 +52,12 @@ pub(super) async fn shards(State(shared): State<Arc<Shared>>) -> Json<ShardList>
 pub(super) async fn describe(State(shared): State<Arc<Shared>>) -> Json<Cluster> {
     let not_ready = health::why_not_ready(&shared);
     let status = shared.node.cluster.status.borrow().clone();
-    let version = *shared.node.cluster_version.borrow();
-    Json(cluster_of(&status, version, not_ready.as_deref()))
+    Json(cluster_of(&status, not_ready.as_deref()))
 }
 
 pub(super) async fn finalize(State(shared): State<Arc<Shared>>) -> Response {
     match ask_cluster(&shared, ClusterRequest::Finalize).await {
-        Ok(Ok(version)) => {
-            Json(Finalized { cluster_version: ExactVersion::newest_of(version).number().into() }).into_response()
-        }
+        Ok(Ok(version)) => Json(Finalized { cluster_version: version.number().into() }).into_response(),
         Ok(Err(error @ (FinalizeError::Unavailable | FinalizeError::Outdated))) => {
             refuse(StatusCode::SERVICE_UNAVAILABLE, &error.to_string())
         }
@@ -150,7 +147,7 @@ pub(super) fn shard_counts(status: &Status) -> ShardCounts {
     }
 }
 
-fn cluster_of(status: &Status, version: ExactVersion, not_ready: Option<&str>) -> Cluster {
+fn cluster_of(status: &Status, not_ready: Option<&str>) -> Cluster {
     let failover_reason = why_not_failover_ready(status, not_ready);
     let is_current = has_contact(status);
     let members = status.members.iter().map(|member| Member {
@@ -188,8 +185,8 @@ fn cluster_of(status: &Status, version: ExactVersion, not_ready: Option<&str>) -
         cluster_id: format!("{:016x}", status.cluster),
         initialised: status.cluster != 0,
         version: env!("CARGO_PKG_VERSION").to_owned(),
-        cluster_version: version.number().into(),
-        cluster_version_max: ExactVersion::NEWEST.number().into(),
+        cluster_version: status.cluster_version.number().into(),
+        cluster_version_max: ClusterVersion::NEWEST.number().into(),
         by_majority: not_ready.is_none(),
         restoring: status.restoring,
         failover_ready: failover_reason.is_empty(),

@@ -56,11 +56,9 @@ use mqtt_auth::AuthHandle;
 use mqtt_auth::limits::ClientLimits;
 use mqtt_cluster::links::net::tls::TlsFiles;
 use mqtt_cluster::node::api::{ClusterHandle, ClusterRequest};
-use mqtt_cluster::node::network::NetworkStatus;
 use mqtt_frontend::client_log::ClientLog;
 use mqtt_frontend::listener::ListenerState;
 use mqtt_frontend::worker::{WorkerHandle, WorkerSettings};
-use mqtt_model::cluster_version::ExactVersion;
 use mqtt_runtime::clock::Clock;
 use mqtt_runtime::log_rate::LogRate;
 use mqtt_runtime::memory::MemoryUse;
@@ -80,12 +78,6 @@ pub struct AdminState {
     pub clock: Clock,
     /// Access to the cluster thread.
     pub cluster: ClusterHandle,
-    /// The cluster version, which the status has only up to 5.
-    pub cluster_version: watch::Receiver<ExactVersion>,
-    /// The links to other nodes, and the members that are unfit.
-    pub network: watch::Receiver<NetworkStatus>,
-    /// What takes the space of the store.
-    pub contents: watch::Receiver<Option<mqtt_cluster::node::api::Contents>>,
     /// The counters of the workers, and access to them.
     pub workers: Vec<WorkerHandle>,
     /// Where the node stores its state.

@@ -53,7 +53,7 @@ use super::members::{Answered, List, Part, Question, gather};
 /// The faults of this node, and those of the members that are unfit.
 pub(super) fn faults(shared: &Shared) -> Vec<Fault> {
     let mut faults = service::faults(shared);
-    faults.extend(shared.node.network.borrow().unfit.iter().map(unfit::fault));
+    faults.extend(shared.node.cluster.network.borrow().unfit.iter().map(unfit::fault));
     faults
 }
 

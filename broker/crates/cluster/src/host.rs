@@ -316,7 +316,7 @@ impl Shards for ShardHost {
                 }
             }
             ToCluster::Subscribe { client_id, epoch, subscriptions, .. } if ReadRules::are_in(&subscriptions) => {
-                if self.io.deps.directory.exact_version().has_read_rules() {
+                if self.io.deps.directory.cluster_version().has_read_rules() {
                     request(
                         shard_of(&client_id),
                         Command::Subscribe { client_id, epoch, subscriptions },

@@ -49,20 +49,17 @@ use std::cell::{OnceCell, RefCell};
 use std::rc::{Rc, Weak};
 use std::time::Duration;
 
-use mqtt_model::cluster_version::ExactVersion;
 use mqtt_model::identity::{GroupId, NodeId, NodeIncarnation};
 use mqtt_replication::LOOK;
 use mqtt_runtime::clock::Clock;
 use mqtt_shard::bus::{ToCluster, ToWorker};
-use mqtt_shard::space::quota::Quotas;
 use mqtt_shard::{CloseCause, Open, Outcome, Refusal};
 use mqtt_storage::Log;
 use rand::SeedableRng as _;
 use rand::rngs::SmallRng;
-use tokio::sync::watch;
 use tokio::time::{Instant, MissedTickBehavior, interval_at, sleep_until};
 
-use self::api::{Additions, ClusterConfig, ClusterWorld};
+use self::api::{ClusterConfig, ClusterWorld};
 pub use self::identity::check_identity;
 use self::routes::Wait;
 use crate::control::status::{DamagedReplica, Stage, Status};
@@ -80,9 +77,7 @@ const BEAT: Duration = LOOK;
 /// One node.
 struct ClusterNode {
     config: ClusterConfig,
-    initial_version: ExactVersion,
     pause_max: pauses::PauseMax,
-    space_settings: SpaceSettings,
     /// This object, for the tasks that it spawns.
     me: Weak<ClusterNode>,
     tasks: Tasks,
@@ -109,22 +104,9 @@ struct ClusterNode {
     admin: admin::Admin,
 }
 
-/// The settings of the space rule in the configuration, which may change.
-struct SpaceSettings {
-    quotas: watch::Receiver<Quotas>,
-    drop_floor: watch::Receiver<api::DropFloor>,
-    acl: api::CurrentAcl,
-}
-
 impl ClusterNode {
     /// Builds a node. Nothing runs before [`ClusterNode::start`].
-    fn new(
-        config: ClusterConfig,
-        Additions { pause_max, initial_version, version, network, contents, drop_floor, acl }: Additions,
-        world: &ClusterWorld,
-        status: watch::Sender<Status>,
-        quotas: watch::Receiver<Quotas>,
-    ) -> Rc<ClusterNode> {
+    fn new(config: ClusterConfig, world: &ClusterWorld, admin: admin::Admin) -> Rc<ClusterNode> {
         let hello = Hello {
             protocol: PROTOCOL,
             protocol_min: PROTOCOL_MIN,
@@ -138,10 +120,8 @@ impl ClusterNode {
         let (rng, tasks) = (SmallRng::seed_from_u64(config.seed), Tasks::default());
         Rc::new_cyclic(|me: &Weak<ClusterNode>| ClusterNode {
             links: Links::new(world.net.clone(), hello, config.peers.clone(), me.clone(), tasks.clone(), rng),
+            pause_max: pauses::PauseMax(config.pause_max),
             config,
-            initial_version,
-            pause_max: pauses::PauseMax(pause_max),
-            space_settings: SpaceSettings { quotas, drop_floor, acl },
             me: me.clone(),
             tasks,
             log: world.log.clone(),
@@ -161,7 +141,7 @@ impl ClusterNode {
             leader: RefCell::default(),
             replicas: replicas::Replicas::new(),
             rebuilds: RefCell::default(),
-            admin: admin::Admin::new(status, version, network, contents),
+            admin,
         })
     }
 
@@ -238,12 +218,7 @@ impl ClusterNode {
                 self.check_damage();
                 self.replicas.update_snapshot_progress();
             }
-            self.admin.publish(
-                self.status(disk.check(&self.log)),
-                self.exact_version(),
-                self.network_status(),
-                self.host().contents(),
-            );
+            self.admin.publish(self.status(disk.check(&self.log)), self.network_status(), self.host().contents());
             if !pauses.holds_deadlines() {
                 self.expire_settlements(began);
             }

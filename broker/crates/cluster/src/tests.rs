@@ -6,7 +6,7 @@ use std::rc::Rc;
 use std::sync::Arc;
 use std::time::Duration;
 
-use mqtt_model::cluster_version::{ClusterVersion, ExactVersion};
+use mqtt_model::cluster_version::ClusterVersion;
 use mqtt_model::identity::{ConnectionId, Incarnation, NodeId, NodeIncarnation};
 use mqtt_model::message::{Message, QoS};
 use mqtt_replication::Settings;
@@ -90,7 +90,7 @@ struct Cluster {
     zones: BTreeMap<&'static str, &'static str>,
     /// Replicas of each shard; `None`: automatic.
     factor: Option<u8>,
-    initial_version: ExactVersion,
+    initial_version: ClusterVersion,
     /// Where all nodes have their state, if others can reach it.
     database: Option<Rc<adoption::Database>>,
 }
@@ -107,7 +107,7 @@ fn simulate(test: impl AsyncFnOnce(Cluster)) {
         apart: None,
         zones,
         factor: None,
-        initial_version: ExactVersion::NEWEST,
+        initial_version: ClusterVersion::NEWEST,
         database: None,
     };
     LocalSet::new().block_on(&runtime.expect("a runtime"), test(cluster));
@@ -146,7 +146,7 @@ impl Cluster {
             outlived: Box::new(|_| {}),
             is_memory_scarce: Box::new(|| false),
             is_removed_user: Box::new(|_| false),
-            initial_version: self.initial_version.exported(),
+            initial_version: self.initial_version,
             congestion: Box::new(|| Duration::from_millis(500)),
             runnable_time: Box::new(|| None),
             shards: SHARDS,
@@ -154,6 +154,10 @@ impl Cluster {
             queues: Default::default(),
             repair_after: Duration::from_secs(10),
             commit_delay: Duration::ZERO,
+            pause_max: crate::limits::PAUSE_MAX_DEFAULT,
+            quotas: tokio::sync::watch::Sender::default().subscribe(),
+            drop_floor: tokio::sync::watch::Sender::default().subscribe(),
+            acl: Box::new(|| None),
             take_over: self.database.as_ref().map(|database| database.take_over(name)),
             settings: Settings::default(),
             spans: None,
@@ -163,9 +167,8 @@ impl Cluster {
         let net = self.net.host(name);
         let world = ClusterWorld { origin, net, log: log.clone(), from_workers, to_workers, clock };
         let (channels, handle) = api::channels();
-        let additions = api::Additions { initial_version: self.initial_version, ..Default::default() };
         let process = spawn_local(async move {
-            if let Err(error) = api::run_with(config, additions, world, channels).await {
+            if let Err(error) = api::run(config, world, channels).await {
                 panic!("a node ended: {error:?}");
             }
         });

@@ -44,7 +44,6 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use mqtt_auth::AuthHandle;
-use mqtt_model::cluster_version::ExactVersion;
 use mqtt_model::identity::NodeId;
 use mqtt_runtime::clock::Clock;
 use mqtt_runtime::event_loop;
@@ -99,7 +98,8 @@ pub struct WorkerConfig {
 
 /// The worker's ends of its channels.
 pub struct WorkerChannels {
-    to_cluster: mpsc::UnboundedSender<Vec<ToCluster>>,
+    /// Batches for the cluster thread.
+    pub to_cluster: mpsc::UnboundedSender<Vec<ToCluster>>,
     commands: mpsc::UnboundedReceiver<Vec<ToWorker>>,
     accepted: mpsc::Receiver<Accepted>,
     admin_requests: mpsc::Receiver<AdminRequest>,
@@ -108,7 +108,6 @@ pub struct WorkerChannels {
     peers: Vec<mpsc::WeakUnboundedSender<Vec<ToWorker>>>,
     counters: Arc<PublishedCounters>,
     settings: watch::Receiver<WorkerSettings>,
-    version: watch::Receiver<ExactVersion>,
 }
 
 /// The other threads' ends of a worker's channels.
@@ -129,12 +128,7 @@ pub fn channels(
     workers: u16,
     to_cluster: &mpsc::UnboundedSender<Vec<ToCluster>>,
 ) -> Vec<(WorkerChannels, WorkerHandle)> {
-    channels_with(
-        workers,
-        to_cluster,
-        &watch::channel(WorkerSettings::default()).1,
-        &watch::Sender::default().subscribe(),
-    )
+    channels_with(workers, to_cluster, &watch::channel(WorkerSettings::default()).1)
 }
 
 /// Like [`channels`], for workers that follow `settings`, and know a cluster `version` after 5.
@@ -142,7 +136,6 @@ pub fn channels_with(
     workers: u16,
     to_cluster: &mpsc::UnboundedSender<Vec<ToCluster>>,
     settings: &watch::Receiver<WorkerSettings>,
-    version: &watch::Receiver<ExactVersion>,
 ) -> Vec<(WorkerChannels, WorkerHandle)> {
     let (senders, receivers): (Vec<_>, Vec<_>) = (0..workers).map(|_| mpsc::unbounded_channel()).unzip();
     let peers: Vec<_> = senders.iter().map(mpsc::UnboundedSender::downgrade).collect();
@@ -159,7 +152,6 @@ pub fn channels_with(
             peers: peers.clone(),
             counters: counters.clone(),
             settings: settings.clone(),
-            version: version.clone(),
         };
         let handle = WorkerHandle {
             commands: commands_sender,
@@ -180,18 +172,10 @@ pub fn spawn(config: WorkerConfig, channels: WorkerChannels) -> io::Result<()> {
 /// Runs a worker until all its handles are dropped. Must be called where [`spawn_local`] works. Dropping the future closes
 /// every connection.
 pub async fn run(config: WorkerConfig, channels: WorkerChannels) {
-    let WorkerChannels {
-        to_cluster,
-        mut commands,
-        mut accepted,
-        mut admin_requests,
-        peers,
-        counters,
-        settings,
-        version,
-    } = channels;
+    let WorkerChannels { to_cluster, mut commands, mut accepted, mut admin_requests, peers, counters, settings } =
+        channels;
     let cluster = ClusterLink::new(config.index, to_cluster);
-    let core = RefCell::new(Core::new(config, cluster, Peers::new(peers), counters, settings, version));
+    let core = RefCell::new(Core::new(config, cluster, Peers::new(peers), counters, settings));
     let worker =
         Rc::new(Worker { core, handshakes: StepScheduler::default(), slow_handshakes: SlowHandshakes::default() });
     let mut tasks = Tasks { worker: worker.clone(), handles: Vec::new() };

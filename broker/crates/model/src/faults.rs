@@ -6,21 +6,21 @@
 use std::cell::Cell;
 
 macro_rules! bugs {
-    (#[doc = $about:literal] $type:ident; $(#[doc = $doc:literal] $bug:ident = $name:literal,)*) => {
-        #[doc = $about]
+    ($(#[doc = $doc:literal] $bug:ident = $name:literal,)*) => {
+        /// A bug that can be planted.
         #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-        pub enum $type {
+        pub enum Bug {
             $(#[doc = $doc] $bug,)*
         }
 
-        impl $type {
+        impl Bug {
             /// Every bug.
-            pub const ALL: &[$type] = &[$($type::$bug,)*];
+            pub const ALL: &[Bug] = &[$(Bug::$bug,)*];
 
             /// The name that `MQTT_BROKER_BREAK` takes.
             pub fn name(self) -> &'static str {
                 match self {
-                    $($type::$bug => $name,)*
+                    $(Bug::$bug => $name,)*
                 }
             }
         }
@@ -28,9 +28,6 @@ macro_rules! bugs {
 }
 
 bugs! {
-    /// A bug that can be planted.
-    Bug;
-
     /// PUBACK leaves before the message is committed (K1).
     AcknowledgeBeforeCommit = "acknowledge-before-commit",
     /// The log is written and never synced (K1).
@@ -103,12 +100,6 @@ bugs! {
     ServeRevoked = "serve-revoked",
     /// The clients of a dead node stay online (K19).
     LosePresence = "lose-presence",
-}
-
-bugs! {
-    /// The bugs that continue [`Bug`], which is exported.
-    AddedBug;
-
     /// A replica whose link to its leader closes campaigns without a pre-vote (K2).
     SkipPreVote = "skip-pre-vote",
     /// A node that has failed leads and serves again as soon as it is heard (K2).
@@ -122,39 +113,23 @@ bugs! {
 }
 
 thread_local! {
-    static PLANTED: Cell<Option<&'static str>> = Cell::new(from_environment());
+    static PLANTED: Cell<Option<Bug>> = Cell::new(from_environment());
 }
 
 /// Whether a bug is planted in this thread: a constant `false` in release builds.
 #[inline(always)]
 pub fn has(bug: Bug) -> bool {
-    cfg!(debug_assertions) && PLANTED.get().is_some_and(|planted| planted == bug.name())
-}
-
-/// The same for the other bugs.
-#[inline(always)]
-pub fn has_added(bug: AddedBug) -> bool {
-    cfg!(debug_assertions) && PLANTED.get().is_some_and(|planted| planted == bug.name())
+    cfg!(debug_assertions) && PLANTED.get() == Some(bug)
 }
 
 /// Plants a bug in this thread, or removes it.
 pub fn plant(bug: Option<Bug>) {
-    plant_named(bug.map(Bug::name));
+    PLANTED.set(bug);
 }
 
-/// The same for a bug of either type.
-pub fn plant_named(name: Option<&'static str>) {
-    PLANTED.set(name);
-}
-
-/// The names of all bugs.
-pub fn names() -> impl Iterator<Item = &'static str> {
-    Bug::ALL.iter().map(|bug| bug.name()).chain(AddedBug::ALL.iter().map(|bug| bug.name()))
-}
-
-fn from_environment() -> Option<&'static str> {
+fn from_environment() -> Option<Bug> {
     let name = std::env::var("MQTT_BROKER_BREAK").ok()?;
-    let bug = names().find(|known| *known == name);
+    let bug = Bug::ALL.iter().copied().find(|bug| bug.name() == name);
     assert!(
         bug.is_some(),
         "MQTT_BROKER_BREAK={name}: there is no such bug; broker/crates/model/src/faults.rs lists them"

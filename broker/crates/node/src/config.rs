@@ -29,7 +29,7 @@ use mqtt_auth::{AclMode, ClientIdRule, IssuerSettings, LoginServerSettings};
 pub use mqtt_frontend::listener::settings::{
     CertificateFiles, ClientCertificates, Listen, ListenTls, Network, TlsVersion, UserFrom,
 };
-use mqtt_model::cluster_version::{ClusterVersion, ExactVersion};
+use mqtt_model::cluster_version::ClusterVersion;
 use mqtt_model::shared_subscription::Strategy;
 use mqtt_runtime::credential_variables::ADMIN_TOKEN;
 use mqtt_runtime::{spans, yaml_limits};
@@ -432,10 +432,10 @@ fn interval(key: &str, value: Option<u64>, default: u64) -> Result<Option<u64>, 
     }
 }
 
-fn initial_version(number: Option<u64>) -> Result<ExactVersion, ConfigError> {
-    let Some(number) = number else { return Ok(ExactVersion::NEWEST) };
-    u8::try_from(number).ok().and_then(ExactVersion::from_number).ok_or_else(|| {
-        let remedy = format!("choose from {} to {}", ExactVersion::OLDEST, ExactVersion::NEWEST);
+fn initial_version(number: Option<u64>) -> Result<ClusterVersion, ConfigError> {
+    let Some(number) = number else { return Ok(ClusterVersion::NEWEST) };
+    u8::try_from(number).ok().and_then(ClusterVersion::from_number).ok_or_else(|| {
+        let remedy = format!("choose from {} to {}", ClusterVersion::OLDEST, ClusterVersion::NEWEST);
         ConfigError::value("cluster.initial_version", number, &remedy)
     })
 }
@@ -581,7 +581,7 @@ fn peers(flag: Option<String>, node_name: &str, file: file::Cluster) -> Result<P
         peers: file.peers,
         bootstrap: file.bootstrap,
         bootstrap_marker: file.bootstrap_marker,
-        initial_version: initial_version(file.initial_version)?.exported(),
+        initial_version: initial_version(file.initial_version)?,
         ca_file: file.tls.ca_file,
         cert_file: own(file.tls.cert_file),
         key_file: own(file.tls.key_file),

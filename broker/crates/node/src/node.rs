@@ -20,8 +20,8 @@ use mqtt_cluster::control::state::{RUN_BITS, process};
 use mqtt_cluster::links::net::alone::AloneNet;
 use mqtt_cluster::links::net::tls::{TlsFiles, TlsNet};
 use mqtt_cluster::node::api::{
-    self, Additions, ClusterChannels, ClusterConfig, ClusterHandle, ClusterRequest, ClusterWorld, Founding,
-    IsRemovedUser, TakeOver,
+    self, ClusterChannels, ClusterConfig, ClusterHandle, ClusterRequest, ClusterWorld, Founding, IsRemovedUser,
+    TakeOver,
 };
 use mqtt_frontend::client_log::ClientLog;
 use mqtt_frontend::listener::{self, AddedState, ClientCapacity, ListenerState};
@@ -36,6 +36,7 @@ use mqtt_runtime::progress::Progress;
 use mqtt_runtime::spans::{self, Sending, SpanCounts, Spans};
 use mqtt_runtime::stop_signals::StopSignals;
 use mqtt_shard::bus::{ToCluster, ToWorker};
+use mqtt_shard::space::quota::Quotas;
 use mqtt_storage::{Log, Options, Place, Recovered, SizeLimit, Store};
 pub use own_certificate::check_peer_certificate;
 use tokio::net::TcpListener;
@@ -69,14 +70,6 @@ pub struct Node {
 #[expect(clippy::disallowed_methods, reason = "what is random in a process begins here")]
 pub async fn start(config: Config, run: Run, set_log_filter: Option<SetLogFilter>) -> Result<Node> {
     let added = AddedInForce::new(AddedConfig::at_start(&run));
-    let additions = Additions {
-        drop_floor: added.drop_floor.subscribe(),
-        pause_max: Duration::from_millis(config.pause_max_ms),
-        initial_version: config.exact_initial_version(&run),
-        ..Additions::default()
-    };
-    let (cluster_version, network) = (additions.version.subscribe(), additions.network.subscribe());
-    let contents = additions.contents.subscribe();
     let store = open_store(&config).await?;
     let origin = started(&store);
     identity::seed_hashes(rand::random::<u64>());
@@ -94,11 +87,9 @@ pub async fn start(config: Config, run: Run, set_log_filter: Option<SetLogFilter
         Some(asked) => Some((mqtt_admin::bind(asked.listen, asked.probe_listen).await?, AdminTokens::read(asked)?)),
     };
     let (policy, auth) = start_auth(&config)?;
-    let in_force = policy.subscribe();
-    let additions = Additions { acl: Box::new(move || Some(in_force.borrow().acl.clone()?)), ..additions };
     let (to_cluster, from_workers) = mpsc::unbounded_channel();
     let workers: Vec<(worker::WorkerChannels, WorkerHandle)> =
-        worker::channels_with(config.workers, &to_cluster, &added.workers.subscribe(), &cluster_version);
+        worker::channels_with(config.workers, &to_cluster, &added.workers.subscribe());
     drop(to_cluster);
     let handles: Vec<WorkerHandle> = workers.iter().map(|(_, handle)| handle.clone()).collect();
     let client_log = Arc::new(ClientLog::default());
@@ -125,8 +116,8 @@ pub async fn start(config: Config, run: Run, set_log_filter: Option<SetLogFilter
             memory.follow(limit_bytes).await
         }
     });
-    let (mut cluster_channels, cluster) = api::channels();
-    let quotas = cluster_channels.follow_quotas(config.quotas.clone());
+    let (cluster_channels, cluster) = api::channels();
+    let quotas = watch::Sender::new(config.quotas.clone());
     let span_counts = Arc::<SpanCounts>::default();
     let (spans, sending) = match &config.telemetry {
         None => (None, None),
@@ -153,9 +144,15 @@ pub async fn start(config: Config, run: Run, set_log_filter: Option<SetLogFilter
     }
 
     let commands = handles.iter().map(|handle| handle.commands.clone()).collect();
-    let shared = Shared { memory: memory.clone(), auth: auth.clone(), spans };
-    let ended =
-        spawn_cluster(&config, store, shared, clock.clone(), from_workers, commands, (cluster_channels, additions))?;
+    let shared = Shared {
+        memory: memory.clone(),
+        auth: auth.clone(),
+        spans,
+        policy: policy.subscribe(),
+        quotas: quotas.subscribe(),
+        drop_floor: added.drop_floor.subscribe(),
+    };
+    let ended = spawn_cluster(&config, store, shared, clock.clone(), from_workers, commands, cluster_channels)?;
     let restore_failed = restore::spawn(&config, &cluster).context("cannot start the thread that restores")?;
 
     let listener_states: Vec<Arc<ListenerState>> = listeners.iter().map(|(_, state)| state.clone()).collect();
@@ -210,9 +207,6 @@ pub async fn start(config: Config, run: Run, set_log_filter: Option<SetLogFilter
         monitor,
         clock,
         cluster: cluster.clone(),
-        cluster_version,
-        network,
-        contents,
         workers: handles,
         engine,
         memory,
@@ -356,11 +350,14 @@ fn started(store: &Store) -> NodeIncarnation {
     NodeIncarnation { node, incarnation: Incarnation(start.0 << RUN_BITS) }
 }
 
-/// What the cluster thread shares with the workers.
+/// What the cluster thread shares with other threads.
 struct Shared {
     memory: Arc<MemoryUse>,
     auth: AuthHandle,
     spans: Option<Spans>,
+    policy: watch::Receiver<Arc<Policy>>,
+    quotas: watch::Receiver<Quotas>,
+    drop_floor: watch::Receiver<api::DropFloor>,
 }
 
 fn spawn_cluster(
@@ -370,7 +367,7 @@ fn spawn_cluster(
     clock: Clock,
     from_workers: mpsc::UnboundedReceiver<Vec<ToCluster>>,
     to_workers: Vec<mpsc::UnboundedSender<Vec<ToWorker>>>,
-    (channels, additions): (ClusterChannels, Additions),
+    channels: ClusterChannels,
 ) -> Result<oneshot::Receiver<Result<()>>> {
     let (config, origin) = (config.clone(), started(&store));
     let (end, ended) = oneshot::channel();
@@ -390,7 +387,7 @@ fn spawn_cluster(
                 Some(peers) => Rc::new(TlsNet::new(peer_files(peers), &peers.names).context("cluster.tls")?),
             };
             let world = ClusterWorld { origin, net, log, from_workers, to_workers, clock };
-            api::run_with(cluster_config(&config, store, shared), additions, world, channels).await
+            api::run(cluster_config(&config, store, shared), world, channels).await
         };
         // The process may be ending.
         let _ = end.send(running.await);
@@ -474,7 +471,8 @@ fn tell_recovery(recovered: &Recovered) {
 }
 
 #[expect(clippy::disallowed_methods, reason = "what is random in a process begins here")]
-fn cluster_config(config: &Config, store: Store, Shared { memory, auth, spans }: Shared) -> ClusterConfig {
+fn cluster_config(config: &Config, store: Store, shared: Shared) -> ClusterConfig {
+    let Shared { memory, auth, spans, policy, quotas, drop_floor } = shared;
     let peers = config.cluster.as_ref();
     let marker = peers.and_then(|peers| peers.bootstrap_marker.clone());
     let named = peers.is_some_and(|peers| peers.bootstrap.as_deref() == Some(&config.node_name));
@@ -524,6 +522,10 @@ fn cluster_config(config: &Config, store: Store, Shared { memory, auth, spans }:
         commit_delay: Duration::from_millis(u64::from(config.commit_delay_ms)),
         take_over: config.storage.is_shared().then(|| take_over(config)),
         settings: settings(config),
+        pause_max: Duration::from_millis(config.pause_max_ms),
+        quotas,
+        drop_floor,
+        acl: Box::new(move || Some(policy.borrow().acl.clone()?)),
         spans,
         seed: rand::random::<u64>(),
     }

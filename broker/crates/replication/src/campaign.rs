@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 use std::rc::Rc;
 use std::time::Duration;
 
-use mqtt_model::faults::{self, AddedBug};
+use mqtt_model::faults::{self, Bug};
 use mqtt_model::identity::NodeId;
 use openraft::async_runtime::WatchReceiver as _;
 use openraft::raft::TransferLeaderRequest;
@@ -224,7 +224,7 @@ impl<S: StateMachine> Replica<S> {
         let place = usize::from(self.parts.id.0).checked_rem(candidates.len());
         if place.is_some_and(|place| candidates[place] == me) {
             // Only this node's link may have failed. The members that still hear the leader refuse the pre-vote, and no term is raised.
-            let _ = raft.trigger().elect(!faults::has_added(AddedBug::SkipPreVote)).await;
+            let _ = raft.trigger().elect(!faults::has(Bug::SkipPreVote)).await;
         }
     }
 

@@ -4,7 +4,7 @@ use std::io;
 use std::rc::Rc;
 
 use bytes::Bytes;
-use mqtt_model::cluster_version::{ClusterVersion, ExactVersion};
+use mqtt_model::cluster_version::ClusterVersion;
 use mqtt_model::encoding::encoded;
 use mqtt_model::faults::{self, Bug};
 use mqtt_model::identity::{ClientId, Incarnation, NodeIncarnation};
@@ -310,7 +310,7 @@ impl Shard {
                 Outcome::Done
             }
             Command::SetMemoryScarce(scarce) => {
-                self.session_shares.set_memory_scarce(scarce, self.exact_version);
+                self.session_shares.set_memory_scarce(scarce, self.version);
                 Outcome::Done
             }
             Command::Recovered(recoveries) => {
@@ -318,7 +318,7 @@ impl Shard {
                 Outcome::Done
             }
             Command::SetVersion(version) => {
-                self.set_version(ExactVersion::of(version));
+                self.set_version(version);
                 Outcome::Done
             }
             Command::EndLoans { done, returned } => {
@@ -447,17 +447,17 @@ impl Shard {
 
 /// The bytes of an entry for the log of `shard`. [`Command::SetVersion`] can name no version after 5, so a later cluster version follows
 /// each entry until the shard has it, and holds from the beginning of that entry. The `added` commands follow that version.
-pub fn encode_entry(shard: &Shard, entry: &Entry, cluster_version: ExactVersion, added: &[AddedCommand]) -> Bytes {
-    let version = cluster_version.max(shard.exact_version);
+pub fn encode_entry(shard: &Shard, entry: &Entry, cluster_version: ClusterVersion, added: &[AddedCommand]) -> Bytes {
+    let version = cluster_version.max(shard.version);
     match added {
-        _ if shard.version < ClusterVersion::NEWEST => encoded(entry),
+        _ if !shard.version.has_space_rule() => encoded(entry),
         [_, ..] if version.has_holder_rule() => encoded(&(entry, version, added)),
-        _ if version > shard.exact_version => encoded(&(entry, version)),
+        _ if version > shard.version => encoded(&(entry, version)),
         _ => encoded(entry),
     }
 }
 
-fn decode_entry(bytes: &[u8]) -> postcard::Result<(Entry, Option<ExactVersion>, Vec<AddedCommand>)> {
+fn decode_entry(bytes: &[u8]) -> postcard::Result<(Entry, Option<ClusterVersion>, Vec<AddedCommand>)> {
     let (entry, rest) = postcard::take_from_bytes(bytes)?;
     if rest.is_empty() {
         return Ok((entry, None, Vec::new()));

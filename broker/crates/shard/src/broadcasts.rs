@@ -69,7 +69,7 @@ impl Shard {
     /// Whether a message with so many matching subscriptions becomes pending once one queue has it. Where its quota is short of space, a
     /// queue may refuse it, so the publisher's answer has to wait for all.
     pub(crate) fn may_leave_pending(&self, message: &MessageView<'_>, matches: usize) -> bool {
-        if matches <= BROADCAST_BATCH || !self.exact_version.has_pending_broadcasts() {
+        if matches <= BROADCAST_BATCH || !self.version.has_pending_broadcasts() {
             return false;
         }
         let mut amount = Amount::item(message.size());

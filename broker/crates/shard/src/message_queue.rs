@@ -209,7 +209,7 @@ impl Shard {
         let (quota, of_quota) = self.quota_overflow(id, message.bytes().len()).unzip();
         let is_reserved = || {
             !is_moved
-                && may_use_reserve(self.exact_version, &message.view())
+                && may_use_reserve(self.version, &message.view())
                 && self.partition_has_reserve(id, message.bytes().len())
         };
         let shortage = of_quota.or_else(|| self.store_overflow(id, message.bytes().len()));
@@ -230,7 +230,7 @@ impl Shard {
                 }
                 partition.turn_away(overflow)
             }
-            _ => partition.make_room(&queued, free, self.exact_version, totals),
+            _ => partition.make_room(&queued, free, self.version, totals),
         };
         if self.version.has_backlog_gaps() {
             partition.end_restored_ids();

@@ -11,7 +11,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::sync::Arc;
 
-use mqtt_model::cluster_version::{ClusterVersion, ExactVersion};
+use mqtt_model::cluster_version::ClusterVersion;
 use mqtt_model::encoding::Chunks;
 use mqtt_model::identity::{ClientId, ConnectionId, NodeIncarnation};
 use serde::{Deserialize, Serialize};
@@ -288,7 +288,7 @@ impl Shard {
         effects: &mut Vec<Effect>,
     ) -> Option<Outcome> {
         // The sender may have learnt of the cluster's version before the leader, and an older snapshot would lose the states.
-        self.set_version(ExactVersion::of(ClusterVersion::first_with(ClusterVersion::has_presence)));
+        self.set_version(ClusterVersion::first_with(ClusterVersion::has_presence));
         match command {
             PresenceCommand::Open(..) if self.presence.is_full() => Some(Outcome::Refused(Refusal::Unavailable)),
             PresenceCommand::Open(open, peer) => self.open(origin, seq, open, Some(peer), effects),

@@ -91,7 +91,7 @@ impl Shard {
     /// sessions, most get it in the next steps or entries (`broadcasts`); the entry is committed, so no failure can prevent that.
     pub(crate) fn publish(&mut self, encoded: EncodedMessage, publisher: Publisher, effects: &mut Vec<Effect>) {
         self.space.publishes += 1;
-        let (message, version) = (encoded.view(), self.exact_version);
+        let (message, version) = (encoded.view(), self.version);
         if let Some(address) = message.recipient.and_then(PartitionAddress::parse) {
             let (partition, is_moved) = (address.partition, address.group.is_some());
             let outcome = self.append(partition, encoded, is_moved);
@@ -126,11 +126,11 @@ impl Shard {
     }
 
     fn plan_space_check(&mut self, message: &MessageView<'_>, matches: usize, may_be_pending: bool) -> SpaceCheck {
-        let is_all_or_none = matches > 1 && message.qos == QoS::ExactlyOnce && self.exact_version.has_refused_copies();
+        let is_all_or_none = matches > 1 && message.qos == QoS::ExactlyOnce && self.version.has_refused_copies();
         let may_refuse =
             || if may_be_pending { self.may_store_refuse() } else { self.may_refuse() || self.queued.has_protected() };
         // A will does not come again, so one full queue must not keep it from the others.
-        match is_all_or_none && may_refuse() && !may_use_reserve(self.exact_version, message) {
+        match is_all_or_none && may_refuse() && !may_use_reserve(self.version, message) {
             true => SpaceCheck::First(Receivers::of(message, &self.matching, &mut self.work).0.into()),
             false => SpaceCheck::Each,
         }
@@ -178,7 +178,7 @@ impl Shard {
             let is_certain = |_: &mut Publisher| broadcast.fate == Fate::Stored && !self.may_refuse();
             if let Some(publisher) = broadcast.publisher.take_if(is_certain) {
                 self.published(publisher, Outcome::Stored(broadcast.matches), effects);
-                if self.exact_version.has_holder_rule() {
+                if self.version.has_holder_rule() {
                     broadcast.space = SpaceCheck::Passed;
                 }
             }
@@ -217,7 +217,7 @@ impl Shard {
         }
         identifiers.sort_unstable();
         let queued = Queued { message: message.clone(), qos, retain, received: false, identifiers: identifiers.into() };
-        let version = self.exact_version;
+        let version = self.version;
         self.check_space(
             &client_id,
             queued.size(),

@@ -14,7 +14,7 @@ use std::collections::BTreeSet;
 use std::ops::ControlFlow;
 use std::sync::Arc;
 
-use mqtt_model::cluster_version::ExactVersion;
+use mqtt_model::cluster_version::ClusterVersion;
 use mqtt_model::flow::Amount;
 use mqtt_model::message::{Message, MessageView};
 use mqtt_model::presence;
@@ -144,7 +144,7 @@ impl Retained {
     }
 
     /// Removes the state of presence that would expire first, in the namespace that has most. False if none expires.
-    pub(crate) fn remove_oldest_state(&mut self, version: ExactVersion) -> bool {
+    pub(crate) fn remove_oldest_state(&mut self, version: ClusterVersion) -> bool {
         let topic = match version.has_presence_shares() {
             true => self.offline_states.first_of_largest(),
             false => self.expiries[1].first().map(|(_, topic)| topic),

@@ -22,7 +22,7 @@ mod sequence;
 mod space;
 mod writing;
 
-use mqtt_model::cluster_version::ExactVersion;
+use mqtt_model::cluster_version::ClusterVersion;
 use mqtt_model::state_machine::Stepwise;
 
 pub(crate) use self::loading::load;
@@ -40,12 +40,13 @@ const STEP_WORK_MAX: usize = limits::APPLY_WORK_MAX / 2;
 const WORK_BYTES: usize = 64;
 
 /// The first byte of a snapshot. A broker that does not know it stops the replica and logs it. Format 1 has used 4 to 7.
-const fn format(version: ExactVersion) -> u8 {
+const fn format(version: ClusterVersion) -> u8 {
     match version {
-        ExactVersion::V2 => 6,
-        ExactVersion::V3 => 8,
-        ExactVersion::V4 => 9,
-        ExactVersion::V5 => 10,
-        ExactVersion::V6 => 11,
+        ClusterVersion::V2 => 6,
+        ClusterVersion::V3 => 8,
+        ClusterVersion::V4 => 9,
+        ClusterVersion::V5 => 10,
+        ClusterVersion::V6 => 11,
+        ClusterVersion::V7 => 12,
     }
 }

@@ -10,7 +10,7 @@ mod usage;
 
 use std::collections::BTreeMap;
 
-use mqtt_model::faults::{self, AddedBug};
+use mqtt_model::faults::{self, Bug};
 use mqtt_model::identity::ClientId;
 use mqtt_model::message::Message;
 use serde::{Deserialize, Serialize};
@@ -208,12 +208,12 @@ impl Shard {
         limits.is_some_and(|limits| self.retained.lasting_bytes() as u64 >= limits.retained_bytes_max)
             && !message.topic.starts_with("$SYS/")
             && !self.may_replace_from_reserve(message, limits)
-            && (self.retained.grows_by(message) || faults::has_added(AddedBug::RefuseReplacements))
+            && (self.retained.grows_by(message) || faults::has(Bug::RefuseReplacements))
     }
 
     /// Other message queues are full than before. Groups may wait for room in their dead-letter queues.
     fn note_other_full_queues(&mut self) {
-        if self.exact_version.has_holder_rule() {
+        if self.version.has_holder_rule() {
             self.message_queues.wake_all();
         }
     }

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use mqtt_model::cluster_version::{ClusterVersion, ExactVersion};
+use mqtt_model::cluster_version::ClusterVersion;
 use mqtt_model::filter_set::{Digest, FilterSet};
 use mqtt_model::identity::{ClientId, NodeIncarnation};
 use mqtt_model::spill_buffer::SpillBuffer;
@@ -41,8 +41,6 @@ use crate::streams::{Expected, Streams};
 #[derive(Default)]
 pub struct Shard {
     /// Selects the rules, and the format of snapshots.
-    pub(crate) exact_version: ExactVersion,
-    /// The same for the capabilities up to version 5.
     pub(crate) version: ClusterVersion,
     /// The shard's clock, which never goes back.
     pub(crate) now_ms: u64,
@@ -160,15 +158,14 @@ impl Shard {
     }
 
     /// Applies later commands by the rules of this version, unless the shard has a newer one.
-    pub(crate) fn set_version(&mut self, version: ExactVersion) {
-        if version.exported().has_absences() && !self.version.has_absences() {
+    pub(crate) fn set_version(&mut self, version: ClusterVersion) {
+        if version.has_absences() && !self.version.has_absences() {
             self.absences_from_ms = self.now_ms;
         }
         if let Some(at_ms) = self.next_sweep_ms.take_if(|_| version.has_planned_sweeps()) {
             self.defer(Rest::PlanSweeps(SessionPlace::default(), at_ms));
         }
-        self.exact_version = self.exact_version.max(version);
-        self.version = self.exact_version.exported();
+        self.version = self.version.max(version);
     }
 }
 

@@ -128,7 +128,7 @@ impl Given {
     /// A shard of the newest version with so many absent devices, which subscribe to `all` and to their own ids.
     fn fleet(devices: usize) -> Given {
         let mut given = Given::default();
-        given.say(NODE_A, Command::SetVersion(mqtt_model::cluster_version::ClusterVersion::NEWEST));
+        given.say(NODE_A, Command::SetVersion(mqtt_model::cluster_version::ClusterVersion::V5));
         upgrade(&mut given.shard);
         (0..devices).for_each(|number| given.add_device(&device(number)));
         given
@@ -171,7 +171,7 @@ impl Given {
 /// Brings a shard from cluster version 5 to the newest.
 fn upgrade(shard: &mut Shard) {
     let entry = Entry { now_ms: 0, commands: Vec::new() };
-    let entry = crate::encode_entry(shard, &entry, mqtt_model::cluster_version::ExactVersion::NEWEST, &[]);
+    let entry = crate::encode_entry(shard, &entry, mqtt_model::cluster_version::ClusterVersion::NEWEST, &[]);
     shard.apply(1, &entry, &mut Vec::new()).unwrap();
     while shard.is_applying() {
         shard.go_on(&mut Vec::new());

@@ -2,5 +2,7 @@
 
 pub use mqtt_shard::bus::{
     AwaitsTaking, Fallback, Flow, ForwardedAs, Interest, LeaseEnd, PeerMessage, Recipient, Recipients, RouteChange,
-    RouteOwner, SelectionRequest, Targets, ToCluster, ToWorker,
+    RouteOwner, SelectionRequest, Targets,
 };
+
+pub use crate::released::bus::{ToCluster, ToWorker};

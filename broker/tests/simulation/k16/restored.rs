@@ -6,9 +6,9 @@ use std::time::Duration;
 
 use futures_util::future::join_all;
 use mqtt_backup::Limits;
-use mqtt_broker::cluster::node::api::ClusterRequest;
 use mqtt_broker::message::QoS;
 use mqtt_broker::storage::Crash;
+use mqtt_cluster::node::api::ClusterRequest;
 use mqtt_shard::backup::{Failure, RestoreRequest};
 use tokio::time::{sleep, timeout};
 

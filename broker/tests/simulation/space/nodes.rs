@@ -5,8 +5,8 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use mqtt_backup::{Limits, Summary};
-use mqtt_broker::cluster::node::api::{ClusterRequest, QueueRequest, SessionRequest};
 use mqtt_broker::storage::{Crash, Disk as _};
+use mqtt_cluster::node::api::{ClusterRequest, QueueRequest, SessionRequest};
 use mqtt_model::presence;
 use mqtt_shard::SessionsWanted;
 use mqtt_shard::backup::Failure;

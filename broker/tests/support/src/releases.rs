@@ -2,10 +2,10 @@
 
 use std::process::Command;
 
-use mqtt_model::cluster_version::ExactVersion;
+use mqtt_model::cluster_version::ClusterVersion;
 
 /// The newest cluster version of this build.
-pub const CLUSTER_VERSION: u8 = ExactVersion::NEWEST.number();
+pub const CLUSTER_VERSION: u8 = ClusterVersion::NEWEST.number();
 
 const LIST: &str = include_str!("../../../../e2e/releases/list");
 

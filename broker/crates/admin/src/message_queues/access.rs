@@ -6,7 +6,7 @@ use axum::http::StatusCode;
 use futures_util::future::join_all;
 use mqtt_admin_api::message_queues::MessageQueue;
 use mqtt_cluster::node::api::{ClusterRequest, QueueError, QueueRequest};
-use mqtt_model::cluster_version::ExactVersion;
+use mqtt_model::cluster_version::ClusterVersion;
 use mqtt_shard::message_queue::{
     Catalog, Change, DeclaredQueue, MessagePage, PartitionId, PartitionStatus, Query, QueryAnswer, message_status,
 };
@@ -54,11 +54,9 @@ impl<'s> Access<'s> {
     }
 
     /// Fails unless the cluster has a capability, which `what` needs.
-    pub(super) fn require(&self, capability: fn(ExactVersion) -> bool, what: &str) -> Result<(), Failure> {
-        let version = *self.shared.node.cluster_version.borrow();
-        let remedy = "finish the upgrade with `mqtt-broker ctl finalize`";
-        let needed = ExactVersion::ALL.into_iter().find(|one| capability(*one)).unwrap_or(ExactVersion::NEWEST);
-        let what = format!("{what} needs cluster version {needed}, and this cluster has {version}; {remedy}");
+    pub(super) fn require(&self, capability: fn(ClusterVersion) -> bool, what: &str) -> Result<(), Failure> {
+        let version = self.shared.node.cluster.status.borrow().cluster_version;
+        let what = format!("{what} needs {}", version.upgrade_advice(capability));
         if capability(version) { Ok(()) } else { Err(Failure(StatusCode::CONFLICT, what)) }
     }
 

@@ -19,7 +19,7 @@ type CountOf = fn(&LinkStatus) -> u64;
 
 impl Metrics {
     pub(super) fn of(shared: &Shared) -> Metrics {
-        Metrics(shared.node.network.borrow().clone())
+        Metrics(shared.node.cluster.network.borrow().clone())
     }
 }
 

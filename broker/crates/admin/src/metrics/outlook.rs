@@ -21,7 +21,7 @@ pub(super) struct Metrics {
 impl Metrics {
     pub(super) fn of(shared: &Shared) -> Metrics {
         let status = shared.node.cluster.status.borrow();
-        let outlook = shared.node.monitor.outlook(&status, shared.node.contents.borrow().as_ref());
+        let outlook = shared.node.monitor.outlook(&status, shared.node.cluster.contents.borrow().as_ref());
         // The largest of many short queues change all the time, and each name is a new series.
         let largest = if status.fill.percent < FILL_WARNING_PERCENT { Vec::new() } else { outlook.largest_holders() };
         Metrics { outlook, largest }

@@ -7,7 +7,7 @@ use mqtt_admin_api::monitoring::EventKind;
 use mqtt_admin_api::monitoring::Severity::{Critical, Info, Warning};
 use mqtt_cluster::control::state::MemberState;
 use mqtt_cluster::control::status::Status;
-use mqtt_model::cluster_version::ExactVersion;
+use mqtt_model::cluster_version::ClusterVersion;
 use mqtt_storage::Health;
 
 use super::journal::Happening;
@@ -22,7 +22,6 @@ pub(super) const QUEUE_FULL: &str = "Session queues are full";
 pub(super) struct Look {
     pub steady_ms: u64,
     pub status: Status,
-    pub cluster_version: ExactVersion,
     /// The members that were asked and gave no answer.
     pub silent: Vec<String>,
     /// Those that answered that they drain.
@@ -38,7 +37,7 @@ pub(super) struct Look {
 pub(super) struct Changes {
     before: Look,
     /// The members and the cluster version when the node last served.
-    cluster: Option<(BTreeSet<String>, ExactVersion)>,
+    cluster: Option<(BTreeSet<String>, ClusterVersion)>,
     lost: BTreeSet<String>,
     cut_off_since_ms: Option<u64>,
     is_majority_lost: bool,
@@ -106,13 +105,14 @@ impl Changes {
         happened
     }
 
-    fn of_cluster(&mut self, Look { status, cluster_version, .. }: &Look) -> Vec<Happening> {
+    fn of_cluster(&mut self, Look { status, .. }: &Look) -> Vec<Happening> {
+        let cluster_version = status.cluster_version;
         // Until it serves, a node may still apply what happened long ago.
         if !status.serving {
             return Vec::new();
         }
         let members: BTreeSet<String> = status.members.iter().map(|member| member.name.clone()).collect();
-        let Some((before, version)) = self.cluster.replace((members.clone(), *cluster_version)) else {
+        let Some((before, version)) = self.cluster.replace((members.clone(), cluster_version)) else {
             return Vec::new();
         };
         let tell = |kind, name: &String, verb| {
@@ -120,7 +120,7 @@ impl Changes {
         };
         let joined = members.difference(&before).map(|name| tell(EventKind::MemberJoined, name, "joined"));
         let left = before.difference(&members).map(|name| tell(EventKind::MemberLeft, name, "left"));
-        let raised = (*cluster_version > version).then(|| {
+        let raised = (cluster_version > version).then(|| {
             let what = format!("The cluster version was raised to {cluster_version}");
             Happening::new(EventKind::VersionRaised, Info, what)
         });
@@ -223,7 +223,11 @@ mod tests {
             (look(9, true, "abc", "c"), "a has contact with a majority again | b is back"),
             (look(10, true, "abd", ""), "d has joined the cluster | c has left the cluster"),
             (
-                Look { cluster_version: ExactVersion::V6, ..look(11, true, "abd", "") },
+                {
+                    let mut look = look(11, true, "abd", "");
+                    look.status.cluster_version = ClusterVersion::V6;
+                    look
+                },
                 "The cluster version was raised to 6",
             ),
         ] {

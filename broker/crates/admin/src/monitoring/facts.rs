@@ -153,7 +153,7 @@ impl NodeFacts {
         NodeFacts {
             cluster: not_ready
                 .is_none()
-                .then(|| ClusterFacts::of(&status, &node.network.borrow().unfit, leaderless_ms)),
+                .then(|| ClusterFacts::of(&status, &node.cluster.network.borrow().unfit, leaderless_ms)),
             not_ready: not_ready.unwrap_or_default(),
             draining: status.draining,
             restoring: status.restoring,
@@ -176,7 +176,7 @@ impl NodeFacts {
                 Health::Failed(reason) => Store::Failed(reason.clone()),
             },
             fill_percent: status.fill.percent,
-            outlook: outlook::of(&status, node.contents.borrow().as_ref(), &trends.fill_rate, steady_ms),
+            outlook: outlook::of(&status, node.cluster.contents.borrow().as_ref(), &trends.fill_rate, steady_ms),
             size_is_unknown: status.fill.size_bytes == 0 && status.fill != Fill::default(),
             damaged: status.describe_damaged().take(NAMED_MAX).collect(),
             damage_is_stuck: status.damaged.values().any(|replica| replica.stage == Stage::Stuck),

@@ -42,7 +42,6 @@ async fn look_for_events(shared: &Arc<Shared>) {
             steady_ms: node.clock.steady_ms(),
             drops: drops(shared),
             status: node.cluster.status.borrow().clone(),
-            cluster_version: *node.cluster_version.borrow(),
             is_memory_scarce: node.memory.was_scarce_lately(),
             probe_lost: node.probe.findings().lost,
             ..Look::default()

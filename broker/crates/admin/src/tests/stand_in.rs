@@ -208,11 +208,7 @@ pub(super) fn state(cluster: ClusterHandle, workers: Vec<WorkerHandle>, token: O
     });
     let (write, read) = (token.map(|token| Arc::new(token.to_owned())), token.map(|_| Arc::new("reads".to_owned())));
     let clock = clock_for_admin_test();
-    let version = mqtt_model::cluster_version::ExactVersion::of(cluster.status.borrow().cluster_version);
     AdminState {
-        cluster_version: tokio::sync::watch::channel(version).1,
-        network: tokio::sync::watch::channel(Default::default()).1,
-        contents: tokio::sync::watch::channel(None).1,
         engine: "files",
         memory: Arc::default(),
         client_log: Arc::default(),

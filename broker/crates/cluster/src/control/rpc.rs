@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
-use mqtt_model::cluster_version::ExactVersion;
+use mqtt_model::cluster_version::ClusterVersion;
 use mqtt_model::identity::{GroupId, NodeId, NodeIncarnation, ShardId};
 use mqtt_replication::{Position, Removal};
 use mqtt_shard::backup::{CaptureAnswer, CaptureRequest, Failure, ShardPosition};
@@ -115,7 +115,7 @@ pub(crate) enum ControlRequest {
     /// Raise the cluster version. Sent only once every member is known to support it, and so to know this request.
     SetVersion {
         /// The new version.
-        version: ExactVersion,
+        version: ClusterVersion,
         /// The version of the control state whose members were checked.
         checked: u64,
     },

@@ -18,8 +18,7 @@ use crate::control::suspension::{Suspension, SuspensionStep};
 
 mod machine;
 
-pub use machine::{Answered, ControlMachine, Proposal};
-pub(crate) use machine::{AnyCommand, Entry, set_version};
+pub use machine::{Answered, Proposal};
 
 /// Members, not counting those that left. More are refused.
 pub const MEMBERS_MAX: usize = 64;

@@ -28,6 +28,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::rc::{Rc, Weak};
 use std::sync::Arc;
 
+use mqtt_model::cluster_version::ClusterVersion;
 use mqtt_model::faults::{self, Bug};
 use mqtt_model::identity::{NodeId, NodeIncarnation, ShardId};
 use mqtt_replication::{Group, Position};
@@ -259,7 +260,7 @@ impl Leader {
 
     fn propose(&mut self, entry: &Entry) {
         let (io, shared, me, group) = (self.io.clone(), self.shared.clone(), self.me.clone(), self.group.clone());
-        let (version, mut added) = (io.deps.directory.exact_version(), self.space.take_added_commands());
+        let (version, mut added) = (io.deps.directory.cluster_version(), self.space.take_added_commands());
         added.append(&mut self.take_rule_corrections());
         let bytes = self.read(|state| mqtt_shard::encode_entry(state, entry, version, &added));
         let (shard, commands) = (self.shard, entry.commands.len());
@@ -403,7 +404,7 @@ impl Leader {
     fn report_progress(&mut self) {
         let waiting = self.group.with(|state| self.proposals.take_waiting_origins(state));
         for (origin, next) in
-            waiting.into_iter().filter(|_| self.io.deps.directory.exact_version().has_progress_reports())
+            waiting.into_iter().filter(|_| self.io.deps.directory.cluster_version().has_progress_reports())
         {
             self.io.send_to(origin, ShardFrame::Progress { shard: self.shard, next });
         }
@@ -445,7 +446,9 @@ impl Leader {
 
     /// Proposes the cluster version, if the shard has an older one.
     fn propose_version(&self) {
-        let version = self.io.deps.directory.cluster_version();
+        // Release 0.5 reads no later version in this command: `encode_entry` writes those.
+        let newest = ClusterVersion::first_with(ClusterVersion::has_space_rule);
+        let version = self.io.deps.directory.cluster_version().min(newest);
         if self.read(Shard::version) < version {
             self.submit(Command::SetVersion(version));
         }

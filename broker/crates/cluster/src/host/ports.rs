@@ -10,7 +10,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use mqtt_model::cluster_version::{ClusterVersion, ExactVersion};
+use mqtt_model::cluster_version::ClusterVersion;
 use mqtt_model::filter_set::Digest;
 use mqtt_model::identity::{ClientId, Incarnation, NodeId, NodeIncarnation, ShardId};
 use mqtt_model::message::Message;
@@ -94,11 +94,6 @@ pub(crate) trait Directory {
 
     /// The cluster version; an older one while this node has not learnt of a newer.
     fn cluster_version(&self) -> ClusterVersion;
-
-    /// The same with the versions after 5.
-    fn exact_version(&self) -> ExactVersion {
-        ExactVersion::newest_of(self.cluster_version())
-    }
 
     /// Whether it is certain that no client can log in as this user any more; `None` stands for anonymous clients.
     fn is_removed_user(&self, user: Option<&str>) -> bool;

@@ -6,17 +6,17 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
-use mqtt_model::cluster_version::ExactVersion;
+use mqtt_model::cluster_version::ClusterVersion;
 use mqtt_model::identity::{GroupId, Incarnation, NodeId, NodeIncarnation, ShardId};
 use mqtt_model::message::Message;
 use mqtt_replication::Position;
 use serde::{Deserialize, Serialize};
 
 /// The newest version of this protocol that this node speaks. It tells peers which cluster versions the node supports.
-pub const PROTOCOL: u16 = ExactVersion::NEWEST.link_protocol();
+pub const PROTOCOL: u16 = ClusterVersion::NEWEST.link_protocol();
 
 /// The oldest version that this node speaks, until its cluster has a newer cluster version.
-pub const PROTOCOL_MIN: u16 = ExactVersion::OLDEST.link_protocol();
+pub const PROTOCOL_MIN: u16 = ClusterVersion::OLDEST.link_protocol();
 
 /// The first frame in both directions.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -253,8 +253,8 @@ impl Peer {
     }
 
     /// The newest cluster version that both ends support. Its capabilities tell which frames the link may carry.
-    pub(crate) fn link_version(&self) -> ExactVersion {
-        ExactVersion::from_link_protocol(self.protocol)
+    pub(crate) fn link_version(&self) -> ClusterVersion {
+        ClusterVersion::from_link_protocol(self.protocol)
     }
 }
 

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use mqtt_model::cluster_version::{ClusterVersion, ExactVersion};
+use mqtt_model::cluster_version::ClusterVersion;
 use mqtt_model::identity::{GroupId, Incarnation, NodeId, NodeIncarnation, ShardId};
 use mqtt_model::message::Message;
 use mqtt_model::read_rules::ReadRuleSource;
@@ -69,15 +69,15 @@ impl Directory for ClusterNode {
     }
 
     fn quotas(&self) -> Quotas {
-        self.space_settings.quotas.borrow().clone()
+        self.config.quotas.borrow().clone()
     }
 
     fn drop_floor(&self) -> super::api::DropFloor {
-        *self.space_settings.drop_floor.borrow()
+        *self.config.drop_floor.borrow()
     }
 
     fn acl(&self) -> Option<Arc<dyn ReadRuleSource>> {
-        (self.space_settings.acl)()
+        (self.config.acl)()
     }
 
     fn catalog_after(&self, revision: u64) -> Option<Catalog> {
@@ -86,10 +86,6 @@ impl Directory for ClusterNode {
 
     fn cluster_version(&self) -> ClusterVersion {
         ClusterNode::cluster_version(self)
-    }
-
-    fn exact_version(&self) -> ExactVersion {
-        ClusterNode::exact_version(self)
     }
 
     fn is_removed_user(&self, user: Option<&str>) -> bool {

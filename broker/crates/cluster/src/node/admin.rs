@@ -7,7 +7,6 @@ use std::rc::Rc;
 
 use bytes::Bytes;
 use futures_util::future::join_all;
-use mqtt_model::cluster_version::ExactVersion;
 use mqtt_model::message::{Message, MessageFields};
 use mqtt_shard::{QueuePolicy, SharedGroups};
 use tokio::sync::{mpsc, oneshot, watch};
@@ -25,7 +24,6 @@ use crate::node::network::NetworkStatus;
 /// The node's end of its administration.
 pub(super) struct Admin {
     status: watch::Sender<Status>,
-    version: watch::Sender<ExactVersion>,
     network: watch::Sender<NetworkStatus>,
     contents: watch::Sender<Option<Contents>>,
     /// Takes the questions of other members.
@@ -36,22 +34,13 @@ pub(super) struct Admin {
 impl Admin {
     pub(super) fn new(
         status: watch::Sender<Status>,
-        version: watch::Sender<ExactVersion>,
         network: watch::Sender<NetworkStatus>,
         contents: watch::Sender<Option<Contents>>,
     ) -> Admin {
-        Admin { status, version, network, contents, inquiries: RefCell::default(), recovering: Cell::default() }
+        Admin { status, network, contents, inquiries: RefCell::default(), recovering: Cell::default() }
     }
 
-    pub(super) fn publish(
-        &self,
-        status: Status,
-        version: ExactVersion,
-        network: NetworkStatus,
-        contents: Option<Contents>,
-    ) {
-        // The version goes first, so whoever reads it after the status does not get an older one.
-        self.version.send_replace(version);
+    pub(super) fn publish(&self, status: Status, network: NetworkStatus, contents: Option<Contents>) {
         self.network.send_replace(network);
         self.contents.send_replace(contents);
         self.status.send_if_modified(|known| std::mem::replace(known, status) != *known);

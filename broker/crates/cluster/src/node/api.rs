@@ -7,7 +7,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use bytes::Bytes;
-use mqtt_model::cluster_version::{ClusterVersion, ExactVersion};
+use mqtt_model::cluster_version::ClusterVersion;
 use mqtt_model::identity::NodeIncarnation;
 use mqtt_model::message::Message;
 use mqtt_model::read_rules::ReadRuleSource;
@@ -30,9 +30,9 @@ use crate::control::status::Status;
 use crate::host::ShardHost;
 pub use crate::host::session_queues::{LedSessions, Peek, SessionRequest};
 pub use crate::host::{Contents, DropFloor, Holder};
-use crate::limits::PAUSE_MAX_DEFAULT;
 use crate::links::net::Net;
 use crate::node::ClusterNode;
+use crate::node::admin::Admin;
 use crate::node::bans::BanRequest;
 use crate::node::network::NetworkStatus;
 use crate::node::recovery::RecoveryPlan;
@@ -102,20 +102,10 @@ pub struct ClusterConfig {
     pub spans: Option<Spans>,
     /// Seed of all random choices.
     pub seed: u64,
-}
-
-/// What a node takes beside [`ClusterConfig`] and [`ClusterChannels`]. `mqtt_broker` does not export it, so it can grow.
-pub struct Additions {
     /// The longest pause of a node that costs no connection.
     pub pause_max: Duration,
-    /// Takes the place of [`ClusterConfig::initial_version`].
-    pub initial_version: ExactVersion,
-    /// Receives the cluster version with each [`Status`].
-    pub version: watch::Sender<ExactVersion>,
-    /// Receives the state of the links with each [`Status`].
-    pub network: watch::Sender<NetworkStatus>,
-    /// Receives what takes the space of the store with each [`Status`].
-    pub contents: watch::Sender<Option<Contents>>,
+    /// The quotas of the configuration.
+    pub quotas: watch::Receiver<Quotas>,
     /// The part of a store or a quota below which no queue loses a message.
     pub drop_floor: watch::Receiver<DropFloor>,
     /// Decides which messages stay out of the queues of sessions.
@@ -123,21 +113,7 @@ pub struct Additions {
 }
 
 /// Returns the access control list in force.
-pub type CurrentAcl = Box<dyn Fn() -> Option<Arc<dyn ReadRuleSource>> + Send>;
-
-impl Default for Additions {
-    fn default() -> Additions {
-        Additions {
-            pause_max: PAUSE_MAX_DEFAULT,
-            initial_version: ExactVersion::NEWEST,
-            version: watch::Sender::default(),
-            network: watch::Sender::default(),
-            contents: watch::Sender::default(),
-            drop_floor: watch::Sender::default().subscribe(),
-            acl: Box::new(|| None),
-        }
-    }
-}
+pub type CurrentAcl = Box<dyn Fn() -> Option<Arc<dyn ReadRuleSource>>>;
 
 /// See [`ClusterConfig::is_removed_user`].
 pub type IsRemovedUser = Box<dyn Fn(Option<&str>) -> bool>;
@@ -385,7 +361,7 @@ pub enum FactorError {
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum FinalizeError {
     /// A member runs an older release.
-    #[error("{name} runs a release without cluster version {}; upgrade it first", ExactVersion::newest_of(*.version))]
+    #[error("{name} runs a release without cluster version {version}; upgrade it first")]
     Older {
         /// Name of the member.
         name: String,
@@ -411,6 +387,10 @@ pub enum FinalizeError {
 pub struct ClusterHandle {
     /// What the node knows about the cluster and itself.
     pub status: watch::Receiver<Status>,
+    /// The links to other nodes, and the members that are unfit.
+    pub network: watch::Receiver<NetworkStatus>,
+    /// What takes the space of the store.
+    pub contents: watch::Receiver<Option<Contents>>,
     /// Sends requests to the node.
     pub requests: mpsc::Sender<ClusterRequest>,
     /// Incremented every [`HEARTBEAT`] while the cluster thread runs; 0 until its first turn.
@@ -432,9 +412,10 @@ pub fn channels() -> (ClusterChannels, ClusterHandle) {
     let (status, seen) = watch::channel(Status { not_ready: "starts".into(), ..Status::default() });
     let (requests, asked) = mpsc::channel(REQUESTS_MAX);
     let heartbeat = Arc::new(AtomicU64::new(0));
-    let (_, quotas) = watch::channel(Quotas::default());
-    let channels = ClusterChannels { status, requests: asked, heartbeat: heartbeat.clone(), quotas };
-    (channels, ClusterHandle { status: seen, requests, heartbeat })
+    let (network, contents) = (watch::Sender::default(), watch::Sender::default());
+    let channels = ClusterChannels { status, requests: asked, heartbeat: heartbeat.clone(), network, contents };
+    let (network, contents) = (channels.network.subscribe(), channels.contents.subscribe());
+    (channels, ClusterHandle { status: seen, network, contents, requests, heartbeat })
 }
 
 /// Requests of administrators that can wait. At the limit, senders wait.
@@ -445,18 +426,11 @@ pub struct ClusterChannels {
     status: watch::Sender<Status>,
     requests: mpsc::Receiver<ClusterRequest>,
     heartbeat: Arc<AtomicU64>,
-    quotas: watch::Receiver<Quotas>,
+    network: watch::Sender<NetworkStatus>,
+    contents: watch::Sender<Option<Contents>>,
 }
 
 impl ClusterChannels {
-    /// Gives the node its quotas. The result replaces them.
-    #[doc(hidden)]
-    pub fn follow_quotas(&mut self, quotas: Quotas) -> watch::Sender<Quotas> {
-        let sender = watch::Sender::new(quotas);
-        self.quotas = sender.subscribe();
-        sender
-    }
-
     /// What the node does before [`run`], for administrators.
     pub fn tell_start(&self, what: &str) {
         self.status.send_modify(|status| status.not_ready = format!("starts, and {what}"));
@@ -482,31 +456,9 @@ impl ClusterChannels {
 ///
 /// # Errors
 /// When the peer address can't be listened on, or the log can't be read.
-pub async fn run(config: ClusterConfig, world: ClusterWorld, channels: ClusterChannels) -> anyhow::Result<()> {
-    run_with_pause_max(config, PAUSE_MAX_DEFAULT, world, channels).await
-}
-
-/// The same with another longest pause of a node that costs no connection.
-#[doc(hidden)]
-pub async fn run_with_pause_max(
-    config: ClusterConfig,
-    pause_max: Duration,
-    world: ClusterWorld,
-    channels: ClusterChannels,
-) -> anyhow::Result<()> {
-    let initial_version = ExactVersion::of(config.initial_version);
-    run_with(config, Additions { pause_max, initial_version, ..Additions::default() }, world, channels).await
-}
-
-/// [`run`] with all settings of this release.
-pub async fn run_with(
-    config: ClusterConfig,
-    additions: Additions,
-    world: ClusterWorld,
-    mut channels: ClusterChannels,
-) -> anyhow::Result<()> {
+pub async fn run(config: ClusterConfig, world: ClusterWorld, mut channels: ClusterChannels) -> anyhow::Result<()> {
     mqtt_replication::seed(config.seed);
-    let this = ClusterNode::new(config, additions, &world, channels.status, channels.quotas);
+    let this = ClusterNode::new(config, &world, Admin::new(channels.status, channels.network, channels.contents));
     let _end = this.tasks.end_on_drop();
     this.start(Box::new(ShardHost::build)).await?;
     let (mut from_workers, mut handled) = (world.from_workers, 0);

@@ -3,7 +3,7 @@
 use std::io;
 use std::time::Duration;
 
-use mqtt_model::cluster_version::ExactVersion;
+use mqtt_model::cluster_version::ClusterVersion;
 use mqtt_model::faults::{self, Bug};
 use mqtt_model::identity::NodeId;
 use tokio::time::Instant;
@@ -11,7 +11,7 @@ use tokio::time::Instant;
 use crate::control::bootstrap::{BootstrapRight, PeerObservations, may_bootstrap};
 use crate::control::restore::RestoreStep;
 use crate::control::rpc::{ControlRequest, ControlResponse};
-use crate::control::state::{AnyCommand, ControlAnswer, ControlCommand, set_version};
+use crate::control::state::{ControlAnswer, ControlCommand};
 use crate::node::ClusterNode;
 use crate::node::api::{BootstrapError, Founding};
 
@@ -176,9 +176,9 @@ impl ClusterNode {
         let led = leadership.wait_for(|leadership| leadership.ready);
         tokio::time::timeout(Duration::from_secs(5), led).await??;
         // Before the cluster exists: no node can have joined.
-        let (version, checked) = (self.initial_version, control.with(|control| control.version));
-        if version > ExactVersion::OLDEST {
-            self.apply(set_version(version, checked)).await?;
+        let (version, checked) = (self.config.initial_version, control.with(|control| control.version));
+        if version > ClusterVersion::OLDEST {
+            self.apply(ControlCommand::SetVersion { version, checked }).await?;
         }
         // An earlier attempt may have had another configuration.
         let restorer = match self.config.founding {
@@ -189,7 +189,7 @@ impl ClusterNode {
         if control.with(|control| control.cluster == 0 && (restorer.is_some() || control.restore.is_some())) {
             self.apply(ControlCommand::Restore(RestoreStep::Expect(restorer))).await?;
         }
-        let (queues, founder) = (self.config.queues.clone().for_version(version.exported())?, self.joiner());
+        let (queues, founder) = (self.config.queues.clone().for_version(version)?, self.joiner());
         let version = self.apply(ControlCommand::Found { cluster, shards, factor, queues, founder }).await?;
         tracing::info!(shards, "bootstrapped the cluster");
         self.save_identity(cluster, false).await?;
@@ -202,7 +202,7 @@ impl ClusterNode {
     }
 
     /// Proposes a command that has to succeed, and returns the version from which it holds.
-    async fn apply(&self, command: impl Into<AnyCommand>) -> anyhow::Result<u64> {
+    async fn apply(&self, command: ControlCommand) -> anyhow::Result<u64> {
         match self.propose(command).await {
             Some(ControlAnswer::Done(version)) => Ok(version),
             other => anyhow::bail!("the control group answered {other:?}"),

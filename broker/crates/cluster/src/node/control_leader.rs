@@ -15,7 +15,7 @@ use crate::control::fitness::LinkReports;
 use crate::control::leases::{Contact, MemberView, member_step};
 use crate::control::placement;
 use crate::control::rpc::ControlResponse;
-use crate::control::state::{Control, ControlAnswer, ControlCommand, ControlMachine};
+use crate::control::state::{Control, ControlAnswer, ControlCommand};
 use crate::control::status::{Overview, Report};
 use crate::control::suspension::SuspensionStep;
 use crate::control::time::{self, ClusterTime, TimeReport};
@@ -228,7 +228,7 @@ impl ControlLeader {
 
 impl ClusterNode {
     /// The control group and its term if this node leads it; otherwise the leader, if known.
-    pub(super) fn led_control(&self) -> Result<(Group<ControlMachine>, u64), Option<NodeId>> {
+    pub(super) fn led_control(&self) -> Result<(Group<Control>, u64), Option<NodeId>> {
         let group = self.control.borrow().group().ok_or(None)?;
         let leadership = group.leadership().borrow().clone();
         match leadership.ready {

@@ -6,13 +6,13 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use futures_util::future::{FutureExt as _, Shared};
-use mqtt_model::cluster_version::ExactVersion;
+use mqtt_model::cluster_version::ClusterVersion;
 use mqtt_model::identity::{GroupId, NodeIncarnation};
 use mqtt_replication::{Group, LocalFuture, Position};
 use tokio::sync::oneshot;
 
 use crate::control::replica::replica_of;
-use crate::control::state::{Answered, AnyCommand, Control, ControlAnswer, ControlMachine, Entry};
+use crate::control::state::{Answered, Control, ControlAnswer, ControlCommand, Proposal};
 use crate::control::view::ControlView;
 use crate::node::ClusterNode;
 
@@ -22,10 +22,8 @@ const GATHER: Duration = Duration::from_millis(5);
 #[derive(Default)]
 pub(super) struct ControlReplica {
     /// Only a leader reads its state; all else reads `view`.
-    group: Option<Group<ControlMachine>>,
+    group: Option<Group<Control>>,
     view: ControlView,
-    /// The cluster version of the state in `view`.
-    exact_version: ExactVersion,
     /// Unanswered proposals of this node, by number.
     proposals: BTreeMap<u64, oneshot::Sender<ControlAnswer>>,
     last_proposal: u64,
@@ -38,7 +36,7 @@ pub(super) struct ControlReplica {
 }
 
 impl ControlReplica {
-    pub(super) fn group(&self) -> Option<Group<ControlMachine>> {
+    pub(super) fn group(&self) -> Option<Group<Control>> {
         self.group.clone()
     }
 
@@ -47,8 +45,8 @@ impl ControlReplica {
     }
 
     /// The cluster version that the replica has applied; `None` before the bootstrap.
-    pub(super) fn exact_version(&self) -> Option<ExactVersion> {
-        self.view.latest().filter(|control| control.cluster != 0).map(|_| self.exact_version)
+    pub(super) fn cluster_version(&self) -> Option<ClusterVersion> {
+        self.view.latest().filter(|control| control.cluster != 0).map(|control| control.cluster_version)
     }
 
     pub(super) fn leader_has(&mut self, version: u64) {
@@ -58,7 +56,6 @@ impl ControlReplica {
     pub(super) fn stopped(&mut self) {
         self.group = None;
         self.view.forget();
-        self.exact_version = ExactVersion::default();
     }
 
     /// Numbers a proposal that waits for its answer.
@@ -77,10 +74,7 @@ impl ControlReplica {
             }
         }
         // While the replica starts there is nothing to read yet; the start calls this function again.
-        self.group.as_ref()?.with(|control| {
-            self.view.update(control);
-            self.exact_version = self.exact_version.max(control.exact_version());
-        });
+        self.group.as_ref()?.with(|control| self.view.update(control));
         // A replica that is rebuilt reports old members once more, although routes have reached other members since.
         let control = self.view.latest().filter(|control| control.version >= self.acted_on)?.clone();
         self.acted_on = control.version;
@@ -116,7 +110,7 @@ impl ClusterNode {
         });
         let (id, settings) = (GroupId::CONTROL, self.config.settings.watched());
         let (node, log) = (self.myself().node, self.log.group(id));
-        let group = Group::start(node, id, ControlMachine::default(), log, transport, settings, sink).await?;
+        let group = Group::start(node, id, Control::default(), log, transport, settings, sink).await?;
         self.replicas.insert(id, replica_of(&group));
         self.control.borrow_mut().group = Some(group);
         self.control_applied(Vec::new());
@@ -124,12 +118,12 @@ impl ClusterNode {
     }
 
     /// Proposes a command to the control group; the answer arrives only if this node leads the group.
-    pub(super) async fn propose(&self, command: impl Into<AnyCommand>) -> Option<ControlAnswer> {
+    pub(super) async fn propose(&self, command: ControlCommand) -> Option<ControlAnswer> {
         let group = self.control.borrow().group()?;
         let (answer, answered) = oneshot::channel();
         let number = self.control.borrow_mut().register(answer);
-        let entry = postcard::to_stdvec(&Entry { origin: self.myself(), number, command: command.into() }).ok()?;
-        if group.propose(entry.into()).await.is_err() {
+        let entry = Proposal { origin: self.myself(), number, command }.encode();
+        if group.propose(entry).await.is_err() {
             self.control.borrow_mut().proposals.remove(&number);
             return None;
         }

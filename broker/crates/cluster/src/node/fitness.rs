@@ -146,7 +146,7 @@ impl ClusterNode {
 
     /// `None` unless this node leads the control group of a cluster that judges fitness.
     fn with_judge<T>(&self, act: impl FnOnce(&mut Judge) -> T) -> Option<T> {
-        let (_, term) = self.led_control().ok().filter(|_| self.exact_version().has_fitness())?;
+        let (_, term) = self.led_control().ok().filter(|_| self.cluster_version().has_fitness())?;
         let Fitness { standings, judge, .. } = &mut *self.fitness.borrow_mut();
         judge.take_if(|(known, _)| *known != term);
         Some(act(&mut judge.get_or_insert_with(|| (term, Judge::resume(standings))).1))

@@ -12,7 +12,7 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use mqtt_model::cluster_version::ExactVersion;
+use mqtt_model::cluster_version::ClusterVersion;
 use mqtt_model::identity::{GroupId, Incarnation, NodeId};
 use mqtt_replication::Position;
 use serde::{Deserialize, Serialize};
@@ -33,7 +33,7 @@ const PROMISES_PACE: Duration = Duration::from_secs(3);
 pub(super) struct Identity {
     /// The cluster version. Its number is the first byte of the record, so an older release refuses to start.
     #[serde(skip)]
-    pub cluster_version: ExactVersion,
+    pub cluster_version: ClusterVersion,
     /// Id of the cluster, not 0.
     pub cluster: u64,
     /// This node was about to bootstrap the cluster: no other node can have joined it yet.
@@ -77,8 +77,8 @@ impl Identity {
     pub(super) fn decode(bytes: &[u8]) -> io::Result<Identity> {
         let invalid = |why: String| io::Error::new(io::ErrorKind::InvalidData, format!("identity record: {why}"));
         let (number, rest) = bytes.split_first().ok_or_else(|| invalid("it is empty".into()))?;
-        let cluster_version = ExactVersion::from_number(*number).ok_or_else(|| {
-            let (oldest, newest) = (ExactVersion::OLDEST, ExactVersion::NEWEST);
+        let cluster_version = ClusterVersion::from_number(*number).ok_or_else(|| {
+            let (oldest, newest) = (ClusterVersion::OLDEST, ClusterVersion::NEWEST);
             invalid(format!(
                 "the data has cluster version {number}, and this release supports {oldest} to {newest}; run the release that wrote it"
             ))
@@ -136,7 +136,7 @@ impl Volume {
         self.record.as_ref().filter(|record| record.founding).map(|record| record.cluster)
     }
 
-    pub(super) fn cluster_version(&self) -> Option<ExactVersion> {
+    pub(super) fn cluster_version(&self) -> Option<ClusterVersion> {
         self.record.as_ref().map(|record| record.cluster_version)
     }
 
@@ -219,7 +219,7 @@ impl ClusterNode {
             record.promised = self.promises(record.promised).await;
             self.volume.borrow_mut().promises_due = Some(Instant::now() + PROMISES_PACE);
         }
-        let record = Identity { cluster_version: self.exact_version(), cluster, founding: bootstrapping, ..record };
+        let record = Identity { cluster_version: self.cluster_version(), cluster, founding: bootstrapping, ..record };
         let record = self.volume.borrow().complete(record, self.this_process());
         if self.volume.borrow().record.as_ref() != Some(&record) {
             self.log.save_identity(record.encode()?).await?;

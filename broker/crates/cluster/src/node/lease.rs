@@ -106,7 +106,7 @@ impl ClusterNode {
     ) -> impl Future<Output = (Renewal, Option<ControlResponse>)> + use<'n> {
         let (origin, report) = (self.myself(), self.report(&mut renewals.readiness));
         let renewal = Renewal { origin, sent_ms: self.clock.steady_ms(), overview: renewals.overview.clone() };
-        let request = match self.exact_version().has_fitness() {
+        let request = match self.cluster_version().has_fitness() {
             true => ControlRequest::RenewWithLinks {
                 origin,
                 report,

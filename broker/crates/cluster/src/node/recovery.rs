@@ -17,7 +17,7 @@ use tokio::time::{Instant, sleep};
 
 use crate::control::recovery::Survivor;
 use crate::control::rpc::{ControlRequest, ControlResponse, ReplicaEnd};
-use crate::control::state::{Control, ControlAnswer, ControlMachine};
+use crate::control::state::{Control, ControlAnswer};
 use crate::node::ClusterNode;
 
 /// How long a member may take to say where its logs end.
@@ -198,7 +198,7 @@ impl ClusterNode {
         let control = match self.has_lease() {
             true => Control::clone(&self.control().unwrap_or_default()),
             false => {
-                let mut control = ControlMachine::default();
+                let mut control = Control::default();
                 let log = self.log.group(GroupId::CONTROL);
                 mqtt_replication::foresee(&log, &mut control).await.map_err(|error| {
                     format!("this node's replica of the control group can't be read ({error}): ask another node")

@@ -6,7 +6,7 @@ use bytes::Bytes;
 use mqtt_model::identity::{GroupId, NodeId};
 
 use crate::control::rpc::{ControlRequest, ControlResponse};
-use crate::control::state::{AnyCommand, ControlAnswer, ControlCommand, set_version};
+use crate::control::state::{ControlAnswer, ControlCommand};
 use crate::links::frames::Frame;
 use crate::links::link::Lane;
 use crate::node::ClusterNode;
@@ -140,9 +140,7 @@ impl ClusterNode {
             ControlRequest::SetQueues(queues) => ControlCommand::SetQueues(queues),
             ControlRequest::Leave { name, leaving } => ControlCommand::Leave { name, leaving },
             ControlRequest::SetFactor(factor) => ControlCommand::SetFactor(factor),
-            ControlRequest::SetVersion { version, checked } => {
-                return self.reply_to_command(set_version(version, checked)).await;
-            }
+            ControlRequest::SetVersion { version, checked } => ControlCommand::SetVersion { version, checked },
             ControlRequest::DeclareQueue { declaration, history } => {
                 ControlCommand::DeclareQueue { declaration, history }
             }
@@ -151,11 +149,11 @@ impl ClusterNode {
             ControlRequest::Restore(step) => ControlCommand::Restore(step),
             ControlRequest::ChangeBans { change, now_ms } => ControlCommand::ChangeBans { change, now_ms },
         };
-        self.reply_to_command(command.into()).await
+        self.reply_to_command(command).await
     }
 
     /// Has the control group apply a command, if this node leads it.
-    async fn reply_to_command(&self, command: AnyCommand) -> ControlResponse {
+    async fn reply_to_command(&self, command: ControlCommand) -> ControlResponse {
         if let Err(leader) = self.led_control() {
             return ControlResponse::NotLeader(leader);
         }
@@ -164,7 +162,7 @@ impl ClusterNode {
             // The remains of a bootstrap that was interrupted. Others may have bootstrapped the cluster since.
             return ControlResponse::NotLeader(None);
         }
-        let joins = matches!(command, AnyCommand::Released(ControlCommand::Join(_)));
+        let joins = matches!(command, ControlCommand::Join(_));
         match self.propose(command).await {
             Some(ControlAnswer::Done(version)) if joins => ControlResponse::Joined { version, cluster: cluster() },
             answer => answer.map_or(ControlResponse::NotLeader(None), ControlResponse::Control),

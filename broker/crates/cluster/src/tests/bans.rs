@@ -74,7 +74,7 @@ fn bans_are_unknown_without_a_majority_and_outlast_a_recovery() {
 #[test]
 fn bans_wait_for_the_end_of_an_upgrade() {
     simulate(async |mut cluster| {
-        cluster.initial_version = ExactVersion::V3;
+        cluster.initial_version = ClusterVersion::V3;
         cluster.start(&["a"]).await;
         let node = cluster.node("a");
         assert_eq!(node.ban("eve").await, Err(BanFailure::Version(ClusterVersion::V3)));

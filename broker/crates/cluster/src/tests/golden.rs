@@ -20,7 +20,11 @@ fn golden_bytes_of_links() {
 
 #[test]
 fn golden_bytes_of_the_control_group() {
-    check_golden_bytes::<Proposal>("control-entry");
+    golden::check(
+        "control-entry",
+        |proposal: &Proposal| proposal.encode().to_vec(),
+        |bytes| Ok(Proposal::decode(bytes)?),
+    );
     let samples = |cluster_version, bans: &Bans| {
         let encode =
             |control| Control { cluster_version, bans: bans.clone(), ..control }.snapshot().to_bytes().to_vec();

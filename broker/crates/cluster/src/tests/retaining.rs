@@ -83,7 +83,7 @@ const TOPICS: u64 = 8;
 /// Three nodes; `b` and `c` do not reach each other, but both keep their leases. From cluster version 6 on, that lasts only until one of
 /// them withdraws.
 async fn with_a_link_that_is_cut(cluster: &mut Cluster) {
-    cluster.initial_version = ExactVersion::V5;
+    cluster.initial_version = ClusterVersion::V5;
     cluster.start(&["a", "b", "c"]).await;
     cluster.until_whole().await;
     // Neither leads the control group, because every member must reach its leader.
@@ -178,7 +178,7 @@ fn k8_a_new_subscriber_reads_what_was_on_its_way_when_it_came() {
 #[test]
 fn k8_each_of_a_crowd_of_subscribers_reads_its_own_messages_with_and_without_surveys() {
     const READERS: u32 = 1_200;
-    for version in [ExactVersion::V4, ExactVersion::NEWEST] {
+    for version in [ClusterVersion::V4, ClusterVersion::NEWEST] {
         simulate(async |mut cluster| {
             cluster.initial_version = version;
             cluster.start(&["a", "b", "c"]).await;

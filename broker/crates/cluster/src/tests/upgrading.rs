@@ -1,6 +1,6 @@
 //! The cluster version: when it rises, and whom it keeps out. `tests/upgrades` runs older releases themselves.
 
-use mqtt_model::cluster_version::ExactVersion::{V2, V5, V6};
+use mqtt_model::cluster_version::ClusterVersion::{V2, V5, V6};
 
 use super::*;
 use crate::links::frames::Hello;
@@ -16,13 +16,13 @@ impl Node {
 }
 
 impl Cluster {
-    fn has_version(&self, version: ExactVersion) -> bool {
+    fn has_version(&self, version: ClusterVersion) -> bool {
         let is_recorded = |node: &Node| node.log.identity().is_some_and(|record| record[0] == version.number());
-        self.nodes.values().all(|node| node.status().cluster_version == version.exported() && is_recorded(node))
+        self.nodes.values().all(|node| node.status().cluster_version == version && is_recorded(node))
     }
 
     /// Whether `a` takes a link from a node that supports no version after this one.
-    async fn links_to(&self, version: ExactVersion) -> bool {
+    async fn links_to(&self, version: ClusterVersion) -> bool {
         let hello = Hello {
             protocol: version.link_protocol(),
             protocol_min: 2,
@@ -43,17 +43,17 @@ impl Cluster {
 fn a_new_cluster_has_the_newest_version() {
     simulate(async |mut cluster| {
         cluster.start(&["a", "b", "c"]).await;
-        cluster.until("all know the version", |cluster| cluster.has_version(ExactVersion::NEWEST)).await;
+        cluster.until("all know the version", |cluster| cluster.has_version(ClusterVersion::NEWEST)).await;
         assert_eq!(cluster.node("b").finalize().await, Ok(ClusterVersion::NEWEST));
     });
 }
 
 #[test]
 fn the_version_rises_only_when_asked_and_while_every_member_is_there() {
-    [V2, V5].into_iter().for_each(is_finalized_from);
+    [V2, V5, V6].into_iter().for_each(is_finalized_from);
 }
 
-fn is_finalized_from(version: ExactVersion) {
+fn is_finalized_from(version: ClusterVersion) {
     simulate(async |mut cluster| {
         cluster.initial_version = version;
         cluster.start(&["a", "b", "c"]).await;
@@ -67,8 +67,8 @@ fn is_finalized_from(version: ExactVersion) {
         assert!(cluster.has_version(version) && cluster.links_to(version).await);
 
         assert_eq!(cluster.node("b").finalize().await, Ok(ClusterVersion::NEWEST));
-        cluster.until("all know the version", |cluster| cluster.has_version(V6)).await;
-        assert!(!cluster.links_to(V5).await);
+        cluster.until("all know the version", |cluster| cluster.has_version(ClusterVersion::NEWEST)).await;
+        assert!(!cluster.links_to(V6).await);
     });
 }
 
@@ -81,7 +81,7 @@ fn a_node_that_starts_without_a_majority_knows_the_version_from_its_volume() {
         cluster.kill("b").await;
         cluster.kill("c").await;
         cluster.restart(&first).await;
-        cluster.until("it knows the version", |cluster| cluster.has_version(V6)).await;
-        assert!(!cluster.links_to(V5).await);
+        cluster.until("it knows the version", |cluster| cluster.has_version(ClusterVersion::NEWEST)).await;
+        assert!(!cluster.links_to(V6).await);
     });
 }

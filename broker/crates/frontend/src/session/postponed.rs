@@ -9,7 +9,7 @@
 use std::collections::{HashSet, VecDeque};
 use std::sync::Arc;
 
-use mqtt_model::cluster_version::ExactVersion;
+use mqtt_model::cluster_version::ClusterVersion;
 use mqtt_model::message::Message;
 use mqtt_model::trie::Trie;
 use mqtt_shard::Delivery;
@@ -115,7 +115,7 @@ impl Postponed {
         deliveries: Vec<Delivery>,
         bounds: BacklogBounds,
         receive_maximum: u16,
-        version: ExactVersion,
+        version: ClusterVersion,
     ) -> Vec<Delivery> {
         let mut ready = Vec::new();
         for delivery in deliveries {

@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use mqtt_auth::{AuthHandle, Policy};
-use mqtt_model::cluster_version::{ClusterVersion, ExactVersion};
+use mqtt_model::cluster_version::ClusterVersion;
 use mqtt_model::identity::{ConnectionId, NodeId};
 use mqtt_model::protocol::ReasonCode;
 use mqtt_runtime::memory::MemoryUse;
@@ -45,8 +45,6 @@ pub(crate) struct Core {
     pub policy: Arc<Policy>,
     /// The settings of the last reload. Those in force are in [`Connections`].
     pub settings: watch::Receiver<WorkerSettings>,
-    /// Tells the versions after 5 apart, which `cluster_version` cannot.
-    pub exact_version: watch::Receiver<ExactVersion>,
     /// How scarce the process's memory is.
     pub memory: Arc<MemoryUse>,
     /// Chooses members of shared subscriptions.
@@ -82,7 +80,6 @@ impl Core {
         peers: Peers,
         published: Arc<PublishedCounters>,
         settings: watch::Receiver<WorkerSettings>,
-        exact_version: watch::Receiver<ExactVersion>,
     ) -> Core {
         let mut auth = config.auth;
         let policy = auth.policy();
@@ -95,7 +92,6 @@ impl Core {
             auth,
             policy,
             settings,
-            exact_version,
             memory: config.memory,
             random: SmallRng::seed_from_u64(config.seed),
             ids: Ids::new(config.seed, config.id_seed),

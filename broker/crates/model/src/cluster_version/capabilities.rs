@@ -1,15 +1,13 @@
 //! What each cluster version has added. A row never changes once its version is released: replicas apply old logs by it.
 
-use super::ClusterVersion::{self, V3, V4, V5};
-use super::ExactVersion::{self, V6};
+use super::ClusterVersion::{self, V3, V4, V5, V6};
 
 /// Makes a method of each row, which is true for the versions in the row's range.
 macro_rules! capabilities {
-    ($type:ty; $($(#[$doc:meta])+ $name:ident: $versions:expr;)+) => {
-        impl $type {
+    ($($(#[$doc:meta])+ $name:ident: $versions:expr;)+) => {
+        impl ClusterVersion {
             $(
                 $(#[$doc])+
-                #[doc(hidden)]
                 #[inline]
                 pub fn $name(self) -> bool {
                     ($versions).contains(&self)
@@ -20,8 +18,6 @@ macro_rules! capabilities {
 }
 
 capabilities! {
-    ClusterVersion;
-
     /// An open QoS 2 exchange has a digest of its message.
     has_exchange_digests: V3..;
     /// A refused CONNECT learns who owns the session, so that the session of a removed user gives way to another user.
@@ -80,10 +76,6 @@ capabilities! {
     has_imported_hashes: V5..;
     /// Every member obeys the confinements of an access control list. An older one refuses a whole file with one.
     has_confinements: V5..;
-}
-
-capabilities! {
-    ExactVersion;
 
     /// Links may carry digests of routes. Ask the version of the link, which has them before the upgrade is finalized.
     has_route_digests: V6..;
@@ -123,14 +115,12 @@ capabilities! {
 
 impl ClusterVersion {
     /// The oldest version that has a capability, such as `ClusterVersion::has_bans`.
-    #[doc(hidden)]
-    pub fn first_with(capability: fn(ClusterVersion) -> bool) -> ClusterVersion {
+    pub fn first_with(capability: impl Fn(ClusterVersion) -> bool) -> ClusterVersion {
         Self::ALL.into_iter().find(|version| capability(*version)).unwrap_or(Self::NEWEST)
     }
 
     /// The end of an error about a capability that this version lacks. It follows words such as "bans need".
-    #[doc(hidden)]
-    pub fn upgrade_advice(self, capability: fn(ClusterVersion) -> bool) -> String {
+    pub fn upgrade_advice(self, capability: impl Fn(ClusterVersion) -> bool) -> String {
         let needed = Self::first_with(capability);
         format!(
             "cluster version {needed}, and this cluster has {self}; finish the upgrade with `mqtt-broker ctl finalize`"
@@ -151,7 +141,7 @@ mod tests {
 
     #[test]
     fn a_link_has_the_capabilities_of_its_protocol() {
-        let has_digests = |protocol| ExactVersion::from_link_protocol(protocol).has_route_digests();
+        let has_digests = |protocol| ClusterVersion::from_link_protocol(protocol).has_route_digests();
         assert_eq!([2, 7, 8, 99].map(has_digests), [false, false, true, true]);
     }
 

@@ -14,13 +14,12 @@ use std::sync::Mutex;
 use mqtt_cluster::node::api::DropFloor;
 use mqtt_frontend::limits::TCP_KEEPALIVE_SECONDS_MAX;
 use mqtt_frontend::worker::WorkerSettings;
-use mqtt_model::cluster_version::ExactVersion;
 use mqtt_runtime::bounded_file;
 use mqtt_runtime::mutex::lock;
 
 pub(crate) use self::proxies::TrustedProxies;
 pub(super) use self::skipping::Released;
-use super::{Config, ConfigError, Run, initial_version, parse, without_byte_order_mark};
+use super::{ConfigError, Run, parse, without_byte_order_mark};
 use crate::limits::CONFIG_BYTES_MAX;
 
 /// The last text of each pipe or terminal, which cannot be read twice.
@@ -98,28 +97,10 @@ fn read_again(path: &Path) -> Option<String> {
     if path.is_file() { read_text(path).ok() } else { lock(&CONSUMED).get(path).cloned() }
 }
 
-impl Config {
-    /// The version of a cluster that this node bootstraps. Only the file tells 5 from later ones. Where a program has made the
-    /// configuration without a file, or has changed the version, its value holds.
-    pub(crate) fn exact_initial_version(&self, run: &Run) -> ExactVersion {
-        let Some(peers) = &self.cluster else { return ExactVersion::NEWEST };
-        let written = run.config.as_deref().and_then(written_initial_version);
-        written
-            .filter(|version| version.exported() == peers.initial_version)
-            .unwrap_or(ExactVersion::of(peers.initial_version))
-    }
-}
-
-fn written_initial_version(path: &Path) -> Option<ExactVersion> {
-    initial_version(parse(path, &read_again(path)?).ok()?.cluster?.initial_version).ok()
-}
-
 #[cfg(test)]
 mod tests {
-    use std::io::Write as _;
-    use std::os::fd::AsRawFd as _;
-
     use super::*;
+    use crate::config::Config;
 
     #[test]
     fn an_added_key_is_read_and_its_errors_are_those_of_any_key() {
@@ -133,28 +114,6 @@ mod tests {
         ] {
             let error = Config::check(&Run::default(), &format!("data_dir: /d\n{line}")).unwrap_err().to_string();
             assert!(error.contains(words), "{error}");
-        }
-    }
-
-    #[test]
-    fn a_file_or_a_pipe_tells_version_5_from_later_ones() {
-        for (key, number) in
-            [("", 6), ("initial_version: 6,", 6), ("initial_version: 5,", 5), ("initial_version: 4,", 4)]
-        {
-            let text =
-                format!("cluster: {{listen: '127.0.0.1:1', {key} tls: {{ca_file: a, cert_file: b, key_file: c}}}}");
-            let (file, (pipe, mut writer)) = (tempfile::NamedTempFile::new().unwrap(), std::io::pipe().unwrap());
-            std::fs::write(&file, &text).unwrap();
-            writer.write_all(text.as_bytes()).unwrap();
-            drop(writer);
-            for path in [file.path().to_owned(), format!("/dev/fd/{}", pipe.as_raw_fd()).into()] {
-                let run = Run { config: Some(path), ..Run::default() };
-                let mut config = Config::load(&run).unwrap();
-                assert_eq!(config.exact_initial_version(&run).number(), number, "{key}");
-                assert_eq!(config.exact_initial_version(&Run::default()).number(), number.min(5), "{key}");
-                config.cluster.as_mut().unwrap().initial_version = ExactVersion::V3.exported();
-                assert_eq!(config.exact_initial_version(&run), ExactVersion::V3);
-            }
         }
     }
 }

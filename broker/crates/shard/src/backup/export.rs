@@ -93,7 +93,7 @@ impl Shard {
         let end = |node| Command::NodeGone(NodeIncarnation { node, incarnation: Incarnation(u64::MAX) });
         let offline = (!self.presence.is_empty()).then(|| PresenceCommand::Export.into());
         // Setting the policy ends the pending broadcasts.
-        let broadcasts = self.exact_version.has_pending_broadcasts().then(|| Command::SetQueues(self.queue_policy()));
+        let broadcasts = self.version.has_pending_broadcasts().then(|| Command::SetQueues(self.queue_policy()));
         let numbered =
             (1..).zip(commands.into_iter().chain(offline).chain(nodes.into_iter().map(end)).chain(broadcasts));
         Entry { now_ms, commands: numbered.map(|(seq, command)| Numbered { origin: EXPORTER, seq, command }).collect() }

@@ -5,7 +5,7 @@
 
 use std::sync::Arc;
 
-use mqtt_model::faults::{self, AddedBug};
+use mqtt_model::faults::{self, Bug};
 
 use super::MessageQueues;
 use super::address::PartitionId;
@@ -25,8 +25,8 @@ impl Shard {
         let overflows =
             [self.space.overflow_of(queue.id), self.space.quotas.overflow_of(queue.id, &queue.declaration.name)];
         overflows.contains(&Some(Overflow::Refuse))
-            && self.exact_version.has_holder_rule()
-            && !faults::has_added(AddedBug::OverfillDeadLetters)
+            && self.version.has_holder_rule()
+            && !faults::has(Bug::OverfillDeadLetters)
     }
 
     /// Moves messages that were held to the group's dead-letter queue, as far as that and the outboxes have room.

@@ -89,7 +89,7 @@ impl Shard {
             Some(key)
         };
         let mut held = Vec::new();
-        let holds = self.exact_version.has_holder_rule().then_some(&mut held);
+        let holds = self.version.has_holder_rule().then_some(&mut held);
         let has_leased_all = group.assign(declaration, &mut self.work, holds, lease);
         attempts.into_iter().for_each(|(offset, attempt)| group.set_attempts(offset, attempt));
         blocked.extend((!has_leased_all).then_some(id));

@@ -3,7 +3,7 @@
 //!
 //! Nothing is recorded at an acknowledgement: a message is finished if every group has read it and none has it in its window or parked.
 
-use mqtt_model::cluster_version::ExactVersion;
+use mqtt_model::cluster_version::ClusterVersion;
 use mqtt_model::flow::Amount;
 
 use super::offsets::Offsets;
@@ -99,7 +99,7 @@ impl Partition {
     }
 
     /// Shrinks by so much: by finished messages, and then by the oldest, which count as dropped. Before version 6 these are whole runs.
-    pub(super) fn drop_oldest(&mut self, bytes: usize, version: ExactVersion, totals: &mut QueueTotals) {
+    pub(super) fn drop_oldest(&mut self, bytes: usize, version: ClusterVersion, totals: &mut QueueTotals) {
         let (unfinished, left) = (self.unfinished().items, self.log.amount().bytes.saturating_sub(bytes));
         self.remove_finished(self.held().bytes.saturating_sub(left), totals);
         while self.held().bytes > left {

@@ -212,7 +212,7 @@ impl Shard {
                     // A late verdict from before its node was fenced may have the number of a newer lease.
                     let lease = self.message_queues.leases.get(&(member.0, number));
                     let Some(lease) = lease.filter(|lease| lease.membership == member.1) else { continue };
-                    if verdict == Verdict::Denied && self.exact_version.has_expired_leases() {
+                    if verdict == Verdict::Denied && self.version.has_expired_leases() {
                         self.message_queues.take_back((member.0, number), lease.clone(), self.now_ms);
                         continue;
                     }

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 
-use mqtt_model::cluster_version::{ClusterVersion, ExactVersion};
+use mqtt_model::cluster_version::ClusterVersion;
 use serde::{Deserialize, Serialize};
 
 use super::address::{MessageId, PartitionId, QueueRoute};
@@ -200,7 +200,7 @@ impl Partition {
         &mut self,
         queued: &Queued,
         free: usize,
-        version: ExactVersion,
+        version: ClusterVersion,
         totals: &mut QueueTotals,
     ) -> Admission {
         let bytes = queued.size();
@@ -215,7 +215,7 @@ impl Partition {
                 break;
             }
             let is_history = first < self.acknowledged_to();
-            if can_fit && !is_history && version.exported().has_backlog_gaps() && self.give_way(totals) {
+            if can_fit && !is_history && version.has_backlog_gaps() && self.give_way(totals) {
                 continue;
             }
             if !can_fit || self.log.is_empty() || !(is_history || overflow == Overflow::DropOldest) {

@@ -88,7 +88,7 @@ impl Shard {
         offset: u64,
         effects: &mut Vec<Effect>,
     ) -> Option<Outcome> {
-        if !self.exact_version.has_rejection_marks() {
+        if !self.version.has_rejection_marks() {
             return Some(Outcome::Refused(Refusal::Unavailable));
         }
         let (name, is_deferred) = name.strip_suffix(DEFERRED_MARK).map_or((name, false), |name| (name, true));

@@ -100,8 +100,7 @@ impl Shard {
         let message =
             message.with_recipient(Origin::append(origin.filter(|_| version.has_message_metadata()), address));
         let queued = queued(Stored::new(&self.spill_buffer, &message, at_ms));
-        for name in
-            finished_by.iter().filter_map(|name| unmarked(name)).filter(|_| self.exact_version.has_rejection_marks())
+        for name in finished_by.iter().filter_map(|name| unmarked(name)).filter(|_| self.version.has_rejection_marks())
         {
             partition.groups.get_mut(name).into_iter().for_each(|group| group.rejected.insert(offset, 0));
         }

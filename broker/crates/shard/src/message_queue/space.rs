@@ -1,6 +1,6 @@
 //! The message queues of a shard under the [space rule](crate::space).
 
-use mqtt_model::cluster_version::ExactVersion;
+use mqtt_model::cluster_version::ClusterVersion;
 
 use super::partition::Partition;
 use super::{Declaration, MessageQueues, PartitionId, QueueId};
@@ -65,7 +65,7 @@ impl MessageQueues {
     }
 
     /// Returns the number of dropped messages.
-    pub(crate) fn shrink(&mut self, id: PartitionId, kept_bytes: usize, version: ExactVersion) -> u64 {
+    pub(crate) fn shrink(&mut self, id: PartitionId, kept_bytes: usize, version: ClusterVersion) -> u64 {
         let may_drop = |partition: &&mut Partition| partition.queue.declaration.overflow == Overflow::DropOldest;
         let Some(partition) = self.partitions.get_mut(&id).filter(may_drop) else { return 0 };
         let before = partition.state.dropped;
@@ -83,7 +83,7 @@ impl Shard {
         let is_filling =
             self.space.limits().is_some_and(|limits| limits.is_filling) || self.space.quotas.is_any_filling();
         let partitions =
-            (is_filling && self.exact_version.has_holder_rule()).then(|| self.message_queues.partitions.values());
+            (is_filling && self.version.has_holder_rule()).then(|| self.message_queues.partitions.values());
         partitions.into_iter().flatten().filter(|partition| partition.has_wasteful_tail()).map(|partition| partition.id)
     }
 

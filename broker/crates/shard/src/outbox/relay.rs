@@ -83,7 +83,7 @@ impl Shard {
         if self.version.has_pages() && fanout.recipients.iter().any(|(_, to)| PartitionAddress::parse(to).is_some()) {
             message.fields_mut().author = user;
         }
-        if self.exact_version.has_queue_reserve() {
+        if self.version.has_queue_reserve() {
             message.fields_mut().serial = WILL_SERIAL;
         }
         // Nobody can be told that there is no room.
@@ -221,7 +221,7 @@ impl Shard {
             }
             let refused =
                 refused.map(|why| RefusedCopy { why, to: Some(to), recipient: recipient_of(&leaving.message) });
-            let stored = u32::from(refused.is_none() || !self.exact_version.has_refused_copies());
+            let stored = u32::from(refused.is_none() || !self.version.has_refused_copies());
             self.arrived(leaving.behalf, stored, refused, effects);
         }
         if self.traffic.outboxes.get(&to).is_some_and(|outbox| !outbox.leaving.is_empty()) {
@@ -265,7 +265,7 @@ impl Shard {
         pending.refused = pending.refused.or(refused.as_ref().map(|copy| copy.why));
         let Pending { requester: (origin, seq), outstanding, stored, .. } = *pending;
         let outcome = pending.outcome();
-        if let Some(copy) = refused.filter(|_| self.exact_version.has_refused_copies()) {
+        if let Some(copy) = refused.filter(|_| self.version.has_refused_copies()) {
             exchange.note_refused(copy);
         }
         if outstanding > 0 {

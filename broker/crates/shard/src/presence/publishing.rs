@@ -78,7 +78,7 @@ impl Shard {
         fields.author = Some(AUTHOR.into());
         fields.expires_at_ms = expires.then(|| self.now_ms.saturating_add(expiry_ms));
         let is_new = !self.retained.contains(&state.topic);
-        let displaces = is_new && self.lacks_room_for(&state) && self.retained.remove_oldest_state(self.exact_version);
+        let displaces = is_new && self.lacks_room_for(&state) && self.retained.remove_oldest_state(self.version);
         self.refused_retained_share += u64::from(displaces);
         if is_new && !displaces {
             self.retain(state, 0);

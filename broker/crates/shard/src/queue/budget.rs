@@ -80,7 +80,7 @@ impl Shard {
 
     /// The limit of the store while that is filling, from cluster version 6 on.
     pub(crate) fn filling_store_bytes(&self) -> Option<u64> {
-        let limits = self.space.limits().filter(|limits| limits.is_filling && self.exact_version.has_holder_rule())?;
+        let limits = self.space.limits().filter(|limits| limits.is_filling && self.version.has_holder_rule())?;
         Some(limits.store_bytes)
     }
 

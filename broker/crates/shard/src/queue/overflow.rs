@@ -1,6 +1,6 @@
 //! The handling of messages for a full queue, under the settings of `queue_policy`.
 
-use mqtt_model::cluster_version::ExactVersion;
+use mqtt_model::cluster_version::ClusterVersion;
 use mqtt_model::identity::ClientId;
 use mqtt_model::message::QoS;
 
@@ -170,7 +170,7 @@ impl Shard {
         let (policy, bytes) = (self.queue_policy.limits(session.class), queued.size());
         let has_room = |session: &Session, totals: &QueueTotals| {
             let is_within_reserve = || {
-                may_exceed_limits(self.exact_version, policy.overflow, &queued)
+                may_exceed_limits(self.version, policy.overflow, &queued)
                     && !policy.with_reserve().is_full(session, bytes)
             };
             (!policy.is_full(session, bytes) || is_within_reserve())
@@ -216,6 +216,6 @@ pub(crate) fn may_drop(queued: &Queued, number: u64, sent_to: u64) -> bool {
 }
 
 /// Whether a queue at a limit of its own stores a message all the same, within [its reserve](crate::space::reserve).
-pub(crate) fn may_exceed_limits(version: ExactVersion, overflow: Overflow, queued: &Queued) -> bool {
+pub(crate) fn may_exceed_limits(version: ClusterVersion, overflow: Overflow, queued: &Queued) -> bool {
     overflow == Overflow::Refuse && may_use_reserve(version, &queued.message.encoded().view())
 }

@@ -195,9 +195,7 @@ impl Shard {
                     shrink.has_dropped |= dropped > 0;
                     shrink.loses = match dropped {
                         1.. => Loses::Waiting,
-                        0 if self.exact_version.has_whole_exchanges() => {
-                            Loses::Unacknowledged(session.durable.queue.first())
-                        }
+                        0 if self.version.has_whole_exchanges() => Loses::Unacknowledged(session.durable.queue.first()),
                         0 => Loses::InFlight,
                     };
                     self.backlogs.check(session);

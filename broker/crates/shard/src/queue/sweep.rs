@@ -98,7 +98,7 @@ impl Shard {
         if expires_at_ms == u64::MAX {
             return;
         }
-        if !self.exact_version.has_planned_sweeps() {
+        if !self.version.has_planned_sweeps() {
             return self.plan_full_sweep(expires_at_ms);
         }
         for client_id in client_ids {
@@ -122,7 +122,7 @@ impl Shard {
     /// Sweeps a batch of queues before the next command, if any are due.
     pub(crate) fn begin_sweep(&mut self) {
         match self.sweep_due_ms().is_some_and(|at_ms| at_ms <= self.now_ms) {
-            true if self.exact_version.has_planned_sweeps() => self.defer(Rest::Sweep(limits::SWEEP_BATCH_ITEMS)),
+            true if self.version.has_planned_sweeps() => self.defer(Rest::Sweep(limits::SWEEP_BATCH_ITEMS)),
             true => self.begin_full_sweep(),
             false => {}
         }

@@ -58,7 +58,7 @@ impl Shard {
     /// belongs to their subscription, and ends it before the queue is so long that it could lose a message or slow a publisher.
     #[cold]
     pub(crate) fn postpone(&mut self, client_id: &ClientId, message: &Stored) {
-        let Some(session) = self.sessions.get(client_id).filter(|_| self.exact_version.has_postponements()) else {
+        let Some(session) = self.sessions.get(client_id).filter(|_| self.version.has_postponements()) else {
             return;
         };
         let (queue, policy) = (&session.durable.queue, self.queue_policy.limits(session.class));

@@ -1,7 +1,7 @@
 //! Per-user shares of a shard's persistent sessions. A session stays when its client has gone, so a single program could leave behind
 //! as many as it has time for.
 
-use mqtt_model::cluster_version::ExactVersion;
+use mqtt_model::cluster_version::ClusterVersion;
 use mqtt_model::flow::Amount;
 
 use crate::command::Owner;
@@ -47,7 +47,7 @@ impl SessionShares {
 
     /// Records whether memory is scarce. Without a bound on all users, a fleet with a user for each device would fill the memory that
     /// messages need.
-    pub(crate) fn set_memory_scarce(&mut self, is_scarce: bool, version: ExactVersion) {
+    pub(crate) fn set_memory_scarce(&mut self, is_scarce: bool, version: ClusterVersion) {
         let growth_bytes =
             (self.bytes() / limits::SESSIONS_SCARCE_GROWTH_PARTS).max(limits::SESSIONS_SCARCE_GROWTH_BYTES_MIN);
         let bytes_max = self.scarce_bytes_max.unwrap_or(self.bytes() + growth_bytes);

@@ -2,7 +2,7 @@
 
 use std::collections::VecDeque;
 
-use mqtt_model::cluster_version::ExactVersion;
+use mqtt_model::cluster_version::ClusterVersion;
 use mqtt_model::encoding::Chunks;
 
 use super::backlogs::BacklogsRecord;
@@ -28,7 +28,7 @@ pub(super) struct Freezing {
 
 /// The complete copy. Parts without queued messages are encoded already.
 pub(super) struct Frozen {
-    pub version: ExactVersion,
+    pub version: ClusterVersion,
     /// The format and the [`Header`].
     pub header: Chunks,
     pub evictions: Chunks,
@@ -59,7 +59,7 @@ impl Freezing {
     /// Copies the rest.
     pub(super) fn finish(mut self, shard: &Shard) -> Frozen {
         let [mut header, mut evictions, mut publisher_epochs] = <[Chunks; 3]>::default();
-        header.push(&(format(shard.exact_version), Header::of(shard)));
+        header.push(&(format(shard.version), Header::of(shard)));
         evictions.push(&shard.evictions);
         publisher_epochs.push(&shard.publisher_epochs);
 
@@ -71,7 +71,7 @@ impl Freezing {
         let broadcasts = shard.broadcasts.record(place);
         let Freezing { messages, partitions } = self;
         Frozen {
-            version: shard.exact_version,
+            version: shard.version,
             header,
             evictions,
             publisher_epochs,

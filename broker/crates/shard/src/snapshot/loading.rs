@@ -3,7 +3,7 @@
 use std::{io, mem};
 
 use bytes::Bytes;
-use mqtt_model::cluster_version::ExactVersion;
+use mqtt_model::cluster_version::ClusterVersion;
 use mqtt_model::identity::ClientId;
 use mqtt_model::message::QoS;
 use mqtt_model::shared_subscription::shared_filter;
@@ -60,10 +60,9 @@ impl Shard {
     /// Decodes a snapshot into an empty shard, and returns the client ids in order.
     async fn load_parts(&mut self, reader: &mut Reader<'_>) -> io::Result<Vec<ClientId>> {
         let first: u8 = reader.value().await.map_err(|_| invalid("it is empty"))?;
-        let version = ExactVersion::ALL.into_iter().find(|version| format(*version) == first);
-        self.exact_version =
+        let version = ClusterVersion::ALL.into_iter().find(|version| format(*version) == first);
+        self.version =
             version.ok_or_else(|| invalid(format!("version {first} is not known; run the release that wrote it")))?;
-        self.version = self.exact_version.exported();
         reader.value::<Header>().await?.restore(self);
         self.wills = Wills::read(reader).await?;
         self.evictions = reader.value().await?;
@@ -97,28 +96,28 @@ impl Shard {
         if self.version.has_presence() {
             self.presence = Presence::read(reader).await?;
         }
-        if self.exact_version.has_pending_broadcasts() {
+        if self.version.has_pending_broadcasts() {
             self.broadcasts = reader.value::<Broadcasts<usize>>().await?.restore(&messages).ok_or_else(missing)?;
         }
-        if self.exact_version.has_planned_sweeps() {
+        if self.version.has_planned_sweeps() {
             self.load_sweeps(reader, &client_ids).await?;
         }
-        if self.exact_version.has_scarce_sessions_bound() {
+        if self.version.has_scarce_sessions_bound() {
             self.session_shares.scarce_bytes_max = reader.value().await?;
         }
-        if self.exact_version.has_holder_rule() {
+        if self.version.has_holder_rule() {
             self.restore_holder_limits(reader.value().await?);
         }
-        if self.exact_version.has_refused_copies() {
+        if self.version.has_refused_copies() {
             self.load_exchange_parts(reader, |exchange, to| exchange.refused = Some(to)).await?;
         }
-        if self.exact_version.has_read_rules() {
+        if self.version.has_read_rules() {
             self.read_rules.by_client = reader.collect().await?;
         }
-        if self.exact_version.has_rejection_marks() {
+        if self.version.has_rejection_marks() {
             self.message_queues.restore_rejections(reader.collect().await?);
         }
-        if self.exact_version.has_postponements() {
+        if self.version.has_postponements() {
             self.backlogs.postponements = Postponements::restored(reader.collect().await?);
         }
         reader.budget.drop_all(messages).await;

@@ -166,7 +166,7 @@ impl Writer {
     fn into_image(self) -> Image {
         let Writer { mut frozen, wills, unassigned, presence, mut out, .. } = self;
         frozen.renumber(|message| out.messages.place(message));
-        let (version, mut head) = (frozen.version.exported(), frozen.header);
+        let (version, mut head) = (frozen.version, frozen.header);
         wills.append_to(&mut head);
         head.extend(frozen.evictions);
         out.messages.records.append_to(&mut head);

@@ -161,7 +161,7 @@ impl HolderLimits {
 impl Shard {
     pub(crate) fn added_command(&mut self, command: AddedCommand) {
         match command {
-            _ if !self.exact_version.has_holder_rule() => {}
+            _ if !self.version.has_holder_rule() => {}
             AddedCommand::SetHolderLimits(Scope::Store, limits) => self.space.holder_limits = Some(limits),
             AddedCommand::SetHolderLimits(Scope::Quota(name), limits) => {
                 self.space.quotas.set_holder_limits(&name, limits)
@@ -174,7 +174,7 @@ impl Shard {
 
     /// The size of the wills, from the version on in which they count as live data.
     pub(crate) fn will_bytes(&self) -> u64 {
-        if self.exact_version.has_holder_rule() { self.wills.bytes() as u64 } else { 0 }
+        if self.version.has_holder_rule() { self.wills.bytes() as u64 } else { 0 }
     }
 
     /// Whether the store has room for the will of a connecting client, in place of the one that its session has.
@@ -226,7 +226,7 @@ pub fn holder_usage(shard: &Shard, quota: Option<usize>, users: UserBytes) -> Ho
 
 /// Whether a shard follows the rule of cluster version 6.
 pub fn has_holder_rule(shard: &Shard) -> bool {
-    shard.exact_version.has_holder_rule()
+    shard.version.has_holder_rule()
 }
 
 /// Whether a quota is full enough for its users to be worth a survey.

@@ -96,7 +96,7 @@ impl Shard {
                 self.message_queues.shorten_history(partition, bytes as usize)
             }
             SpaceCommand::ShrinkPartition { partition, bytes } => {
-                _ = self.message_queues.shrink(partition, bytes as usize, self.exact_version)
+                _ = self.message_queues.shrink(partition, bytes as usize, self.version)
             }
             SpaceCommand::ShrinkSessions { level_bytes, live_bytes } => {
                 let place = Some(SessionPlace::default());
@@ -133,7 +133,7 @@ impl Shard {
             Reclaim::DropOfflineStates(bytes) => {
                 let mut drop_one = || {
                     self.retained.offline_state_bytes() as u64 > bytes
-                        && self.retained.remove_oldest_state(self.exact_version)
+                        && self.retained.remove_oldest_state(self.version)
                 };
                 (0..limits::APPLY_WORK_MAX / 8).all(|_| drop_one()).then_some(Reclaim::DropOfflineStates(bytes))
             }

@@ -1,7 +1,7 @@
 //! The reserve for wills and presence events. They have no publisher that could be refused and try again, so a full queue stores them all
 //! the same (K7, K19), up to a bound that protects the other holders.
 
-use mqtt_model::cluster_version::ExactVersion;
+use mqtt_model::cluster_version::ClusterVersion;
 use mqtt_model::message::{Message, MessageView, WILL_SERIAL};
 use mqtt_model::presence;
 
@@ -16,7 +16,7 @@ use crate::state_machine::Shard;
 pub const RESERVE_FACTOR: u64 = 4;
 
 /// Whether a message is a will or a presence event.
-pub(crate) fn may_use_reserve(version: ExactVersion, message: &MessageView<'_>) -> bool {
+pub(crate) fn may_use_reserve(version: ClusterVersion, message: &MessageView<'_>) -> bool {
     version.has_queue_reserve() && (message.serial == WILL_SERIAL || message.topic.starts_with(presence::TOPIC_PREFIX))
 }
 

@@ -209,7 +209,7 @@ fn k13_a_namespace_with_ever_new_client_ids_displaces_only_its_own_states() {
         let (mut given, mut policy) = (Given::default(), QueuePolicy::default());
         policy.per_shard.retained_messages_max = 100;
         given.say(NODE_A, Command::SetQueues(policy));
-        given.say(NODE_A, Command::SetVersion(ClusterVersion::NEWEST));
+        given.say(NODE_A, Command::SetVersion(ClusterVersion::V5));
         if is_upgraded {
             upgrade(&mut given.shard);
         }

@@ -39,7 +39,7 @@ impl Replicas {
     /// Applies a command of the leader, from cluster version 6 on.
     pub(super) fn add(&mut self, command: crate::space::holders::AddedCommand) {
         let entry = Entry { now_ms: self.now_ms, commands: Vec::new() };
-        let entry = crate::encode_entry(&self.leader, &entry, self.leader.exact_version, &[command]);
+        let entry = crate::encode_entry(&self.leader, &entry, self.leader.version, &[command]);
         for shard in [&mut self.leader, &mut self.follower] {
             shard.apply(1, &entry, &mut Vec::new()).unwrap();
             while shard.is_applying() {

@@ -1,6 +1,6 @@
 //! The time for which a member has to be well after a failure. It doubles with each relapse.
 
-use mqtt_model::faults::{self, AddedBug};
+use mqtt_model::faults::{self, Bug};
 use serde::{Deserialize, Serialize};
 
 /// The probation after a first failure.
@@ -50,7 +50,7 @@ impl Probation {
 
     /// Begins the whole probation, without counting a failure.
     pub(super) fn begin(&mut self) {
-        if !faults::has_added(AddedBug::SkipProbation) {
+        if !faults::has(Bug::SkipProbation) {
             self.left_ms = LONGEST_MS.min(FIRST_MS << self.failures.min(FAILURES_MAX).saturating_sub(1));
         }
     }

@@ -1,11 +1,10 @@
 //! The control state as a replicated state machine: encoded commands in, answers out.
 
 use std::io;
-use std::ops::Deref;
 
 use bytes::Bytes;
-use mqtt_model::cluster_version::{ClusterVersion, ExactVersion};
-use mqtt_model::extended::Extended;
+use mqtt_model::cluster_version::ClusterVersion;
+use mqtt_model::encoding::encoded;
 use mqtt_model::identity::NodeIncarnation;
 use mqtt_replication::{Image, StateMachine};
 use mqtt_shard::ban::Bans;
@@ -17,29 +16,8 @@ use crate::control::state::{Control, ControlAnswer, ControlCommand};
 /// begins with the cluster's id, and no number is encoded as these bytes.
 const SNAPSHOT_MAGIC: [u8; 10] = [0xff; 10];
 
-/// The state machine of the control group: [`Control`], which is exported, and what was added after cluster version 5.
-#[derive(Debug, Default, PartialEq, Eq)]
-pub struct ControlMachine {
-    control: Control,
-    exact_version: ExactVersion,
-}
-
-/// The commands that continue [`ControlCommand`]. New ones go to the end.
-#[derive(Debug, Serialize, Deserialize)]
-pub(crate) enum AddedCommand {
-    /// [`ControlCommand::SetVersion`] for the versions after 5.
-    SetVersion { version: ExactVersion, checked: u64 },
-}
-
-pub(crate) type AnyCommand = Extended<ControlCommand, AddedCommand>;
-
-/// A [`Proposal`] of any command.
-#[derive(Debug, Serialize, Deserialize)]
-pub(crate) struct Entry {
-    pub origin: NodeIncarnation,
-    pub number: u64,
-    pub command: AnyCommand,
-}
+/// In the log, these bytes stand for the variant of the command that sets cluster version 6.
+const SET_VERSION_6: [u8; 2] = [127, 0];
 
 /// A command in the log, marked by its proposer so that the proposer can find the answer.
 #[derive(Debug, Serialize, Deserialize)]
@@ -63,96 +41,44 @@ pub struct Answered {
     pub answer: ControlAnswer,
 }
 
-/// The command that raises the cluster version, in the form that every release with this version reads.
-pub(crate) fn set_version(version: ExactVersion, checked: u64) -> AnyCommand {
-    match ClusterVersion::from_number(version.number()) {
-        Some(version) => Extended::Released(ControlCommand::SetVersion { version, checked }),
-        None => Extended::Added(AddedCommand::SetVersion { version, checked }),
-    }
-}
-
-impl ControlMachine {
-    pub(crate) fn exact_version(&self) -> ExactVersion {
-        self.exact_version
-    }
-
-    fn apply_command(&mut self, command: AnyCommand) -> ControlAnswer {
-        match command {
-            Extended::Released(command) => {
-                let answer = self.control.apply(&command);
-                self.exact_version = self.exact_version.max(ExactVersion::of(self.control.cluster_version));
-                answer
-            }
-            Extended::Added(AddedCommand::SetVersion { version, checked }) => self.raise_version(version, checked),
+impl Proposal {
+    /// Its entry in the log.
+    pub(crate) fn encode(&self) -> Bytes {
+        let ControlCommand::SetVersion { version, checked } = self.command else { return encoded(self) };
+        match version {
+            ClusterVersion::V6 => encoded(&(self.origin, self.number, SET_VERSION_6, version, checked)),
+            _ => encoded(self),
         }
     }
 
-    fn raise_version(&mut self, version: ExactVersion, checked: u64) -> ControlAnswer {
-        if version > self.exact_version {
-            if checked != self.control.version {
-                return ControlAnswer::Outdated;
+    pub(crate) fn decode(entry: &[u8]) -> postcard::Result<Proposal> {
+        let ((origin, number), rest) = postcard::take_from_bytes(entry)?;
+        let command = match rest.strip_prefix(&SET_VERSION_6) {
+            Some(fields) => {
+                postcard::from_bytes(fields).map(|(version, checked)| ControlCommand::SetVersion { version, checked })
             }
-            (self.exact_version, self.control.cluster_version) = (version, version.exported());
-            self.control.version += 1;
-        }
-        ControlAnswer::Done(self.control.version)
+            None => postcard::from_bytes(rest),
+        };
+        Ok(Proposal { origin, number, command: command? })
     }
 }
 
-impl Deref for ControlMachine {
-    type Target = Control;
-
-    fn deref(&self) -> &Control {
-        &self.control
-    }
-}
-
-impl StateMachine for ControlMachine {
-    type Effect = Answered;
-    type Draft = ();
-
-    fn apply(&mut self, index: u64, entry: &[u8], effects: &mut Vec<Answered>) -> io::Result<()> {
-        let Entry { origin, number, command } = decode_entry(index, entry)?;
-        effects.push(Answered { origin, number, answer: self.apply_command(command) });
-        Ok(())
-    }
-
-    fn snapshot(&self) -> Image {
-        self.control.encode(self.exact_version)
-    }
-
-    fn restore(&mut self, bytes: &Bytes) -> io::Result<()> {
-        *self = Control::decode(bytes, ExactVersion::NEWEST)?;
-        Ok(())
-    }
-}
-
-/// It refuses the logs and snapshots of cluster versions after 5, since its own snapshot would lose their version.
 impl StateMachine for Control {
     type Effect = Answered;
     type Draft = ();
 
     fn apply(&mut self, index: u64, entry: &[u8], effects: &mut Vec<Answered>) -> io::Result<()> {
-        let proposal: Proposal = decode_entry(index, entry)?;
+        let proposal = Proposal::decode(entry).map_err(|error| {
+            io::Error::new(io::ErrorKind::InvalidData, format!("entry {index} of the control log: {error}"))
+        })?;
         let answer = Control::apply(self, &proposal.command);
         effects.push(Answered { origin: proposal.origin, number: proposal.number, answer });
         Ok(())
     }
 
     fn snapshot(&self) -> Image {
-        self.encode(ExactVersion::of(self.cluster_version))
-    }
-
-    fn restore(&mut self, bytes: &Bytes) -> io::Result<()> {
-        *self = Control::decode(bytes, ExactVersion::of(ClusterVersion::NEWEST))?.control;
-        Ok(())
-    }
-}
-
-impl Control {
-    fn encode(&self, version: ExactVersion) -> Image {
-        let header = match version {
-            ExactVersion::V2 => Vec::new(),
+        let header = match self.cluster_version {
+            ClusterVersion::V2 => Vec::new(),
             version => [&SNAPSHOT_MAGIC[..], &[version.number()]].concat(),
         };
         // The state consists of maps of known length and plain values, which postcard can always encode.
@@ -167,17 +93,16 @@ impl Control {
         encoded.unwrap_or_default().into()
     }
 
-    fn decode(bytes: &Bytes, version_max: ExactVersion) -> io::Result<ControlMachine> {
+    fn restore(&mut self, bytes: &Bytes) -> io::Result<()> {
         let invalid =
             |why: String| io::Error::new(io::ErrorKind::InvalidData, format!("control snapshot cannot be read: {why}"));
-        let (exact_version, rest) = match bytes.strip_prefix(&SNAPSHOT_MAGIC) {
+        let (cluster_version, rest) = match bytes.strip_prefix(&SNAPSHOT_MAGIC) {
             Some([number, rest @ ..]) => {
                 let newer = || invalid(format!("it has cluster version {number}; run the release that wrote it"));
-                (ExactVersion::from_number(*number).filter(|version| *version <= version_max).ok_or_else(newer)?, rest)
+                (ClusterVersion::from_number(*number).ok_or_else(newer)?, rest)
             }
-            _ => (ExactVersion::default(), &bytes[..]),
+            _ => (ClusterVersion::default(), &bytes[..]),
         };
-        let cluster_version = exact_version.exported();
         let (state, rest) = postcard::take_from_bytes(rest).map_err(|error| invalid(error.to_string()))?;
         let ((catalog, restore), rest) = match cluster_version.has_message_queues() {
             true => postcard::take_from_bytes(rest).map_err(|error| invalid(error.to_string()))?,
@@ -191,28 +116,20 @@ impl Control {
             [] => Default::default(),
             rest => postcard::from_bytes(rest).map_err(|error| invalid(error.to_string()))?,
         };
-        let control = Control { cluster_version, catalog, restore, bans, suspensions, ..state };
-        Ok(ControlMachine { control, exact_version })
+        *self = Control { cluster_version, catalog, restore, bans, suspensions, ..state };
+        Ok(())
     }
-}
-
-fn decode_entry<'a, T: Deserialize<'a>>(index: u64, entry: &'a [u8]) -> io::Result<T> {
-    postcard::from_bytes(entry).map_err(|error| {
-        io::Error::new(io::ErrorKind::InvalidData, format!("entry {index} of the control log: {error}"))
-    })
 }
 
 #[cfg(test)]
 mod tests {
-    use mqtt_model::cluster_version::ExactVersion::{V3, V5, V6};
-    use mqtt_model::encoding::encoded;
-    use mqtt_test_support::golden;
+    use mqtt_model::cluster_version::ClusterVersion::{V3, V5, V6};
 
     use super::*;
 
     #[test]
     fn version_6_is_set_once_for_the_checked_members_and_never_lowered() {
-        let mut machine = ControlMachine::default();
+        let mut machine = Control::default();
         for (version, checked, answer, after) in [
             (V3, 0, ControlAnswer::Done(1), V3),
             (V6, 0, ControlAnswer::Outdated, V3),
@@ -220,38 +137,25 @@ mod tests {
             (V6, 1, ControlAnswer::Done(2), V6),
             (V5, 2, ControlAnswer::Done(2), V6),
         ] {
-            assert_eq!(machine.apply_command(set_version(version, checked)), answer);
-            assert_eq!((machine.exact_version, machine.cluster_version), (after, after.exported()));
+            assert_eq!(machine.apply(&ControlCommand::SetVersion { version, checked }), answer);
+            assert_eq!(machine.cluster_version, after);
         }
     }
 
     #[test]
-    fn the_exported_types_read_every_version_up_to_5_and_refuse_later_ones() {
-        for version in ExactVersion::ALL {
-            let (command, mut machine) = (set_version(version, 0), ControlMachine::default());
-            assert_eq!(postcard::from_bytes::<ControlCommand>(&encoded(&command)).is_ok(), version <= V5);
-            machine.apply_command(command);
-            let (snapshot, mut restored) = (machine.snapshot().to_bytes(), ControlMachine::default());
-            restored.restore(&snapshot).unwrap();
-            assert_eq!(restored, machine);
-            assert_eq!(Control::default().restore(&snapshot).is_ok(), version <= V5);
+    fn a_snapshot_keeps_every_version() {
+        for cluster_version in ClusterVersion::ALL {
+            let (control, mut restored) = (Control { cluster_version, ..Control::default() }, Control::default());
+            restored.restore(&control.snapshot().to_bytes()).unwrap();
+            assert_eq!(restored, control);
         }
     }
 
     #[test]
-    fn an_entry_has_the_bytes_of_a_proposal() {
-        for (name, proposal) in golden::samples::<Proposal>() {
-            let bytes = encoded(&proposal);
-            assert_eq!(encoded(&decode_entry::<Entry>(1, &bytes).unwrap()), bytes, "{name}");
-        }
-    }
-
-    #[test]
-    fn golden_bytes_of_version_6() {
-        golden::check_golden_bytes::<AddedCommand>("control-added-command");
-        let encode = |control: &Control| {
-            Control { cluster_version: V6.exported(), ..control.clone() }.encode(V6).to_bytes().to_vec()
-        };
-        golden::check("control-snapshot-6", encode, |bytes| Ok(Control::decode(&bytes.to_vec().into(), V6)?.control));
+    fn version_6_is_set_with_the_bytes_of_release_0_5() {
+        let bytes = [1, 2, 3, 127, 0, 4, 0x81, 1];
+        let proposal = Proposal::decode(&bytes).unwrap();
+        assert_eq!(proposal.command, ControlCommand::SetVersion { version: V6, checked: 129 });
+        assert_eq!(proposal.encode(), &bytes[..]);
     }
 }

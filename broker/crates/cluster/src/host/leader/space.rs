@@ -223,7 +223,7 @@ impl Leader {
     /// `None` for a quota while the shard counts anew. Only the report on the store needs `sessions`.
     fn report(&self, index: usize, sessions: Option<SessionSizes>) -> Option<ScopeReport> {
         let (quota, now_ms) = (quota_of(index), self.io.deps.clock.cluster_ms());
-        let has_holders = self.read(has_holder_rule) || self.io.deps.directory.exact_version().has_holder_rule();
+        let has_holders = self.read(has_holder_rule) || self.io.deps.directory.cluster_version().has_holder_rule();
         let holders =
             has_holders.then(|| self.read(|state| holder_usage(state, quota, self.space.survey.users(quota))));
         Some(match quota {

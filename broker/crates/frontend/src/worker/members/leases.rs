@@ -73,7 +73,7 @@ impl Core {
         {
             let Some(content) = content_of(&message, now_ms) else {
                 counters.dropped_expired += 1;
-                let is_told_apart = self.exact_version.borrow().has_expired_leases();
+                let is_told_apart = self.cluster_version.has_expired_leases();
                 members.settle(lease, if is_told_apart { Verdict::Denied } else { Verdict::Done });
                 continue;
             };

@@ -25,7 +25,7 @@ impl Core {
         let Some(deliveries) = session.hold_back(deliveries) else { return };
         let mut deliveries = session.admit_deliveries(deliveries);
         if let Some(retained_reads) = &mut session.retained_reads {
-            let version = *self.exact_version.borrow();
+            let version = self.cluster_version;
             deliveries = retained_reads.postponed.sort(deliveries, bounds, session.params.receive_maximum, version);
             // Other messages may have waited for these.
             self.connections.mark_dirty(key.slot);

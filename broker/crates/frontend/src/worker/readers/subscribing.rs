@@ -94,7 +94,7 @@ impl Core {
         }
         let client = self.connections.get(key).and_then(|connection| connection.client());
         let has_bridge_id = client.is_some_and(|client| client.client_id.starts_with(BRIDGE_ID_PREFIX));
-        let has_terms = self.exact_version.borrow().has_opening_terms();
+        let has_terms = self.cluster_version.has_opening_terms();
         let (terms, peeks) =
             read_terms(subscribe.properties, has_bridge_id, has_terms).map_err(|words| unfit(&words))?;
         if (!peeks || terms.is_check) && !client.is_some_and(|client| may_commit_pages(&self.policy, client, topic)) {

@@ -55,7 +55,6 @@ pub(super) struct Node {
     /// Replaces the policy, which at first lets everybody do everything.
     pub policy: watch::Sender<Arc<Policy>>,
     pub settings: watch::Sender<WorkerSettings>,
-    pub version: watch::Sender<mqtt_model::cluster_version::ExactVersion>,
     pub cluster: Rc<RefCell<Cluster>>,
 }
 
@@ -117,9 +116,9 @@ impl Node {
         mut start: impl FnMut(WorkerConfig, WorkerChannels),
     ) -> Node {
         let (to_cluster, mut from_workers) = mpsc::unbounded_channel();
-        let (settings, version) = (watch::Sender::default(), watch::Sender::default());
+        let settings = watch::Sender::default();
         let (channels, handles): (Vec<_>, Vec<_>) =
-            channels_with(workers, &to_cluster, &settings.subscribe(), &version.subscribe()).into_iter().unzip();
+            channels_with(workers, &to_cluster, &settings.subscribe()).into_iter().unzip();
         let (clock, memory) = (clock_for_test(), Arc::<MemoryUse>::default());
         let (policy, followed) = watch::channel(Arc::new(Policy { limits, ..Policy::default() }));
         for (index, channels) in channels.into_iter().enumerate() {
@@ -138,8 +137,7 @@ impl Node {
             start(config, channels);
         }
         let cluster = Rc::new(RefCell::new(Cluster { answers_publishes: true, ..Cluster::default() }));
-        let node =
-            Node { workers: handles.clone(), clock, memory, policy, settings, version, cluster: cluster.clone() };
+        let node = Node { workers: handles.clone(), clock, memory, policy, settings, cluster: cluster.clone() };
         node.command_all(|| ToWorker::Serving(true));
         spawn_local(async move {
             while let Some(batch) = from_workers.recv().await {

@@ -91,7 +91,7 @@ impl Shard {
         // A message that has expired meanwhile was counted as such.
         for item in items.iter().filter(|item| !partition.sweep.removed.contains(item.offset)) {
             let Some(reason) = reasons.get(&item.offset) else { continue };
-            if self.exact_version.has_rejection_marks() {
+            if self.version.has_rejection_marks() {
                 partition.groups.get_mut(name)?.rejected.insert(item.offset, 0);
             }
             let message = item.message.decode();

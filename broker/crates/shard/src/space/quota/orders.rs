@@ -86,7 +86,7 @@ impl Shard {
             _ if self.restore.is_open => {}
             QuotaOrder::ShrinkPartition { partition, bytes } => {
                 if quotas.partitions.get(number).is_some_and(|own| own.contains(&partition)) {
-                    let dropped = self.message_queues.shrink(partition, bytes as usize, self.exact_version);
+                    let dropped = self.message_queues.shrink(partition, bytes as usize, self.version);
                     quotas.count(number, Overflow::DropOldest, dropped);
                 }
             }

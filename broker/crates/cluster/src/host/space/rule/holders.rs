@@ -8,7 +8,7 @@ use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use mqtt_model::faults::{self, AddedBug};
+use mqtt_model::faults::{self, Bug};
 use mqtt_shard::Overflow;
 use mqtt_shard::limits::QUEUE_SHARE_BYTES_MIN;
 use mqtt_shard::message_queue::QueueId;
@@ -166,7 +166,7 @@ impl Rule<'_> {
     }
 
     fn drop_level(&self, floor: DropFloor) -> u64 {
-        let largest_fixed = if faults::has_added(AddedBug::DropFromSmaller) { 0 } else { self.largest_fixed() };
+        let largest_fixed = if faults::has(Bug::DropFromSmaller) { 0 } else { self.largest_fixed() };
         self.floor_bytes(floor).max(largest_fixed)
     }
 
