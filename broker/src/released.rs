@@ -8,4 +8,5 @@ pub(crate) mod bus;
 pub(crate) mod cluster;
 pub(crate) mod cluster_version;
 pub(crate) mod faults;
+pub(crate) mod shard;
 pub(crate) mod worker;

@@ -3,25 +3,34 @@
 pub mod bus;
 
 #[doc(hidden)]
-pub use mqtt_shard::{AbsentSessions, AbsentWanted, ProposedPages, WillPlace, WillTopic};
+pub use mqtt_shard::{AbsentSessions, AbsentWanted, WillPlace, WillTopic};
 pub use mqtt_shard::{
-    Ack, Attached, ClientEpoch, Close, CloseCause, Command, Delivery, Destination, Effect, Entry, Evicted, Expected,
-    Fanout, Holder, ListedSession, LongQueue, NewOwner, NewerTopics, Numbered, Open, Outcome, Overflow, Owner,
-    PROBE_TOPIC, Page, PeekedMessage, PolicyError, PublishOnce, QueueClass, QueueLimits, QueuePlace, QueuePolicy,
-    QueueRead, QueueUsage, QueuedId, Redistribute, Refusal, Relayed, Removal, RetainedLevel, RetainedPosition, Sender,
-    SessionList, SessionOrder, SessionPlace, SessionRanking, SessionsWanted, Shard, ShardLimits, SharedGroup,
-    SharedGroups, StoredSession, Subscribed, Subscribers, Subscriptions, SubscriptionsOf, Totals, Unassigned, Will,
+    Ack, Attached, ClientEpoch, Close, CloseCause, Delivery, Destination, Effect, Evicted, Expected, Fanout, Holder,
+    ListedSession, LongQueue, NewOwner, NewerTopics, Open, Outcome, Overflow, Owner, PROBE_TOPIC, Page, PeekedMessage,
+    PolicyError, PublishOnce, QueueClass, QueueLimits, QueuePlace, QueuePolicy, QueueRead, QueueUsage, QueuedId,
+    Redistribute, Refusal, Relayed, Removal, RetainedLevel, RetainedPosition, Sender, SessionList, SessionOrder,
+    SessionPlace, SessionRanking, SessionsWanted, ShardLimits, SharedGroup, SharedGroups, StoredSession, Subscribed,
+    Subscribers, Subscriptions, SubscriptionsOf, Totals, Unassigned, Will,
 };
+
+pub use crate::released::shard::command::{Command, Entry, Numbered};
+#[doc(hidden)]
+pub use crate::released::shard::state_machine::ProposedPages;
+pub use crate::released::shard::state_machine::Shard;
 
 /// A shard's part in backups and restores.
 pub mod backup {
     pub use mqtt_shard::backup::{
         BackupAnswer, BackupRequest, CaptureAnswer, CaptureRequest, Cut, Failure, InTransit, Obstacle, OutboxPositions,
-        PartitionRecord, Piece, QueuedRecord, Record, RestoreAnswer, RestoreBatch, RestoreRequest, Restored,
-        SessionRecord, ShardPosition, StoredRecord, in_transit, is_consistent,
+        PartitionRecord, QueuedRecord, RestoreAnswer, Restored, SessionRecord, ShardPosition, in_transit,
+        is_consistent,
     };
     #[doc(hidden)]
-    pub use mqtt_shard::backup::{BroadcastRecord, Export, GROUPED_FIRST, ProgressRecord, Receiver};
+    pub use mqtt_shard::backup::{BroadcastRecord, GROUPED_FIRST, ProgressRecord, Receiver};
+
+    #[doc(hidden)]
+    pub use crate::released::shard::backup::Export;
+    pub use crate::released::shard::backup::{Piece, Record, RestoreBatch, RestoreRequest, StoredRecord};
 }
 
 /// Bans.
@@ -56,19 +65,22 @@ pub mod limits {
 /// Message queues.
 pub mod message_queue {
     pub use mqtt_shard::message_queue::{
-        Catalog, CatalogError, Change, Declaration, DeclaredQueue, GroupDeclaration, GroupStatus, LeaseAddress,
-        MemberCommand, Membership, MessageId, MessagePage, Order, PageRead, PartitionAddress, PartitionId,
-        PartitionStatus, Query, QueryAnswer, QueueCommand, QueueId, QueueRoute, QueuedMessage, Start, Verdict,
+        Catalog, CatalogError, Declaration, DeclaredQueue, GroupDeclaration, GroupStatus, LeaseAddress, MemberCommand,
+        Membership, MessageId, MessagePage, Order, PageRead, PartitionAddress, PartitionId, PartitionStatus,
+        QueryAnswer, QueueId, QueueRoute, QueuedMessage, Start, Verdict,
     };
     #[doc(hidden)]
     pub use mqtt_shard::message_queue::{LeaseKind, Origin};
 
+    pub use crate::released::shard::message_queue::{Change, Query, QueueCommand};
+
     #[doc(hidden)]
     pub mod pages {
         pub use mqtt_shard::message_queue::pages::{
-            NextPage, Opened, PageAnswer, PageQuery, Progress, Reader, ReaderAnswer, ReaderCommand, ReaderRequest,
-            Span, Surplus, UnreadPage,
+            NextPage, Opened, PageAnswer, PageQuery, Progress, Reader, ReaderAnswer, Span, Surplus, UnreadPage,
         };
+
+        pub use crate::released::shard::pages::{ReaderCommand, ReaderRequest};
     }
 }
 

@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use mqtt_model::shared_subscription::MessageLease;
 use mqtt_shard::bus as inner;
+use mqtt_shard::wire::{decode_read_rules, encode_read_rules, has_read_rules};
 
 use super::convert::variants;
 use crate::cluster_version::ClusterVersion;
@@ -359,7 +360,7 @@ impl ToCluster {
     pub fn as_open(&self) -> Option<&Open> {
         match self {
             ToCluster::Open(open) => Some(open),
-            ToCluster::Presence(command) => command.as_open(),
+            ToCluster::Presence(command) if let PresenceCommand::Open(open, _) = &**command => Some(open),
             _ => None,
         }
     }
@@ -369,7 +370,7 @@ impl ToCluster {
     pub fn as_close(&self) -> Option<&Close> {
         match self {
             ToCluster::Close(close) => Some(close),
-            ToCluster::Presence(command) => command.as_close(),
+            ToCluster::Presence(command) if let PresenceCommand::Close(close, _) = &**command => Some(close),
             _ => None,
         }
     }
@@ -378,8 +379,7 @@ impl ToCluster {
 impl From<ToCluster> for inner::ToCluster {
     fn from(message: ToCluster) -> Self {
         variants!(message: ToCluster => inner::ToCluster {
-            Open(a), Close(a), Subscribe { connection, token, client_id, epoch, subscriptions },
-            Unsubscribe { connection, token, client_id, epoch, filters },
+            Open(a), Close(a), Unsubscribe { connection, token, client_id, epoch, filters },
             Publish { connection, token, epoch, message, targets, recipients },
             PublishOnce { connection, token, client_id, epoch, packet_id, message, targets, recipients },
             HeardRefusal { connection, token }, EndExchange { connection, client_id, epoch, packet_id },
@@ -391,8 +391,17 @@ impl From<ToCluster> for inner::ToCluster {
             ReadRetained { connection, token, filter, place }, ReadRetainedTopics { connection, topics },
             Enqueue { connection, token, client_id, epoch, filter, messages, next }, Took { batch, held }, Taken(a),
             RequestCredit { worker, flow, bytes }, Connections { worker, connections },
-            CountOlder { connection, client_id }, Reader { connection, number, request }, Presence(a),
-            FoundReceivers { token, receivers },
+            CountOlder { connection, client_id }, Presence(a),
+            FoundReceivers { token, receivers };
+            ToCluster::Subscribe { connection, client_id, epoch, subscriptions, .. } if has_read_rules(&subscriptions) => {
+                Self::SetReadRules { connection, client_id, epoch, rules: decode_read_rules(&subscriptions) }
+            }
+            ToCluster::Subscribe { connection, token, client_id, epoch, subscriptions } => {
+                Self::Subscribe { connection, token, client_id, epoch, subscriptions }
+            }
+            ToCluster::Reader { connection, number, request } => {
+                Self::Reader { connection, number, request: Box::new((*request).into()) }
+            }
         })
     }
 }
@@ -400,8 +409,7 @@ impl From<ToCluster> for inner::ToCluster {
 impl From<inner::ToCluster> for ToCluster {
     fn from(message: inner::ToCluster) -> Self {
         variants!(message: inner::ToCluster => ToCluster {
-            Open(a), Close(a), Subscribe { connection, token, client_id, epoch, subscriptions },
-            Unsubscribe { connection, token, client_id, epoch, filters },
+            Open(a), Close(a), Unsubscribe { connection, token, client_id, epoch, filters },
             Publish { connection, token, epoch, message, targets, recipients },
             PublishOnce { connection, token, client_id, epoch, packet_id, message, targets, recipients },
             HeardRefusal { connection, token }, EndExchange { connection, client_id, epoch, packet_id },
@@ -413,8 +421,14 @@ impl From<inner::ToCluster> for ToCluster {
             ReadRetained { connection, token, filter, place }, ReadRetainedTopics { connection, topics },
             Enqueue { connection, token, client_id, epoch, filter, messages, next }, Took { batch, held }, Taken(a),
             RequestCredit { worker, flow, bytes }, Connections { worker, connections },
-            CountOlder { connection, client_id }, Reader { connection, number, request }, Presence(a),
-            FoundReceivers { token, receivers },
+            CountOlder { connection, client_id }, Presence(a),
+            FoundReceivers { token, receivers }, Subscribe { connection, token, client_id, epoch, subscriptions };
+            inner::ToCluster::SetReadRules { connection, client_id, epoch, rules } => {
+                Self::Subscribe { connection, token: 0, client_id, epoch, subscriptions: encode_read_rules(rules.as_ref()) }
+            }
+            inner::ToCluster::Reader { connection, number, request } => {
+                Self::Reader { connection, number, request: Box::new((*request).into()) }
+            }
         })
     }
 }

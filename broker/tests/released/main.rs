@@ -1,3 +1,4 @@
 //! Runs the released functions that convert and delegate, through their public paths, as a program of a user does.
 
 mod cluster;
+mod shard;

@@ -24,6 +24,7 @@ use mqtt_shard::limits::CLIENT_ID_BYTES_MAX;
 use mqtt_shard::message_queue::pages::{Progress, Surplus};
 use mqtt_shard::message_queue::{MessageId, Origin};
 use mqtt_shard::presence::Event;
+use mqtt_shard::wire::{join_rejections, split_rejections};
 use serde::de::{Error, Visitor};
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
@@ -238,10 +239,9 @@ impl Line {
                 Line::Partition { queue, index, first, filters, histories: histories.collect() }
             }
             Record::Stored(stored) => {
-                let (offset, origin) =
-                    (stored.offset(), stored.origin().map(|origin| (origin.id.to_string(), origin.stored_at_ms)));
-                let reason = stored.reason().map(str::to_owned);
-                let StoredRecord { message, stored_at_ms, failed_in, finished_by, begun_by, .. } = stored;
+                let origin = stored.origin.map(|origin| (origin.id.to_string(), origin.stored_at_ms));
+                let finished_by = join_rejections(stored.finished_by, &stored.rejected_by);
+                let StoredRecord { message, stored_at_ms, failed_in, begun_by, offset, reason, .. } = stored;
                 let (message, begun_by) = (Content::of(message), begun_by.into_iter().collect());
                 Line::Stored { message, stored_at_ms, failed_in, finished_by, begun_by, offset, origin, reason }
             }
@@ -360,10 +360,22 @@ impl Context {
                 let (queue, index, message) = (queue.clone(), *index, message.checked()?);
                 let begun_by = begun_by.into_iter().collect();
                 ensure!(offset < Some(NUMBER_MAX), "offset {} is too large", offset.unwrap_or_default());
-                let stored = StoredRecord { queue, index, message, stored_at_ms, failed_in, finished_by, begun_by };
+                let (finished_by, rejected_by) = split_rejections(finished_by);
                 ensure!(reason.as_deref().is_none_or(is_reason), "the reason is too long, or has a control character");
                 let origin = origin.map(checked_origin).transpose()?;
-                Record::Stored(stored.with_identity(offset, origin, reason.as_deref()))
+                Record::Stored(StoredRecord {
+                    queue,
+                    index,
+                    message,
+                    stored_at_ms,
+                    failed_in,
+                    finished_by,
+                    begun_by,
+                    rejected_by,
+                    offset,
+                    origin,
+                    reason,
+                })
             }
             (
                 Line::Progress { group, paged, began, committed, kept_from, sought_at_ms, surplus },

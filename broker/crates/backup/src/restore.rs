@@ -198,7 +198,7 @@ fn list_items(record: &Record) -> usize {
     match record {
         Record::Broadcast(broadcast) => broadcast.receivers.len(),
         Record::Partition(partition) => partition.filters.len() + partition.histories.len(),
-        Record::Stored(stored) => stored.finished_by.len() + stored.begun_by.len(),
+        Record::Stored(stored) => stored.finished_by.len() + stored.begun_by.len() + stored.rejected_by.len(),
         _ => 0,
     }
 }

@@ -34,7 +34,6 @@ use bytes::Bytes;
 use mqtt_model::faults::{self, Bug};
 use mqtt_model::identity::{ClientId, NodeId, NodeIncarnation, ShardId};
 use mqtt_model::message::{Message, QoS};
-use mqtt_model::read_rules::ReadRules;
 use mqtt_replication::Stepping;
 use mqtt_runtime::latency::Latencies;
 use mqtt_shard::backup::{CaptureAnswer, CaptureRequest, Failure, RestoreBatch, Restored, ShardPosition};
@@ -315,13 +314,9 @@ impl Shards for ShardHost {
                     leader.borrow_mut().presence_routed(receivers);
                 }
             }
-            ToCluster::Subscribe { client_id, epoch, subscriptions, .. } if ReadRules::are_in(&subscriptions) => {
+            ToCluster::SetReadRules { client_id, epoch, rules, .. } => {
                 if self.io.deps.directory.cluster_version().has_read_rules() {
-                    request(
-                        shard_of(&client_id),
-                        Command::Subscribe { client_id, epoch, subscriptions },
-                        ReplyTo::Nobody,
-                    );
+                    request(shard_of(&client_id), Command::SetReadRules { client_id, epoch, rules }, ReplyTo::Nobody);
                 }
             }
             ToCluster::Subscribe { connection, token, client_id, epoch, subscriptions } => {

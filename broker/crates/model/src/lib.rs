@@ -6,7 +6,6 @@ pub mod cluster_version;
 #[doc(hidden)]
 pub mod decoding;
 pub mod encoding;
-pub mod extended;
 pub mod faults;
 pub mod filter_set;
 pub mod flow;

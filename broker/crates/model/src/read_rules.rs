@@ -4,7 +4,6 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::message::{Subscription, SubscriptionOptions};
 use crate::protocol::parse_filter;
 use crate::trie::levels::matches;
 
@@ -53,6 +52,16 @@ impl RuleList {
         Some(RuleList(text.into()))
     }
 
+    /// The list whose [text](RuleList::as_text) this is.
+    pub fn from_text(text: &str) -> RuleList {
+        RuleList(text.into())
+    }
+
+    /// The text in which it is stored.
+    pub fn as_text(&self) -> &str {
+        &self.0
+    }
+
     /// Whether the first rule that matches allows the topic; `None` if none matches.
     fn allows(&self, topic: &str) -> Option<bool> {
         let mut rules = self.0.split(SEPARATOR).filter_map(|rule| rule.split_at_checked(1));
@@ -67,46 +76,11 @@ impl ReadRules {
         let verdicts = [self.of_acl.allows(topic), self.of_login.allows(topic)];
         verdicts.contains(&Some(true)) && !verdicts.contains(&Some(false))
     }
-
-    /// The exported commands have no room for rules, so they travel as subscriptions that no client can make. `None` removes them.
-    pub fn to_subscriptions(rules: Option<&ReadRules>) -> Vec<Subscription> {
-        let lists = rules.map_or(vec![""], |rules| vec![&rules.of_acl.0, &rules.of_login.0]);
-        let carrier = |list| Subscription {
-            filter: format!("{SEPARATOR}{list}").into(),
-            options: SubscriptionOptions::default(),
-        };
-        lists.into_iter().map(carrier).collect()
-    }
-
-    /// Whether these are the result of [`ReadRules::to_subscriptions`].
-    pub fn are_in(subscriptions: &[Subscription]) -> bool {
-        subscriptions.first().is_some_and(|first| first.filter.starts_with(SEPARATOR))
-    }
-
-    /// The reverse of [`ReadRules::to_subscriptions`].
-    pub fn from_subscriptions(subscriptions: &[Subscription]) -> Option<ReadRules> {
-        let list = |index: usize| Some(RuleList(subscriptions.get(index)?.filter.strip_prefix(SEPARATOR)?.into()));
-        Some(ReadRules { of_acl: list(0)?, of_login: list(1)? })
-    }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    fn list(rules: &[(bool, &str)]) -> RuleList {
-        RuleList::of(rules.iter().copied()).unwrap()
-    }
-
-    #[test]
-    fn rules_survive_the_way_as_subscriptions() {
-        let rules = ReadRules { of_acl: list(&[(false, "a/b"), (true, "a/#")]), of_login: list(&[]) };
-        for rules in [Some(rules), None] {
-            let subscriptions = ReadRules::to_subscriptions(rules.as_ref());
-            assert!(ReadRules::are_in(&subscriptions));
-            assert_eq!(ReadRules::from_subscriptions(&subscriptions), rules);
-        }
-    }
 
     #[test]
     fn a_list_is_bounded() {

@@ -4,12 +4,9 @@ use std::io;
 use std::rc::Rc;
 
 use bytes::Bytes;
-use mqtt_model::cluster_version::ClusterVersion;
-use mqtt_model::encoding::encoded;
 use mqtt_model::faults::{self, Bug};
 use mqtt_model::identity::{ClientId, Incarnation, NodeIncarnation};
 use mqtt_model::queue_segment::{Segment, SegmentRead};
-use mqtt_model::read_rules::ReadRules;
 use mqtt_model::state_machine::{Image, StateMachine};
 
 use crate::command::*;
@@ -20,24 +17,21 @@ use crate::publish::Publisher;
 use crate::session::connections::{held, opened};
 use crate::session::subscriptions::{QUOTA_EXCEEDED, Request, SESSION_WORK, SUCCESS, filter_work};
 use crate::snapshot::{self, Draft};
-use crate::space::holders::AddedCommand;
 use crate::state_machine::Shard;
 use crate::steps::Rest;
 use crate::streams::Expected;
+use crate::wire::{decode_entry, repeated_read_rules_outcome};
 
 impl StateMachine for Shard {
     type Effect = Effect;
     type Draft = Draft;
 
     fn apply(&mut self, index: u64, entry: &[u8], effects: &mut Vec<Effect>) -> io::Result<()> {
-        let (entry, version, added) = decode_entry(entry).map_err(|error| {
+        let (entry, unnumbered) = decode_entry(entry).map_err(|error| {
             io::Error::new(io::ErrorKind::InvalidData, format!("entry {index} of the shard's log: {error}"))
         })?;
         self.begin_entry(entry);
-        if let Some(version) = version {
-            self.set_version(version);
-        }
-        added.into_iter().for_each(|command| self.added_command(command));
+        unnumbered.into_iter().for_each(|command| self.unnumbered(command));
         self.apply_some(effects);
         Ok(())
     }
@@ -153,6 +147,18 @@ impl Shard {
         }
     }
 
+    /// Applies a command that needs no origin.
+    fn unnumbered(&mut self, command: Command) {
+        match command {
+            Command::SetVersion(version) => self.set_version(version),
+            _ if !self.version.has_holder_rule() => {}
+            Command::SetHolderLimits(scope, limits) => self.set_holder_limits(scope, *limits),
+            Command::DropOfflineStates { bytes } => self.begin_dropping_offline_states(bytes),
+            Command::SetAclRules { client_id, epoch, rules } => self.set_acl_rules(&client_id, epoch, rules),
+            _ => debug_assert!(false, "{command:?} needs an origin"),
+        }
+    }
+
     fn numbered(&mut self, Numbered { origin, seq, command }: Numbered, effects: &mut Vec<Effect>) {
         let outcome = match self.streams.expected(origin) {
             Expected::Nothing => Some(Outcome::Refused(Refusal::Unavailable)),
@@ -215,9 +221,7 @@ impl Shard {
             Command::Open(open) => return self.open(origin, seq, open, None, effects),
             Command::Close(close) => self.close(close, Reason::ConnectionLost, effects),
             Command::Presence(command) => return self.presence_command((origin, seq), *command, effects),
-            Command::Subscribe { client_id, epoch, subscriptions } if ReadRules::are_in(&subscriptions) => {
-                self.set_read_rules(&client_id, epoch, ReadRules::from_subscriptions(&subscriptions))
-            }
+            Command::SetReadRules { client_id, epoch, rules } => self.set_read_rules(&client_id, epoch, rules),
             Command::Subscribe { client_id, epoch, subscriptions } => {
                 let request = Request { origin, seq, client_id, epoch, codes: Vec::with_capacity(subscriptions.len()) };
                 return self.subscribe(request, subscriptions.into_iter(), effects);
@@ -317,8 +321,11 @@ impl Shard {
                 self.begin_anew(recoveries);
                 Outcome::Done
             }
-            Command::SetVersion(version) => {
-                self.set_version(version);
+            Command::SetVersion(_)
+            | Command::SetHolderLimits(..)
+            | Command::DropOfflineStates { .. }
+            | Command::SetAclRules { .. } => {
+                self.unnumbered(command);
                 Outcome::Done
             }
             Command::EndLoans { done, returned } => {
@@ -384,6 +391,9 @@ impl Shard {
                 let granted = subscriptions.iter().map(|asked| session.durable.subscriptions.get(&asked.filter));
                 Outcome::Codes(granted.map(|known| known.map_or(QUOTA_EXCEEDED, |options| options.qos as u8)).collect())
             }
+            Command::SetReadRules { client_id, epoch, rules } => {
+                in_epoch(client_id, epoch).map_or(Outcome::Stale, |_| repeated_read_rules_outcome(rules.as_ref()))
+            }
             Command::Unsubscribe { filters, .. } => Outcome::Codes(vec![SUCCESS; filters.len()]),
             command if is_publish(command) && self.streams.may_have_refused(origin, seq) => {
                 Outcome::Refused(Refusal::Quota)
@@ -443,27 +453,6 @@ impl Shard {
             || self.retained.remove_expired(self.now_ms))
         .then_some(1)
     }
-}
-
-/// The bytes of an entry for the log of `shard`. [`Command::SetVersion`] can name no version after 5, so a later cluster version follows
-/// each entry until the shard has it, and holds from the beginning of that entry. The `added` commands follow that version.
-pub fn encode_entry(shard: &Shard, entry: &Entry, cluster_version: ClusterVersion, added: &[AddedCommand]) -> Bytes {
-    let version = cluster_version.max(shard.version);
-    match added {
-        _ if !shard.version.has_space_rule() => encoded(entry),
-        [_, ..] if version.has_holder_rule() => encoded(&(entry, version, added)),
-        _ if version > shard.version => encoded(&(entry, version)),
-        _ => encoded(entry),
-    }
-}
-
-fn decode_entry(bytes: &[u8]) -> postcard::Result<(Entry, Option<ClusterVersion>, Vec<AddedCommand>)> {
-    let (entry, rest) = postcard::take_from_bytes(bytes)?;
-    if rest.is_empty() {
-        return Ok((entry, None, Vec::new()));
-    }
-    let (version, rest) = postcard::take_from_bytes(rest)?;
-    Ok((entry, Some(version), if rest.is_empty() { Vec::new() } else { postcard::from_bytes(rest)? }))
 }
 
 /// The size of the message that a command stores itself. The copies of an exchange or a will make room one by one.

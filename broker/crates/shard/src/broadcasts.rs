@@ -118,6 +118,7 @@ impl Shard {
             _ if let Some(open) = command.as_open() => self.catch_up(&open.client_id, effects),
             Command::Subscribe { client_id, .. }
             | Command::Unsubscribe { client_id, .. }
+            | Command::SetReadRules { client_id, .. }
             | Command::Enqueue { client_id, .. }
             | Command::EnqueueAgain { client_id, .. }
             | Command::DropQueued { client_id, .. } => self.catch_up(client_id, effects),

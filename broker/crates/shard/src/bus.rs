@@ -8,6 +8,7 @@ use std::sync::Arc;
 use mqtt_model::cluster_version::ClusterVersion;
 use mqtt_model::identity::{ClientId, ConnectionId, NodeId, Principal, ShardId};
 use mqtt_model::message::{Message, QoS, Subscription};
+use mqtt_model::read_rules::ReadRules;
 use mqtt_model::shared_subscription::MessageLease;
 use smallvec::SmallVec;
 
@@ -190,6 +191,8 @@ pub enum ToCluster {
         epoch: u64,
         subscriptions: Vec<Subscription>,
     },
+    /// Which messages the shard keeps out of the queue of a persistent session; `None` for none. Not answered.
+    SetReadRules { connection: ConnectionId, client_id: ClientId, epoch: u64, rules: Option<ReadRules> },
     /// UNSUBSCRIBE of a persistent session. Answered by [`ToWorker::Subscribed`].
     Unsubscribe {
         connection: ConnectionId,

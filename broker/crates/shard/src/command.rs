@@ -9,6 +9,7 @@ use std::sync::Arc;
 use mqtt_model::cluster_version::ClusterVersion;
 use mqtt_model::identity::{ClientId, ConnectionId, NodeIncarnation, Principal, ShardId};
 use mqtt_model::message::{EncodedMessage, Message, QoS, Subscription};
+use mqtt_model::read_rules::{ReadRules, RuleList};
 use serde::{Deserialize, Serialize};
 
 use crate::backup::{RestoreBatch, Restored};
@@ -18,6 +19,7 @@ use crate::presence::PresenceCommand;
 use crate::queue::removal::Removal;
 use crate::queue_policy::QueuePolicy;
 use crate::space::SpaceCommand;
+use crate::space::holders::{HolderLimits, Scope};
 
 /// One entry of a shard's log: a batch of commands.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
@@ -43,8 +45,9 @@ pub struct Numbered {
     pub command: Command,
 }
 
-/// A node's command to a shard.
+/// A node's command to a shard. Logs and frames hold the index of a variant, so new ones go to the end.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[serde(remote = "Self")]
 pub enum Command {
     /// A CONNECT: takes the client id, if necessary from another connection.
     Open(Open),
@@ -243,6 +246,31 @@ pub enum Command {
     /// A command for the presence of clients. From version 5 on.
     #[doc(hidden)]
     Presence(Box<PresenceCommand>),
+    /// Sets the rules that keep unreadable messages out of the queue of a session, until its next CONNECT. From version 6 on.
+    SetReadRules {
+        /// The session.
+        client_id: ClientId,
+        /// The epoch from [`Outcome::Opened`].
+        epoch: u64,
+        /// `None` removes them.
+        rules: Option<ReadRules>,
+    },
+    /// Sets the limits for new messages. Stored ones stay. [Unnumbered](Command::is_unnumbered), from version 6 on.
+    SetHolderLimits(Scope, Box<HolderLimits>),
+    /// Drops the presence states of offline clients, first those that would expire first. Unnumbered, from version 6 on.
+    DropOfflineStates {
+        /// The size of those that are kept.
+        bytes: u64,
+    },
+    /// Replaces the read rules that a session has from the access control list. Unnumbered, from version 6 on.
+    SetAclRules {
+        /// The session.
+        client_id: ClientId,
+        /// The epoch of its last connection.
+        epoch: u64,
+        /// `None` removes all its read rules.
+        rules: Option<RuleList>,
+    },
 }
 
 impl Command {

@@ -38,11 +38,11 @@ mod state_machine;
 mod steps;
 mod streams;
 pub mod window;
+pub mod wire;
 
 #[cfg(test)]
 mod tests;
 
-pub use apply::encode_entry;
 pub use broadcasts::{is_broadcast, pending_broadcasts};
 pub use command::{
     Ack, ClientEpoch, Close, CloseCause, Command, Delivery, Destination, Effect, Entry, Evicted, Fanout, Holder,

@@ -15,8 +15,7 @@ mod finished;
 mod group;
 mod legacy;
 mod members;
-#[doc(hidden)]
-pub mod message_status;
+mod message_status;
 mod metadata;
 mod offsets;
 #[doc(hidden)]
@@ -60,9 +59,9 @@ pub use command::{Change, MemberCommand, Membership, QueueCommand, Start, Verdic
 pub use declaration::{Declaration, GroupDeclaration, Order, is_for_bridge};
 #[doc(hidden)]
 pub use metadata::Origin;
+pub(crate) use metadata::{append_reason, reason_in};
 pub use queries::PageRead;
 pub(crate) use rejections::RejectionsRecord;
-pub use rejections::{defer_rejection, reject_by_hand};
 pub use status::{GroupStatus, MessagePage, PartitionStatus, Query, QueryAnswer, QueuedMessage};
 
 /// The partitions of a shard, and the members of their groups.

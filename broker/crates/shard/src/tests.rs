@@ -171,7 +171,7 @@ impl Given {
 /// Brings a shard from cluster version 5 to the newest.
 fn upgrade(shard: &mut Shard) {
     let entry = Entry { now_ms: 0, commands: Vec::new() };
-    let entry = crate::encode_entry(shard, &entry, mqtt_model::cluster_version::ClusterVersion::NEWEST, &[]);
+    let entry = wire::encode_entry(shard, &entry, mqtt_model::cluster_version::ClusterVersion::NEWEST, Vec::new());
     shard.apply(1, &entry, &mut Vec::new()).unwrap();
     while shard.is_applying() {
         shard.go_on(&mut Vec::new());

@@ -8,7 +8,7 @@ use mqtt_admin_api::message_queues::MessageQueue;
 use mqtt_cluster::node::api::{ClusterRequest, QueueError, QueueRequest};
 use mqtt_model::cluster_version::ClusterVersion;
 use mqtt_shard::message_queue::{
-    Catalog, Change, DeclaredQueue, MessagePage, PartitionId, PartitionStatus, Query, QueryAnswer, message_status,
+    Catalog, Change, DeclaredQueue, MessagePage, PartitionId, PartitionStatus, Query, QueryAnswer,
 };
 use mqtt_shard::space::QueueName;
 use mqtt_shard::{Outcome, Refusal};
@@ -117,7 +117,7 @@ impl<'s> Access<'s> {
         partition: PartitionId,
         offset: u64,
     ) -> Result<PartitionStatus, Unanswered> {
-        self.ask_status(partition, message_status::query(offset)).await
+        self.ask_status(partition, Query::MessageStatus { offset }).await
     }
 
     async fn ask_status(&self, partition: PartitionId, query: Query) -> Result<PartitionStatus, Unanswered> {

@@ -12,8 +12,7 @@ use mqtt_admin_api::bridges::State as BridgeState;
 use mqtt_admin_api::message_queues::{MessageQueue, OfGroup, Purged, Redriven, Reject, Seek, Until};
 use mqtt_model::cluster_version::ClusterVersion;
 use mqtt_shard::message_queue::{
-    Change, DeclaredQueue, MessageId, PartitionId, PartitionStatus, Query as PartitionQuery, Start, defer_rejection,
-    reject_by_hand,
+    Change, DeclaredQueue, MessageId, PartitionId, PartitionStatus, Query as PartitionQuery, Start,
 };
 use tokio::time::sleep;
 
@@ -102,8 +101,9 @@ pub(crate) async fn reject(
     }
     let place = find(&access, queue, id, Some(&group)).await?.id;
     let partition = PartitionId { queue: queue.id, index: place.partition };
-    let rejection = if has_running_bridge(&shared, &name, &group).await? { defer_rejection } else { reject_by_hand };
-    if access.change(partition, rejection(&group, place.offset)).await? == 0 {
+    let is_deferred = has_running_bridge(&shared, &name, &group).await?;
+    if access.change(partition, Change::Reject { group: group.clone(), offset: place.offset, is_deferred }).await? == 0
+    {
         let what =
             format!("message {id} is finished or rejected, or the members of group {group} have not come to it yet");
         return Err(Failure(StatusCode::CONFLICT, what));

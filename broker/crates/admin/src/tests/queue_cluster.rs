@@ -134,6 +134,7 @@ impl Queues {
                 let page = self.partitions[&id].page(from, group.as_deref(), (count as usize).min(1 + self.reads % 3));
                 answer.send(QueryAnswer::Page(page)).unwrap();
             }
+            QueueRequest::Query(_, Query::MessageStatus { .. }, answer) => answer.send(QueryAnswer::NotFound).unwrap(),
             QueueRequest::Change(id, change, answer) => {
                 let status = &mut self.partitions.get_mut(&id).unwrap().status;
                 let count = match change {

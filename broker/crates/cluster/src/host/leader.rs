@@ -28,12 +28,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::rc::{Rc, Weak};
 use std::sync::Arc;
 
-use mqtt_model::cluster_version::ClusterVersion;
 use mqtt_model::faults::{self, Bug};
 use mqtt_model::identity::{NodeId, NodeIncarnation, ShardId};
 use mqtt_replication::{Group, Position};
 use mqtt_runtime::latency::Latencies;
 use mqtt_shard::limits::UNFINISHED_PAGE_ITEMS;
+use mqtt_shard::wire::{encode_entry, numbered_version};
 use mqtt_shard::{ClientEpoch, Command, Effect, Entry, Outcome, Refusal, SessionPlace, Shard};
 use tokio::time::Instant;
 
@@ -260,9 +260,9 @@ impl Leader {
 
     fn propose(&mut self, entry: &Entry) {
         let (io, shared, me, group) = (self.io.clone(), self.shared.clone(), self.me.clone(), self.group.clone());
-        let (version, mut added) = (io.deps.directory.cluster_version(), self.space.take_added_commands());
-        added.append(&mut self.take_rule_corrections());
-        let bytes = self.read(|state| mqtt_shard::encode_entry(state, entry, version, &added));
+        let (version, mut unnumbered) = (io.deps.directory.cluster_version(), self.space.take_unnumbered());
+        unnumbered.append(&mut self.take_rule_corrections());
+        let bytes = self.read(|state| encode_entry(state, entry, version, unnumbered));
         let (shard, commands) = (self.shard, entry.commands.len());
         self.io.deps.tasks.spawn(async move {
             let (begun, entry_bytes) = (Instant::now(), bytes.len());
@@ -446,9 +446,7 @@ impl Leader {
 
     /// Proposes the cluster version, if the shard has an older one.
     fn propose_version(&self) {
-        // Release 0.5 reads no later version in this command: `encode_entry` writes those.
-        let newest = ClusterVersion::first_with(ClusterVersion::has_space_rule);
-        let version = self.io.deps.directory.cluster_version().min(newest);
+        let version = numbered_version(self.io.deps.directory.cluster_version());
         if self.read(Shard::version) < version {
             self.submit(Command::SetVersion(version));
         }

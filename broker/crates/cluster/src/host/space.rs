@@ -9,6 +9,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use mqtt_model::faults::{self, Bug};
 use mqtt_model::identity::{NodeId, ShardId};
+use mqtt_shard::Command;
 use mqtt_shard::space::holders::{HolderUsage, Scope, holder_usage};
 use mqtt_shard::space::quota::QuotaUsage;
 use mqtt_shard::space::{Outlook, SessionSizes, Usage};
@@ -16,7 +17,7 @@ use mqtt_storage::{Fill, QueueRoom, queue_room_beside};
 use serde::{Deserialize, Serialize};
 
 use self::quotas::{QuotaPlans, QuotaReport};
-use self::rule::{Contents, DropFloor, Order, Plan, Rule, ScopeKind};
+use self::rule::{Contents, DropFloor, Plan, Rule, ScopeKind};
 pub(super) use self::shard_limits::ShardLimits;
 use crate::host::frames::ShardFrame;
 use crate::host::io::Io;
@@ -90,7 +91,7 @@ pub(super) enum ScopeReport {
 pub(super) struct Instructions<'p> {
     /// `None` while they would be too high, for want of reports.
     pub limits: Option<ShardLimits>,
-    pub orders: &'p [Order],
+    pub orders: &'p [Command],
     /// By how much the shard may change before it needs a report.
     pub unreported_bytes_max: u64,
 }
@@ -356,7 +357,7 @@ impl Stores {
     }
 
     /// What a shard has to do for its stores.
-    fn orders(&self, shard: ShardId) -> &[Order] {
+    fn orders(&self, shard: ShardId) -> &[Command] {
         let ordering = self.plans_for(shard).filter_map(|plan| Some((plan.headroom, plan.orders.get(&shard)?)));
         ordering.min_by_key(|(headroom, _)| *headroom).map_or(&[], |(_, orders)| orders)
     }

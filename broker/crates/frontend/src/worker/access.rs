@@ -4,7 +4,6 @@ use mqtt_auth::{Client, Grant, PARTLY_READABLE, Policy, is_reserved, read_rules}
 use mqtt_model::identity::ClientId;
 use mqtt_model::message::Subscription;
 use mqtt_model::protocol::{ReasonCode, parse_filter};
-use mqtt_model::read_rules::ReadRules;
 use mqtt_pages::{BRIDGE_ID_PREFIX, Partition};
 use mqtt_shard::bus::ToCluster;
 
@@ -63,8 +62,7 @@ impl Core {
         let (client_id, epoch) = (session.params.client_id.clone(), session.params.epoch);
         let rules =
             connection.extras.read_rules.as_ref().and_then(|acl| read_rules(acl, connection.client_with(&client_id)));
-        let subscriptions = ReadRules::to_subscriptions(rules.as_ref());
-        self.tell(ToCluster::Subscribe { connection: self.id_of(key), token: 0, client_id, epoch, subscriptions });
+        self.tell(ToCluster::SetReadRules { connection: self.id_of(key), client_id, epoch, rules });
     }
 
     /// Counts and logs a refused subscription.

@@ -1,5 +1,6 @@
 //! The logical content of a shard. No record names a shard, a node or a segment, so they fit a cluster of any shape.
 
+use std::fmt;
 use std::sync::Arc;
 
 use mqtt_model::identity::ClientId;
@@ -7,11 +8,12 @@ use mqtt_model::message::{Message, QoS, Subscription};
 use serde::{Deserialize, Serialize};
 
 use crate::command::Owner;
+use crate::message_queue::Origin;
 use crate::message_queue::pages::Progress;
 use crate::presence::Event;
 
 /// One item of a backup. A session comes before its subscriptions and messages, and a partition before its messages. Logs hold these
-/// types, so they never change.
+/// types, so their bytes never change, and new variants go to the end.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub enum Record {
     /// A persistent session.
@@ -139,7 +141,8 @@ pub struct ProgressRecord {
 }
 
 /// The next message of a partition. Groups that it does not name have yet to read it.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[derive(Clone, Default, PartialEq, Serialize, Deserialize)]
+#[serde(remote = "Self")]
 pub struct StoredRecord {
     /// Name of the queue.
     pub queue: Arc<str>,
@@ -155,6 +158,33 @@ pub struct StoredRecord {
     pub finished_by: Vec<Arc<str>>,
     /// The groups that have read and not finished it, each with its failed deliveries.
     pub begun_by: Vec<(Arc<str>, u16)>,
+    /// The groups that remember it as a dead letter. [`wire`](crate::wire) writes this field and the next ones.
+    #[serde(skip)]
+    pub rejected_by: Vec<Arc<str>>,
+    /// Its offset, if its partition has gaps.
+    #[serde(skip)]
+    pub offset: Option<u64>,
+    /// Its origin, if it has moved.
+    #[serde(skip)]
+    pub origin: Option<Origin>,
+    /// The reason for which a reader has rejected it, if it is such a dead letter.
+    #[serde(skip)]
+    pub reason: Option<String>,
+}
+
+/// Leaves out the last four fields unless one is set. The golden files hold this text.
+impl fmt::Debug for StoredRecord {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let mut text = f.debug_struct("StoredRecord");
+        text.field("queue", &self.queue).field("index", &self.index).field("message", &self.message);
+        text.field("stored_at_ms", &self.stored_at_ms).field("failed_in", &self.failed_in);
+        text.field("finished_by", &self.finished_by).field("begun_by", &self.begun_by);
+        if !self.rejected_by.is_empty() || self.offset.is_some() || self.origin.is_some() || self.reason.is_some() {
+            text.field("rejected_by", &self.rejected_by).field("offset", &self.offset);
+            text.field("origin", &self.origin).field("reason", &self.reason);
+        }
+        text.finish()
+    }
 }
 
 impl Record {
@@ -162,10 +192,10 @@ impl Record {
     pub fn size(&self) -> usize {
         match self {
             Record::Queued(QueuedRecord { message, .. })
-            | Record::Stored(StoredRecord { message, .. })
             | Record::Broadcast(BroadcastRecord { message, .. })
             | Record::Unassigned { message, .. }
             | Record::Retained(message) => message.size(),
+            Record::Stored(stored) => stored.wire_message().size(),
             Record::Session(session) => session.client_id.len(),
             Record::Subscription { client_id, subscription, .. } => client_id.len() + subscription.filter.len(),
             Record::Partition(partition) => partition.filters.iter().map(|filter| filter.len()).sum(),

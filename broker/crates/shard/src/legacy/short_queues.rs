@@ -14,7 +14,8 @@ impl QueuePolicy {
     ///
     /// # Errors
     /// The first value that needs a later version.
-    pub fn for_version(mut self, version: ClusterVersion) -> Result<QueuePolicy, PolicyError> {
+    pub fn for_version(mut self, version: impl Into<ClusterVersion>) -> Result<QueuePolicy, PolicyError> {
+        let version = version.into();
         if version.has_long_queues() {
             return Ok(self);
         }

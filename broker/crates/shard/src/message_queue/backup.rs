@@ -7,39 +7,11 @@ use mqtt_model::cluster_version::ClusterVersion;
 use super::MessageQueues;
 use super::address::PartitionAddress;
 use super::catalog::Catalog;
-use super::metadata::{Origin, append_reason, reason_in};
+use super::metadata::{Origin, reason_in};
 use super::partition::Partition;
-use super::rejections::marked;
 use crate::backlog::run::Item;
 use crate::backup::{PartitionRecord, Piece, Record, StoredRecord};
 use crate::limits::PAST_HISTORIES_MAX;
-
-/// The record cannot gain fields, so from cluster version 5 on the recipient of its message has these three.
-#[doc(hidden)]
-impl StoredRecord {
-    /// Its offset, if its partition has gaps.
-    pub fn offset(&self) -> Option<u64> {
-        self.message.recipient.as_deref()?.split('\0').next()?.parse().ok()
-    }
-
-    /// Its origin, if it has moved.
-    pub fn origin(&self) -> Option<Origin> {
-        Origin::parse(self.message.recipient.as_deref()?)
-    }
-
-    /// The reason for which a reader has rejected it, if it is such a dead letter.
-    pub fn reason(&self) -> Option<&str> {
-        reason_in(self.message.recipient.as_deref()?)
-    }
-
-    pub fn with_identity(mut self, offset: Option<u64>, origin: Option<Origin>, reason: Option<&str>) -> StoredRecord {
-        if offset.is_some() || origin.is_some() || reason.is_some() {
-            let offset = offset.map(|offset| offset.to_string()).unwrap_or_default();
-            self.message = self.message.with_recipient(Origin::append(origin, append_reason(reason, offset.into())));
-        }
-        self
-    }
-}
 
 impl Partition {
     fn record(&self, version: ClusterVersion) -> Record {
@@ -67,8 +39,7 @@ impl Partition {
             }
         }
         let rejecting = self.groups.iter().filter(|(_, group)| group.rejected.contains(item.offset));
-        finished_by.extend(rejecting.map(|(name, _)| marked(name)));
-        let record = StoredRecord {
+        Record::Stored(StoredRecord {
             queue: self.queue.declaration.name.clone(),
             index: self.id.index,
             message,
@@ -76,12 +47,11 @@ impl Partition {
             failed_in: failed_in.map(|(queue, group)| (queue.into(), group.into())),
             finished_by,
             begun_by,
-        };
-        Record::Stored(record.with_identity(
-            has_gaps.then_some(item.offset),
-            Origin::parse(&address),
-            reason_in(&address),
-        ))
+            rejected_by: rejecting.map(|(name, _)| name.clone()).collect(),
+            offset: has_gaps.then_some(item.offset),
+            origin: Origin::parse(&address),
+            reason: reason_in(&address).map(str::to_owned),
+        })
     }
 }
 

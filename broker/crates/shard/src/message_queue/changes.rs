@@ -1,11 +1,10 @@
-//! An administrator's changes of a partition: purge, seek and redrive.
+//! An administrator's changes of a partition: purge, seek, redrive and reject.
 
 use super::MessageQueues;
 use super::address::{PartitionAddress, PartitionId};
 use super::command::{Change, Start};
 use super::metadata::Origin;
 use super::partition::Partition;
-use super::rejections::unmarked;
 use crate::backlog::run::Item;
 use crate::command::{Effect, Outcome};
 use crate::limits;
@@ -22,10 +21,8 @@ impl Shard {
         change: Change,
         effects: &mut Vec<Effect>,
     ) -> Option<Outcome> {
-        if let Change::Seek(name, Start::Offset(offset)) = &change
-            && let Some(name) = unmarked(name)
-        {
-            let outcome = self.reject(id, name, *offset, effects);
+        if let Change::Reject { group, offset, is_deferred } = &change {
+            let outcome = self.reject(id, group, *offset, *is_deferred, effects);
             if outcome.is_none() {
                 self.defer(Rest::Change(requester, id, change));
             }
@@ -37,7 +34,7 @@ impl Shard {
         let needed = match change {
             Change::Seek(_, start @ Start::Time(_)) => Some(start),
             Change::Redrive(_) => Some(Start::Offset(first)),
-            Change::Seek(..) | Change::Purge(_) => None,
+            Change::Seek(..) | Change::Purge(_) | Change::Reject { .. } => None,
         };
         let read = |start| self.segment_io.read(partition.log.part_from(start), totals.segments());
         let Some(items) = needed.map_or(Some(Vec::new()), read) else {
@@ -61,6 +58,7 @@ impl Shard {
             }
             Change::Purge(Some(name)) => (name, Start::Offset(end)),
             Change::Seek(name, start) => (name, start),
+            Change::Reject { .. } => unreachable!("a rejection has returned above"),
         };
         let Some(group) = partition.groups.get(&name) else { return Some(Outcome::NotFound) };
         let offset = match start {

@@ -88,6 +88,7 @@ pub enum Verdict {
 
 /// An administrator's change of a partition.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[serde(remote = "Self")]
 pub enum Change {
     /// Removes the backlog of one group, or else all messages.
     Purge(Option<Arc<str>>),
@@ -96,6 +97,16 @@ pub enum Change {
     /// Moves some of the oldest dead letters below this offset back to the groups where they have failed. To be repeated until
     /// [`PartitionStatus::first`](super::PartitionStatus::first) has reached the offset; it moves none while the outboxes are full.
     Redrive(u64),
+    /// Makes a dead letter of a message. Answered with 1, or with 0 if the message is finished, or waits for a group of members that has
+    /// not read it. From cluster version 6 on.
+    Reject {
+        /// The group that gives the message up.
+        group: Arc<str>,
+        /// The offset of the message.
+        offset: u64,
+        /// The bridge of the group is running, so the rejection waits until that opens the group again.
+        is_deferred: bool,
+    },
 }
 
 /// A position in a partition. One before the oldest message means that message, and one after the newest means the end.

@@ -34,7 +34,7 @@ impl Origin {
     }
 
     /// An address, followed by the origin if there is one.
-    pub(super) fn append(origin: Option<Origin>, address: Arc<str>) -> Arc<str> {
+    pub(crate) fn append(origin: Option<Origin>, address: Arc<str>) -> Arc<str> {
         match origin {
             Some(Origin { id, stored_at_ms }) => format!("{address}{SEPARATOR}{id}/{stored_at_ms}").into(),
             None => address,
@@ -48,12 +48,12 @@ impl Origin {
 }
 
 /// An address, followed by the reason if there is one.
-pub(super) fn append_reason(reason: Option<&str>, address: Arc<str>) -> Arc<str> {
+pub(crate) fn append_reason(reason: Option<&str>, address: Arc<str>) -> Arc<str> {
     reason.map_or(address.clone(), |reason| format!("{address}{REASON_SEPARATOR}{reason}").into())
 }
 
 /// The reason in a recipient, if it has one.
-pub(super) fn reason_in(recipient: &str) -> Option<&str> {
+pub(crate) fn reason_in(recipient: &str) -> Option<&str> {
     recipient.split_once(REASON_SEPARATOR)?.1.split('\0').next()
 }
 

@@ -13,7 +13,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use mqtt_model::identity::ShardId;
-use mqtt_pages::{Rejection, Resume};
+use mqtt_pages::Rejection;
 use serde::{Deserialize, Serialize};
 
 pub(crate) use self::commit::Committing;
@@ -41,7 +41,7 @@ pub struct Reader {
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub enum ReaderCommand {
     /// Makes it the only reader of its group. Answered with [`Outcome::Reading`].
-    Open(Option<Resume>),
+    Open(Terms),
     /// Moves the group past some pages, and makes dead letters of their rejected messages. Answered with `Done`, or with `Refused` if
     /// the outboxes have no room for dead letters now.
     Commit(Span, Vec<Rejection>),

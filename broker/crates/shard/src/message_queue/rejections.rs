@@ -7,13 +7,12 @@
 //! again, and is void if the target has the message by then.
 
 use std::collections::BTreeSet;
-use std::sync::Arc;
 
 use mqtt_pages::Resume;
 
 use super::MessageQueues;
 use super::address::{MessageId, PartitionId};
-use super::command::{Change, Start};
+use super::command::Start;
 use super::group::Group;
 use super::metadata::Origin;
 use super::offsets::Offsets;
@@ -21,33 +20,10 @@ use crate::command::{Effect, Outcome, Refusal};
 use crate::limits;
 use crate::state_machine::Shard;
 
-/// No name of a group has a slash. Exported types have no room for rejections, so a name with this ending stands for them.
-const MARK: &str = "/rejected";
-const DEFERRED_MARK: &str = "/deferred";
 const REASON: &str = "rejected by an administrator";
 
 /// The rejections of all groups and the deferred ones, in the order of the partitions and of the names.
 pub(crate) type RejectionsRecord = Vec<(Offsets, BTreeSet<u64>)>;
-
-/// The change that makes a dead letter of the message at an offset. It is answered with 1, or with 0 if the message is finished, or
-/// waits for a group of members that has not read it.
-pub fn reject_by_hand(group: &str, offset: u64) -> Change {
-    Change::Seek(marked(group), Start::Offset(offset))
-}
-
-/// The same for a group whose bridge is running.
-pub fn defer_rejection(group: &str, offset: u64) -> Change {
-    Change::Seek(marked(&format!("{group}{DEFERRED_MARK}")), Start::Offset(offset))
-}
-
-pub(super) fn marked(group: &str) -> Arc<str> {
-    format!("{group}{MARK}").into()
-}
-
-/// The group for whose rejections a name stands.
-pub(super) fn unmarked(name: &str) -> Option<&str> {
-    name.strip_suffix(MARK)
-}
 
 impl MessageQueues {
     pub(crate) fn rejections_record(&self) -> RejectionsRecord {
@@ -80,18 +56,18 @@ impl Shard {
         self.traffic.bytes() < limits::SHARD_OUTBOX_BYTES_MAX / 2 && !self.is_dead_letter_queue_full(id, group)
     }
 
-    /// Applies [`reject_by_hand`] or [`defer_rejection`]. `None`: the replica has to supply a run first.
+    /// Applies [`Change::Reject`](super::Change::Reject). `None`: the replica has to supply a run first.
     pub(super) fn reject(
         &mut self,
         id: PartitionId,
         name: &str,
         offset: u64,
+        is_deferred: bool,
         effects: &mut Vec<Effect>,
     ) -> Option<Outcome> {
         if !self.version.has_rejection_marks() {
             return Some(Outcome::Refused(Refusal::Unavailable));
         }
-        let (name, is_deferred) = name.strip_suffix(DEFERRED_MARK).map_or((name, false), |name| (name, true));
         if !self.has_room_for_dead_letters(id, name) {
             return Some(Outcome::Refused(Refusal::Quota));
         }

@@ -8,7 +8,6 @@ use super::dispatch::delivered_topic;
 use super::group::Job;
 use super::metadata::{Origin, append_reason};
 use super::parked::Deliveries;
-use super::rejections::unmarked;
 use crate::backlog::sealing::Sealing;
 use crate::backup::{PartitionRecord, StoredRecord};
 use crate::limits;
@@ -38,7 +37,7 @@ impl MessageQueues {
 impl Shard {
     pub(crate) fn restore_stored(&mut self, record: StoredRecord) {
         let restoring = &mut self.message_queues.restoring;
-        match self.version.has_backlog_gaps() && (record.offset().is_some() || !restoring.is_empty()) {
+        match self.version.has_backlog_gaps() && (record.offset.is_some() || !restoring.is_empty()) {
             true => restoring.push(record),
             false => _ = self.append_restored(record),
         }
@@ -62,7 +61,7 @@ impl Shard {
         let id = self.message_queues.id_of(&record.queue, record.index)?;
         let MessageQueues { partitions, totals, candidates, .. } = &mut self.message_queues;
         let partition = partitions.get_mut(&id)?;
-        let gap = Some(partition.log.end()..record.offset()?).filter(|gap| !gap.is_empty())?;
+        let gap = Some(partition.log.end()..record.offset?).filter(|gap| !gap.is_empty())?;
         if gap.end - gap.start <= FILLED_GAP_MAX {
             let at_ms = partition.log.next_time(record.stored_at_ms, self.now_ms);
             let filler = queued(Stored::new(&self.spill_buffer, &Message::default(), at_ms));
@@ -84,9 +83,10 @@ impl Shard {
 
     /// Appends a message, and moves on the groups that have read it.
     fn append_restored(&mut self, record: StoredRecord) -> Option<()> {
-        let (origin, version) = (record.origin(), self.version);
-        let reason = record.reason().filter(|_| version.has_pages()).map(str::to_owned);
-        let StoredRecord { queue, index, message, stored_at_ms, failed_in, finished_by, begun_by } = record;
+        let (origin, version) = (record.origin, self.version);
+        let reason = record.reason.filter(|_| version.has_pages());
+        let StoredRecord { queue, index, message, stored_at_ms, failed_in, finished_by, begun_by, rejected_by, .. } =
+            record;
         let id = self.message_queues.id_of(&queue, index)?;
         let MessageQueues { partitions, totals, candidates, .. } = &mut self.message_queues;
         let partition = partitions.get_mut(&id)?;
@@ -100,8 +100,7 @@ impl Shard {
         let message =
             message.with_recipient(Origin::append(origin.filter(|_| version.has_message_metadata()), address));
         let queued = queued(Stored::new(&self.spill_buffer, &message, at_ms));
-        for name in finished_by.iter().filter_map(|name| unmarked(name)).filter(|_| self.version.has_rejection_marks())
-        {
+        for name in rejected_by.iter().filter(|_| version.has_rejection_marks()) {
             partition.groups.get_mut(name).into_iter().for_each(|group| group.rejected.insert(offset, 0));
         }
         let (bytes, readers) = (queued.size(), finished_by.into_iter().map(|name| (name, None)));

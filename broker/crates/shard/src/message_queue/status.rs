@@ -11,6 +11,7 @@ use super::metadata::{Origin, reason_in};
 
 /// A question about a partition. The leader answers after a majority has confirmed its leadership.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[serde(remote = "Self")]
 pub enum Query {
     /// Asks for its status.
     Status,
@@ -22,6 +23,12 @@ pub enum Query {
         group: Option<Arc<str>>,
         /// Most messages.
         count: u32,
+    },
+    /// Asks for a status in which `waiting` and `in_flight` of each group count only one message. A leader of release 0.4 answers
+    /// [`QueryAnswer::NotFound`].
+    MessageStatus {
+        /// The offset of the message.
+        offset: u64,
     },
 }
 

@@ -8,9 +8,8 @@ use std::sync::Arc;
 use mqtt_model::identity::ClientId;
 use mqtt_model::read_rules::{ReadRuleSource, ReadRules, RuleList};
 
-use crate::command::Outcome;
+use crate::command::{Command, Outcome};
 use crate::queue::stored::Stored;
-use crate::space::holders::AddedCommand;
 use crate::state_machine::Shard;
 
 /// The rules by client id, as a snapshot has them.
@@ -65,14 +64,14 @@ pub fn outdated_read_rules(
     acl: Option<&dyn ReadRuleSource>,
     after: Option<&str>,
     count: usize,
-) -> (Vec<AddedCommand>, Option<ClientId>) {
+) -> (Vec<Command>, Option<ClientId>) {
     let from = after.map_or(Bound::Unbounded, Bound::Excluded);
     let batch = shard.read_rules.by_client.range::<str, _>((from, Bound::Unbounded)).take(count);
     let correction = |(client_id, stored): (&ClientId, &Arc<ReadRules>)| {
         let session = shard.sessions.get(client_id)?;
         let rules = acl.and_then(|acl| acl.read_rules(session.user().map(|user| &**user), client_id));
         let is_outdated = rules.as_ref() != Some(&stored.of_acl);
-        is_outdated.then(|| AddedCommand::SetAclRules { client_id: client_id.clone(), epoch: session.epoch, rules })
+        is_outdated.then(|| Command::SetAclRules { client_id: client_id.clone(), epoch: session.epoch, rules })
     };
     let last = batch.clone().nth(count - 1).map(|(client_id, _)| client_id.clone());
     (batch.filter_map(correction).collect(), last)

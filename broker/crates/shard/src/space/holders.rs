@@ -6,8 +6,6 @@ mod users;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use mqtt_model::identity::ClientId;
-use mqtt_model::read_rules::RuleList;
 use serde::{Deserialize, Serialize};
 
 pub use self::users::{UserBytes, UserSurvey};
@@ -70,28 +68,6 @@ pub struct HolderLimits {
     pub exhausted_queues: BTreeSet<QueueId>,
     /// The users whose sessions together have used up theirs.
     pub exhausted_users: BTreeSet<Arc<str>>,
-}
-
-/// A command of a shard's leader, for which [`Command`](crate::Command) has no room. It follows an entry of the log, and is applied
-/// before the commands in that. Each names the state that is to result, so it needs no number.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum AddedCommand {
-    /// Sets the limits for new messages. Stored ones stay.
-    SetHolderLimits(Scope, HolderLimits),
-    /// Drops the presence states of offline clients, first those that would expire first.
-    DropOfflineStates {
-        /// The size of those that are kept.
-        bytes: u64,
-    },
-    /// Replaces the read rules that a session has from the access control list.
-    SetAclRules {
-        /// The client id of the session.
-        client_id: ClientId,
-        /// The epoch of its last connection.
-        epoch: u64,
-        /// `None` removes all its read rules.
-        rules: Option<RuleList>,
-    },
 }
 
 /// The holder limits of the store and of each quota, as a snapshot has them.
@@ -159,16 +135,16 @@ impl HolderLimits {
 }
 
 impl Shard {
-    pub(crate) fn added_command(&mut self, command: AddedCommand) {
-        match command {
-            _ if !self.version.has_holder_rule() => {}
-            AddedCommand::SetHolderLimits(Scope::Store, limits) => self.space.holder_limits = Some(limits),
-            AddedCommand::SetHolderLimits(Scope::Quota(name), limits) => {
-                self.space.quotas.set_holder_limits(&name, limits)
-            }
-            AddedCommand::SetAclRules { client_id, epoch, rules } => self.set_acl_rules(&client_id, epoch, rules),
-            AddedCommand::DropOfflineStates { .. } if self.restore.is_open => {}
-            AddedCommand::DropOfflineStates { bytes } => self.defer(Rest::Reclaim(Reclaim::DropOfflineStates(bytes))),
+    pub(crate) fn set_holder_limits(&mut self, scope: Scope, limits: HolderLimits) {
+        match scope {
+            Scope::Store => self.space.holder_limits = Some(limits),
+            Scope::Quota(name) => self.space.quotas.set_holder_limits(&name, limits),
+        }
+    }
+
+    pub(crate) fn begin_dropping_offline_states(&mut self, kept_bytes: u64) {
+        if !self.restore.is_open {
+            self.defer(Rest::Reclaim(Reclaim::DropOfflineStates(kept_bytes)));
         }
     }
 

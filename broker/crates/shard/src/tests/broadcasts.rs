@@ -1,5 +1,7 @@
 //! A message for a whole fleet reaches its queues between other commands, and no client can tell.
 
+use mqtt_model::read_rules::{ReadRules, RuleList};
+
 use super::*;
 use crate::limits::{BROADCAST_BATCH, BROADCASTS_PENDING_MAX};
 
@@ -84,4 +86,19 @@ fn before_cluster_version_6_a_broadcast_ends_within_its_entry() {
     (0..DEVICES).for_each(|number| given.add_device(&device(number)));
     given.publish("all", "1");
     assert_eq!(given.shard.totals().queued_items, DEVICES);
+}
+
+#[test]
+fn read_rules_do_not_apply_to_an_earlier_broadcast_and_their_repetition_changes_nothing() {
+    let (mut given, last) = (Given::fleet(DEVICES), device(DEVICES - 1));
+    let (epoch, _) = given.open(NODE_A, durable(&last, 1));
+    let set = |epoch, rules| Command::SetReadRules { client_id: last.as_str().into(), epoch, rules };
+    let nothing = ReadRules { of_acl: RuleList::default(), of_login: RuleList::default() };
+    given.publish("all", "1");
+    assert_eq!(given.say(NODE_A, set(epoch, Some(nothing))), Outcome::Done);
+    let repeated = [epoch, epoch + 1].map(|epoch| given.say_numbered(NODE_A, 1, set(epoch, None)));
+    assert_eq!(repeated, [Some(Outcome::Codes(vec![0x97])), Some(Outcome::Stale)]);
+    given.publish("all", "2");
+    given.tick_through_broadcasts();
+    assert_eq!(given.joined_payloads(&last), "1");
 }

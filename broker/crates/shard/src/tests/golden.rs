@@ -12,7 +12,6 @@ fn golden_bytes_of_entries() {
 #[test]
 fn golden_bytes_of_version_6() {
     check_golden_bytes::<crate::broadcasts::Broadcasts<usize>>("shard-broadcasts");
-    check_golden_bytes::<crate::space::holders::AddedCommand>("shard-added-command");
     check_golden_bytes::<mqtt_model::read_rules::ReadRules>("shard-read-rules");
     let shard = super::Given::fleet(0).shard;
     assert_eq!(mqtt_model::state_machine::StateMachine::snapshot(&shard).to_bytes()[0], 11);

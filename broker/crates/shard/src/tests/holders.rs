@@ -7,7 +7,7 @@ use mqtt_model::read_rules::{ReadRules, RuleList};
 use super::replicas::{Replicas, numbered};
 use super::*;
 use crate::refusal_cause::{Refuser, describe};
-use crate::space::holders::{AddedCommand, HolderLimits, Scope, UserSurvey, holder_usage};
+use crate::space::holders::{HolderLimits, Scope, UserSurvey, holder_usage};
 use crate::space::{Limits, SessionSizes, SpaceCommand};
 
 const MIB: u64 = 1 << 20;
@@ -47,7 +47,7 @@ pub(super) fn short(bytes_max: u64) -> (Limits, HolderLimits) {
 pub(super) fn limit(replicas: &mut Replicas, (limits, holders): (Limits, HolderLimits)) {
     replicas.say(NODE_A, Command::SetVersion(ClusterVersion::V5));
     replicas.upgrade();
-    replicas.add(AddedCommand::SetHolderLimits(Scope::Store, holders));
+    replicas.add(Command::SetHolderLimits(Scope::Store, holders.into()));
     replicas.say(NODE_A, Command::Space(SpaceCommand::SetLimits(limits.into())));
     replicas.restart();
 }
@@ -215,7 +215,7 @@ fn k14_full_retained_messages_can_shrink_and_offline_states_give_way() {
     let refused = changes.map(|(topic, payload)| retain(&mut replicas, message(topic, payload)) == REFUSED);
     assert_eq!(refused, [true, false, true, false, false]);
 
-    replicas.add(AddedCommand::DropOfflineStates { bytes: 13_000 });
+    replicas.add(Command::DropOfflineStates { bytes: 13_000 });
     replicas.restart();
     let usage = holder_usage(&replicas.leader, None, Vec::new());
     assert_eq!((usage.retained_bytes / 4_000, usage.offline_state_bytes / 4_000), (8, 3));
@@ -272,8 +272,7 @@ fn messages_that_a_session_may_not_read_are_neither_queued_nor_refused_for_it() 
     let epoch = subscribe(&mut replicas, "c", "ann", "#");
     subscribe(&mut replicas, "other", "bob", "secret");
     let rules = ReadRules { of_acl: list("open"), of_login: list("granted") };
-    let subscriptions = ReadRules::to_subscriptions(Some(&rules));
-    replicas.say(NODE_A, Command::Subscribe { client_id: "c".into(), epoch, subscriptions });
+    replicas.say(NODE_A, Command::SetReadRules { client_id: "c".into(), epoch, rules: Some(rules) });
     replicas.say(NODE_A, close("c", epoch, CloseCause::Normal));
     replicas.restart();
     let queued = |replicas: &mut Replicas| {
@@ -287,8 +286,8 @@ fn messages_that_a_session_may_not_read_are_neither_queued_nor_refused_for_it() 
     assert_eq!(queued(&mut replicas), [true, true, false]);
 
     // The list changes while the client is away. A correction for another connection does nothing.
-    replicas.add(AddedCommand::SetAclRules { client_id: "c".into(), epoch, rules: Some(list("secret")) });
-    replicas.add(AddedCommand::SetAclRules { client_id: "c".into(), epoch: epoch + 9, rules: None });
+    replicas.add(Command::SetAclRules { client_id: "c".into(), epoch, rules: Some(list("secret")) });
+    replicas.add(Command::SetAclRules { client_id: "c".into(), epoch: epoch + 9, rules: None });
     assert_eq!(queued(&mut replicas), [false, true, true]);
 
     // The next connection may have other rights.

@@ -6,7 +6,7 @@ use mqtt_model::shared_subscription::{Kind, Member};
 use super::replicas::{Replicas, numbered};
 use super::*;
 use crate::message_queue::{Catalog, Declaration, PartitionAddress, PartitionId, QueueCommand};
-use crate::space::holders::{AddedCommand, Scope};
+use crate::space::holders::Scope;
 use crate::space::quota::{Quota, QuotaCommand, QuotaLimits, QuotaOrder, QuotaUsage, Quotas};
 use crate::space::{Limits, SpaceCommand};
 
@@ -258,7 +258,7 @@ fn a_reader_that_keeps_up_is_served_beyond_the_ceiling() {
         options: SubscriptionOptions { qos: QoS::AtLeastOnce, ..Default::default() },
     }];
     replicas.say(NODE_A, Command::Subscribe { client_id: "a-reader".into(), epoch, subscriptions });
-    replicas.add(AddedCommand::SetHolderLimits(Scope::Quota("a".into()), super::holders::roomy().1));
+    replicas.add(Command::SetHolderLimits(Scope::Quota("a".into()), super::holders::roomy().1.into()));
     replicas.limit_quota("a", QuotaLimits { droppable_ceiling_bytes: 0, protected_ceiling_bytes: 0, ..roomy() });
     assert_eq!(replicas.say(NODE_A, Command::Publish(numbered("t", 0).into())), Outcome::Stored(1));
     replicas.say(NODE_A, close("a-reader", epoch, CloseCause::Normal));

@@ -36,10 +36,10 @@ impl Replicas {
         [&mut self.leader, &mut self.follower].into_iter().for_each(upgrade);
     }
 
-    /// Applies a command of the leader, from cluster version 6 on.
-    pub(super) fn add(&mut self, command: crate::space::holders::AddedCommand) {
+    /// Applies an unnumbered command, from cluster version 6 on.
+    pub(super) fn add(&mut self, command: Command) {
         let entry = Entry { now_ms: self.now_ms, commands: Vec::new() };
-        let entry = crate::encode_entry(&self.leader, &entry, self.leader.version, &[command]);
+        let entry = wire::encode_entry(&self.leader, &entry, self.leader.version, vec![command]);
         for shard in [&mut self.leader, &mut self.follower] {
             shard.apply(1, &entry, &mut Vec::new()).unwrap();
             while shard.is_applying() {

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
 use mqtt_model::identity::NodeIncarnation;
-use mqtt_shard::message_queue::{PartitionId, PartitionStatus, Query, QueryAnswer, QueueCommand, message_status};
+use mqtt_shard::message_queue::{PartitionId, PartitionStatus, Query, QueryAnswer, QueueCommand, Start};
 use mqtt_shard::{Command, Shard};
 use tokio::time::{Instant, timeout};
 
@@ -83,18 +83,28 @@ impl Leader {
 
 impl Handle {
     async fn answer_query(&self, id: PartitionId, query: Query) -> Option<QueryAnswer> {
-        if let Some(offset) = message_status::offset_in(&query) {
-            let status = self.with(|leader| leader.read(|shard| message_status::answer(shard, id, offset)))?;
-            return Some(status.map_or(QueryAnswer::NotFound, QueryAnswer::Status));
-        }
-        let Query::Read { from, group, count } = query else {
-            self.await_routes().await;
-            return Some(
-                self.with(|leader| leader.partition_status(id))?.map_or(QueryAnswer::NotFound, QueryAnswer::Status),
-            );
+        let status = match query {
+            Query::Read { from, group, count } => return self.read_messages(id, from, group.as_deref(), count).await,
+            Query::MessageStatus { offset } => {
+                self.with(|leader| leader.read(|shard| shard.message_status(id, offset)))?
+            }
+            Query::Status => {
+                self.await_routes().await;
+                self.with(|leader| leader.partition_status(id))?
+            }
         };
+        Some(status.map_or(QueryAnswer::NotFound, QueryAnswer::Status))
+    }
+
+    async fn read_messages(
+        &self,
+        id: PartitionId,
+        from: Start,
+        group: Option<&str>,
+        count: u32,
+    ) -> Option<QueryAnswer> {
         let (shard, replica) = self.with(|leader| (leader.shard.0, leader.group.clone()))?;
-        let Some(page) = replica.with(|state| state.read_partition(id, from, group.as_deref(), count as usize)) else {
+        let Some(page) = replica.with(|state| state.read_partition(id, from, group, count as usize)) else {
             return Some(QueryAnswer::NotFound);
         };
         let parts = match page.needs() {

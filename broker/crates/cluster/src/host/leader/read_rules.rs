@@ -4,7 +4,6 @@ use std::sync::Arc;
 
 use mqtt_model::identity::ClientId;
 use mqtt_model::read_rules::ReadRuleSource;
-use mqtt_shard::space::holders::AddedCommand;
 use mqtt_shard::{Command, Shard, outdated_read_rules, read_rules_revision};
 
 use super::Leader;
@@ -20,7 +19,7 @@ pub(super) struct RuleRefresh {
     revision: Option<u64>,
     walk: Option<Walk>,
     /// They follow the next entry.
-    corrections: Vec<AddedCommand>,
+    corrections: Vec<Command>,
 }
 
 struct Walk {
@@ -58,7 +57,7 @@ impl Leader {
     }
 
     /// The corrections that follow the next entry, and so apply before its messages.
-    pub(super) fn take_rule_corrections(&mut self) -> Vec<AddedCommand> {
+    pub(super) fn take_rule_corrections(&mut self) -> Vec<Command> {
         self.refresh_read_rules(false);
         std::mem::take(&mut self.read_rules.corrections)
     }

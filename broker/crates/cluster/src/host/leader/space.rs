@@ -3,7 +3,7 @@
 
 mod survey;
 
-use mqtt_shard::space::holders::{AddedCommand, HolderUsage, Scope, has_holder_rule, holder_usage};
+use mqtt_shard::space::holders::{HolderUsage, Scope, has_holder_rule, holder_usage};
 use mqtt_shard::space::quota::{QuotaCommand, Quotas};
 use mqtt_shard::space::{SessionSizes, SpaceCommand};
 use mqtt_shard::{Command, Shard};
@@ -12,7 +12,6 @@ use self::survey::Survey;
 use super::Leader;
 use crate::host::origin::{LeaderRequest, ReplyTo};
 use crate::host::space::quotas::{QuotaReport, REPEAT_TICKS};
-use crate::host::space::rule::Order;
 use crate::host::space::{Instructions, Report, ScopeReport, ShardLimits};
 
 /// The index of the store's watch.
@@ -25,7 +24,7 @@ pub(super) struct Reporting {
     ticks: u32,
     survey: Survey,
     /// They follow the next entry.
-    added_commands: Vec<AddedCommand>,
+    unnumbered: Vec<Command>,
 }
 
 /// The reports and commands for one scope.
@@ -42,19 +41,19 @@ struct Watch {
     unreported_bytes_max: Option<u64>,
     has_unanswered_commands: bool,
     /// Orders that have changed nothing so far. They are repeated only after a tick.
-    fruitless: Vec<Order>,
+    fruitless: Vec<Command>,
 }
 
 impl Default for Reporting {
     fn default() -> Reporting {
-        let (quotas, ticks, survey, added_commands) = Default::default();
-        Reporting { watches: vec![Watch::default()], quotas, ticks, survey, added_commands }
+        let (quotas, ticks, survey, unnumbered) = Default::default();
+        Reporting { watches: vec![Watch::default()], quotas, ticks, survey, unnumbered }
     }
 }
 
 impl Reporting {
-    pub(super) fn take_added_commands(&mut self) -> Vec<AddedCommand> {
-        std::mem::take(&mut self.added_commands)
+    pub(super) fn take_unnumbered(&mut self) -> Vec<Command> {
+        std::mem::take(&mut self.unnumbered)
     }
 
     fn index_of(&self, scope: &Scope) -> Option<usize> {
@@ -170,17 +169,12 @@ impl Leader {
         }
     }
 
-    /// The answer to the last command stands for all. Added commands have no answer, and are applied before it.
-    fn propose_space_commands(&mut self, index: usize, commands: Vec<Order>, has_orders: bool) {
-        let mut released = Vec::new();
-        for command in commands {
-            match command {
-                Order::Released(command) => released.push(command),
-                Order::Added(command) => self.space.added_commands.push(command),
-            }
-        }
-        let last = released.pop().unwrap_or(Command::Tick);
-        released.into_iter().for_each(|command| self.origin.submit(self.shard, command, ReplyTo::Nobody));
+    /// The answer to the last command stands for all. Unnumbered commands have no answer, and are applied before it.
+    fn propose_space_commands(&mut self, index: usize, commands: Vec<Command>, has_orders: bool) {
+        let (unnumbered, mut numbered): (Vec<_>, Vec<_>) = commands.into_iter().partition(Command::is_unnumbered);
+        self.space.unnumbered.extend(unnumbered);
+        let last = numbered.pop().unwrap_or(Command::Tick);
+        numbered.into_iter().for_each(|command| self.origin.submit(self.shard, command, ReplyTo::Nobody));
         let watch = &mut self.space.watches[index];
         watch.has_unanswered_commands = true;
         let request = LeaderRequest::Space { scope: watch.scope.clone(), has_orders };

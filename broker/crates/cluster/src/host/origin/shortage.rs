@@ -2,7 +2,6 @@
 
 use mqtt_model::identity::ShardId;
 use mqtt_model::message::Message;
-use mqtt_model::read_rules::ReadRules;
 use mqtt_shard::{Command, Expected, Outcome, PublishOnce, Refusal, Shard};
 
 use super::Origin;
@@ -15,7 +14,6 @@ impl Origin {
         match command {
             _ if command.as_open().is_some() && self.cannot_write(shard) => Some(Refusal::Shortage),
             _ if command.as_open().is_some() => of_stream().and(Some(Refusal::Unavailable)),
-            Command::Subscribe { subscriptions, .. } if ReadRules::are_in(subscriptions) => None,
             // Only new filters add to a full store. Clients repeat their subscriptions whenever they connect, and must be able
             // to take their queues.
             Command::Subscribe { client_id, subscriptions, .. } => of_stream().or_else(|| {

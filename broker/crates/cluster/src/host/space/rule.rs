@@ -8,11 +8,10 @@ pub(super) mod quota;
 
 use std::collections::BTreeMap;
 
-use mqtt_model::extended::Extended;
 use mqtt_model::faults::{self, Bug};
 use mqtt_model::identity::ShardId;
 use mqtt_shard::limits::{SEGMENT_BYTES, UNLIMITED};
-use mqtt_shard::space::holders::{AddedCommand, HolderLimits};
+use mqtt_shard::space::holders::HolderLimits;
 use mqtt_shard::space::{Limits, Outlook, SpaceCommand, scaled};
 use mqtt_shard::{Command, Overflow};
 
@@ -35,9 +34,6 @@ const HELD_TO_FREE_IN_QUOTA: u64 = 15;
 /// Less garbage in a shard is worth a compaction only if the store needs the room.
 const GARBAGE_BYTES_MIN: u64 = SEGMENT_BYTES as u64 / 2;
 
-/// What a shard has to do to take space back.
-pub(in crate::host) type Order = Extended<Command, AddedCommand>;
-
 /// What the shards of a store have to do.
 pub(super) struct Plan {
     /// The live bytes that may be added. Below zero, space is taken back.
@@ -47,7 +43,7 @@ pub(super) struct Plan {
     /// A report lacks what the rule needs, so the admission is not to be followed.
     pub is_incomplete: bool,
     pub admission: Admission,
-    pub orders: BTreeMap<ShardId, Vec<Order>>,
+    pub orders: BTreeMap<ShardId, Vec<Command>>,
 }
 
 /// What a store or a quota admits.
@@ -81,7 +77,7 @@ pub(in crate::host) struct Rule<'r> {
     pub level_min: u64,
 }
 
-pub(in crate::host) type Orders = Vec<(ShardId, Order)>;
+pub(in crate::host) type Orders = Vec<(ShardId, Command)>;
 
 impl Plan {
     pub(super) fn of(rule: &Rule<'_>, has_new_data: bool) -> Plan {
@@ -190,7 +186,7 @@ impl<'r> Rule<'r> {
             usage.garbage_bytes > usage.live_bytes + GARBAGE_BYTES_MIN
                 || (is_needed && usage.garbage_bytes * self.reports.len() as u64 >= garbage)
         });
-        compacting.map(|(shard, _)| (*shard, order(SpaceCommand::Compact))).collect()
+        compacting.map(|(shard, _)| (*shard, Command::Space(SpaceCommand::Compact))).collect()
     }
 
     /// The first way to take space back that is left, if there is no headroom.
@@ -204,7 +200,7 @@ impl<'r> Rule<'r> {
         // Some messages may expire all the time, and never enough.
         let may_wait = self.headroom.unsigned_abs() < EXCESS_STEPS_MAX * self.step();
         let expiring = self.reports.iter().filter(|(_, report)| report.usage.has_expired && may_wait);
-        expiring.map(|(shard, _)| (*shard, Command::Tick.into())).collect()
+        expiring.map(|(shard, _)| (*shard, Command::Tick)).collect()
     }
 
     fn drop_history(&self) -> Orders {
@@ -212,7 +208,7 @@ impl<'r> Rule<'r> {
         let level = self.level_of_unneeded(|| history().map(|(.., bytes)| bytes));
         let Some(level) = level.filter(|_| !faults::has(Bug::KeepHistory)) else { return Orders::new() };
         let long = history().filter(|(.., bytes)| *bytes > level);
-        long.map(|(shard, partition, _)| (shard, order(SpaceCommand::DropHistory { partition, bytes: level })))
+        long.map(|(shard, partition, _)| (shard, Command::Space(SpaceCommand::DropHistory { partition, bytes: level })))
             .collect()
     }
 
@@ -221,7 +217,7 @@ impl<'r> Rule<'r> {
             return Orders::new();
         };
         let large = self.offline_states().filter(|(_, bytes)| *bytes > level);
-        large.map(|(shard, _)| (shard, Order::Added(AddedCommand::DropOfflineStates { bytes: level }))).collect()
+        large.map(|(shard, _)| (shard, Command::DropOfflineStates { bytes: level })).collect()
     }
 
     fn offline_states(&self) -> impl Iterator<Item = (ShardId, u64)> {
@@ -251,7 +247,7 @@ impl<'r> Rule<'r> {
             let own = sessions.as_ref().map_or(0, |sessions| sessions.droppable.sum(|size| size.saturating_sub(level)));
             if own > 0 {
                 let live_bytes = usage.session_live_bytes.saturating_sub(scaled(self.wanted(), own, droppable).max(1));
-                orders.push((*shard, order(SpaceCommand::ShrinkSessions { level_bytes: level, live_bytes })));
+                orders.push((*shard, Command::Space(SpaceCommand::ShrinkSessions { level_bytes: level, live_bytes })));
             }
         }
         let declared = self.queues.declared.values();
@@ -261,19 +257,15 @@ impl<'r> Rule<'r> {
                 queue.partitions.iter().map(|(_, of)| of.unread_bytes.min(bytes)).sum::<u64>() <= level
             });
             let long = queue.partitions.iter().filter(|(_, of)| of.unread_bytes > bytes);
-            orders.extend(
-                long.map(|(shard, of)| (*shard, order(SpaceCommand::ShrinkPartition { partition: of.id, bytes }))),
-            );
+            orders.extend(long.map(|(shard, of)| {
+                (*shard, Command::Space(SpaceCommand::ShrinkPartition { partition: of.id, bytes }))
+            }));
         }
         orders
     }
 }
 
-fn order(command: SpaceCommand) -> Order {
-    Command::Space(command).into()
-}
-
-fn by_shard(orders: impl Iterator<Item = (ShardId, Order)>) -> BTreeMap<ShardId, Vec<Order>> {
+fn by_shard(orders: impl Iterator<Item = (ShardId, Command)>) -> BTreeMap<ShardId, Vec<Command>> {
     let mut by_shard = BTreeMap::<_, Vec<_>>::new();
     orders.for_each(|(shard, order)| by_shard.entry(shard).or_default().push(order));
     by_shard

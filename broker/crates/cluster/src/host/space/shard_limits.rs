@@ -1,11 +1,9 @@
 //! The limits that a plan gives to one shard, and their way into its log.
 
-use mqtt_shard::space::holders::{AddedCommand, HolderLimits, Scope, holder_limits};
+use mqtt_shard::space::holders::{HolderLimits, Scope, holder_limits};
 use mqtt_shard::space::quota::{QuotaCommand, QuotaLimits, QuotaOrder};
 use mqtt_shard::space::{Limits, SpaceCommand};
 use mqtt_shard::{Command, Overflow, Shard};
-
-use super::rule::Order;
 
 /// A limit is written to the log when it has changed by one part in so many.
 const CHANGE_PARTS: u64 = 64;
@@ -36,15 +34,15 @@ impl ShardLimits {
     }
 
     /// The commands that set them.
-    pub(in crate::host) fn into_commands(self, scope: &Scope) -> impl Iterator<Item = Order> + use<> {
+    pub(in crate::host) fn into_commands(self, scope: &Scope) -> impl Iterator<Item = Command> + use<> {
         let command = match scope {
             Scope::Store => SpaceCommand::SetLimits(self.limits.queues.into()),
             Scope::Quota(name) => {
                 SpaceCommand::Quota(QuotaCommand::Order(name.clone(), QuotaOrder::SetLimits(self.limits.into())))
             }
         };
-        let added = self.holders.map(|holders| Order::Added(AddedCommand::SetHolderLimits(scope.clone(), holders)));
-        added.into_iter().chain([Command::Space(command).into()])
+        let of_holders = self.holders.map(|holders| Command::SetHolderLimits(scope.clone(), holders.into()));
+        of_holders.into_iter().chain([Command::Space(command)])
     }
 
     /// Whether these are worth an entry after `old`.

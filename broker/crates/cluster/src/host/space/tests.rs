@@ -42,7 +42,7 @@ impl Stores {
     }
 
     fn all_orders(&self) -> Vec<(u16, Command)> {
-        (0..4).flat_map(|shard| self.orders(ShardId(shard)).iter().map(move |order| (shard, released(order)))).collect()
+        (0..4).flat_map(|shard| self.orders(ShardId(shard)).iter().map(move |order| (shard, order.clone()))).collect()
     }
 
     fn queue_limits(&self, shard: u16) -> Limits {
@@ -52,11 +52,6 @@ impl Stores {
     fn is_queue_full(&self) -> bool {
         self.queue_limits(0).full_queues.contains_key(&PARTITION.queue)
     }
-}
-
-pub(super) fn released(order: &Order) -> Command {
-    let Order::Released(command) = order else { panic!("{order:?}") };
-    command.clone()
 }
 
 fn sessions(sizes: &[u64]) -> Report {

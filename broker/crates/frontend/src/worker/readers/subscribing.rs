@@ -139,7 +139,7 @@ impl Core {
             let words = format!("the queue stores {filter:?}, and the user may not read all of that; allow it");
             return self.refuse_reader(key, (ReasonCode::NOT_AUTHORIZED, words));
         }
-        let request = ReaderRequest::Command(source.shard, source.reader.clone(), ReaderCommand::Open(terms.encode()));
+        let request = ReaderRequest::Command(source.shard, source.reader.clone(), ReaderCommand::Open(terms));
         self.reader(key).into_iter().zip([source]).for_each(|(reader, source)| reader.source = Some(source));
         match peeks {
             // No page begins below the group's position.

@@ -26,20 +26,19 @@ impl Shard {
     ) -> Option<Outcome> {
         match command {
             _ if !self.version.has_pages() => Some(Outcome::Refused(Refusal::Unavailable)),
-            ReaderCommand::Open(ref resume) => {
-                let terms = Terms::decode(resume.as_ref());
+            ReaderCommand::Open(ref terms) => {
                 if terms.is_check {
                     return Some(self.reader_outcome(requester.0, &reader, &command));
                 }
                 let group = self.message_queues.group_of(&reader);
-                if group.is_some_and(|(partition, group)| partition.plan_opening(group, &terms).is_ok()) {
+                if group.is_some_and(|(partition, group)| partition.plan_opening(group, terms).is_ok()) {
                     self.settle_rejections(reader.partition, &reader.group, terms.resume.as_ref(), effects);
                 }
                 if self.segment_io.awaited().is_some() {
                     self.defer(Rest::Open(requester, reader, command));
                     return None;
                 }
-                self.open_group((requester.0, reader.membership), &reader, &terms, effects);
+                self.open_group((requester.0, reader.membership), &reader, terms, effects);
                 Some(self.reader_outcome(requester.0, &reader, &command))
             }
             ReaderCommand::Commit(span, rejections) => self.begin_commit(requester, reader, span, rejections, effects),
@@ -51,14 +50,11 @@ impl Shard {
         let Some((partition, group)) = self.message_queues.group_of(reader) else { return Outcome::NotFound };
         match (command, group.check_reader((node, reader.membership))) {
             (ReaderCommand::Open(_), Ok(())) => Outcome::Reading(Opened::At(group.state.next)),
-            (ReaderCommand::Open(resume), Err(fenced)) => {
-                let terms = Terms::decode(resume.as_ref());
-                match partition.plan_opening(group, &terms) {
-                    Err(refusal) => Outcome::Reading(refusal),
-                    Ok((position, _)) if terms.is_check => Outcome::Reading(Opened::At(position)),
-                    Ok(_) => fenced,
-                }
-            }
+            (ReaderCommand::Open(terms), Err(fenced)) => match partition.plan_opening(group, terms) {
+                Err(refusal) => Outcome::Reading(refusal),
+                Ok((position, _)) if terms.is_check => Outcome::Reading(Opened::At(position)),
+                Ok(_) => fenced,
+            },
             (ReaderCommand::Commit(..), Err(fenced)) => fenced,
             (ReaderCommand::Commit(span, _), Ok(())) if span.next <= group.progress.committed => Outcome::Done,
             (ReaderCommand::Commit(..), Ok(())) => Outcome::Refused(Refusal::Quota),

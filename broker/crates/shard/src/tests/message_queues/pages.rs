@@ -7,7 +7,6 @@ use mqtt_pages::{Entry, Page, Rejection, Resume};
 use super::version_5::{REFUSED, expiring, with_dead_letters};
 use super::*;
 use crate::message_queue::pages::*;
-use crate::message_queue::{defer_rejection, reject_by_hand};
 
 /// What a test keeps of a page.
 #[derive(Debug)]
@@ -42,13 +41,21 @@ fn rejected(offsets: impl IntoIterator<Item = u64>) -> Vec<Rejection> {
     vec![Rejection { offsets: Vec::from_iter(offsets), reason: "no number".into() }]
 }
 
+fn reject_by_hand(group: &str, offset: u64) -> Change {
+    Change::Reject { group: group.into(), offset, is_deferred: false }
+}
+
+fn defer_rejection(group: &str, offset: u64) -> Change {
+    Change::Reject { group: group.into(), offset, is_deferred: true }
+}
+
 impl Queues {
     fn reader(&self, number: u64) -> Reader {
         Reader { partition: self.partition("jobs"), group: "a".into(), membership: Membership { worker: 0, number } }
     }
 
-    fn open(&mut self, reader: u64, resume: Option<Resume>) -> Outcome {
-        self.command(QueueCommand::Reader(Box::new((self.reader(reader), ReaderCommand::Open(resume)))))
+    fn open(&mut self, reader: u64, terms: impl Into<Terms>) -> Outcome {
+        self.command(QueueCommand::Reader(Box::new((self.reader(reader), ReaderCommand::Open(terms.into())))))
     }
 
     fn commit(&mut self, reader: u64, span: Span, rejections: Vec<Rejection>) -> Outcome {
@@ -380,7 +387,7 @@ fn a_deferred_rejection_makes_a_dead_letter_only_of_a_message_that_the_target_la
 
 #[test]
 fn a_strict_reader_is_refused_unless_its_position_is_proven_or_nothing_is_committed() {
-    let strict = |resume| Terms { resume, is_strict: true, ..Terms::default() }.encode();
+    let strict = |resume| Terms { resume, is_strict: true, ..Terms::default() };
     let mut queues = keeping_with_dead_letters();
     queues.publish(0..4, 1);
     assert_eq!((queues.open(1, strict(Some(Resume::Empty))), queues.read_all(1, 0).len()), (at(0), 4));
@@ -393,7 +400,7 @@ fn a_strict_reader_is_refused_unless_its_position_is_proven_or_nothing_is_commit
 
 #[test]
 fn a_check_gets_the_answer_of_an_opening_and_leaves_the_group_to_its_reader() {
-    let check = |resume| Terms { resume, is_strict: true, is_check: true, ..Terms::default() }.encode();
+    let check = |resume| Terms { resume, is_strict: true, is_check: true, ..Terms::default() };
     let mut queues = keeping_with_dead_letters();
     queues.publish(0..4, 1);
     assert_eq!((queues.open(1, None), queues.read_all(1, 0).len()), (at(0), 4));
@@ -411,7 +418,7 @@ fn a_declaration_reserves_a_group_and_a_transient_reader_does_not() {
 
     let mut queues = at_version_6(&[jobs(&[group("a")])]);
     queues.publish(0..3, 1);
-    assert_eq!(queues.open(2, Terms { is_transient: true, ..Terms::default() }.encode()), at(0));
+    assert_eq!(queues.open(2, Terms { is_transient: true, ..Terms::default() }), at(0));
     assert_eq!(queues.read_all(2, 0), [0, 1, 2]);
     queues.publish(3..5, 1);
     queues.join(1, "$share/a/#", 9);

@@ -4,7 +4,6 @@ use mqtt_shard::space::{PartitionUsage, SpaceCommand, Usage};
 use mqtt_shard::{Command, Overflow};
 
 use super::*;
-use crate::host::space::tests::released;
 
 const MIB: u64 = 1 << 20;
 const LIMIT: u64 = 640;
@@ -26,7 +25,7 @@ impl QuotaPlans {
 
     fn orders(&self) -> Vec<(u16, Command)> {
         let orders = |shard| self.instructions("a", ShardId(shard), SHARDS).unwrap().orders;
-        (0..SHARDS).flat_map(|shard| orders(shard).iter().map(move |order| (shard, released(order)))).collect()
+        (0..SHARDS).flat_map(|shard| orders(shard).iter().map(move |order| (shard, order.clone()))).collect()
     }
 
     fn limits(&self, shard: u16) -> QuotaLimits {

@@ -8,7 +8,7 @@ use mqtt_shard::Command;
 use mqtt_shard::space::SpaceCommand;
 use mqtt_shard::space::quota::{QuotaCommand, QuotaLimits, QuotaOrder};
 
-use super::{Admission, DropFloor, Order, Rule, ScopeKind, by_shard};
+use super::{Admission, DropFloor, Rule, ScopeKind, by_shard};
 use crate::host::space::quotas::QuotaReport;
 use crate::host::space::{Report, ShardLimits, UNREPORTED_PARTS};
 
@@ -22,7 +22,7 @@ const REPORTED_BYTES_MIN: u64 = 16 << 10;
 pub(in crate::host) struct QuotaPlan {
     /// Empty while a report lacks what the rule needs.
     pub limits: BTreeMap<ShardId, ShardLimits>,
-    pub orders: BTreeMap<ShardId, Vec<Order>>,
+    pub orders: BTreeMap<ShardId, Vec<Command>>,
     /// Its limit, and how far that is used.
     pub level: (u64, u64),
     /// By how much a shard may change before it needs a report.
@@ -81,15 +81,15 @@ impl Rule<'_> {
 }
 
 /// Confines an order to the queues of a quota, for which its losses then count.
-fn for_quota(name: &Arc<str>, order: Order) -> Order {
+fn for_quota(name: &Arc<str>, order: Command) -> Command {
     let order = match order {
-        Order::Released(Command::Space(SpaceCommand::ShrinkSessions { level_bytes, live_bytes })) => {
+        Command::Space(SpaceCommand::ShrinkSessions { level_bytes, live_bytes }) => {
             QuotaOrder::ShrinkSessions { level_bytes, live_bytes }
         }
-        Order::Released(Command::Space(SpaceCommand::ShrinkPartition { partition, bytes })) => {
+        Command::Space(SpaceCommand::ShrinkPartition { partition, bytes }) => {
             QuotaOrder::ShrinkPartition { partition, bytes }
         }
         other => return other,
     };
-    Command::Space(SpaceCommand::Quota(QuotaCommand::Order(name.clone(), order))).into()
+    Command::Space(SpaceCommand::Quota(QuotaCommand::Order(name.clone(), order)))
 }

@@ -1,6 +1,6 @@
 //! The rule of cluster version 6. The floor is 80 MiB, and a step 20.
 
-use mqtt_shard::space::holders::{AddedCommand, HolderLimits};
+use mqtt_shard::space::holders::HolderLimits;
 
 use super::*;
 use crate::host::space::rule::Holder;
@@ -143,7 +143,7 @@ fn k14_offline_states_go_before_messages_even_while_nobody_publishes() {
     stores.ticks_until_idle = 0;
     stores.reported(NODES[0], ShardId(0), ScopeReport::Store(retained(0, 541)));
     stores.plan();
-    assert_eq!(stores.orders(ShardId(0)), [Order::Added(AddedCommand::DropOfflineStates { bytes: 520 * MIB })]);
+    assert_eq!(stores.orders(ShardId(0)), [Command::DropOfflineStates { bytes: 520 * MIB }]);
     assert_eq!(stores.orders(ShardId(1)), []);
 }
 

@@ -1,0 +1,83 @@
+//! An entry in the log: the [`Entry`], then possibly a cluster version after 5, and then possibly the leader's unnumbered commands.
+
+use bytes::Bytes;
+use mqtt_model::cluster_version::ClusterVersion;
+use mqtt_model::encoding::encoded;
+use mqtt_model::identity::ClientId;
+use mqtt_model::read_rules::RuleList;
+use serde::{Deserialize, Serialize};
+
+use crate::command::{Command, Entry};
+use crate::space::holders::{HolderLimits, Scope};
+use crate::state_machine::Shard;
+
+/// The [unnumbered](Command::is_unnumbered) commands, with the variant indices that they have behind an entry.
+#[derive(Debug, Serialize, Deserialize)]
+#[serde(rename = "AddedCommand")]
+pub(super) enum Trailing {
+    SetHolderLimits(Scope, Box<HolderLimits>),
+    DropOfflineStates { bytes: u64 },
+    SetAclRules { client_id: ClientId, epoch: u64, rules: Option<RuleList> },
+}
+
+/// The version that a leader names in a numbered [`Command::SetVersion`]. Release 0.5 reads none after 5 there.
+pub fn numbered_version(cluster_version: ClusterVersion) -> ClusterVersion {
+    cluster_version.min(ClusterVersion::V5)
+}
+
+/// The bytes of an entry for the log of `shard`. Once that has its [numbered version](numbered_version), each entry sets a later
+/// `cluster_version` until the shard has it. The `unnumbered` commands are left out before version 6.
+pub fn encode_entry(shard: &Shard, entry: &Entry, cluster_version: ClusterVersion, unnumbered: Vec<Command>) -> Bytes {
+    let version = cluster_version.max(shard.version);
+    if shard.version < numbered_version(version) {
+        encoded(entry)
+    } else if !unnumbered.is_empty() && version.has_holder_rule() {
+        encoded(&(entry, version, Vec::from_iter(unnumbered.into_iter().filter_map(Trailing::of))))
+    } else if version > shard.version {
+        encoded(&(entry, version))
+    } else {
+        encoded(entry)
+    }
+}
+
+/// An entry, and the unnumbered commands that are applied before its own.
+pub(crate) fn decode_entry(bytes: &[u8]) -> postcard::Result<(Entry, Vec<Command>)> {
+    let (entry, rest) = postcard::take_from_bytes(bytes)?;
+    if rest.is_empty() {
+        return Ok((entry, Vec::new()));
+    }
+    let (version, rest) = postcard::take_from_bytes(rest)?;
+    let mut unnumbered = vec![Command::SetVersion(version)];
+    if !rest.is_empty() {
+        unnumbered.extend(postcard::from_bytes::<Vec<Trailing>>(rest)?.into_iter().map(Trailing::into_command));
+    }
+    Ok((entry, unnumbered))
+}
+
+impl Command {
+    /// Whether a leader gives this command to [`encode_entry`] instead of submitting it. It is then applied before the commands of that
+    /// entry, and not answered. Each names the state that is to result, so one that is lost is made again.
+    pub fn is_unnumbered(&self) -> bool {
+        matches!(self, Command::SetHolderLimits(..) | Command::DropOfflineStates { .. } | Command::SetAclRules { .. })
+    }
+}
+
+impl Trailing {
+    fn of(command: Command) -> Option<Trailing> {
+        debug_assert!(command.is_unnumbered(), "{command:?} needs a number");
+        match command {
+            Command::SetHolderLimits(scope, limits) => Some(Trailing::SetHolderLimits(scope, limits)),
+            Command::DropOfflineStates { bytes } => Some(Trailing::DropOfflineStates { bytes }),
+            Command::SetAclRules { client_id, epoch, rules } => Some(Trailing::SetAclRules { client_id, epoch, rules }),
+            _ => None,
+        }
+    }
+
+    fn into_command(self) -> Command {
+        match self {
+            Trailing::SetHolderLimits(scope, limits) => Command::SetHolderLimits(scope, limits),
+            Trailing::DropOfflineStates { bytes } => Command::DropOfflineStates { bytes },
+            Trailing::SetAclRules { client_id, epoch, rules } => Command::SetAclRules { client_id, epoch, rules },
+        }
+    }
+}
