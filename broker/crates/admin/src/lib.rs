@@ -50,6 +50,7 @@ use axum::extract::Path;
 use axum::extract::rejection::PathRejection;
 use axum::http::StatusCode;
 use axum::response::{IntoResponse as _, Response};
+use futures_util::future::BoxFuture;
 use mqtt_admin_api::Refusal;
 use mqtt_admin_api::settings::Report;
 use mqtt_auth::AuthHandle;
@@ -178,7 +179,13 @@ pub async fn bind(listen: SocketAddr, probe_listen: Option<SocketAddr>) -> Resul
 }
 
 /// Serves until the process ends. Without listeners, it only answers what other members ask.
-pub async fn serve(listeners: Option<AdminListeners>, node: AdminState) {
+#[inline(never)]
+pub fn serve(listeners: Option<AdminListeners>, node: AdminState) -> BoxFuture<'static, ()> {
+    // Boxed, so that it is compiled in this crate, which is optimised for size.
+    Box::pin(run(listeners, node))
+}
+
+async fn run(listeners: Option<AdminListeners>, node: AdminState) {
     let pulse = Pulse::new(node.cluster.heartbeat.clone());
     let shared = Arc::new(Shared { node, pulse, denied: Mutex::default(), rebalance: rebalance::OwnRun::default() });
     tokio::spawn(monitoring::watch(shared.clone()));

@@ -456,7 +456,13 @@ impl ClusterChannels {
 ///
 /// # Errors
 /// When the peer address can't be listened on, or the log can't be read.
-pub async fn run(config: ClusterConfig, world: ClusterWorld, mut channels: ClusterChannels) -> anyhow::Result<()> {
+#[inline(never)]
+pub fn run(config: ClusterConfig, world: ClusterWorld, channels: ClusterChannels) -> LocalFuture<anyhow::Result<()>> {
+    // Boxed, so that Raft and the shards are compiled here alone, and not again in each caller's crate.
+    Box::pin(serve(config, world, channels))
+}
+
+async fn serve(config: ClusterConfig, world: ClusterWorld, mut channels: ClusterChannels) -> anyhow::Result<()> {
     mqtt_replication::seed(config.seed);
     let this = ClusterNode::new(config, &world, Admin::new(channels.status, channels.network, channels.contents));
     let _end = this.tasks.end_on_drop();
