@@ -2,11 +2,18 @@
 //!
 //! If this does not compile, restore the item. "Exported types" in `CONTRIBUTING.md` says where new fields and variants go.
 
-#![allow(unused, irrefutable_let_patterns, rust_2018_idioms, clippy::all, reason = "the modules are generated")]
+#![allow(
+    unused,
+    irrefutable_let_patterns,
+    rust_2018_idioms,
+    clippy::all,
+    clippy::undocumented_unsafe_blocks,
+    reason = "the modules are generated"
+)]
 
 fn any<T>() -> T {
     unreachable!("nothing here runs")
 }
 
 #[rustfmt::skip]
-mod release_0_4;
+mod release_0_5;

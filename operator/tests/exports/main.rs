@@ -9,4 +9,4 @@ fn any<T>() -> T {
 }
 
 #[rustfmt::skip]
-mod release_0_4;
+mod release_0_5;

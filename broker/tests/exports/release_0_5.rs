@@ -1,4 +1,4 @@
-//! The exports of release 0.4, from e2e/releases/exports. Never edit them.
+//! The exports of release 0.5, from e2e/releases/exports. Never edit them.
 
 use mqtt_broker as lib;
 
@@ -44,14 +44,25 @@ const _: fn() = || {
     let _: [(&str, lib::auth::Algorithm); 9] = It::ALL;
     let _: Option<lib::auth::Algorithm> = It::named(any::<&str>());
 };
-use lib::auth::Answer as _;
-use lib::auth::AskLogin as _;
+const _: fn() = || { use lib::auth::Answer as It; fn alias() { let _: It = any::<Box<dyn FnOnce(lib::auth::Verdict) + Send>>(); } };
+const _: fn() = || {
+    use lib::auth::AskLogin as It;
+    { fn has<This, Subject>() where This: It, Subject: ?Sized + Send + Sync {} fn check<This>() where This: It { has::<This, This>(); } }
+    { fn call<This>(p0: &This, p1: lib::auth::Question, p2: lib::auth::Answer) where This: It { let _: () = <This as It>::ask(p0, p1, p2); } }
+    { fn call<This>(p0: &This) where This: It { let _: anyhow::Result<()> = <This as It>::reload(p0); } }
+    let _: &dyn It = any::<&dyn It>();
+    struct Required<This>(This);
+    impl<This> It for Required<This> where Self: Send + Sync {
+        fn ask(self: &Self, p1: lib::auth::Question, p2: lib::auth::Answer) { any() }
+        fn reload(self: &Self) -> anyhow::Result<()> { any() }
+    }
+};
 const _: fn() = || {
     use lib::auth::AuthHandle as It;
-    let _: lib::auth::AuthResult = It::begin(any::<&It>(), any::<&lib::auth::Policy>(), any::<lib::auth::Claim>(), any());
-    let _: lib::auth::AuthResult = It::check_token(any::<&It>(), any::<&lib::auth::Policy>(), any::<&[u8]>(), any::<Option<std::net::IpAddr>>(), any::<usize>(), any());
+    let _: lib::auth::AuthResult = It::begin(any::<&It>(), any::<&lib::auth::Policy>(), any::<lib::auth::Claim>(), any::<tokio::time::Instant>());
+    let _: lib::auth::AuthResult = It::check_token(any::<&It>(), any::<&lib::auth::Policy>(), any::<&[u8]>(), any::<Option<std::net::IpAddr>>(), any::<usize>(), any::<tokio::time::Instant>());
     let _: Result<String, lib::auth::ScramError> = It::finish(any::<&It>(), any::<&lib::auth::Exchange>(), any::<&[u8]>());
-    let _: Result<Option<_>, lib::protocol::Explained> = It::turn_of_proof(any::<&It>(), any::<&lib::auth::Exchange>(), any::<Option<std::net::IpAddr>>(), any::<usize>(), any());
+    let _: Result<Option<tokio::sync::oneshot::Receiver<lib::auth::Verdict>>, lib::protocol::Explained> = It::turn_of_proof(any::<&It>(), any::<&lib::auth::Exchange>(), any::<Option<std::net::IpAddr>>(), any::<usize>(), any::<tokio::time::Instant>());
     let _: lib::auth::AuthHandle = It::new(any::<tokio::sync::watch::Receiver<std::sync::Arc<lib::auth::Policy>>>(), any::<std::sync::Arc<lib::auth::PasswordChecker>>());
     let _: lib::auth::AuthHandle = It::open(any::<lib::limits::ClientLimits>());
     let _: std::sync::Arc<lib::auth::Policy> = It::policy(any::<&mut It>());
@@ -65,7 +76,7 @@ const _: fn() = || {
     use lib::auth::AuthResult as It;
     let _ = It::Accepted(any::<Option<std::sync::Arc<str>>>());
     let _ = It::Refused(any::<lib::protocol::Explained>());
-    let _ = It::Pending { user: any::<std::sync::Arc<str>>(), answer: any() };
+    let _ = It::Pending { user: any::<std::sync::Arc<str>>(), answer: any::<tokio::sync::oneshot::Receiver<lib::auth::Verdict>>() };
     if let It::Method = any() {}
     let _ = It::Challenge(any::<Box<lib::auth::Exchange>>());
     match any::<It>() { It::Accepted { .. } | It::Refused { .. } | It::Pending { .. } | It::Method { .. } | It::Challenge { .. } => {} }
@@ -73,7 +84,7 @@ const _: fn() = || {
 const _: fn() = || {
     use lib::auth::Checked as It;
     if let It::Right = any() {}
-    let _ = It::Wait(any());
+    let _ = It::Wait(any::<tokio::sync::oneshot::Receiver<lib::auth::Verdict>>());
     if let It::Busy = any() {}
     match any::<It>() { It::Right { .. } | It::Wait { .. } | It::Busy { .. } => {} }
 };
@@ -101,6 +112,7 @@ const _: fn() = || { use lib::auth::DeviceRules as It; let _: Result<lib::auth::
 const _: fn() = || {
     use lib::auth::Exchange as It;
     if let It { user: field, .. } = &any() { let _: &Box<str> = field; }
+    { fn call(p0: &[u8], p1: impl FnOnce(&str) -> Option<lib::auth::ScramVerifier>, p2: impl FnOnce(&str) -> lib::auth::ScramVerifier) { let _: Result<lib::auth::Exchange, lib::auth::ScramError> = <lib::auth::Exchange>::begin(p0, p1, p2); } }
     let _: &str = It::challenge(any::<&It>());
     let _: Result<String, lib::auth::ScramError> = It::finish(any::<&It>(), any::<&[u8]>());
 };
@@ -118,7 +130,7 @@ const _: fn() = || {
     let _: lib::auth::Issuer = It::new(any::<lib::auth::IssuerSettings>());
     let _: () = It::set_keys(any::<&It>(), any::<std::sync::Arc<lib::auth::KeySet>>());
     let _: std::sync::Arc<lib::auth::KeySet> = It::keys(any::<&It>());
-    let _: std::sync::Arc<_> = It::missed(any::<&It>());
+    let _: std::sync::Arc<tokio::sync::Notify> = It::missed(any::<&It>());
     let _: () = It::begin_fetch(any::<&It>());
     let _: _ = It::end_fetch(any::<&It>(), any::<Option<lib::auth::KeySet>>());
 };
@@ -131,16 +143,16 @@ const _: fn() = || {
     match any::<It>() { It::File { .. } | It::Url { .. } => {} }
 };
 const _: fn() = || { use lib::auth::Login as It; let _ = It { user: any::<std::sync::Arc<str>>(), valid_for: any::<std::time::Duration>(), granted: any::<Option<std::sync::Arc<lib::auth::Granted>>>(), issuer: any::<Option<std::sync::Arc<lib::auth::Issuer>>>() }; };
-const _: fn() = || { use lib::auth::LoginServer as It; let _ = It { settings: any::<lib::auth::LoginServerSettings>(), asker: any() }; };
+const _: fn() = || { use lib::auth::LoginServer as It; let _ = It { settings: any::<lib::auth::LoginServerSettings>(), asker: any::<Box<dyn lib::auth::AskLogin>>() }; };
 const _: fn() = || { use lib::auth::LoginServerSettings as It; let _ = It { url: any::<String>(), ca_file: any::<Option<std::path::PathBuf>>(), token_file: any::<Option<std::path::PathBuf>>(), patience: any::<std::time::Duration>(), remembered: any::<std::time::Duration>(), allows_known: any::<bool>(), known_age_max: any::<std::time::Duration>(), is_for_emqx: any::<bool>() }; };
 const _: fn() = || { use lib::auth::PARTLY_READABLE as It; let _: &str = It; };
 const _: fn() = || {
     use lib::auth::PasswordChecker as It;
     let _: std::io::Result<lib::auth::PasswordChecker> = It::start(any::<usize>());
     let _: lib::auth::PasswordChecker = It::idle();
-    let _: lib::auth::Checked = It::check(any::<&It>(), any::<Option<std::net::IpAddr>>(), any::<&str>(), any::<lib::auth::Proofs>(), any::<&[u8]>(), any::<usize>(), any());
-    let _: lib::auth::Checked = It::turn(any::<&It>(), any::<Option<std::net::IpAddr>>(), any::<&str>(), any::<usize>(), any());
-    let _: () = It::note_failure(any::<&It>(), any::<Option<std::net::IpAddr>>(), any::<&str>(), any());
+    let _: lib::auth::Checked = It::check(any::<&It>(), any::<Option<std::net::IpAddr>>(), any::<&str>(), any::<lib::auth::Proofs>(), any::<&[u8]>(), any::<usize>(), any::<tokio::time::Instant>());
+    let _: lib::auth::Checked = It::turn(any::<&It>(), any::<Option<std::net::IpAddr>>(), any::<&str>(), any::<usize>(), any::<tokio::time::Instant>());
+    let _: () = It::note_failure(any::<&It>(), any::<Option<std::net::IpAddr>>(), any::<&str>(), any::<tokio::time::Instant>());
     let _: &lib::auth::verified::VerifiedPasswords = It::verified(any::<&It>());
     let _: () = It::learn(any::<&It>(), any::<lib::auth::verified::Page>(), any::<&lib::auth::Passwords>());
     let _: u64 = It::slow_hashes(any::<&It>());
@@ -210,7 +222,7 @@ const _: fn() = || {
     use lib::auth::Verifier as It;
     let _ = It::Argon2(any::<Box<str>>());
     let _ = It::Sha512 { salt: any::<Vec<u8>>(), hash: any::<Vec<u8>>() };
-    let _ = It::Pbkdf2 { iterations: any(), salt: any::<Vec<u8>>(), hash: any::<Vec<u8>>() };
+    let _ = It::Pbkdf2 { iterations: any::<std::num::NonZeroU32>(), salt: any::<Vec<u8>>(), hash: any::<Vec<u8>>() };
     let _ = It::Scram(any::<lib::auth::ScramVerifier>());
     let _ = It::Imported(any());
     match any::<It>() { It::Argon2 { .. } | It::Sha512 { .. } | It::Pbkdf2 { .. } | It::Scram { .. } | It::Imported { .. } => {} }
@@ -224,7 +236,7 @@ const _: fn() = || {
     let _: String = It::keep_in(any::<&It>(), any::<&str>(), any::<&str>(), any::<&[u8]>(), any::<u64>());
 };
 const _: fn() = || { use lib::auth::check_user_name as It; let _: anyhow::Result<()> = It(any::<&str>()); };
-const _: fn() = || { use lib::auth::entries as It; let _: _ = It(any::<&str>()); };
+const _: fn() = || { use lib::auth::entries as It; let _: (usize, &str) = It(any::<&str>()).next().expect(any()); };
 const _: fn() = || { use lib::auth::exchange as It; let _: Result<lib::auth::Exchange, lib::auth::ScramError> = It(any::<&lib::auth::Policy>(), any::<&[u8]>()); };
 const _: fn() = || { use lib::auth::generate_password as It; let _: anyhow::Result<(String, String)> = It(any::<&str>(), any::<bool>()); };
 const _: fn() = || { use lib::auth::hash_password as It; let _: anyhow::Result<String> = It(any::<&str>(), any::<&[u8]>(), any::<bool>()); };
@@ -267,13 +279,13 @@ use lib::auth::verified::Position as _;
 const _: fn() = || {
     use lib::auth::verified::VerifiedPasswords as It;
     let _: usize = It::count(any::<&It>());
-    let _: &_ = It::catching_up(any::<&It>());
+    let _: &tokio::sync::watch::Sender<bool> = It::catching_up(any::<&It>());
     let _: Vec<u64> = It::checksums(any::<&It>());
     let _ = async { let _: () = It::wait_for_more(any::<&It>(), any::<lib::auth::verified::Position>()).await; };
     let _: lib::auth::verified::Page = It::page(any::<&It>(), any::<lib::auth::verified::Position>(), any::<&[u64]>());
     let _: Option<lib::auth::verified::Position> = It::prune(any::<&It>(), any::<lib::auth::verified::Position>(), any::<&lib::auth::Passwords>());
 };
-use lib::auth::without_previous as _;
+const _: fn() = || { use lib::auth::without_previous as It; { fn call(p0: &str, p1: impl Fn(&str) -> bool) { let _: (String, usize) = It(p0, p1); } } };
 const _: fn() = || { use lib::auth::without_user as It; let _: (String, bool) = It(any::<&str>(), any::<&str>()); };
 const _: fn() = || { use lib::auth::without_users as It; let _: (String, usize) = It(any::<&str>(), any::<&std::collections::BTreeSet<&str>>()); };
 use lib::bounded_file as _;
@@ -404,7 +416,7 @@ const _: fn() = || { use lib::cli::PasswdArguments as It; let _ = It { file: any
 const _: fn() = || {
     use lib::cli::PasswdOptions as It;
     let _ = It { generate: any::<bool>(), users_from: any::<Option<std::path::PathBuf>>(), keep_previous_seconds: any::<Option<u64>>(), end_previous: any::<bool>(), split: any::<Option<u16>>() };
-    let _: lib::cli::PasswdOptions = It::asked_by(any::<&_>());
+    let _: lib::cli::PasswdOptions = It::asked_by(any::<&clap::ArgMatches>());
 };
 use lib::cli::PresenceArguments as _;
 const _: fn() = || {
@@ -492,7 +504,7 @@ const _: fn() = || {
 const _: fn() = || {
     use lib::cli::Run as It;
     let _ = It { config: any::<Option<std::path::PathBuf>>(), listen: any::<Vec<String>>(), tls_cert: any::<Option<std::path::PathBuf>>(), tls_key: any::<Option<std::path::PathBuf>>(), allow_anonymous: any::<bool>(), password_file: any::<Option<std::path::PathBuf>>(), acl_file: any::<Option<std::path::PathBuf>>(), data_dir: any::<Option<std::path::PathBuf>>(), storage_url: any::<Option<String>>(), storage_nodes: any::<Option<std::path::PathBuf>>(), node_name: any::<Option<String>>(), zone: any::<Option<String>>(), zone_file: any::<Option<std::path::PathBuf>>(), advertise: any::<Option<String>>(), admin: any::<Option<String>>(), admin_allow_anonymous: any::<bool>(), workers: any::<Option<u16>>(), check_config: any::<bool>() };
-    let _: Result<lib::cli::Run, _> = It::beside_broker(any::<Option<std::path::PathBuf>>());
+    let _: Result<lib::cli::Run, clap::Error> = It::beside_broker(any::<Option<std::path::PathBuf>>());
 };
 const _: fn() = || {
     use lib::cli::SessionAction as It;
@@ -569,7 +581,7 @@ const _: fn() = || {
     let _: () = It::fence(any::<&It>());
     let _: bool = It::may_promise(any::<&It>(), any::<u64>());
 };
-use lib::clock::Source as _;
+const _: fn() = || { use lib::clock::Source as It; fn alias() { let _: It = any::<Box<dyn Fn() -> u64 + Send + Sync>>(); } };
 use lib::cluster as _;
 use lib::cluster::control as _;
 use lib::cluster::control::restore as _;
@@ -591,8 +603,8 @@ const _: fn() = || {
     let _: bool = It::has_given_up(any::<&It>(), any::<lib::identity::NodeId>());
     let _: lib::cluster::control::state::ControlAnswer = It::apply(any::<&mut It>(), any::<&lib::cluster::control::state::ControlCommand>());
     let _: &[lib::identity::NodeId] = It::voters(any::<&It>(), any::<lib::identity::ShardId>());
-    let _: _ = It::placed_on(any::<&It>(), any::<lib::identity::NodeId>());
-    let _: _ = It::reachable(any::<&It>());
+    let _: lib::identity::ShardId = It::placed_on(any::<&It>(), any::<lib::identity::NodeId>()).next().expect(any());
+    let _: &lib::cluster::control::state::Member = It::reachable(any::<&It>()).next().expect(any());
 };
 const _: fn() = || {
     use lib::cluster::control::state::ControlAnswer as It;
@@ -670,7 +682,11 @@ const _: fn() = || { use lib::cluster::control::status::MemberReport as It; let 
 const _: fn() = || { use lib::cluster::control::status::MemberStatus as It; let _ = It { origin: any::<lib::identity::NodeIncarnation>(), name: any::<String>(), address: any::<String>(), state: any::<lib::cluster::control::state::MemberState>(), shards_led: any::<usize>(), replicas: any::<usize>(), connections: any::<u32>(), sessions: any::<u64>(), version: any::<String>(), zone: any::<String>(), why_keep: any::<String>(), catching_up: any::<String>() }; };
 const _: fn() = || { use lib::cluster::control::status::Overflowed as It; let _ = It { client_id: any::<lib::identity::ClientId>(), dropped_messages: any::<u64>(), at_ms: any::<u64>() }; };
 const _: fn() = || { use lib::cluster::control::status::Overflows as It; let _ = It { messages: any::<u64>(), last: any::<Option<lib::cluster::control::status::Overflowed>>() }; };
-const _: fn() = || { use lib::cluster::control::status::Overview as It; let _ = It { members: any::<std::collections::BTreeMap<lib::identity::NodeId, lib::cluster::control::status::MemberReport>>(), shards: any::<std::collections::BTreeMap<lib::identity::ShardId, (lib::identity::NodeId, lib::cluster::control::status::ShardReport)>>() }; };
+const _: fn() = || {
+    use lib::cluster::control::status::Overview as It;
+    let _ = It { members: any::<std::collections::BTreeMap<lib::identity::NodeId, lib::cluster::control::status::MemberReport>>(), shards: any::<std::collections::BTreeMap<lib::identity::ShardId, (lib::identity::NodeId, lib::cluster::control::status::ShardReport)>>() };
+    { fn call<'r>(p0: impl Iterator<Item = (lib::identity::NodeIncarnation, &'r lib::cluster::control::status::Report)>) { let _: lib::cluster::control::status::Overview = <lib::cluster::control::status::Overview>::gather(p0); } }
+};
 const _: fn() = || { use lib::cluster::control::status::Report as It; let _ = It { connections: any::<u32>(), sessions: any::<u64>(), draining: any::<bool>(), synced: any::<bool>(), leads: any::<Vec<lib::cluster::control::status::ShardReport>>(), receives: any::<String>(), time: any() }; };
 const _: fn() = || { use lib::cluster::control::status::ShardReport as It; let _ = It { shard: any::<lib::identity::ShardId>(), term: any::<u64>(), voters: any::<std::collections::BTreeSet<lib::identity::NodeId>>(), learners: any::<std::collections::BTreeSet<lib::identity::NodeId>>(), in_sync: any::<std::collections::BTreeSet<lib::identity::NodeId>>(), promised: any::<std::collections::BTreeMap<lib::identity::NodeId, u64>>(), lag: any::<std::collections::BTreeMap<lib::identity::NodeId, lib::cluster::control::status::Lag>>() }; };
 const _: fn() = || {
@@ -688,7 +704,7 @@ const _: fn() = || {
     let _: () = It::without_contact(any::<&mut It>());
     let _: String = It::limits_of_service(any::<&It>());
     let _: String = It::replication_progress(any::<&It>());
-    let _: _ = It::describe_damaged(any::<&It>());
+    let _: String = It::describe_damaged(any::<&It>()).next().expect(any());
 };
 use lib::cluster::node as _;
 use lib::cluster::node::api as _;
@@ -700,13 +716,13 @@ const _: fn() = || {
 };
 const _: fn() = || {
     use lib::cluster::node::api::ClusterChannels as It;
-    let _: _ = It::follow_quotas(any::<&mut It>(), any::<lib::shard::space::quota::Quotas>());
+    let _: tokio::sync::watch::Sender<lib::shard::space::quota::Quotas> = It::follow_quotas(any::<&mut It>(), any::<lib::shard::space::quota::Quotas>());
     let _: () = It::tell_start(any::<&It>(), any::<&str>());
     let _: lib::cluster::node::api::ClusterChannels = It::for_test(any::<It>(), any::<lib::cluster::control::status::Status>());
     let _ = async { let _: Option<lib::cluster::node::api::ClusterRequest> = It::next_request(any::<&mut It>()).await; };
 };
-const _: fn() = || { use lib::cluster::node::api::ClusterConfig as It; let _ = It { name: any::<String>(), zone: any::<String>(), address: any::<String>(), listen: any::<Option<String>>(), peers: any::<Vec<String>>(), version: any::<String>(), founding: any::<lib::cluster::node::api::Founding>(), founded: any(), outlived: any(), is_memory_scarce: any(), is_removed_user: any::<lib::cluster::node::api::IsRemovedUser>(), congestion: any(), runnable_time: any(), initial_version: any::<lib::cluster_version::ClusterVersion>(), shards: any::<u16>(), factor: any::<Option<u8>>(), queues: any::<lib::shard::QueuePolicy>(), repair_after: any::<std::time::Duration>(), commit_delay: any::<std::time::Duration>(), take_over: any::<Option<lib::cluster::node::api::TakeOver>>(), settings: any::<lib::replication::Settings>(), spans: any::<Option<_>>(), seed: any::<u64>() }; };
-const _: fn() = || { use lib::cluster::node::api::ClusterHandle as It; let _ = It { status: any::<tokio::sync::watch::Receiver<lib::cluster::control::status::Status>>(), requests: any::<tokio::sync::mpsc::Sender<lib::cluster::node::api::ClusterRequest>>(), heartbeat: any::<std::sync::Arc<_>>() }; };
+const _: fn() = || { use lib::cluster::node::api::ClusterConfig as It; let _ = It { name: any::<String>(), zone: any::<String>(), address: any::<String>(), listen: any::<Option<String>>(), peers: any::<Vec<String>>(), version: any::<String>(), founding: any::<lib::cluster::node::api::Founding>(), founded: any::<Box<dyn Fn()>>(), outlived: any::<Box<dyn Fn(u64)>>(), is_memory_scarce: any::<Box<dyn Fn() -> bool>>(), is_removed_user: any::<lib::cluster::node::api::IsRemovedUser>(), congestion: any::<Box<dyn Fn() -> std::time::Duration>>(), runnable_time: any::<Box<dyn Fn() -> Option<std::time::Duration>>>(), initial_version: any::<lib::cluster_version::ClusterVersion>(), shards: any::<u16>(), factor: any::<Option<u8>>(), queues: any::<lib::shard::QueuePolicy>(), repair_after: any::<std::time::Duration>(), commit_delay: any::<std::time::Duration>(), take_over: any::<Option<lib::cluster::node::api::TakeOver>>(), settings: any::<lib::replication::Settings>(), spans: any::<Option<_>>(), seed: any::<u64>() }; };
+const _: fn() = || { use lib::cluster::node::api::ClusterHandle as It; let _ = It { status: any::<tokio::sync::watch::Receiver<lib::cluster::control::status::Status>>(), requests: any::<tokio::sync::mpsc::Sender<lib::cluster::node::api::ClusterRequest>>(), heartbeat: any::<std::sync::Arc<std::sync::atomic::AtomicU64>>() }; };
 const _: fn() = || {
     use lib::cluster::node::api::ClusterRequest as It;
     let _ = It::Leave { name: any::<String>(), leaving: any::<bool>(), answer: any::<tokio::sync::oneshot::Sender<Result<(), lib::cluster::node::api::LeaveError>>>() };
@@ -723,8 +739,8 @@ const _: fn() = || {
     let _ = It::PlanRecovery(any::<tokio::sync::oneshot::Sender<lib::cluster::node::recovery::RecoveryPlan>>());
     let _ = It::Recover { given_up: any::<Vec<String>>(), answer: any::<tokio::sync::oneshot::Sender<Result<(), String>>>() };
     let _ = It::BeginAnew(any::<tokio::sync::oneshot::Sender<Result<(), String>>>());
-    let _ = It::AskMembers { question: any(), answer: any::<tokio::sync::oneshot::Sender<Vec<lib::cluster::node::api::MemberAnswer>>>() };
-    let _ = It::AskMember { name: any::<String>(), question: any(), answer: any::<tokio::sync::oneshot::Sender<Option<_>>>() };
+    let _ = It::AskMembers { question: any::<bytes::Bytes>(), answer: any::<tokio::sync::oneshot::Sender<Vec<lib::cluster::node::api::MemberAnswer>>>() };
+    let _ = It::AskMember { name: any::<String>(), question: any::<bytes::Bytes>(), answer: any::<tokio::sync::oneshot::Sender<Option<bytes::Bytes>>>() };
     let _ = It::AnswerMembers(any::<tokio::sync::mpsc::Sender<lib::cluster::node::api::Inquiry>>());
     let _ = It::AbsentSubscribers { wanted: any::<lib::shard::Subscriptions>(), answer: any::<tokio::sync::oneshot::Sender<Vec<lib::shard::Subscribed>>>() };
     let _ = It::StoredSession { client_id: any::<String>(), answer: any::<tokio::sync::oneshot::Sender<Option<lib::shard::StoredSession>>>() };
@@ -739,7 +755,7 @@ const _: fn() = || {
     let _ = It::Drain { rate: any::<u32>(), patience: any::<std::time::Duration>(), done: any::<tokio::sync::oneshot::Sender<()>>() };
     match any::<It>() { It::Leave { .. } | It::SetQueues { .. } | It::MessageQueues { .. } | It::Bans { .. } | It::Backup { .. } | It::Restore { .. } | It::SentRestore { .. } | It::Queues { .. } | It::Bootstrap { .. } | It::SetFactor { .. } | It::Finalize { .. } | It::PlanRecovery { .. } | It::Recover { .. } | It::BeginAnew { .. } | It::AskMembers { .. } | It::AskMember { .. } | It::AnswerMembers { .. } | It::AbsentSubscribers { .. } | It::StoredSession { .. } | It::SharedGroups { .. } | It::Sessions { .. } | It::SessionQueues { .. } | It::EndSession { .. } | It::Retained { .. } | It::LedRetained { .. } | It::Retain { .. } | It::DeleteRetained { .. } | It::Drain { .. } => {} }
 };
-const _: fn() = || { use lib::cluster::node::api::ClusterWorld as It; let _ = It { origin: any::<lib::identity::NodeIncarnation>(), net: any(), log: any::<lib::storage::Log>(), from_workers: any(), to_workers: any::<Vec<_>>(), clock: any::<lib::clock::Clock>() }; };
+const _: fn() = || { use lib::cluster::node::api::ClusterWorld as It; let _ = It { origin: any::<lib::identity::NodeIncarnation>(), net: any::<std::rc::Rc<dyn lib::cluster::transport::net::Net>>(), log: any::<lib::storage::Log>(), from_workers: any::<tokio::sync::mpsc::UnboundedReceiver<Vec<lib::shard::bus::ToCluster>>>(), to_workers: any::<Vec<tokio::sync::mpsc::UnboundedSender<Vec<lib::shard::bus::ToWorker>>>>(), clock: any::<lib::clock::Clock>() }; };
 const _: fn() = || {
     use lib::cluster::node::api::FactorError as It;
     let _ = It::TooFewMembers { factor: any::<u8>(), members: any::<usize>() };
@@ -759,14 +775,14 @@ const _: fn() = || {
     if let It::Never = any() {}
     if let It::Alone = any() {}
     if let It::Allowed = any() {}
-    let _ = It::While(any());
+    let _ = It::While(any::<Box<dyn Fn() -> bool>>());
     let _ = It::ToRestore(any::<Box<lib::cluster::node::api::Founding>>());
     let _ = It::ToReceive(any::<Box<lib::cluster::node::api::Founding>>());
     match any::<It>() { It::Never { .. } | It::Alone { .. } | It::Allowed { .. } | It::While { .. } | It::ToRestore { .. } | It::ToReceive { .. } => {} }
 };
 const _: fn() = || { use lib::cluster::node::api::HEARTBEAT as It; let _: std::time::Duration = It; };
-const _: fn() = || { use lib::cluster::node::api::Inquiry as It; let _ = It { question: any(), answer: any::<tokio::sync::oneshot::Sender<_>>() }; };
-use lib::cluster::node::api::IsRemovedUser as _;
+const _: fn() = || { use lib::cluster::node::api::Inquiry as It; let _ = It { question: any::<bytes::Bytes>(), answer: any::<tokio::sync::oneshot::Sender<bytes::Bytes>>() }; };
+const _: fn() = || { use lib::cluster::node::api::IsRemovedUser as It; fn alias() { let _: It = any::<Box<dyn Fn(Option<&str>) -> bool>>(); } };
 const _: fn() = || {
     use lib::cluster::node::api::LeaveError as It;
     if let It::Unknown = any() {}
@@ -774,7 +790,7 @@ const _: fn() = || {
     match any::<It>() { It::Unknown { .. } | It::Unavailable { .. } => {} }
 };
 const _: fn() = || { use lib::cluster::node::api::LedSessions as It; let _ = It { shards: any::<Vec<lib::identity::ShardId>>(), sessions: any::<Vec<(u64, lib::shard::ListedSession)>>() }; };
-const _: fn() = || { use lib::cluster::node::api::MemberAnswer as It; let _ = It { name: any::<String>(), answer: any::<Option<_>>() }; };
+const _: fn() = || { use lib::cluster::node::api::MemberAnswer as It; let _ = It { name: any::<String>(), answer: any::<Option<bytes::Bytes>>() }; };
 const _: fn() = || {
     use lib::cluster::node::api::Peek as It;
     if let It::Unknown = any() {}
@@ -809,7 +825,7 @@ const _: fn() = || {
     let _ = It::DeleteAbsent(any::<Vec<lib::shard::ClientEpoch>>(), any::<tokio::sync::oneshot::Sender<usize>>());
     match any::<It>() { It::List { .. } | It::Describe { .. } | It::Peek { .. } | It::Remove { .. } | It::FindAbsent { .. } | It::DeleteAbsent { .. } => {} }
 };
-const _: fn() = || { use lib::cluster::node::api::TakeOver as It; let _ = It { after: any::<std::time::Duration>(), open: any() }; };
+const _: fn() = || { use lib::cluster::node::api::TakeOver as It; let _ = It { after: any::<std::time::Duration>(), open: any::<Box<dyn Fn(String, lib::identity::NodeIncarnation) -> lib::replication::LocalFuture<std::io::Result<lib::storage::Log>>>>() }; };
 const _: fn() = || { use lib::cluster::node::api::channels as It; let _: (lib::cluster::node::api::ClusterChannels, lib::cluster::node::api::ClusterHandle) = It(); };
 const _: fn() = || { use lib::cluster::node::api::run as It; let _ = async { let _: anyhow::Result<()> = It(any::<lib::cluster::node::api::ClusterConfig>(), any::<lib::cluster::node::api::ClusterWorld>(), any::<lib::cluster::node::api::ClusterChannels>()).await; }; };
 const _: fn() = || { use lib::cluster::node::api::run_with_pause_max as It; let _ = async { let _: anyhow::Result<()> = It(any::<lib::cluster::node::api::ClusterConfig>(), any::<std::time::Duration>(), any::<lib::cluster::node::api::ClusterWorld>(), any::<lib::cluster::node::api::ClusterChannels>()).await; }; };
@@ -850,10 +866,10 @@ use lib::cluster::transport::frames as _;
 const _: fn() = || {
     use lib::cluster::transport::frames::Frame as It;
     if let It::Ping = any() {}
-    let _ = It::Raft { call: any::<u64>(), group: any::<lib::identity::GroupId>(), request: any() };
-    let _ = It::Ask { call: any::<u64>(), request: any() };
-    let _ = It::Answer { call: any::<u64>(), answer: any::<Option<_>>() };
-    let _ = It::Shard(any());
+    let _ = It::Raft { call: any::<u64>(), group: any::<lib::identity::GroupId>(), request: any::<bytes::Bytes>() };
+    let _ = It::Ask { call: any::<u64>(), request: any::<bytes::Bytes>() };
+    let _ = It::Answer { call: any::<u64>(), answer: any::<Option<bytes::Bytes>>() };
+    let _ = It::Shard(any::<bytes::Bytes>());
     let _ = It::Route(any::<lib::cluster::transport::frames::RouteFrame>());
     let _ = It::Forward { number: any::<u64>(), messages: any::<Vec<lib::message::Message>>() };
     let _ = It::Forwarded { number: any::<u64>(), held: any::<Vec<u32>>() };
@@ -904,7 +920,7 @@ const _: fn() = || {
 };
 const _: fn() = || {
     use lib::cluster::transport::link::LinkError as It;
-    let _ = It::Broken(any());
+    let _ = It::Broken(any::<std::io::Error>());
     if let It::Closed = any() {}
     if let It::Silent = any() {}
     let _ = It::Malformed(any());
@@ -913,7 +929,17 @@ const _: fn() = || {
     let _ = It::Dropped(any::<&str>());
     match any::<It>() { It::Broken { .. } | It::Closed { .. } | It::Silent { .. } | It::Malformed { .. } | It::TooLarge { .. } | It::FirstRelease { .. } | It::Dropped { .. } => {} }
 };
-use lib::cluster::transport::link::LinkUser as _;
+const _: fn() = || {
+    use lib::cluster::transport::link::LinkUser as It;
+    { fn call<This>(p0: &This, p1: lib::cluster::transport::frames::Frame) where This: It { let _: () = <This as It>::frame(p0, p1); } }
+    { fn call<This>(p0: &This) where This: It { let _: () = <This as It>::has_room(p0); } }
+    let _: &dyn It = any::<&dyn It>();
+    struct Required<This>(This);
+    impl<This> It for Required<This> {
+        fn frame(self: &Self, p1: lib::cluster::transport::frames::Frame) { any() }
+        fn has_room(self: &Self) { any() }
+    }
+};
 const _: fn() = || {
     use lib::cluster::transport::link::Outbound as It;
     let _: () = It::send(any::<&It>(), any::<&lib::cluster::transport::frames::Frame>(), any::<lib::cluster::transport::link::Lane>(), any::<Option<u64>>());
@@ -926,7 +952,7 @@ use lib::cluster::transport::link::PEER_SUSPECT_MS as _;
 const _: fn() = || { use lib::cluster::transport::link::PING_MS as It; let _: u64 = It; };
 const _: fn() = || { use lib::cluster::transport::link::SILENCE_MS as It; let _: u64 = It; };
 const _: fn() = || { use lib::cluster::transport::link::SILENT_MS as It; let _: u64 = It; };
-use lib::cluster::transport::link::carry as _;
+const _: fn() = || { use lib::cluster::transport::link::carry as It; { fn call(p0: lib::cluster::transport::net::BoxStream, p1: std::rc::Rc<lib::cluster::transport::link::Outbound>, p2: impl lib::cluster::transport::link::LinkUser) { let _ = async { let _: lib::cluster::transport::link::LinkError = It(p0, p1, p2).await; }; } } };
 const _: fn() = || { use lib::cluster::transport::link::greet as It; let _ = async { let _: Result<lib::cluster::transport::frames::Hello, lib::cluster::transport::link::LinkError> = It(any::<&mut lib::cluster::transport::net::BoxStream>(), any::<&lib::cluster::transport::frames::Hello>()).await; }; };
 const _: fn() = || { use lib::cluster::transport::link::taken as It; let _ = async { let _: Result<(), lib::cluster::transport::link::LinkError> = It(any::<&mut lib::cluster::transport::net::BoxStream>()).await; }; };
 use lib::cluster::transport::links as _;
@@ -937,10 +963,24 @@ const _: fn() = || {
     if let It::Refused = any() {}
     match any::<It>() { It::NotLinked { .. } | It::Late { .. } | It::Refused { .. } => {} }
 };
-use lib::cluster::transport::links::LinkEvents as _;
+const _: fn() = || {
+    use lib::cluster::transport::links::LinkEvents as It;
+    { fn call<This>(p0: &This, p1: &lib::cluster::transport::frames::Peer) where This: It { let _: () = <This as It>::up(p0, p1); } }
+    { fn call<This>(p0: &This, p1: &lib::cluster::transport::frames::Peer) where This: It { let _: () = <This as It>::down(p0, p1); } }
+    { fn call<This>(p0: &This, p1: &lib::cluster::transport::frames::Peer, p2: lib::cluster::transport::frames::Frame) where This: It { let _: () = <This as It>::frame(p0, p1, p2); } }
+    { fn call<This>(p0: &This, p1: &lib::cluster::transport::frames::Peer) where This: It { let _: () = <This as It>::has_room(p0, p1); } }
+    let _: &dyn It = any::<&dyn It>();
+    struct Required<This>(This);
+    impl<This> It for Required<This> {
+        fn up(self: &Self, p1: &lib::cluster::transport::frames::Peer) { any() }
+        fn down(self: &Self, p1: &lib::cluster::transport::frames::Peer) { any() }
+        fn frame(self: &Self, p1: &lib::cluster::transport::frames::Peer, p2: lib::cluster::transport::frames::Frame) { any() }
+        fn has_room(self: &Self, p1: &lib::cluster::transport::frames::Peer) { any() }
+    }
+};
 const _: fn() = || {
     use lib::cluster::transport::links::Links as It;
-    let _: lib::cluster::transport::links::Links = It::new(any(), any::<lib::cluster::transport::frames::Hello>(), any::<Vec<String>>(), any(), any::<lib::cluster::transport::tasks::Tasks>(), any());
+    let _: lib::cluster::transport::links::Links = It::new(any::<std::rc::Rc<dyn lib::cluster::transport::net::Net>>(), any::<lib::cluster::transport::frames::Hello>(), any::<Vec<String>>(), any::<std::rc::Weak<dyn lib::cluster::transport::links::LinkEvents>>(), any::<lib::cluster::transport::tasks::Tasks>(), any());
     let _ = async { let _: anyhow::Result<()> = It::start(any::<&It>(), any::<&str>()).await; };
     let _: lib::identity::NodeIncarnation = It::me(any::<&It>());
     let _: () = It::joined(any::<&It>(), any::<u64>());
@@ -954,19 +994,50 @@ const _: fn() = || {
     let _: () = It::begin_incarnation(any::<&It>(), any::<lib::identity::Incarnation>());
     let _: () = It::begin_run(any::<&It>(), any::<lib::identity::Incarnation>());
     let _: Option<u64> = It::heard_of(any::<&It>());
+    { fn call(p0: &lib::cluster::transport::links::Links, p1: impl IntoIterator<Item = (lib::identity::NodeId, String)>) { let _: () = <lib::cluster::transport::links::Links>::remember(p0, p1); } }
     let _: Vec<lib::cluster::transport::frames::Peer> = It::peers(any::<&It>());
     let _: Option<lib::identity::Incarnation> = It::peer(any::<&It>(), any::<lib::identity::NodeId>());
     let _: bool = It::hears(any::<&It>(), any::<lib::identity::NodeId>());
     let _: bool = It::send(any::<&It>(), any::<lib::identity::NodeId>(), any::<&lib::cluster::transport::frames::Frame>());
     let _: bool = It::send_in(any::<&It>(), any::<lib::cluster::transport::link::Lane>(), any::<lib::identity::NodeId>(), any::<&lib::cluster::transport::frames::Frame>());
     let _: bool = It::is_crowded(any::<&It>(), any::<lib::identity::NodeId>());
+    { fn call(p0: &lib::cluster::transport::links::Links, p1: lib::identity::NodeId, p2: lib::cluster::transport::link::Lane, p3: std::time::Duration, p4: impl FnOnce(u64) -> lib::cluster::transport::frames::Frame) { let _: lib::replication::LocalFuture<Result<bytes::Bytes, lib::cluster::transport::links::CallError>> = <lib::cluster::transport::links::Links>::call(p0, p1, p2, p3, p4); } }
 };
 use lib::cluster::transport::net as _;
-use lib::cluster::transport::net::Accept as _;
-use lib::cluster::transport::net::BoxStream as _;
-use lib::cluster::transport::net::Listener as _;
-use lib::cluster::transport::net::Net as _;
-use lib::cluster::transport::net::Stream as _;
+const _: fn() = || { use lib::cluster::transport::net::Accept as It; fn alias<'a>() { let _: It = any::<std::pin::Pin<Box<dyn Future<Output = std::io::Result<lib::replication::LocalFuture<std::io::Result<lib::cluster::transport::net::BoxStream>>>>>>>(); } };
+const _: fn() = || { use lib::cluster::transport::net::BoxStream as It; fn alias() { let _: It = any::<Box<dyn lib::cluster::transport::net::Stream>>(); } };
+const _: fn() = || {
+    use lib::cluster::transport::net::Listener as It;
+    { fn call<This>(p0: &mut This) where This: It { let _: lib::cluster::transport::net::Accept = <This as It>::accept(p0); } }
+    let _: &dyn It = any::<&dyn It>();
+    struct Required<This>(This);
+    impl<This> It for Required<This> {
+        fn accept(self: &mut Self) -> lib::cluster::transport::net::Accept<'_> { any() }
+    }
+};
+const _: fn() = || {
+    use lib::cluster::transport::net::Net as It;
+    { fn call<This>(p0: &This, p1: &str) where This: It { let _: lib::replication::LocalFuture<std::io::Result<Box<dyn lib::cluster::transport::net::Listener>>> = <This as It>::listen(p0, p1); } }
+    { fn call<This>(p0: &This, p1: &str) where This: It { let _: lib::replication::LocalFuture<std::io::Result<lib::cluster::transport::net::BoxStream>> = <This as It>::connect(p0, p1); } }
+    { fn call<This>(p0: &This, p1: &str) where This: It { let _: lib::replication::LocalFuture<std::io::Result<Vec<String>>> = <This as It>::resolve(p0, p1); } }
+    let _: &dyn It = any::<&dyn It>();
+    struct Required<This>(This);
+    impl<This> It for Required<This> {
+        fn listen(self: &Self, p1: &str) -> lib::replication::LocalFuture<std::io::Result<Box<dyn lib::cluster::transport::net::Listener>>> { any() }
+        fn connect(self: &Self, p1: &str) -> lib::replication::LocalFuture<std::io::Result<lib::cluster::transport::net::BoxStream>> { any() }
+        fn resolve(self: &Self, p1: &str) -> lib::replication::LocalFuture<std::io::Result<Vec<String>>> { any() }
+    }
+};
+const _: fn() = || {
+    use lib::cluster::transport::net::Stream as It;
+    { fn has<This, Subject>() where This: It, Subject: ?Sized + tokio::io::AsyncRead + tokio::io::AsyncWrite + Unpin {} fn check<This>() where This: It { has::<This, This>(); } }
+    { fn call<This>(p0: &This, p1: &str) where This: It { let _: Result<(), String> = <This as It>::prove(p0, p1); } }
+    let _: &dyn It = any::<&dyn It>();
+    struct Required<This>(This);
+    impl<This> It for Required<This> where Self: tokio::io::AsyncRead + tokio::io::AsyncWrite + Unpin {
+        fn prove(self: &Self, p1: &str) -> Result<(), String> { any() }
+    }
+};
 use lib::cluster::transport::net::alone as _;
 const _: fn() = || { use lib::cluster::transport::net::alone::AloneNet as It; if let It = any() {} };
 use lib::cluster::transport::net::memory as _;
@@ -976,7 +1047,7 @@ const _: fn() = || {
     let _: () = It::set_latency_us(any::<&It>(), any::<u64>(), any::<u64>());
     let _: () = It::set_loss_percent(any::<&It>(), any::<u8>());
     let _: u64 = It::writes(any::<&It>());
-    let _: std::rc::Rc<_> = It::host(any::<&It>(), any::<&str>());
+    let _: std::rc::Rc<dyn lib::cluster::transport::net::Net> = It::host(any::<&It>(), any::<&str>());
     let _: () = It::cut(any::<&It>(), any::<&str>(), any::<&str>());
     let _: () = It::heal(any::<&It>(), any::<&str>(), any::<&str>());
     let _: () = It::cut_one_way(any::<&It>(), any::<&str>(), any::<&str>());
@@ -994,7 +1065,7 @@ use lib::cluster::transport::pace as _;
 const _: fn() = || {
     use lib::cluster::transport::pace::Pace as It;
     let _: lib::cluster::transport::pace::Pace = It::of(any::<u64>());
-    let _: _ = It::wait_for(any::<&It>(), any::<usize>(), any::<u64>());
+    let _ = async { let _: () = It::wait_for(any::<&It>(), any::<usize>(), any::<u64>()).await; };
 };
 use lib::cluster::transport::tasks as _;
 const _: fn() = || {
@@ -1004,6 +1075,7 @@ const _: fn() = || {
 };
 const _: fn() = || {
     use lib::cluster::transport::tasks::Tasks as It;
+    { fn call(p0: &lib::cluster::transport::tasks::Tasks, p1: impl Future<Output = ()> + 'static) { let _: () = <lib::cluster::transport::tasks::Tasks>::spawn(p0, p1); } }
     let _: () = It::end(any::<&It>());
     let _: bool = It::ended(any::<&It>());
     let _ = async { let _: () = It::until_end(any::<&It>()).await; };
@@ -1071,7 +1143,7 @@ const _: fn() = || {
 };
 const _: fn() = || {
     use lib::config::ConfigError as It;
-    let _ = It::Unreadable { path: any::<String>(), error: any() };
+    let _ = It::Unreadable { path: any::<String>(), error: any::<std::io::Error>() };
     let _ = It::Malformed { place: any::<String>(), what: any::<String>() };
     let _ = It::Value { place: any::<String>(), key: any::<String>(), value: any::<String>(), remedy: any::<String>() };
     match any::<It>() { It::Unreadable { .. } | It::Malformed { .. } | It::Value { .. } => {} }
@@ -1179,7 +1251,7 @@ const _: fn() = || {
 const _: fn() = || { use lib::faults::has as It; let _: bool = It(any::<lib::faults::Bug>()); };
 const _: fn() = || { use lib::faults::plant as It; let _: () = It(any::<Option<lib::faults::Bug>>()); };
 use lib::identity as _;
-use lib::identity::ClientId as _;
+const _: fn() = || { use lib::identity::ClientId as It; fn alias() { let _: It = any::<std::sync::Arc<str>>(); } };
 const _: fn() = || { use lib::identity::ConnectionId as It; let _ = It { worker: any::<u16>(), slot: any::<u32>(), generation: any::<u32>() }; };
 const _: fn() = || {
     use lib::identity::GroupId as It;
@@ -1195,7 +1267,7 @@ const _: fn() = || {
 };
 const _: fn() = || { use lib::identity::Incarnation as It; let _ = It(any::<u64>()); };
 const _: fn() = || { use lib::identity::KeyedHash as It; if let It = any() {} };
-use lib::identity::Map as _;
+const _: fn() = || { use lib::identity::Map as It; fn alias<K, V>() { let _: It<K, V> = any(); } };
 const _: fn() = || { use lib::identity::NodeId as It; let _ = It(any::<u64>()); };
 const _: fn() = || { use lib::identity::NodeIncarnation as It; let _ = It { node: any::<lib::identity::NodeId>(), incarnation: any::<lib::identity::Incarnation>() }; };
 const _: fn() = || { use lib::identity::Principal as It; let _ = It { user: any::<Option<std::sync::Arc<str>>>(), certified: any::<bool>() }; };
@@ -1501,16 +1573,16 @@ const _: fn() = || { use lib::limits::SHARD_OUTBOX_BYTES_MAX as It; let _: usize
 const _: fn() = || { use lib::limits::SHARD_PUBLISHERS_BYTES_MAX as It; let _: usize = It; };
 const _: fn() = || { use lib::limits::SHARD_PUBLISHERS_MAX as It; let _: usize = It; };
 const _: fn() = || { use lib::limits::SHARD_QUEUE_BYTES_MAX as It; let _: usize = It; };
-const _: fn() = || { use lib::limits::SHARD_QUEUE_BYTES_RANGE as It; let _: _ = It; };
+const _: fn() = || { use lib::limits::SHARD_QUEUE_BYTES_RANGE as It; let _: std::ops::RangeInclusive<u64> = It; };
 const _: fn() = || { use lib::limits::SHARD_RESIDENT_BYTES_MAX as It; let _: usize = It; };
 const _: fn() = || { use lib::limits::SHARD_RETAINED_BYTES_MAX as It; let _: usize = It; };
-const _: fn() = || { use lib::limits::SHARD_RETAINED_BYTES_RANGE as It; let _: _ = It; };
+const _: fn() = || { use lib::limits::SHARD_RETAINED_BYTES_RANGE as It; let _: std::ops::RangeInclusive<u64> = It; };
 const _: fn() = || { use lib::limits::SHARD_RETAINED_ITEMS_MAX as It; let _: usize = It; };
-const _: fn() = || { use lib::limits::SHARD_RETAINED_ITEMS_RANGE as It; let _: _ = It; };
+const _: fn() = || { use lib::limits::SHARD_RETAINED_ITEMS_RANGE as It; let _: std::ops::RangeInclusive<u64> = It; };
 const _: fn() = || { use lib::limits::SHARD_SESSIONS_BYTES_MAX as It; let _: usize = It; };
-const _: fn() = || { use lib::limits::SHARD_SESSIONS_BYTES_RANGE as It; let _: _ = It; };
+const _: fn() = || { use lib::limits::SHARD_SESSIONS_BYTES_RANGE as It; let _: std::ops::RangeInclusive<u64> = It; };
 const _: fn() = || { use lib::limits::SHARD_SESSIONS_MAX as It; let _: usize = It; };
-const _: fn() = || { use lib::limits::SHARD_SESSIONS_RANGE as It; let _: _ = It; };
+const _: fn() = || { use lib::limits::SHARD_SESSIONS_RANGE as It; let _: std::ops::RangeInclusive<u64> = It; };
 const _: fn() = || { use lib::limits::SHARD_WILLS_BYTES_MAX as It; let _: usize = It; };
 const _: fn() = || { use lib::limits::SHARED_PAYLOAD_BYTES_MIN as It; let _: usize = It; };
 const _: fn() = || { use lib::limits::SHARING_SESSIONS_PER_LOOK_MAX as It; let _: usize = It; };
@@ -1609,7 +1681,10 @@ const _: fn() = || { use lib::limits::ZONE_FILE_TIMEOUT as It; let _: std::time:
 use lib::listener as _;
 const _: fn() = || {
     use lib::listener::Accepted as It;
-    let _: std::io::Result<Option<lib::listener::Accepted>> = It::tcp(any(), any::<std::net::SocketAddr>(), any::<&std::sync::Arc<lib::listener::ListenerState>>());
+    { fn call(p0: impl lib::transport::Duplex + 'static, p1: Option<std::net::IpAddr>) { let _: Option<lib::listener::Accepted> = <lib::listener::Accepted>::request_of_user(p0, p1); } }
+    { fn call(p0: impl lib::transport::Duplex + 'static) { let _: Option<lib::listener::Accepted> = <lib::listener::Accepted>::request_of_administrator(p0); } }
+    let _: std::io::Result<Option<lib::listener::Accepted>> = It::tcp(any::<tokio::net::TcpStream>(), any::<std::net::SocketAddr>(), any::<&std::sync::Arc<lib::listener::ListenerState>>());
+    { fn call(p0: impl lib::transport::Duplex + 'static, p1: bool) { let _: lib::listener::Accepted = <lib::listener::Accepted>::other(p0, p1); } }
     let _: std::io::Result<lib::listener::PendingConnection> = It::arrive(any::<It>());
 };
 const _: fn() = || {
@@ -1620,44 +1695,44 @@ const _: fn() = || {
 };
 const _: fn() = || {
     use lib::listener::ClientCapacity as It;
-    if let It { refused: field, .. } = &any() { let _: &_ = field; }
+    if let It { refused: field, .. } = &any() { let _: &std::sync::atomic::AtomicU64 = field; }
     let _: std::sync::Arc<lib::listener::ClientCapacity> = It::of_process();
 };
 const _: fn() = || { use lib::listener::ConnectionInfo as It; let _ = It { listener_state: any::<lib::listener::ConnectionPermit>(), peer: any::<Option<lib::transport::ClientAddress>>(), user: any::<Option<std::sync::Arc<str>>>() }; };
 const _: fn() = || { use lib::listener::ConnectionPermit as It; let _: std::sync::Arc<lib::listener::ListenerState> = It::share(any::<&It>()); };
 const _: fn() = || {
     use lib::listener::HandshakeError as It;
-    let _ = It::Stream(any());
+    let _ = It::Stream(any::<std::io::Error>());
     if let It::TooLong = any() {}
     let _ = It::Proxy(any::<&str>());
-    let _ = It::Tls(any());
+    let _ = It::Tls(any::<std::io::Error>());
     let _ = It::Upgrade(any::<&str>());
     match any::<It>() { It::Stream { .. } | It::TooLong { .. } | It::Proxy { .. } | It::Tls { .. } | It::Upgrade { .. } => {} }
     let _: bool = It::is_silence(any::<&It>());
 };
 const _: fn() = || {
     use lib::listener::ListenerState as It;
-    let _ = It { url: any::<String>(), anonymous: any::<bool>(), proxy_protocol: any::<bool>(), proxy_protocol_from: any::<Option<Vec<lib::config::Network>>>(), tls: any::<Option<lib::listener::Certificates>>(), user_from: any::<lib::config::UserFrom>(), web_path: any::<Option<String>>(), origins: any::<Option<Vec<String>>>(), capacity: any::<std::sync::Arc<lib::listener::ClientCapacity>>(), connections_max: any::<Option<u64>>(), connections_per_second: any::<Option<u32>>(), rate: any::<lib::rate::SendRate>(), sent: any::<lib::rate::Sent>(), connections: any(), accepted: any(), refused_full: any(), handshakes_failed: any() };
+    let _ = It { url: any::<String>(), anonymous: any::<bool>(), proxy_protocol: any::<bool>(), proxy_protocol_from: any::<Option<Vec<lib::config::Network>>>(), tls: any::<Option<lib::listener::Certificates>>(), user_from: any::<lib::config::UserFrom>(), web_path: any::<Option<String>>(), origins: any::<Option<Vec<String>>>(), capacity: any::<std::sync::Arc<lib::listener::ClientCapacity>>(), connections_max: any::<Option<u64>>(), connections_per_second: any::<Option<u32>>(), rate: any::<lib::rate::SendRate>(), sent: any::<lib::rate::Sent>(), connections: any::<std::sync::atomic::AtomicU64>(), accepted: any::<std::sync::atomic::AtomicU64>(), refused_full: any::<std::sync::atomic::AtomicU64>(), handshakes_failed: any::<std::sync::atomic::AtomicU64>() };
     let _: anyhow::Result<lib::listener::ListenerState> = It::new(any::<&lib::config::Listen>(), any::<&std::sync::Arc<lib::listener::ClientCapacity>>());
     let _: std::sync::Arc<lib::listener::ListenerState> = It::plain(any::<bool>());
     let _: bool = It::has_revoked(any::<&It>(), any::<&lib::transport::Stream>());
 };
 const _: fn() = || {
     use lib::listener::PendingConnection as It;
-    let _ = It { stream: any::<lib::transport::Stream>(), since: any(), origin: any::<lib::listener::ConnectionInfo>() };
+    let _ = It { stream: any::<lib::transport::Stream>(), since: any::<tokio::time::Instant>(), origin: any::<lib::listener::ConnectionInfo>() };
     let _ = async { let _: Result<lib::listener::PendingConnection, lib::listener::HandshakeError> = It::shake_hands(any::<It>(), any::<&lib::listener::TurnTaking>(), any::<std::time::Duration>()).await; };
     let _: bool = It::is_ready(any::<&It>());
 };
 use lib::listener::StepScheduler as _;
-use lib::listener::TurnTaking as _;
-const _: fn() = || { use lib::listener::bind as It; let _: std::io::Result<_> = It(any::<std::net::SocketAddr>()); };
-const _: fn() = || { use lib::listener::bind_all as It; let _: std::io::Result<Vec<_>> = It(any::<&[std::net::SocketAddr]>()); };
+const _: fn() = || { use lib::listener::TurnTaking as It; { fn call<T>(p0: &lib::listener::TurnTaking, p1: Option<std::net::IpAddr>, p2: impl Future<Output = T>) { let _ = async { let _: T = <lib::listener::TurnTaking>::step_by_step::<T>(p0, p1, p2).await; }; } } };
+const _: fn() = || { use lib::listener::bind as It; let _: std::io::Result<tokio::net::TcpListener> = It(any::<std::net::SocketAddr>()); };
+const _: fn() = || { use lib::listener::bind_all as It; let _: std::io::Result<Vec<tokio::net::TcpListener>> = It(any::<&[std::net::SocketAddr]>()); };
 use lib::listener::proxy as _;
-use lib::listener::proxy::read as _;
+const _: fn() = || { use lib::listener::proxy::read as It; { fn call(p0: &mut (impl tokio::io::AsyncRead + Unpin)) { let _ = async { let _: Result<Option<std::net::SocketAddr>, lib::listener::HandshakeError> = It(p0).await; }; } } };
 use lib::listener::requests as _;
 const _: fn() = || { use lib::listener::requests::USER_PROPERTY as It; let _: &str = It; };
-const _: fn() = || { use lib::listener::run as It; let _ = async { let _: () = It(any(), any::<std::sync::Arc<lib::listener::ListenerState>>(), any::<Vec<tokio::sync::mpsc::Sender<lib::listener::Accepted>>>()).await; }; };
-const _: fn() = || { use lib::listener::run_counting as It; let _ = async { let _: () = It(any(), any::<std::sync::Arc<lib::listener::ListenerState>>(), any::<Vec<tokio::sync::mpsc::Sender<lib::listener::Accepted>>>(), any::<std::sync::Arc<_>>()).await; }; };
+const _: fn() = || { use lib::listener::run as It; let _ = async { let _: () = It(any::<tokio::net::TcpListener>(), any::<std::sync::Arc<lib::listener::ListenerState>>(), any::<Vec<tokio::sync::mpsc::Sender<lib::listener::Accepted>>>()).await; }; };
+const _: fn() = || { use lib::listener::run_counting as It; let _ = async { let _: () = It(any::<tokio::net::TcpListener>(), any::<std::sync::Arc<lib::listener::ListenerState>>(), any::<Vec<tokio::sync::mpsc::Sender<lib::listener::Accepted>>>(), any::<std::sync::Arc<_>>()).await; }; };
 use lib::listener::settings as _;
 use lib::listener::settings::CertificateFiles as _;
 use lib::listener::settings::ClientCertificates as _;
@@ -1711,6 +1786,7 @@ const _: fn() = || {
     let _: () = It::count_send_buffer(any::<&It>(), any::<usize>(), any::<usize>());
     let _: bool = It::send_buffers_exceed(any::<&It>(), any::<u64>());
     let _: lib::memory::Pressure = It::set(any::<&It>(), any::<u64>(), any::<u64>());
+    { fn call(p0: &lib::memory::MemoryUse, p1: impl Fn() -> u64) { let _ = async { let _: () = <lib::memory::MemoryUse>::follow(p0, p1).await; }; } }
 };
 const _: fn() = || {
     use lib::memory::Pressure as It;
@@ -1722,9 +1798,9 @@ const _: fn() = || {
 use lib::message as _;
 const _: fn() = || {
     use lib::message::EncodedMessage as It;
-    let _: lib::message::EncodedMessage = It::from_bytes(any());
-    let _: _ = It::into_bytes(any::<It>());
-    let _: &_ = It::bytes(any::<&It>());
+    let _: lib::message::EncodedMessage = It::from_bytes(any::<bytes::Bytes>());
+    let _: bytes::Bytes = It::into_bytes(any::<It>());
+    let _: &bytes::Bytes = It::bytes(any::<&It>());
     let _: lib::message::MessageView = It::view(any::<&It>());
     let _: lib::message::Message = It::decode(any::<&It>());
 };
@@ -1738,7 +1814,7 @@ const _: fn() = || {
     let _: lib::message::Message = It::placeholder(any::<&It>());
     let _: bool = It::is_placeholder(any::<&It>());
 };
-const _: fn() = || { use lib::message::MessageFields as It; let _ = It { topic: any::<std::sync::Arc<str>>(), payload: any(), qos: any::<lib::message::QoS>(), retain: any::<bool>(), properties: any(), expires_at_ms: any::<Option<u64>>(), publisher: any::<std::sync::Arc<str>>(), author: any::<Option<std::sync::Arc<str>>>(), recipient: any::<Option<std::sync::Arc<str>>>(), serial: any::<u64>() }; };
+const _: fn() = || { use lib::message::MessageFields as It; let _ = It { topic: any::<std::sync::Arc<str>>(), payload: any::<bytes::Bytes>(), qos: any::<lib::message::QoS>(), retain: any::<bool>(), properties: any::<bytes::Bytes>(), expires_at_ms: any::<Option<u64>>(), publisher: any::<std::sync::Arc<str>>(), author: any::<Option<std::sync::Arc<str>>>(), recipient: any::<Option<std::sync::Arc<str>>>(), serial: any::<u64>() }; };
 const _: fn() = || {
     use lib::message::MessageView as It;
     let _ = It { topic: any::<&str>(), payload: any::<&[u8]>(), qos: any::<lib::message::QoS>(), retain: any::<bool>(), properties: any::<&[u8]>(), expires_at_ms: any::<Option<u64>>(), publisher: any::<&str>(), author: any::<Option<&str>>(), recipient: any::<Option<&str>>(), serial: any::<u64>() };
@@ -1834,7 +1910,7 @@ const _: fn() = || {
     let _: bool = It::are_of_message(any::<&[u8]>());
     let _: &[u8] = It::raw(any::<&It>());
     let _: bool = It::is_empty(any::<&It>());
-    let _: _ = It::iter(any::<&It>());
+    let _: (lib::protocol::PropertyId, lib::protocol::PropertyValue) = It::iter(any::<&It>()).next().expect(any());
     let _: Option<u32> = It::int(any::<&It>(), any::<lib::protocol::PropertyId>());
     let _: Option<&str> = It::text(any::<&It>(), any::<lib::protocol::PropertyId>());
     let _: Option<&[u8]> = It::binary(any::<&It>(), any::<lib::protocol::PropertyId>());
@@ -1910,6 +1986,7 @@ const _: fn() = || {
 const _: fn() = || {
     use lib::protocol::ReasonCode as It;
     let _ = It(any::<u8>());
+    { fn call(p0: lib::protocol::ReasonCode, p1: impl Into<lib::protocol::ReasonString>) { let _: lib::protocol::Explained = <lib::protocol::ReasonCode>::with_reason(p0, p1); } }
     let _: lib::protocol::ReasonCode = It::SUCCESS;
     let _: lib::protocol::ReasonCode = It::GRANTED_QOS_1;
     let _: lib::protocol::ReasonCode = It::GRANTED_QOS_2;
@@ -1956,7 +2033,11 @@ const _: fn() = || {
     let _: &str = It::words(any::<It>());
     let _: bool = It::is_error(any::<It>());
 };
-const _: fn() = || { use lib::protocol::ReasonString as It; let _: bool = It::is_empty(any::<It>()); };
+const _: fn() = || {
+    use lib::protocol::ReasonString as It;
+    { fn call(p0: &'static str, p1: impl Into<u64>) { let _: lib::protocol::ReasonString = <lib::protocol::ReasonString>::with(p0, p1); } }
+    let _: bool = It::is_empty(any::<It>());
+};
 const _: fn() = || {
     use lib::protocol::SubAck as It;
     let _ = It { packet_id: any::<u16>(), properties: any::<lib::protocol::Properties>(), codes: any::<&[u8]>() };
@@ -1967,7 +2048,7 @@ const _: fn() = || {
     use lib::protocol::SubscribeFilters as It;
     let _: lib::protocol::SubscribeFilters = It::built(any::<&[u8]>());
     let _: () = It::append(any::<&mut Vec<u8>>(), any::<&str>(), any::<lib::message::SubscriptionOptions>());
-    let _: _ = It::iter(any::<&It>());
+    let _: (&str, lib::message::SubscriptionOptions) = It::iter(any::<&It>()).next().expect(any());
     let _: Option<(&str, lib::message::SubscriptionOptions)> = It::take_first(any::<&mut It>());
     let _: &[u8] = It::raw(any::<&It>());
 };
@@ -1976,7 +2057,7 @@ const _: fn() = || {
     use lib::protocol::UnsubscribeFilters as It;
     let _: lib::protocol::UnsubscribeFilters = It::built(any::<&[u8]>());
     let _: () = It::append(any::<&mut Vec<u8>>(), any::<&str>());
-    let _: _ = It::iter(any::<&It>());
+    let _: &str = It::iter(any::<&It>()).next().expect(any());
     let _: Option<&str> = It::take_first(any::<&mut It>());
     let _: &[u8] = It::raw(any::<&It>());
 };
@@ -1994,7 +2075,7 @@ const _: fn() = || {
 };
 const _: fn() = || { use lib::protocol::connack_code_v3 as It; let _: u8 = It(any::<lib::protocol::ReasonCode>()); };
 const _: fn() = || { use lib::protocol::decode as It; let _: Result<Option<(lib::protocol::Packet, usize)>, lib::protocol::ProtocolError> = It(any::<&[u8]>(), any::<lib::protocol::Version>(), any::<usize>()); };
-use lib::protocol::encode_explained as _;
+const _: fn() = || { use lib::protocol::encode_explained as It; { fn call(p0: &mut Vec<u8>, p1: lib::protocol::ReasonString, p2: u32, p3: impl Fn(lib::protocol::Properties<'_>, &mut Vec<u8>)) { let _: () = It(p0, p1, p2, p3); } } };
 const _: fn() = || { use lib::protocol::encode_publish as It; let _: () = It(any::<&mut Vec<u8>>(), any::<&lib::protocol::PublishParts>(), any::<u16>()); };
 const _: fn() = || { use lib::protocol::frame as It; let _: Result<Option<lib::protocol::Frame>, lib::protocol::ProtocolError> = It(any::<&[u8]>(), any::<usize>()); };
 const _: fn() = || { use lib::protocol::glimpse as It; let _: Option<lib::protocol::Glimpse> = It(any::<&[u8]>()); };
@@ -2033,12 +2114,12 @@ const _: fn() = || {
 };
 const _: fn() = || {
     use lib::reload::Reloader as It;
-    let _ = It { run: any::<lib::cli::Run>(), config: any::<lib::config::Config>(), listener_states: any::<Vec<std::sync::Arc<lib::listener::ListenerState>>>(), policy: any(), tokens: any::<std::sync::Arc<lib::reload::AdminTokens>>(), set_log_filter: any::<Option<lib::reload::SetLogFilter>>() };
-    let _ = async { let _: anyhow::Result<()> = It::run(any::<It>(), any()).await; };
+    let _ = It { run: any::<lib::cli::Run>(), config: any::<lib::config::Config>(), listener_states: any::<Vec<std::sync::Arc<lib::listener::ListenerState>>>(), policy: any::<tokio::sync::watch::Sender<std::sync::Arc<lib::auth::Policy>>>(), tokens: any::<std::sync::Arc<lib::reload::AdminTokens>>(), set_log_filter: any::<Option<lib::reload::SetLogFilter>>() };
+    let _ = async { let _: anyhow::Result<()> = It::run(any::<It>(), any::<tokio::sync::mpsc::Receiver<lib::reload::ReloadRequest>>()).await; };
     let _: lib::reload::Report = It::reload(any::<&mut It>());
 };
 const _: fn() = || { use lib::reload::Report as It; let _ = It { config_sha256: any::<Option<String>>(), users_sha256: any::<Option<String>>(), reloaded: any::<Vec<String>>(), restart_needed: any::<Vec<String>>(), failed: any::<Vec<String>>() }; };
-use lib::reload::SetLogFilter as _;
+const _: fn() = || { use lib::reload::SetLogFilter as It; fn alias() { let _: It = any::<Box<dyn Fn(&str) -> anyhow::Result<()> + Send>>(); } };
 const _: fn() = || { use lib::reload::read_acl as It; let _: anyhow::Result<std::sync::Arc<lib::auth::Acl>> = It(any::<&std::path::Path>()); };
 const _: fn() = || { use lib::reload::read_passwords as It; let _: anyhow::Result<std::sync::Arc<lib::auth::Passwords>> = It(any::<&std::path::Path>()); };
 use lib::replication as _;
@@ -2046,11 +2127,11 @@ const _: fn() = || { use lib::replication::Arriving as It; let _ = It { received
 const _: fn() = || {
     use lib::replication::Capture as It;
     let _: u64 = It::snapshot_bytes(any::<&It>());
-    let _ = async { let _: std::io::Result<_> = It::snapshot_from(any::<&It>(), any::<u64>()).await; };
+    let _ = async { let _: std::io::Result<bytes::Bytes> = It::snapshot_from(any::<&It>(), any::<u64>()).await; };
     let _: u64 = It::next_index(any::<&It>());
-    let _ = async { let _: std::io::Result<(Vec<_>, u64)> = It::entries(any::<&It>(), any(), any::<usize>()).await; };
+    let _ = async { let _: std::io::Result<(Vec<bytes::Bytes>, u64)> = It::entries(any::<&It>(), any::<std::ops::Range<u64>>(), any::<usize>()).await; };
     let _: () = It::release_log(any::<&It>());
-    let _ = async { let _: std::io::Result<Vec<_>> = It::segment(any::<&It>(), any(), any::<Vec<_>>()).await; };
+    let _ = async { let _: std::io::Result<Vec<bytes::Bytes>> = It::segment(any::<&It>(), any(), any::<Vec<std::ops::Range<u32>>>()).await; };
 };
 const _: fn() = || { use lib::replication::ChangeError as It; let _ = It(any::<String>()); };
 const _: fn() = || {
@@ -2065,18 +2146,49 @@ const _: fn() = || {
     if let It { name: field, .. } = &any() { let _: &String = field; }
     if let It { configuration: field, .. } = &any() { let _: &Option<lib::replication::Position> = field; }
 };
-use lib::replication::EffectSink as _;
+const _: fn() = || { use lib::replication::EffectSink as It; fn alias<E>() { let _: It<E> = any::<std::rc::Rc<dyn Fn(lib::replication::Position, Option<Vec<E>>)>>(); } };
 use lib::replication::Footprint as _;
-use lib::replication::Group as _;
+const _: fn() = || {
+    use lib::replication::Group as It;
+    { fn call<S>(p0: lib::identity::NodeId, p1: lib::identity::GroupId, p2: S, p3: lib::storage::GroupLog, p4: std::rc::Rc<dyn lib::replication::Transport>, p5: lib::replication::Settings, p6: lib::replication::EffectSink<<S as lib::replication::StateMachine>::Effect>) where S: lib::replication::StateMachine { let _ = async { let _: std::io::Result<lib::replication::Group<S>> = <lib::replication::Group<S>>::start(p0, p1, p2, p3, p4, p5, p6).await; }; } }
+    { fn call<S>(p0: &lib::replication::Group<S>, p1: &lib::replication::Group<S>) where S: lib::replication::StateMachine { let _: bool = <lib::replication::Group<S>>::is_same(p0, p1); } }
+    { fn call<S>(p0: &lib::replication::Group<S>) where S: lib::replication::StateMachine { let _: lib::identity::GroupId = <lib::replication::Group<S>>::id(p0); } }
+    { fn call<S>(p0: &lib::replication::Group<S>, p1: &std::collections::BTreeSet<lib::identity::NodeId>) where S: lib::replication::StateMachine { let _ = async { let _: Result<(), lib::replication::ChangeError> = <lib::replication::Group<S>>::initialize(p0, p1).await; }; } }
+    { fn call<S>(p0: &lib::replication::Group<S>) where S: lib::replication::StateMachine { let _ = async { let _: bool = <lib::replication::Group<S>>::is_initialized(p0).await; }; } }
+    { fn call<S>(p0: &lib::replication::Group<S>, p1: bytes::Bytes) where S: lib::replication::StateMachine { let _ = async { let _: Result<(), lib::replication::ProposeError> = <lib::replication::Group<S>>::propose(p0, p1).await; }; } }
+    { fn call<S>(p0: &lib::replication::Group<S>) where S: lib::replication::StateMachine { let _: lib::replication::StateSize = <lib::replication::Group<S>>::state_size(p0); } }
+    { fn call<S>(p0: &lib::replication::Group<S>) where S: lib::replication::StateMachine { let _: lib::replication::Footprint = <lib::replication::Group<S>>::footprint(p0); } }
+    { fn call<S>(p0: &lib::replication::Group<S>, p1: lib::replication::Compaction) where S: lib::replication::StateMachine { let _: bool = <lib::replication::Group<S>>::compact(p0, p1); } }
+    { fn call<S, T>(p0: &lib::replication::Group<S>, p1: impl FnOnce(&S) -> T) where S: lib::replication::StateMachine { let _: T = <lib::replication::Group<S>>::with::<T>(p0, p1); } }
+    { fn call<S>(p0: &lib::replication::Group<S>) where S: lib::replication::StateMachine { let _: u64 = <lib::replication::Group<S>>::next_to_apply(p0); } }
+    { fn call<S>(p0: &lib::replication::Group<S>) where S: lib::replication::StateMachine { let _: lib::replication::Capture = <lib::replication::Group<S>>::capture(p0); } }
+    { fn call<S>(p0: &lib::replication::Group<S>) where S: lib::replication::StateMachine { let _ = async { let _: std::io::Result<Vec<bytes::Bytes>> = <lib::replication::Group<S>>::read_segment(p0, any::<&_>()).await; }; } }
+    { fn call<S>(p0: &lib::replication::Group<S>) where S: lib::replication::StateMachine { let _: bool = <lib::replication::Group<S>>::is_settled(p0); } }
+    { fn call<S>(p0: &lib::replication::Group<S>, p1: u64) where S: lib::replication::StateMachine { let _ = async { let _: Option<u64> = <lib::replication::Group<S>>::committed_term(p0, p1).await; }; } }
+    { fn call<S>(p0: &lib::replication::Group<S>) where S: lib::replication::StateMachine { let _: bool = <lib::replication::Group<S>>::has_failed(p0); } }
+    { fn call<S>(p0: &lib::replication::Group<S>) where S: lib::replication::StateMachine { let _: tokio::sync::watch::Receiver<lib::replication::Leadership> = <lib::replication::Group<S>>::leadership(p0); } }
+    { fn call<S>(p0: &lib::replication::Group<S>) where S: lib::replication::StateMachine { let _ = async { let _: Result<(), lib::replication::ProposeError> = <lib::replication::Group<S>>::linearizable(p0).await; }; } }
+    { fn call<S>(p0: &lib::replication::Group<S>, p1: lib::identity::NodeId) where S: lib::replication::StateMachine { let _ = async { let _: Result<Option<lib::replication::Removal>, lib::replication::ProposeError> = <lib::replication::Group<S>>::has_removed(p0, p1).await; }; } }
+    { fn call<S>(p0: &lib::replication::Group<S>) where S: lib::replication::StateMachine { let _: lib::replication::ReplicationStatus = <lib::replication::Group<S>>::replication_status(p0); } }
+    { fn call<S>(p0: &lib::replication::Group<S>, p1: lib::identity::NodeId) where S: lib::replication::StateMachine { let _ = async { let _: Result<(), lib::replication::ChangeError> = <lib::replication::Group<S>>::add_learner(p0, p1).await; }; } }
+    { fn call<S>(p0: &lib::replication::Group<S>, p1: &std::collections::BTreeSet<lib::identity::NodeId>) where S: lib::replication::StateMachine { let _ = async { let _: Result<(), lib::replication::ChangeError> = <lib::replication::Group<S>>::change_voters(p0, p1).await; }; } }
+    { fn call<S>(p0: &lib::replication::Group<S>, p1: lib::identity::NodeId) where S: lib::replication::StateMachine { let _ = async { let _: Result<(), lib::replication::ChangeError> = <lib::replication::Group<S>>::remove_learner(p0, p1).await; }; } }
+    { fn call<S>(p0: &lib::replication::Group<S>, p1: lib::identity::NodeId) where S: lib::replication::StateMachine { let _ = async { let _: Result<(), lib::replication::ChangeError> = <lib::replication::Group<S>>::transfer_leader(p0, p1).await; }; } }
+    { fn call<S>(p0: &lib::replication::Group<S>, p1: lib::identity::NodeId) where S: lib::replication::StateMachine { let _ = async { let _: () = <lib::replication::Group<S>>::peer_closed(p0, p1).await; }; } }
+    { fn call<S>(p0: &lib::replication::Group<S>, p1: u64, p2: &dyn Fn(lib::identity::NodeId) -> bool) where S: lib::replication::StateMachine { let _: () = <lib::replication::Group<S>>::watch_leader(p0, p1, p2); } }
+    { fn call<S>(p0: &lib::replication::Group<S>, p1: bytes::Bytes) where S: lib::replication::StateMachine { let _ = async { let _: bytes::Bytes = <lib::replication::Group<S>>::receive(p0, p1).await; }; } }
+    { fn call<S>(p0: &lib::replication::Group<S>) where S: lib::replication::StateMachine { let _: lib::replication::Arriving = <lib::replication::Group<S>>::arriving(p0); } }
+    { fn call<S>(p0: &lib::replication::Group<S>) where S: lib::replication::StateMachine { let _ = async { let _: () = <lib::replication::Group<S>>::shutdown(p0).await; }; } }
+};
 const _: fn() = || {
     use lib::replication::Image as It;
-    let _ = It { head: any::<Vec<_>>(), kept: any::<Vec<std::rc::Rc<_>>>() };
-    let _: _ = It::to_bytes(any::<&It>());
+    let _ = It { head: any::<Vec<bytes::Bytes>>(), kept: any::<Vec<std::rc::Rc<_>>>() };
+    let _: bytes::Bytes = It::to_bytes(any::<&It>());
     let _: usize = It::head_bytes(any::<&It>());
 };
 const _: fn() = || { use lib::replication::LOOK as It; let _: std::time::Duration = It; };
 const _: fn() = || { use lib::replication::Leadership as It; let _ = It { term: any::<u64>(), leader: any::<Option<lib::identity::NodeId>>(), is_leader: any::<bool>(), ready: any::<bool>(), failed: any::<Option<String>>() }; };
-use lib::replication::LocalFuture as _;
+const _: fn() = || { use lib::replication::LocalFuture as It; fn alias<T>() { let _: It<T> = any::<std::pin::Pin<Box<dyn Future<Output = T>>>>(); } };
 const _: fn() = || {
     use lib::replication::Observation as It;
     let _ = It::Leads { term: any::<u64>() };
@@ -2098,6 +2210,7 @@ const _: fn() = || {
     let _: bool = It::in_sync(any::<&It>(), any::<lib::identity::NodeId>(), any::<u64>());
     let _: bool = It::has_caught_up(any::<&It>(), any::<lib::identity::NodeId>(), any::<&lib::storage::GroupLog>());
     let _: Option<u64> = It::matched_by(any::<&It>(), any::<lib::identity::NodeId>());
+    { fn call(p0: &lib::replication::ReplicationStatus, p1: impl Fn(lib::identity::NodeId) -> bool) { let _: bool = <lib::replication::ReplicationStatus>::has_majority_of(p0, p1); } }
     let _: std::collections::BTreeMap<lib::identity::NodeId, u64> = It::promised(any::<&It>());
 };
 const _: fn() = || {
@@ -2107,9 +2220,69 @@ const _: fn() = || {
     let _: lib::replication::Settings = It::quiet(any::<It>());
     let _: lib::replication::Settings = It::alone_in_memory();
 };
-use lib::replication::StateMachine as _;
-const _: fn() = || { use lib::replication::StateSize as It; let _ = It { live_bytes: any::<u64>(), snapshot_bytes: any::<u64>() }; };
-use lib::replication::Transport as _;
+const _: fn() = || {
+    use lib::replication::StateMachine as It;
+    { fn has<This, Subject>() where This: It, Subject: ?Sized + 'static {} fn check<This>() where This: It { has::<This, This>(); } }
+    { fn has<This, Subject>() where This: It, Subject: ?Sized + 'static {} fn check<This>() where This: It { has::<This, <This as It>::Effect>(); } }
+    { fn has<This, Subject>() where This: It, Subject: ?Sized + Default {} fn check<This>() where This: It { has::<This, <This as It>::Draft>(); } }
+    { fn call<This>(p0: &mut This, p1: u64, p2: &[u8], p3: &mut Vec<<This as lib::replication::StateMachine>::Effect>) where This: It { let _: std::io::Result<()> = <This as It>::apply(p0, p1, p2, p3); } }
+    { fn call<This>(p0: &This) where This: It { let _: bool = <This as It>::is_applying(p0); } }
+    { fn call<This>(p0: &mut This, p1: &mut Vec<<This as lib::replication::StateMachine>::Effect>) where This: It { let _: () = <This as It>::go_on(p0, p1); } }
+    { fn call<This>(p0: &This) where This: It { let _: usize = <This as It>::last_work(p0); } }
+    { fn call<This>(p0: &This) where This: It { let _: u64 = <This as It>::payload_bytes(p0); } }
+    { fn call<This>(p0: &This) where This: It { let _: Vec<std::rc::Rc<_>> = <This as It>::segments(p0); } }
+    { fn call<This>(p0: &This) where This: It { let _: u64 = <This as It>::segment_bytes(p0); } }
+    { fn call<This>(p0: &mut This) where This: It { let _: Vec<std::rc::Rc<_>> = <This as It>::take_sealed(p0); } }
+    { fn call<This>(p0: &This) where This: It { let _: Option<_> = <This as It>::awaited_read(p0); } }
+    { fn call<This>(p0: &mut This, p1: Vec<bytes::Bytes>) where This: It { let _: std::io::Result<()> = <This as It>::supply(p0, p1); } }
+    { fn call<This>(p0: &This) where This: It { let _: lib::replication::Image = <This as It>::snapshot(p0); } }
+    { fn call<This>(p0: &This, p1: &mut <This as lib::replication::StateMachine>::Draft) where This: It { let _: Option<lib::replication::Image> = <This as It>::write_some(p0, p1); } }
+    { fn call<This>(p0: &mut This, p1: &bytes::Bytes) where This: It { let _: std::io::Result<()> = <This as It>::restore(p0, p1); } }
+    struct Required<This, Effect, Draft>(This, Effect, Draft);
+    impl<This, Effect, Draft> It for Required<This, Effect, Draft> where Self: 'static, Effect: 'static, Draft: Default {
+        type Effect = Effect;
+        type Draft = Draft;
+        fn apply(self: &mut Self, p1: u64, p2: &[u8], p3: &mut Vec<<Self as lib::replication::StateMachine>::Effect>) -> std::io::Result<()> { any() }
+        fn snapshot(self: &Self) -> lib::replication::Image { any() }
+        fn restore(self: &mut Self, p1: &bytes::Bytes) -> std::io::Result<()> { any() }
+    }
+    struct Overriding<This, Effect, Draft>(This, Effect, Draft);
+    impl<This, Effect, Draft> It for Overriding<This, Effect, Draft> where Self: 'static, Effect: 'static, Draft: Default {
+        type Effect = Effect;
+        type Draft = Draft;
+        fn apply(self: &mut Self, p1: u64, p2: &[u8], p3: &mut Vec<<Self as lib::replication::StateMachine>::Effect>) -> std::io::Result<()> { any() }
+        fn is_applying(self: &Self) -> bool { any() }
+        fn go_on(self: &mut Self, p1: &mut Vec<<Self as lib::replication::StateMachine>::Effect>) { any() }
+        fn last_work(self: &Self) -> usize { any() }
+        fn payload_bytes(self: &Self) -> u64 { any() }
+        /* A type has no known public path: fn segments(self: &Self) -> Vec<std::rc::Rc<_>> { any() } */
+        fn segment_bytes(self: &Self) -> u64 { any() }
+        /* A type has no known public path: fn take_sealed(self: &mut Self) -> Vec<std::rc::Rc<_>> { any() } */
+        /* A type has no known public path: fn awaited_read(self: &Self) -> Option<_> { any() } */
+        fn supply(self: &mut Self, p1: Vec<bytes::Bytes>) -> std::io::Result<()> { any() }
+        fn snapshot(self: &Self) -> lib::replication::Image { any() }
+        fn write_some(self: &Self, p1: &mut <Self as lib::replication::StateMachine>::Draft) -> Option<lib::replication::Image> { any() }
+        fn restore(self: &mut Self, p1: &bytes::Bytes) -> std::io::Result<()> { any() }
+    }
+};
+const _: fn() = || {
+    use lib::replication::StateSize as It;
+    let _ = It { live_bytes: any::<u64>(), snapshot_bytes: any::<u64>() };
+    { fn call(p0: impl Iterator<Item = lib::replication::StateSize>) { let _: lib::storage::Demand = <lib::replication::StateSize>::demand(p0); } }
+};
+const _: fn() = || {
+    use lib::replication::Transport as It;
+    { fn call<This>(p0: &This, p1: lib::identity::NodeId, p2: lib::identity::GroupId, p3: lib::replication::Urgency, p4: bytes::Bytes, p5: std::time::Duration) where This: It { let _: lib::replication::LocalFuture<Result<bytes::Bytes, lib::replication::TransportError>> = <This as It>::call(p0, p1, p2, p3, p4, p5); } }
+    { fn call<This>(p0: &This, p1: lib::identity::NodeId, p2: lib::identity::GroupId, p3: usize) where This: It { let _: lib::replication::LocalFuture<()> = <This as It>::pace(p0, p1, p2, p3); } }
+    { fn call<This>(p0: &This, p1: lib::identity::NodeId, p2: lib::identity::GroupId, p3: u64) where This: It { let _: () = <This as It>::log_went_back(p0, p1, p2, p3); } }
+    let _: &dyn It = any::<&dyn It>();
+    struct Required<This>(This);
+    impl<This> It for Required<This> {
+        fn call(self: &Self, p1: lib::identity::NodeId, p2: lib::identity::GroupId, p3: lib::replication::Urgency, p4: bytes::Bytes, p5: std::time::Duration) -> lib::replication::LocalFuture<Result<bytes::Bytes, lib::replication::TransportError>> { any() }
+        fn pace(self: &Self, p1: lib::identity::NodeId, p2: lib::identity::GroupId, p3: usize) -> lib::replication::LocalFuture<()> { any() }
+        fn log_went_back(self: &Self, p1: lib::identity::NodeId, p2: lib::identity::GroupId, p3: u64) { any() }
+    }
+};
 const _: fn() = || {
     use lib::replication::TransportError as It;
     let _ = It::Unreachable(any::<lib::identity::NodeId>());
@@ -2126,10 +2299,10 @@ const _: fn() = || {
     match any::<It>() { It::Heartbeat { .. } | It::Entries { .. } | It::Bulk { .. } => {} }
 };
 const _: fn() = || { use lib::replication::check_format as It; let _: std::io::Result<()> = It(any::<&[u8]>()); };
-use lib::replication::compactions as _;
+const _: fn() = || { use lib::replication::compactions as It; { fn call<R>(p0: impl Iterator<Item = (R, lib::replication::Footprint)>, p1: &lib::storage::Budget) { let _: Vec<(R, lib::replication::Compaction)> = It::<R>(p0, p1); } } };
 const _: fn() = || { use lib::replication::drop_copy as It; let _ = async { let _: std::io::Result<()> = It(any::<&lib::storage::GroupLog>(), any::<lib::replication::Copy>()).await; }; };
 const _: fn() = || { use lib::replication::erase as It; let _ = async { let _: std::io::Result<()> = It(any::<&lib::storage::GroupLog>(), any::<lib::replication::Removal>()).await; }; };
-use lib::replication::foresee as _;
+const _: fn() = || { use lib::replication::foresee as It; { fn call<S>(p0: &lib::storage::GroupLog, p1: &mut S) where S: lib::replication::StateMachine { let _ = async { let _: std::io::Result<()> = It::<S>(p0, p1).await; }; } } };
 const _: fn() = || { use lib::replication::go_on_alone as It; let _ = async { let _: std::io::Result<bool> = It(any::<&lib::storage::GroupLog>(), any::<lib::identity::NodeId>(), any::<u32>()).await; }; };
 const _: fn() = || { use lib::replication::hand_over as It; let _ = async { let _: std::io::Result<()> = It(any::<&lib::storage::GroupLog>(), any::<&lib::storage::GroupLog>(), any::<lib::identity::NodeId>(), any::<lib::identity::NodeIncarnation>(), any::<&str>()).await; }; };
 const _: fn() = || { use lib::replication::has_handed_over as It; let _: std::io::Result<bool> = It(any::<&lib::storage::GroupLog>(), any::<lib::replication::Position>()); };
@@ -2155,7 +2328,7 @@ use lib::replication::limits::STALE_SEGMENT_BYTES_MAX as _;
 use lib::replication::limits::UNKNOWN_SEGMENTS_KEPT_FOR as _;
 use lib::replication::limits::UNWRITTEN_SEGMENT_BYTES_MAX as _;
 const _: fn() = || { use lib::replication::marked_copy as It; let _: std::io::Result<Option<lib::replication::Copy>> = It(any::<&lib::storage::GroupLog>()); };
-use lib::replication::observe as _;
+const _: fn() = || { use lib::replication::observe as It; { fn call(p0: impl Fn(lib::identity::NodeId, lib::identity::GroupId, lib::replication::Observation) + 'static) { let _: () = It(p0); } } };
 const _: fn() = || { use lib::replication::seed as It; let _: () = It(any::<u64>()); };
 const _: fn() = || { use lib::replication::term_of as It; let _ = async { let _: Option<u64> = It(any::<&lib::storage::GroupLog>(), any::<u64>()).await; }; };
 const _: fn() = || { use lib::replication::void_up_to as It; let _: Option<u64> = It(any::<&lib::storage::GroupLog>()); };
@@ -2165,11 +2338,11 @@ const _: fn() = || {
     use lib::router::Found as It;
     let _: &std::sync::Arc<str> = It::topic(any::<&It>());
     let _: &[lib::shard::bus::RouteOwner] = It::targets(any::<&It>(), any::<lib::message::QoS>());
-    let _: _ = It::partitions(any::<&It>(), any::<lib::message::QoS>());
-    let _: _ = It::shared(any::<&It>());
-    let _: _ = It::all_shared(any::<&It>());
+    let _: &lib::router::Partition = It::partitions(any::<&It>(), any::<lib::message::QoS>()).next().expect(any());
+    let _: &_ = It::shared(any::<&It>()).next().expect(any());
+    let _: &_ = It::all_shared(any::<&It>()).next().expect(any());
     let _: Option<&lib::router::Subscriber> = It::member(any::<&It>(), any::<&str>());
-    let _: _ = It::local(any::<&It>());
+    let _: &[lib::router::Subscriber] = It::local(any::<&It>()).next().expect(any());
 };
 const _: fn() = || { use lib::router::InterestChange as It; let _ = It { gained: any::<Option<lib::shard::bus::Interest>>(), lost: any::<Option<lib::shard::bus::Interest>>() }; };
 const _: fn() = || {
@@ -2188,8 +2361,8 @@ const _: fn() = || {
     let _: Option<&lib::router::Subscriber> = It::member(any::<&It>(), any::<&str>());
     let _: Option<&_> = It::group(any::<&It>(), any::<&str>());
     let _: &[lib::router::Subscriber] = It::subscribers(any::<&It>(), any::<&str>());
-    let _: _ = It::members(any::<&It>());
-    let _: _ = It::shards_of_group(any::<&It>(), any::<&str>());
+    let _: (&std::sync::Arc<str>, &lib::router::Subscriber) = It::members(any::<&It>()).next().expect(any());
+    let _: lib::identity::ShardId = It::shards_of_group(any::<&It>(), any::<&str>()).next().expect(any());
     let _: Vec<(u32, std::sync::Arc<str>)> = It::take_members_of_new_groups(any::<&mut It>());
     let _: () = It::apply(any::<&mut It>(), any::<&lib::shard::bus::RouteChange>());
     let _: u64 = It::steps(any::<&It>());
@@ -2227,7 +2400,7 @@ const _: fn() = || {
     let _: Option<u64> = It::received(any::<&It>());
 };
 const _: fn() = || { use lib::shard::Attached as It; let _ = It { client_id: any::<lib::identity::ClientId>(), holder: any::<lib::shard::Holder>(), epoch: any::<u64>(), receive_maximum: any::<u16>(), first: any::<u64>(), next: any::<u64>(), send_bound: any::<u64>() }; };
-use lib::shard::ClientEpoch as _;
+const _: fn() = || { use lib::shard::ClientEpoch as It; fn alias() { let _: It = any::<(lib::identity::ClientId, u64)>(); } };
 const _: fn() = || { use lib::shard::Close as It; let _ = It { client_id: any::<lib::identity::ClientId>(), epoch: any::<u64>(), cause: any::<lib::shard::CloseCause>(), session_expiry_seconds: any::<Option<u32>>(), sent_to: any::<u64>() }; };
 const _: fn() = || {
     use lib::shard::CloseCause as It;
@@ -2394,7 +2567,7 @@ const _: fn() = || {
 const _: fn() = || {
     use lib::shard::QueueRead as It;
     let _: Option<&_> = It::needs(any::<&It>());
-    let _: Option<Vec<lib::shard::PeekedMessage>> = It::finish(any::<It>(), any::<&[_]>());
+    let _: Option<Vec<lib::shard::PeekedMessage>> = It::finish(any::<It>(), any::<&[bytes::Bytes]>());
 };
 const _: fn() = || { use lib::shard::QueueUsage as It; let _ = It { bytes: any::<u64>(), protected_bytes: any::<u64>(), resident_bytes: any::<u64>() }; };
 const _: fn() = || {
@@ -2452,7 +2625,7 @@ const _: fn() = || {
     let _: lib::shard::backup::ShardPosition = It::position(any::<&It>(), any::<lib::identity::NodeId>(), any::<u64>());
     let _: Vec<lib::shard::Command> = It::relays(any::<&It>(), any::<lib::shard::backup::InTransit>());
     let _: lib::shard::Entry = It::closing_entry(any::<&It>(), any::<Vec<lib::shard::Command>>(), any::<u64>());
-    let _: _ = It::export(any::<&It>(), any::<&lib::shard::message_queue::Catalog>());
+    let _: lib::shard::backup::Piece = It::export(any::<&It>(), any::<&lib::shard::message_queue::Catalog>()).next().expect(any());
     let _: lib::shard::backup::Export = It::export_with(any::<&It>(), any::<&lib::shard::message_queue::Catalog>(), any::<bool>());
     let _: Option<lib::shard::SessionPlace> = It::find_sessions(any::<&It>(), any::<lib::shard::SessionPlace>(), any::<&str>(), any::<usize>(), any::<&mut std::collections::BTreeSet<lib::identity::ClientId>>());
     let _: Option<lib::shard::StoredSession> = It::stored_session(any::<&It>(), any::<&str>());
@@ -2464,7 +2637,7 @@ const _: fn() = || {
     let _: lib::shard::message_queue::pages::NextPage = It::next_page(any::<&It>(), any::<lib::identity::NodeIncarnation>(), any::<&lib::shard::message_queue::pages::PageQuery>());
     let _: Option<lib::shard::message_queue::pages::UnreadPage> = It::read_page(any::<&It>(), any::<lib::shard::message_queue::pages::PageQuery>(), any::<u64>());
     let _: u64 = It::catalog_revision(any::<&It>());
-    let _: _ = It::partitions(any::<&It>());
+    let _: lib::shard::message_queue::PartitionId = It::partitions(any::<&It>()).next().expect(any());
     let _: Option<lib::shard::message_queue::PartitionStatus> = It::partition_status(any::<&It>(), any::<lib::shard::message_queue::PartitionId>());
     let _: Option<lib::shard::message_queue::PageRead> = It::read_partition(any::<&It>(), any::<lib::shard::message_queue::PartitionId>(), any::<lib::shard::message_queue::Start>(), any::<Option<&str>>(), any::<usize>());
     let _: bool = It::may_redistribute(any::<&It>(), any::<lib::identity::NodeIncarnation>(), any::<&str>());
@@ -2476,8 +2649,10 @@ const _: fn() = || {
     let _: lib::shard::Sender = It::sender(any::<&It>(), any::<lib::shard::Destination>(), any::<u64>());
     let _: Vec<(u64, lib::message::Message)> = It::leaving(any::<&It>(), any::<lib::shard::Destination>(), any::<u64>(), any::<usize>());
     let _: Option<std::sync::Arc<str>> = It::list_presence(any::<&It>(), any::<&lib::shard::presence::Wanted>(), any::<Option<&str>>(), any::<&mut lib::shard::presence::Listing>());
+    { fn call(p0: &lib::shard::Shard, p1: impl Fn() -> u64) { let _: Vec<(u64, lib::message::Message)> = <lib::shard::Shard>::due_presence(p0, p1); } }
     let _: Option<u64> = It::queue_budget(any::<&It>());
     let _: Option<lib::shard::LongQueue> = It::long_queue(any::<&It>(), any::<&str>());
+    { fn call<T>(p0: &lib::shard::Shard, p1: &std::collections::BTreeMap<lib::identity::ClientId, T>, p2: &str, p3: &str) { let _: Vec<lib::identity::ClientId> = <lib::shard::Shard>::subscribers_among::<T>(p0, p1, p2, p3); } }
     let _: lib::shard::QueuePolicy = It::queue_policy(any::<&It>());
     let _: (Option<String>, lib::shard::QueueLimits) = It::queue_limits(any::<&It>(), any::<&str>());
     let _: (u64, u64) = It::dropped_messages(any::<&It>(), any::<&str>());
@@ -2486,12 +2661,13 @@ const _: fn() = || {
     let _: u32 = It::recoveries(any::<&It>());
     let _: lib::shard::Totals = It::totals_of_clients(any::<&It>());
     let _: () = It::retained_levels(any::<&It>(), any::<&str>(), any::<&mut lib::trie::LevelPage<lib::shard::RetainedLevel>>());
+    { fn call(p0: &lib::shard::Shard, p1: &str, p2: Option<&str>, p3: impl FnMut(&std::sync::Arc<str>) -> std::ops::ControlFlow<()>) { let _: Option<std::sync::Arc<str>> = <lib::shard::Shard>::retained_topics(p0, p1, p2, p3); } }
     let _: bool = It::may_have_retained(any::<&It>(), any::<&str>());
     let _: Option<lib::shard::SessionPlace> = It::find_absent(any::<&It>(), any::<lib::shard::SessionPlace>(), any::<&lib::shard::AbsentWanted>(), any::<&lib::shard::AbsentSessions>(), any::<&mut lib::shard::AbsentSessions>());
     let _: Option<lib::shard::SessionPlace> = It::rank_sessions(any::<&It>(), any::<lib::shard::SessionPlace>(), any::<&mut lib::shard::SessionRanking>());
     let _: Option<lib::shard::ListedSession> = It::listed_session(any::<&It>(), any::<&str>());
     let _: (Vec<lib::shard::Unassigned>, Option<lib::identity::ClientId>) = It::unassigned_messages(any::<&It>(), any::<Option<&lib::identity::ClientId>>(), any::<usize>());
-    let _: _ = It::will_places(any::<&It>(), any::<lib::shard::WillTopic>(), any::<u64>());
+    let _: lib::shard::WillPlace = It::will_places(any::<&It>(), any::<lib::shard::WillTopic>(), any::<u64>()).next().expect(any());
     let _: u64 = It::next_epoch(any::<&It>());
     let _: Option<lib::identity::NodeIncarnation> = It::node_of_will(any::<&It>(), any::<u64>());
     let _: &lib::shard::space::quota::Quotas = It::quotas(any::<&It>());
@@ -2512,7 +2688,7 @@ const _: fn() = || {
     let _: Option<lib::shard::Attached> = It::attached(any::<&It>(), any::<&str>());
     let _: (Vec<lib::shard::Attached>, Option<lib::shard::SessionPlace>) = It::awaited(any::<&It>(), any::<lib::shard::SessionPlace>());
     let _: Vec<lib::shard::Delivery> = It::deliveries(any::<&It>(), any::<&str>(), any::<u64>(), any::<usize>(), any::<usize>());
-    let _: (Vec<_>, u64) = It::ahead(any::<&It>(), any::<&str>(), any::<u64>(), any::<usize>());
+    let _: (Vec<bytes::Bytes>, u64) = It::ahead(any::<&It>(), any::<&str>(), any::<u64>(), any::<usize>());
     let _: (Vec<std::sync::Arc<str>>, bool) = It::routes(any::<&It>(), any::<Option<&str>>());
     let _: Vec<u64> = It::unacknowledged(any::<&It>(), any::<&str>(), any::<u64>());
     let _: bool = It::may_have_expired(any::<&It>(), any::<&str>(), any::<u64>());
@@ -2590,21 +2766,21 @@ const _: fn() = || { use lib::shard::backup::BroadcastRecord as It; let _ = It {
 const _: fn() = || {
     use lib::shard::backup::CaptureAnswer as It;
     let _ = It::Begun { snapshot_bytes: any::<u64>(), next_index: any::<u64>() };
-    let _ = It::Parts(any::<Vec<_>>());
-    let _ = It::Entries(any::<Vec<_>>(), any::<u64>());
+    let _ = It::Parts(any::<Vec<bytes::Bytes>>());
+    let _ = It::Entries(any::<Vec<bytes::Bytes>>(), any::<u64>());
     match any::<It>() { It::Begun { .. } | It::Parts { .. } | It::Entries { .. } => {} }
 };
 const _: fn() = || {
     use lib::shard::backup::CaptureRequest as It;
     let _ = It::Begin(any::<lib::identity::ShardId>(), any::<u64>());
     let _ = It::Snapshot(any::<lib::identity::ShardId>(), any::<u64>());
-    let _ = It::Entries(any::<lib::identity::ShardId>(), any());
-    let _ = It::Segment(any::<lib::identity::ShardId>(), any(), any::<Vec<_>>());
+    let _ = It::Entries(any::<lib::identity::ShardId>(), any::<std::ops::Range<u64>>());
+    let _ = It::Segment(any::<lib::identity::ShardId>(), any(), any::<Vec<std::ops::Range<u32>>>());
     let _ = It::Release { logs: any::<bool>(), shards_below: any::<u16>() };
     match any::<It>() { It::Begin { .. } | It::Snapshot { .. } | It::Entries { .. } | It::Segment { .. } | It::Release { .. } => {} }
 };
 const _: fn() = || { use lib::shard::backup::Cut as It; let _ = It { cluster: any::<u64>(), release: any::<String>(), time_ms: any::<u64>(), factor: any::<Option<u8>>(), queues: any::<lib::shard::QueuePolicy>(), catalog: any::<lib::shard::message_queue::Catalog>(), shards: any::<Vec<lib::shard::backup::ShardPosition>>() }; };
-const _: fn() = || { use lib::shard::backup::Export as It; let _ = It { pieces: any(), shared: any() }; };
+const _: fn() = || { use lib::shard::backup::Export as It; let _ = It { pieces: any::<Box<dyn Iterator<Item = lib::shard::backup::Piece>>>(), shared: any::<Box<dyn Iterator<Item = Vec<(u64, lib::shard::backup::Piece)>>>>() }; };
 const _: fn() = || {
     use lib::shard::backup::Failure as It;
     let _ = It::Temporary(any::<String>());
@@ -2630,7 +2806,7 @@ const _: fn() = || { use lib::shard::backup::PartitionRecord as It; let _ = It {
 const _: fn() = || {
     use lib::shard::backup::Piece as It;
     let _: Option<&_> = It::needs(any::<&It>());
-    let _: Option<Vec<lib::shard::backup::Record>> = It::finish(any::<It>(), any::<&[_]>());
+    let _: Option<Vec<lib::shard::backup::Record>> = It::finish(any::<It>(), any::<&[bytes::Bytes]>());
 };
 const _: fn() = || { use lib::shard::backup::ProgressRecord as It; let _ = It { queue: any::<std::sync::Arc<str>>(), index: any::<u16>(), group: any::<std::sync::Arc<str>>(), progress: any::<lib::shard::message_queue::pages::Progress>() }; };
 const _: fn() = || {
@@ -2725,7 +2901,7 @@ const _: fn() = || {
 const _: fn() = || {
     use lib::shard::ban::Bans as It;
     let _: bool = It::is_empty(any::<&It>());
-    let _: _ = It::in_force(any::<&It>(), any::<u64>());
+    let _: &lib::shard::ban::Ban = It::in_force(any::<&It>(), any::<u64>()).next().expect(any());
     let _: Option<&std::sync::Arc<lib::shard::ban::Ban>> = It::find(any::<&It>(), any::<&str>(), any::<Option<&str>>(), any::<Option<std::net::IpAddr>>(), any::<u64>());
     let _: Result<(), lib::shard::ban::BanError> = It::change(any::<&mut It>(), any::<&lib::shard::ban::BanChange>(), any::<u64>());
 };
@@ -2765,7 +2941,7 @@ const _: fn() = || {
 };
 const _: fn() = || { use lib::shard::bus::PeerMessage as It; let _ = It { message: any::<lib::message::Message>(), publisher: any::<Option<(lib::identity::ConnectionId, u64)>>() }; };
 const _: fn() = || { use lib::shard::bus::Recipient as It; let _ = It { owner: any::<lib::shard::bus::RouteOwner>(), text: any::<std::sync::Arc<str>>(), fallback: any::<Option<lib::shard::bus::Fallback>>() }; };
-use lib::shard::bus::Recipients as _;
+const _: fn() = || { use lib::shard::bus::Recipients as It; fn alias() { let _: It = any::<Vec<lib::shard::bus::Recipient>>(); } };
 const _: fn() = || { use lib::shard::bus::RouteChange as It; let _ = It { owner: any::<lib::shard::bus::RouteOwner>(), filter: any::<std::sync::Arc<str>>(), wanted: any::<bool>() }; };
 const _: fn() = || {
     use lib::shard::bus::RouteOwner as It;
@@ -2775,7 +2951,7 @@ const _: fn() = || {
     match any::<It>() { It::Worker { .. } | It::Node { .. } | It::Shard { .. } => {} }
 };
 const _: fn() = || { use lib::shard::bus::SelectionRequest as It; let _ = It { subscription: any::<std::sync::Arc<str>>(), topic: any::<std::sync::Arc<str>>(), publisher: any::<std::sync::Arc<str>>(), qos: any::<lib::message::QoS>(), connected_only: any::<bool>() }; };
-use lib::shard::bus::Targets as _;
+const _: fn() = || { use lib::shard::bus::Targets as It; fn alias() { let _: It = any(); } };
 const _: fn() = || {
     use lib::shard::bus::ToCluster as It;
     let _ = It::Open(any::<lib::shard::Open>());
@@ -2973,7 +3149,7 @@ const _: fn() = || {
 const _: fn() = || {
     use lib::shard::message_queue::DeclaredQueue as It;
     let _ = It { id: any::<lib::shard::message_queue::QueueId>(), history: any::<u64>(), revision: any::<u64>(), declaration: any::<lib::shard::message_queue::Declaration>() };
-    let _: _ = It::partitions(any::<&It>(), any::<u16>());
+    let _: (lib::shard::message_queue::PartitionId, lib::identity::ShardId) = It::partitions(any::<&It>(), any::<u16>()).next().expect(any());
     let _: lib::identity::ShardId = It::shard(any::<&It>(), any::<u16>(), any::<u16>());
 };
 const _: fn() = || {
@@ -3027,7 +3203,7 @@ const _: fn() = || {
 const _: fn() = || {
     use lib::shard::message_queue::PageRead as It;
     let _: Option<&_> = It::needs(any::<&It>());
-    let _: Option<lib::shard::message_queue::MessagePage> = It::finish(any::<It>(), any::<&[_]>());
+    let _: Option<lib::shard::message_queue::MessagePage> = It::finish(any::<It>(), any::<&[bytes::Bytes]>());
 };
 const _: fn() = || {
     use lib::shard::message_queue::PartitionAddress as It;
@@ -3114,7 +3290,7 @@ const _: fn() = || {
 };
 const _: fn() = || {
     use lib::shard::message_queue::pages::PageAnswer as It;
-    let _ = It::Page(any::<lib::shard::message_queue::pages::Span>(), any());
+    let _ = It::Page(any::<lib::shard::message_queue::pages::Span>(), any::<bytes::Bytes>());
     let _ = It::TooLarge(any::<u64>());
     if let It::Superseded = any() {}
     if let It::Reset = any() {}
@@ -3152,11 +3328,11 @@ const _: fn() = || { use lib::shard::message_queue::pages::Surplus as It; let _ 
 const _: fn() = || {
     use lib::shard::message_queue::pages::UnreadPage as It;
     let _: Option<&_> = It::needs(any::<&It>());
-    let _: Option<lib::shard::message_queue::pages::PageAnswer> = It::finish(any::<It>(), any::<&[_]>());
+    let _: Option<lib::shard::message_queue::pages::PageAnswer> = It::finish(any::<It>(), any::<&[bytes::Bytes]>());
 };
 use lib::shard::policy_record as _;
-use lib::shard::policy_record::deserialize as _;
-use lib::shard::policy_record::serialize as _;
+const _: fn() = || { use lib::shard::policy_record::deserialize as It; { fn call<'de, D>(p0: D) where D: serde::de::Deserializer<'de> { let _: Result<lib::shard::QueuePolicy, <D as serde::de::Deserializer>::Error> = It::<D>(p0); } } };
+const _: fn() = || { use lib::shard::policy_record::serialize as It; { fn call<S>(p0: &lib::shard::QueuePolicy, p1: S) where S: serde::ser::Serializer { let _: Result<<S as serde::ser::Serializer>::Ok, <S as serde::ser::Serializer>::Error> = It::<S>(p0, p1); } } };
 use lib::shard::presence as _;
 const _: fn() = || { use lib::shard::presence::Event as It; let _ = It { client_id: any::<lib::identity::ClientId>(), at_ms: any::<u64>(), connected_at_ms: any::<u64>(), peer: any::<lib::shard::presence::Peer>(), reason: any::<lib::shard::presence::Reason>() }; };
 const _: fn() = || {
@@ -3204,6 +3380,7 @@ use lib::shard::space as _;
 const _: fn() = || {
     use lib::shard::space::Histogram as It;
     let _: () = It::add(any::<&mut It>(), any::<u64>());
+    { fn call(p0: &lib::shard::space::Histogram, p1: impl Fn(u64) -> u64) { let _: u64 = <lib::shard::space::Histogram>::sum(p0, p1); } }
     let _: u64 = It::largest(any::<&It>());
 };
 const _: fn() = || {
@@ -3295,35 +3472,87 @@ const _: fn() = || {
 };
 const _: fn() = || { use lib::storage::Damage as It; let _ = It { group: any::<lib::identity::GroupId>(), reason: any::<String>() }; };
 const _: fn() = || { use lib::storage::Demand as It; let _ = It { live_bytes: any::<u64>(), largest_bytes: any::<u64>(), stale_bytes: any::<u64>(), sharing_nodes: any::<u64>() }; };
-use lib::storage::Disk as _;
+const _: fn() = || {
+    use lib::storage::Disk as It;
+    { fn call<This>(p0: &This) where This: It { let _: bool = <This as It>::keeps_segments(p0); } }
+    { fn call<This>(p0: &This) where This: It { let _: Option<String> = <This as It>::trouble(p0); } }
+    { fn call<This>(p0: &This) where This: It { let _: lib::storage::disk::Pending<lib::storage::Space> = <This as It>::space(p0); } }
+    { fn call<This>(p0: &This, p1: u64) where This: It { let _: u64 = <This as It>::dead_bytes(p0, p1); } }
+    { fn call<This>(p0: &This) where This: It { let _: lib::storage::disk::Pending<Vec<(lib::storage::disk::FileName, u64)>> = <This as It>::list(p0); } }
+    { fn call<This>(p0: &This, p1: Vec<lib::storage::disk::Extent>) where This: It { let _: lib::storage::disk::Pending<Vec<bytes::Bytes>> = <This as It>::read(p0, p1); } }
+    { fn call<This>(p0: &This, p1: lib::storage::disk::FileName, p2: u64) where This: It { let _: lib::storage::disk::Pending<bytes::Bytes> = <This as It>::read_from_disk(p0, p1, p2); } }
+    { fn call<This>(p0: &This, p1: lib::storage::disk::FileName, p2: u64) where This: It { let _: lib::storage::disk::Pending<bytes::Bytes> = <This as It>::map(p0, p1, p2); } }
+    { fn call<This>(p0: &This, p1: Vec<bytes::Bytes>) where This: It { let _: lib::storage::disk::Pending<Vec<bytes::Bytes>> = <This as It>::spill(p0, p1); } }
+    { fn call<This>(p0: &This, p1: &[u8]) where This: It { let _: () = unsafe { <This as It>::release(p0, p1) }; } }
+    { fn call<This>(p0: &This, p1: Vec<bytes::Bytes>) where This: It { let _: lib::storage::disk::Pending<()> = <This as It>::touch(p0, p1); } }
+    { fn call<This>(p0: &This, p1: lib::storage::disk::FileName, p2: u64) where This: It { let _: () = <This as It>::reserve(p0, p1, p2); } }
+    { fn call<This>(p0: &This, p1: lib::storage::disk::FileName, p2: u64, p3: Vec<bytes::Bytes>, p4: lib::storage::disk::Durability) where This: It { let _: lib::storage::disk::PendingWrite = <This as It>::write(p0, p1, p2, p3, p4); } }
+    { fn call<This>(p0: &This, p1: lib::storage::disk::FileName, p2: u64) where This: It { let _: lib::storage::disk::Pending<()> = <This as It>::truncate(p0, p1, p2); } }
+    { fn call<This>(p0: &This, p1: lib::storage::disk::FileName, p2: lib::storage::disk::FileName) where This: It { let _: lib::storage::disk::Pending<()> = <This as It>::rename(p0, p1, p2); } }
+    { fn call<This>(p0: &This, p1: lib::storage::disk::FileName) where This: It { let _: lib::storage::disk::Pending<()> = <This as It>::remove(p0, p1); } }
+    let _: &dyn It = any::<&dyn It>();
+    struct Required<This>(This);
+    impl<This> It for Required<This> {
+        fn list(self: &Self) -> lib::storage::disk::Pending<Vec<(lib::storage::disk::FileName, u64)>> { any() }
+        fn read(self: &Self, p1: Vec<lib::storage::disk::Extent>) -> lib::storage::disk::Pending<Vec<bytes::Bytes>> { any() }
+        fn read_from_disk(self: &Self, p1: lib::storage::disk::FileName, p2: u64) -> lib::storage::disk::Pending<bytes::Bytes> { any() }
+        fn map(self: &Self, p1: lib::storage::disk::FileName, p2: u64) -> lib::storage::disk::Pending<bytes::Bytes> { any() }
+        fn write(self: &Self, p1: lib::storage::disk::FileName, p2: u64, p3: Vec<bytes::Bytes>, p4: lib::storage::disk::Durability) -> lib::storage::disk::PendingWrite { any() }
+        fn truncate(self: &Self, p1: lib::storage::disk::FileName, p2: u64) -> lib::storage::disk::Pending<()> { any() }
+        fn rename(self: &Self, p1: lib::storage::disk::FileName, p2: lib::storage::disk::FileName) -> lib::storage::disk::Pending<()> { any() }
+        fn remove(self: &Self, p1: lib::storage::disk::FileName) -> lib::storage::disk::Pending<()> { any() }
+    }
+    struct Overriding<This>(This);
+    impl<This> It for Overriding<This> {
+        fn keeps_segments(self: &Self) -> bool { any() }
+        fn trouble(self: &Self) -> Option<String> { any() }
+        fn space(self: &Self) -> lib::storage::disk::Pending<lib::storage::Space> { any() }
+        fn dead_bytes(self: &Self, p1: u64) -> u64 { any() }
+        fn list(self: &Self) -> lib::storage::disk::Pending<Vec<(lib::storage::disk::FileName, u64)>> { any() }
+        fn read(self: &Self, p1: Vec<lib::storage::disk::Extent>) -> lib::storage::disk::Pending<Vec<bytes::Bytes>> { any() }
+        fn read_from_disk(self: &Self, p1: lib::storage::disk::FileName, p2: u64) -> lib::storage::disk::Pending<bytes::Bytes> { any() }
+        fn map(self: &Self, p1: lib::storage::disk::FileName, p2: u64) -> lib::storage::disk::Pending<bytes::Bytes> { any() }
+        fn spill(self: &Self, p1: Vec<bytes::Bytes>) -> lib::storage::disk::Pending<Vec<bytes::Bytes>> { any() }
+        unsafe fn release(self: &Self, p1: &[u8]) { any() }
+        fn touch(self: &Self, p1: Vec<bytes::Bytes>) -> lib::storage::disk::Pending<()> { any() }
+        fn reserve(self: &Self, p1: lib::storage::disk::FileName, p2: u64) { any() }
+        fn write(self: &Self, p1: lib::storage::disk::FileName, p2: u64, p3: Vec<bytes::Bytes>, p4: lib::storage::disk::Durability) -> lib::storage::disk::PendingWrite { any() }
+        fn truncate(self: &Self, p1: lib::storage::disk::FileName, p2: u64) -> lib::storage::disk::Pending<()> { any() }
+        fn rename(self: &Self, p1: lib::storage::disk::FileName, p2: lib::storage::disk::FileName) -> lib::storage::disk::Pending<()> { any() }
+        fn remove(self: &Self, p1: lib::storage::disk::FileName) -> lib::storage::disk::Pending<()> { any() }
+    }
+};
 use lib::storage::ExclusiveGroup as _;
 const _: fn() = || { use lib::storage::Faults as It; let _ = It { delay_max: any::<std::time::Duration>(), capacity_bytes: any::<u64>() }; };
-use lib::storage::FileDisk as _;
+const _: fn() = || { use lib::storage::FileDisk as It; { fn call(p0: impl AsRef<std::path::Path>) { let _: std::io::Result<lib::storage::FileDisk> = <lib::storage::FileDisk>::open(p0); } } };
 const _: fn() = || { use lib::storage::Fill as It; let _ = It { size_bytes: any::<u64>(), used_bytes: any::<u64>(), free_bytes: any::<u64>(), live_bytes: any::<u64>(), percent: any::<u64>(), is_full: any::<bool>() }; };
 const _: fn() = || {
     use lib::storage::GroupLog as It;
     let _: lib::identity::GroupId = It::id(any::<&It>());
     let _: std::io::Result<lib::storage::ExclusiveGroup> = It::claim(any::<&It>());
-    let _: _ = It::ready(any::<&It>());
-    let _ = async { let _: std::io::Result<Vec<(u64, _)>> = It::read(any::<&It>(), any(), any::<usize>()).await; };
+    { fn call(p0: &lib::storage::GroupLog, p1: impl IntoIterator<Item = (u64, bytes::Bytes)>, p2: impl FnOnce(std::io::Result<()>) + 'static) { let _: () = <lib::storage::GroupLog>::append(p0, p1, p2); } }
+    let _ = async { let _: () = It::ready(any::<&It>()).await; };
+    let _ = async { let _: std::io::Result<Vec<(u64, bytes::Bytes)>> = It::read(any::<&It>(), any::<std::ops::Range<u64>>(), any::<usize>()).await; };
+    { fn call(p0: &lib::storage::GroupLog, p1: u64, p2: impl FnOnce(std::io::Result<()>) + 'static) { let _: () = <lib::storage::GroupLog>::truncate_from(p0, p1, p2); } }
     let _: () = It::purge_to(any::<&It>(), any::<u64>());
     let _: lib::storage::PurgeHold = It::hold(any::<&It>());
-    let _ = async { let _: std::io::Result<()> = It::erase(any::<&It>(), any::<Option<(u8, _)>>()).await; };
+    let _ = async { let _: std::io::Result<()> = It::erase(any::<&It>(), any::<Option<(u8, bytes::Bytes)>>()).await; };
     let _: u64 = It::first_index(any::<&It>());
     let _: u64 = It::next_index(any::<&It>());
     let _: bool = It::is_durable(any::<&It>(), any::<u64>());
-    let _: u64 = It::bytes_in(any::<&It>(), any());
-    let _: (u64, bool) = It::weigh(any::<&It>(), any());
+    let _: u64 = It::bytes_in(any::<&It>(), any::<std::ops::Range<u64>>());
+    let _: (u64, bool) = It::weigh(any::<&It>(), any::<std::ops::Range<u64>>());
     let _: bool = It::exceeds_budget(any::<&It>());
     let _: bool = It::is_congested(any::<&It>());
-    let _ = async { let _: () = It::until_relieved(any::<&It>(), any()).await; };
+    let _ = async { let _: () = It::until_relieved(any::<&It>(), any::<tokio::time::Instant>()).await; };
     let _: Option<lib::storage::Reservation> = It::reserve_snapshot(any::<&It>(), any::<u64>());
     let _: Option<lib::storage::Damage> = It::damage(any::<&It>());
     let _: bool = It::is_sound(any::<&It>());
     let _: () = It::condemn(any::<&It>(), any::<String>());
-    let _: _ = It::save(any::<&It>(), any::<u8>(), any());
-    let _: Option<_> = It::load(any::<&It>(), any::<u8>());
-    let _: std::io::Result<lib::storage::SnapshotWriter> = It::begin_snapshot(any::<&It>(), any());
+    let _ = async { let _: std::io::Result<()> = It::save(any::<&It>(), any::<u8>(), any::<bytes::Bytes>()).await; };
+    let _: Option<bytes::Bytes> = It::load(any::<&It>(), any::<u8>());
+    let _: std::io::Result<lib::storage::SnapshotWriter> = It::begin_snapshot(any::<&It>(), any::<bytes::Bytes>());
+    { fn call(p0: &lib::storage::GroupLog, p1: bytes::Bytes, p2: impl IntoIterator<Item = bytes::Bytes>) { let _ = async { let _: std::io::Result<lib::storage::StoredSnapshot> = <lib::storage::GroupLog>::write_snapshot(p0, p1, p2).await; }; } }
     let _ = async { let _: std::io::Result<Option<lib::storage::SnapshotReader>> = It::read_snapshot(any::<&It>()).await; };
     let _: lib::storage::SegmentFiles = It::queue_segments(any::<&It>());
     let _: Option<lib::storage::Fill> = It::fill(any::<&It>());
@@ -3339,13 +3568,13 @@ const _: fn() = || {
 const _: fn() = || { use lib::storage::Limits as It; let _ = It { segment_bytes_max: any::<u64>(), batch_bytes_max: any::<usize>(), queue_bytes_max: any::<usize>(), cache_bytes_max: any::<usize>(), cache_entries_max: any::<usize>(), entry_bytes_max: any::<usize>(), value_bytes_max: any::<usize>(), kept_bytes_max: any::<usize>() }; };
 const _: fn() = || {
     use lib::storage::Log as It;
-    let _ = async { let _: std::io::Result<(lib::storage::Log, lib::storage::Recovered)> = It::open(any(), any::<lib::storage::Options>()).await; };
-    let _ = async { let _: std::io::Result<(lib::storage::Log, lib::storage::Recovered)> = It::open_telling(any(), any::<lib::storage::Options>(), any()).await; };
+    let _ = async { let _: std::io::Result<(lib::storage::Log, lib::storage::Recovered)> = It::open(any::<std::rc::Rc<dyn lib::storage::Disk>>(), any::<lib::storage::Options>()).await; };
+    let _ = async { let _: std::io::Result<(lib::storage::Log, lib::storage::Recovered)> = It::open_telling(any::<std::rc::Rc<dyn lib::storage::Disk>>(), any::<lib::storage::Options>(), any::<&mut dyn FnMut(u64, u64)>()).await; };
     let _: lib::storage::GroupLog = It::group(any::<&It>(), any::<lib::identity::GroupId>());
-    let _: Option<_> = It::identity(any::<&It>());
-    let _ = async { let _: std::io::Result<()> = It::save_identity(any::<&It>(), any()).await; };
+    let _: Option<bytes::Bytes> = It::identity(any::<&It>());
+    let _ = async { let _: std::io::Result<()> = It::save_identity(any::<&It>(), any::<bytes::Bytes>()).await; };
     let _: _ = It::spill_buffer(any::<&It>());
-    let _: () = It::read_ahead(any::<&It>(), any::<Vec<_>>());
+    let _: () = It::read_ahead(any::<&It>(), any::<Vec<bytes::Bytes>>());
     let _: lib::storage::Health = It::health(any::<&It>());
     let _: u64 = It::writes_without_space(any::<&It>());
     let _: u64 = It::appended_bytes(any::<&It>());
@@ -3354,6 +3583,7 @@ const _: fn() = || {
     let _: std::collections::BTreeSet<lib::identity::GroupId> = It::damaged(any::<&It>());
     let _: lib::storage::Usage = It::usage(any::<&It>());
     let _ = async { let _: () = It::keep_within(any::<&It>(), any::<lib::storage::SizeLimit>()).await; };
+    { fn call(p0: &lib::storage::Log, p1: impl FnOnce() -> lib::storage::Demand) { let _ = async { let _: lib::storage::Budget = <lib::storage::Log>::plan(p0, p1).await; }; } }
     let _ = async { let _: () = It::space_changed(any::<&It>()).await; };
     let _: Option<lib::storage::Fill> = It::fill(any::<&It>());
     let _: u64 = It::dead_bytes(any::<&It>());
@@ -3389,7 +3619,7 @@ const _: fn() = || { use lib::storage::QueueRoom as It; let _ = It { now_bytes: 
 const _: fn() = || { use lib::storage::Recovered as It; let _ = It { groups: any::<Vec<lib::identity::GroupId>>(), torn: any::<Option<lib::storage::Torn>>(), damaged: any::<Vec<lib::storage::Damage>>(), unattributed: any::<Option<String>>(), unreadable: any::<u64>(), segments: any::<u64>(), bytes: any::<u64>() }; };
 const _: fn() = || { use lib::storage::RedisPlace as It; let _: Result<lib::storage::RedisPlace, String> = It::new(any::<&str>(), any::<String>(), any::<Option<std::path::PathBuf>>(), any::<bool>()); };
 use lib::storage::Reservation as _;
-const _: fn() = || { use lib::storage::Sample as It; let _ = It { identity: any::<Option<_>>(), records: any::<Vec<_>>() }; };
+const _: fn() = || { use lib::storage::Sample as It; let _ = It { identity: any::<Option<bytes::Bytes>>(), records: any::<Vec<bytes::Bytes>>() }; };
 const _: fn() = || {
     use lib::storage::SegmentFiles as It;
     let _: bool = It::has(any::<&It>(), any());
@@ -3399,7 +3629,7 @@ const _: fn() = || {
     let _: Option<_> = It::next_after(any::<&It>(), any::<Option<_>>());
     let _: Option<_> = It::last(any::<&It>());
     let _ = async { let _: std::io::Result<()> = It::write(any::<&It>(), any(), any::<&[u8]>()).await; };
-    let _ = async { let _: std::io::Result<Vec<_>> = It::read(any::<&It>(), any(), any::<&[_]>()).await; };
+    let _ = async { let _: std::io::Result<Vec<bytes::Bytes>> = It::read(any::<&It>(), any(), any::<&[std::ops::Range<u32>]>()).await; };
     let _: lib::storage::disk::Pending<()> = It::remove(any::<&It>(), any::<&[_]>());
 };
 const _: fn() = || {
@@ -3425,15 +3655,15 @@ const _: fn() = || {
 };
 const _: fn() = || {
     use lib::storage::SnapshotReader as It;
-    let _: &_ = It::meta(any::<&It>());
-    let _ = async { let _: std::io::Result<Option<_>> = It::next(any::<&mut It>()).await; };
+    let _: &bytes::Bytes = It::meta(any::<&It>());
+    let _ = async { let _: std::io::Result<Option<bytes::Bytes>> = It::next(any::<&mut It>()).await; };
     let _ = async { let _: std::io::Result<lib::storage::StoredSnapshot> = It::map(any::<It>()).await; };
 };
 const _: fn() = || {
     use lib::storage::SnapshotWriter as It;
     let _: () = It::reserve(any::<&It>(), any::<u64>());
     let _: u64 = It::length(any::<&It>());
-    let _ = async { let _: std::io::Result<()> = It::write(any::<&mut It>(), any::<Vec<_>>()).await; };
+    let _ = async { let _: std::io::Result<()> = It::write(any::<&mut It>(), any::<Vec<bytes::Bytes>>()).await; };
     let _ = async { let _: std::io::Result<lib::storage::StoredSnapshot> = It::finish(any::<It>()).await; };
 };
 const _: fn() = || {
@@ -3445,16 +3675,18 @@ const _: fn() = || {
     use lib::storage::Store as It;
     if let It { origin: field, .. } = &any() { let _: &lib::identity::NodeIncarnation = field; }
     let _ = async { let _: std::io::Result<lib::storage::Store> = It::open(any::<&lib::storage::Place>(), any::<&str>(), any::<lib::identity::NodeId>()).await; };
+    { fn call(p0: &lib::storage::Place, p1: &str, p2: lib::identity::NodeId, p3: impl Fn(&lib::storage::Sample) -> std::io::Result<()>) { let _ = async { let _: std::io::Result<lib::storage::Store> = <lib::storage::Store>::open_checked(p0, p1, p2, p3).await; }; } }
+    { fn call(p0: &lib::storage::Store, p1: impl Fn(&lib::storage::Sample) -> std::io::Result<()>) { let _ = async { let _: std::io::Result<()> = <lib::storage::Store>::check(p0, p1).await; }; } }
     let _ = async { let _: std::io::Result<lib::storage::Store> = It::open_in_place_of(any::<&lib::storage::Place>(), any::<&str>(), any::<lib::identity::NodeIncarnation>()).await; };
     let _: std::io::Result<()> = It::raise_start(any::<&It>(), any::<u64>());
-    let _: std::io::Result<std::rc::Rc<_>> = It::disk(any::<&It>());
+    let _: std::io::Result<std::rc::Rc<dyn lib::storage::Disk>> = It::disk(any::<&It>());
     let _: lib::storage::Limits = It::limits(any::<&It>());
 };
 const _: fn() = || {
     use lib::storage::StoredSnapshot as It;
-    if let It { data: field, .. } = &any() { let _: &_ = field; }
-    let _ = async { let _: std::io::Result<_> = It::block_from(any::<&It>(), any::<usize>()).await; };
-    let _ = async { let _: std::io::Result<_> = It::copy_from(any::<&It>(), any::<usize>()).await; };
+    if let It { data: field, .. } = &any() { let _: &bytes::Bytes = field; }
+    let _ = async { let _: std::io::Result<bytes::Bytes> = It::block_from(any::<&It>(), any::<usize>()).await; };
+    let _ = async { let _: std::io::Result<bytes::Bytes> = It::copy_from(any::<&It>(), any::<usize>()).await; };
 };
 const _: fn() = || { use lib::storage::Torn as It; let _ = It { segment: any::<u64>(), offset: any::<u64>(), bytes: any::<u64>() }; };
 const _: fn() = || { use lib::storage::Usage as It; let _ = It { queued_bytes: any::<usize>(), cached_bytes: any::<usize>(), segments: any::<usize>(), log_bytes: any::<u64>(), live_bytes: any::<u64>() }; };
@@ -3485,15 +3717,15 @@ const _: fn() = || {
     let _: Option<lib::storage::disk::FileName> = It::parse(any::<&str>());
 };
 use lib::storage::disk::MemoryDisk as _;
-use lib::storage::disk::Pending as _;
-use lib::storage::disk::PendingWrite as _;
+const _: fn() = || { use lib::storage::disk::Pending as It; fn alias<T>() { let _: It<T> = any::<std::pin::Pin<Box<dyn Future<Output = std::io::Result<T>>>>>(); } };
+const _: fn() = || { use lib::storage::disk::PendingWrite as It; fn alias() { let _: It = any::<std::pin::Pin<Box<dyn Future<Output = Result<(), lib::storage::disk::WriteError>>>>>(); } };
 use lib::storage::disk::SimulatedDisk as _;
 use lib::storage::disk::Space as _;
 const _: fn() = || {
     use lib::storage::disk::WriteError as It;
-    let _ = It::Write(any());
-    let _ = It::Open(any());
-    let _ = It::Sync(any());
+    let _ = It::Write(any::<std::io::Error>());
+    let _ = It::Open(any::<std::io::Error>());
+    let _ = It::Sync(any::<std::io::Error>());
     match any::<It>() { It::Write { .. } | It::Open { .. } | It::Sync { .. } => {} }
 };
 use lib::storage::limits as _;
@@ -3521,18 +3753,22 @@ use lib::storage::log::PurgeHold as _;
 use lib::storage::log::Recovered as _;
 use lib::storage::log::Torn as _;
 use lib::storage::log::Usage as _;
-const _: fn() = || { use lib::storage::newer_format as It; let _: _ = It(any::<&str>(), any::<u64>(), any::<u64>()); };
+const _: fn() = || { use lib::storage::newer_format as It; let _: std::io::Error = It(any::<&str>(), any::<u64>(), any::<u64>()); };
 use lib::storage::snapshot as _;
 const _: fn() = || { use lib::storage::snapshot::BLOCK_BYTES as It; let _: usize = It; };
 use lib::storage::snapshot::SnapshotReader as _;
 use lib::storage::snapshot::SnapshotWriter as _;
 use lib::storage::snapshot::StoredSnapshot as _;
 use lib::terminal as _;
-const _: fn() = || { use lib::terminal::note as It; let _: () = It(any()); };
+const _: fn() = || { use lib::terminal::note as It; let _: () = It(any::<std::fmt::Arguments>()); };
 const _: fn() = || { use lib::terminal::print as It; let _: std::io::Result<()> = It(any::<&str>()); };
 use lib::transport as _;
 const _: fn() = || { use lib::transport::ClientAddress as It; let _: std::net::IpAddr = It::ip(any::<It>()); };
-use lib::transport::Duplex as _;
+const _: fn() = || {
+    use lib::transport::Duplex as It;
+    { fn has<This, Subject>() where This: It, Subject: ?Sized + tokio::io::AsyncRead + tokio::io::AsyncWrite + Send {} fn check<This>() where This: It { has::<This, This>(); } }
+    let _: &dyn It = any::<&dyn It>();
+};
 const _: fn() = || { use lib::transport::Quiet as It; let _ = It { receiving: any::<std::time::Duration>(), sending: any::<std::time::Duration>() }; };
 const _: fn() = || {
     use lib::transport::SendBuffer as It;
@@ -3542,33 +3778,34 @@ const _: fn() = || {
 };
 const _: fn() = || {
     use lib::transport::Stream as It;
-    let _ = It::Tcp(any());
+    let _ = It::Tcp(any::<tokio::net::TcpStream>());
     let _ = It::Tls(any::<Box<_>>());
     let _ = It::Web(any::<Box<lib::transport::WebSocket>>());
-    let _ = It::Other(any());
+    let _ = It::Other(any::<std::pin::Pin<Box<dyn lib::transport::Duplex>>>());
     if let It::Closed = any() {}
     match any::<It>() { It::Tcp { .. } | It::Tls { .. } | It::Web { .. } | It::Other { .. } | It::Closed { .. } => {} }
-    let _: _ = It::poll_read(any::<&mut It>(), any::<&mut _>(), any::<&mut [u8]>());
-    let _: _ = It::poll_write(any::<&mut It>(), any::<&mut _>(), any::<&[_]>());
-    let _: _ = It::poll_flush(any::<&mut It>(), any::<&mut _>());
+    { fn call(p0: impl lib::transport::Duplex + 'static) { let _: lib::transport::Stream = <lib::transport::Stream>::other(p0); } }
+    let _: std::task::Poll<std::io::Result<usize>> = It::poll_read(any::<&mut It>(), any::<&mut std::task::Context>(), any::<&mut [u8]>());
+    let _: std::task::Poll<std::io::Result<usize>> = It::poll_write(any::<&mut It>(), any::<&mut std::task::Context>(), any::<&[std::io::IoSlice]>());
+    let _: std::task::Poll<std::io::Result<()>> = It::poll_flush(any::<&mut It>(), any::<&mut std::task::Context>());
     let _: bool = It::unflushed(any::<&It>());
     let _: Option<lib::transport::Quiet> = It::quiet(any::<&It>());
     let _: Option<lib::transport::SendBuffer> = It::send_buffer(any::<&It>());
     let _: Option<&[_]> = It::peer_certificates(any::<&It>());
-    let _: _ = It::poll_shutdown(any::<&mut It>(), any::<&mut _>());
+    let _: std::task::Poll<std::io::Result<()>> = It::poll_shutdown(any::<&mut It>(), any::<&mut std::task::Context>());
 };
 const _: fn() = || {
     use lib::transport::WebSocket as It;
     let _: lib::transport::WebSocket = It::new(any::<lib::transport::Stream>(), any::<Vec<u8>>());
-    let _: _ = It::poll_read(any::<&mut It>(), any::<&mut _>(), any::<&mut [u8]>());
-    let _: _ = It::poll_write(any::<&mut It>(), any::<&mut _>(), any::<&[_]>());
-    let _: _ = It::poll_flush(any::<&mut It>(), any::<&mut _>());
+    let _: std::task::Poll<std::io::Result<usize>> = It::poll_read(any::<&mut It>(), any::<&mut std::task::Context>(), any::<&mut [u8]>());
+    let _: std::task::Poll<std::io::Result<usize>> = It::poll_write(any::<&mut It>(), any::<&mut std::task::Context>(), any::<&[std::io::IoSlice]>());
+    let _: std::task::Poll<std::io::Result<()>> = It::poll_flush(any::<&mut It>(), any::<&mut std::task::Context>());
     let _: bool = It::unflushed(any::<&It>());
-    let _: _ = It::poll_shutdown(any::<&mut It>(), any::<&mut _>());
+    let _: std::task::Poll<std::io::Result<()>> = It::poll_shutdown(any::<&mut It>(), any::<&mut std::task::Context>());
 };
 use lib::transport::client_address as _;
 use lib::transport::client_address::ClientAddress as _;
-const _: fn() = || { use lib::transport::poll_after_others as It; let _: () = It(any::<&mut _>()); };
+const _: fn() = || { use lib::transport::poll_after_others as It; let _: () = It(any::<&mut std::task::Context>()); };
 use lib::transport::stream as _;
 use lib::transport::stream::Duplex as _;
 use lib::transport::stream::Stream as _;
@@ -3579,13 +3816,44 @@ use lib::trie as _;
 const _: fn() = || {
     use lib::trie::LevelList as It;
     fn shape<T>() {
-        let _ = It::<T> { levels: any::<Vec<(String, _)>>(), end: any::<Option<String>>() };
+        let _ = It::<T> { levels: any::<Vec<(String, T)>>(), end: any::<Option<String>>() };
     }
 };
-use lib::trie::LevelMap as _;
-use lib::trie::LevelPage as _;
-use lib::trie::Trie as _;
-use lib::trie::ValueId as _;
+const _: fn() = || {
+    use lib::trie::LevelMap as It;
+    { fn call<T>(p0: &lib::trie::LevelMap<T>) { let _: usize = <lib::trie::LevelMap<T>>::len(p0); } }
+    { fn call<T>(p0: &lib::trie::LevelMap<T>) { let _: bool = <lib::trie::LevelMap<T>>::is_empty(p0); } }
+    { fn call<T>(p0: &lib::trie::LevelMap<T>, p1: &str) { let _: Option<&T> = <lib::trie::LevelMap<T>>::get(p0, p1); } }
+    { fn call<T>(p0: &mut lib::trie::LevelMap<T>, p1: std::sync::Arc<str>, p2: T) { let _: Option<T> = <lib::trie::LevelMap<T>>::insert(p0, p1, p2); } }
+    { fn call<T>(p0: &mut lib::trie::LevelMap<T>, p1: &str) { let _: Option<T> = <lib::trie::LevelMap<T>>::remove(p0, p1); } }
+    { fn call<T>(p0: &lib::trie::LevelMap<T>, p1: Option<&str>) { let _: &T = <lib::trie::LevelMap<T>>::after(p0, p1).next().expect(any()); } }
+    { fn call<'t, T>(p0: &'t lib::trie::LevelMap<T>, p1: &str, p2: Option<&str>, p3: usize, p4: impl FnMut(&'t T) -> std::ops::ControlFlow<()>) { let _: Option<std::sync::Arc<str>> = <lib::trie::LevelMap<T>>::search(p0, p1, p2, p3, p4); } }
+    { fn call<'t, T>(p0: &'t lib::trie::LevelMap<T>, p1: &'t str, p2: Option<&str>, p3: &'t str) { let _: (&str, Option<&T>, bool) = <lib::trie::LevelMap<T>>::levels(p0, p1, p2, p3).next().expect(any()); } }
+};
+const _: fn() = || {
+    use lib::trie::LevelPage as It;
+    { fn call<T>(p0: Option<&str>, p1: usize) where T: Default { let _: lib::trie::LevelPage<T> = <lib::trie::LevelPage<T>>::new(p0, p1); } }
+    { fn call<T>(p0: &lib::trie::LevelPage<T>) where T: Default { let _: Option<&str> = <lib::trie::LevelPage<T>>::after(p0); } }
+    { fn call<T>(p0: &mut lib::trie::LevelPage<T>, p1: &str) where T: Default { let _: Option<&mut T> = <lib::trie::LevelPage<T>>::entry(p0, p1); } }
+    { fn call<T, U>(p0: &mut lib::trie::LevelPage<T>, p1: lib::trie::LevelList<U>, p2: impl FnMut(&mut T, U)) where T: Default { let _: () = <lib::trie::LevelPage<T>>::merge::<U>(p0, p1, p2); } }
+    { fn call<T, U>(p0: lib::trie::LevelPage<T>, p1: impl FnMut(T) -> U) where T: Default { let _: lib::trie::LevelList<U> = <lib::trie::LevelPage<T>>::into_list::<U>(p0, p1); } }
+};
+const _: fn() = || {
+    use lib::trie::Trie as It;
+    { fn call<T>() { let _: lib::trie::Trie<T> = <lib::trie::Trie<T>>::new(); } }
+    { fn call<T>(p0: &lib::trie::Trie<T>) { let _: usize = <lib::trie::Trie<T>>::len(p0); } }
+    { fn call<T>(p0: &lib::trie::Trie<T>) { let _: bool = <lib::trie::Trie<T>>::is_empty(p0); } }
+    { fn call<T>(p0: &lib::trie::Trie<T>, p1: &str) { let _: Option<&T> = <lib::trie::Trie<T>>::get(p0, p1); } }
+    { fn call<T>(p0: &mut lib::trie::Trie<T>, p1: &str) { let _: Option<&mut T> = <lib::trie::Trie<T>>::get_mut(p0, p1); } }
+    { fn call<T>(p0: &lib::trie::Trie<T>) { let _: u64 = <lib::trie::Trie<T>>::moves(p0); } }
+    { fn call<T>(p0: &lib::trie::Trie<T>, p1: lib::trie::ValueId) { let _: Option<&T> = <lib::trie::Trie<T>>::value(p0, p1); } }
+    { fn call<T>(p0: &mut lib::trie::Trie<T>, p1: &str, p2: impl FnOnce() -> T) { let _: (lib::trie::ValueId, &mut T, bool) = <lib::trie::Trie<T>>::entry(p0, p1, p2); } }
+    { fn call<T>(p0: &mut lib::trie::Trie<T>, p1: &str, p2: T) { let _: Option<T> = <lib::trie::Trie<T>>::insert(p0, p1, p2); } }
+    { fn call<T>(p0: &mut lib::trie::Trie<T>, p1: &str) { let _: Option<T> = <lib::trie::Trie<T>>::remove(p0, p1); } }
+    { fn call<'t, T>(p0: &'t lib::trie::Trie<T>, p1: &str, p2: impl FnMut(lib::trie::ValueId, &'t T)) { let _: usize = <lib::trie::Trie<T>>::for_each_match(p0, p1, p2); } }
+    { fn call<T>(p0: &lib::trie::Trie<T>, p1: impl FnMut(&str, &T)) { let _: () = <lib::trie::Trie<T>>::for_each(p0, p1); } }
+};
+const _: fn() = || { use lib::trie::ValueId as It; fn alias() { let _: It = any::<u32>(); } };
 use lib::trie::levels as _;
 const _: fn() = || { use lib::trie::levels::literal_run as It; let _: (Option<&str>, Option<&str>) = It(any::<&str>()); };
 const _: fn() = || { use lib::trie::levels::matches as It; let _: bool = It(any::<&[u8]>(), any::<&[u8]>()); };
@@ -3619,7 +3887,7 @@ const _: fn() = || {
     if let It::Subscriptions = any() {}
     if let It::ConnectedAtMs = any() {}
 };
-const _: fn() = || { use lib::worker::ClientSearch as It; let _ = It { wanted: any::<lib::worker::ClientsWanted>(), order: any::<lib::worker::ClientOrder>(), after: any::<Option<(u64, String)>>(), slots: any() }; };
+const _: fn() = || { use lib::worker::ClientSearch as It; let _ = It { wanted: any::<lib::worker::ClientsWanted>(), order: any::<lib::worker::ClientOrder>(), after: any::<Option<(u64, String)>>(), slots: any::<std::ops::Range<usize>>() }; };
 const _: fn() = || {
     use lib::worker::ClientTraffic as It;
     if let It { connected_at_ms: field, .. } = &any() { let _: &u64 = field; }
@@ -3639,14 +3907,14 @@ const _: fn() = || { use lib::worker::ConnectedClient as It; let _ = It { client
 const _: fn() = || {
     use lib::worker::Counters as It;
     let _ = It { connections: any::<u64>(), sessions: any::<u64>(), connections_accepted: any::<u64>(), connections_refused: any::<u64>(), connects_refused: any::<u64>(), authentications_failed: any::<u64>(), protocol_errors: any::<u64>(), keep_alive_timeouts: any::<u64>(), bytes_received: any::<u64>(), bytes_sent: any::<u64>(), messages_received: any::<u64>(), messages_sent: any::<u64>(), dropped_slow_client: any::<u64>(), disconnected_slow_client: any::<u64>(), disconnected_memory: any::<u64>(), disconnected_ack_timeout: any::<u64>(), dropped_too_large: any::<u64>(), dropped_expired: any::<u64>(), dropped_not_serving: any::<u64>(), dropped_not_authorized: any::<u64>(), dropped_control_character: any::<u64>(), dropped_without_member: any::<u64>(), subscriptions_denied: any::<u64>(), deliveries_denied: any::<u64>(), refused_connect_ms: any::<u64>(), refused_packet_bytes_max: any::<u64>(), refused_publish_quota: any::<u64>(), refused_exchanges_max: any::<u64>(), refused_receive_maximum: any::<u64>(), refused_client_id: any::<u64>(), refused_session_quota: any::<u64>(), refused_session_share: any::<u64>(), refused_subscriptions_max: any::<u64>(), refused_overlapping_max: any::<u64>(), refused_control_character: any::<u64>(), refused_topic_aliases_max: any::<u64>(), dropped_memory: any::<u64>(), refused_memory: any::<u64>(), forwarded_to_workers: any::<u64>(), forwarded_to_cluster: any::<u64>(), refused_user_connections: any::<u64>(), clients_paced: any::<u64>(), publishers_slowed: any::<u64>() };
-    let _: _ = It::named(any::<&It>());
+    let _: (&str, &str, u64) = It::named(any::<&It>()).next().expect(any());
 };
 const _: fn() = || { use lib::worker::FoundClients as It; let _ = It { clients: any::<Vec<(u64, lib::worker::MeteredClient)>>(), has_more_slots: any::<bool>() }; };
 const _: fn() = || { use lib::worker::MeteredClient as It; let _ = It { client: any::<lib::worker::ConnectedClient>(), traffic: any::<lib::worker::ClientTraffic>() }; };
 const _: fn() = || {
     use lib::worker::PublishedCounters as It;
     if let It { acknowledged: field, .. } = &any() { let _: &lib::latency::PublishedLatencies = field; }
-    if let It { clients_waiting: field, .. } = &any() { let _: &_ = field; }
+    if let It { clients_waiting: field, .. } = &any() { let _: &std::sync::atomic::AtomicU64 = field; }
     let _: () = It::publish(any::<&It>(), any::<&lib::worker::Counters>());
     let _: lib::worker::Counters = It::read(any::<&It>());
     let _: Vec<(&str, &str, u64)> = It::named(any::<&It>());
@@ -3654,18 +3922,18 @@ const _: fn() = || {
 const _: fn() = || {
     use lib::worker::RebalanceRequest as It;
     let _ = It::Count(any::<tokio::sync::oneshot::Sender<u64>>());
-    let _ = It::Find { wanted: any::<lib::worker::CandidatesWanted>(), slots: any(), answer: any::<tokio::sync::oneshot::Sender<(Vec<lib::worker::Candidate>, bool)>>() };
+    let _ = It::Find { wanted: any::<lib::worker::CandidatesWanted>(), slots: any::<std::ops::Range<usize>>(), answer: any::<tokio::sync::oneshot::Sender<(Vec<lib::worker::Candidate>, bool)>>() };
     let _ = It::Disconnect { candidates: any::<Vec<lib::worker::Candidate>>(), answer: any::<tokio::sync::oneshot::Sender<u64>>() };
     match any::<It>() { It::Count { .. } | It::Find { .. } | It::Disconnect { .. } => {} }
 };
 const _: fn() = || { use lib::worker::SeenLevel as It; let _ = It { topic: any::<Option<lib::worker::SeenTopic>>(), has_children: any::<bool>() }; };
-const _: fn() = || { use lib::worker::SeenTopic as It; let _ = It { message: any::<lib::message::Message>(), payload_bytes: any::<usize>(), expiry_seconds: any::<Option<u32>>(), at_ms: any::<u64>(), at: any(), rate: any::<lib::worker::TopicRate>() }; };
+const _: fn() = || { use lib::worker::SeenTopic as It; let _ = It { message: any::<lib::message::Message>(), payload_bytes: any::<usize>(), expiry_seconds: any::<Option<u32>>(), at_ms: any::<u64>(), at: any::<tokio::time::Instant>(), rate: any::<lib::worker::TopicRate>() }; };
 const _: fn() = || {
     use lib::worker::TopicOrder as It;
     if let It::MessagesPerSecond = any() {}
     if let It::BytesPerSecond = any() {}
     match any::<It>() { It::MessagesPerSecond { .. } | It::BytesPerSecond { .. } => {} }
-    let _: _ = It::compare(any::<It>(), any::<&lib::worker::TopicRate>(), any::<&lib::worker::TopicRate>());
+    let _: std::cmp::Ordering = It::compare(any::<It>(), any::<&lib::worker::TopicRate>(), any::<&lib::worker::TopicRate>());
 };
 const _: fn() = || {
     use lib::worker::TopicRate as It;
@@ -3683,7 +3951,548 @@ const _: fn() = || {
 const _: fn() = || { use lib::worker::UserConnections as It; let _ = It { user: any::<std::sync::Arc<str>>(), connections: any::<u64>() }; };
 use lib::worker::WorkerChannels as _;
 const _: fn() = || { use lib::worker::WorkerConfig as It; let _ = It { index: any::<u16>(), node: any::<lib::identity::NodeId>(), auth: any::<lib::auth::AuthHandle>(), seed: any::<u64>(), id_seed: any::<[u8; 32]>(), clock: any::<lib::clock::Clock>(), memory: any::<std::sync::Arc<lib::memory::MemoryUse>>(), client_log: any::<std::sync::Arc<_>>(), spans: any::<Option<_>>() }; };
-const _: fn() = || { use lib::worker::WorkerHandle as It; let _ = It { commands: any(), accepted: any::<tokio::sync::mpsc::Sender<lib::listener::Accepted>>(), admin_requests: any::<tokio::sync::mpsc::Sender<lib::worker::AdminRequest>>(), counters: any::<std::sync::Arc<lib::worker::PublishedCounters>>() }; };
-const _: fn() = || { use lib::worker::channels as It; let _: Vec<(lib::worker::WorkerChannels, lib::worker::WorkerHandle)> = It(any::<u16>(), any::<&_>()); };
+const _: fn() = || { use lib::worker::WorkerHandle as It; let _ = It { commands: any::<tokio::sync::mpsc::UnboundedSender<Vec<lib::shard::bus::ToWorker>>>(), accepted: any::<tokio::sync::mpsc::Sender<lib::listener::Accepted>>(), admin_requests: any::<tokio::sync::mpsc::Sender<lib::worker::AdminRequest>>(), counters: any::<std::sync::Arc<lib::worker::PublishedCounters>>() }; };
+const _: fn() = || { use lib::worker::channels as It; let _: Vec<(lib::worker::WorkerChannels, lib::worker::WorkerHandle)> = It(any::<u16>(), any::<&tokio::sync::mpsc::UnboundedSender<Vec<lib::shard::bus::ToCluster>>>()); };
 const _: fn() = || { use lib::worker::run as It; let _ = async { let _: () = It(any::<lib::worker::WorkerConfig>(), any::<lib::worker::WorkerChannels>()).await; }; };
 const _: fn() = || { use lib::worker::spawn as It; let _: std::io::Result<()> = It(any::<lib::worker::WorkerConfig>(), any::<lib::worker::WorkerChannels>()); };
+const _: fn() = || { fn has<S, Subject>() where S: tokio::io::AsyncRead + tokio::io::AsyncWrite + Send, Subject: ?Sized + lib::transport::Duplex {} fn check<S>() where S: tokio::io::AsyncRead + tokio::io::AsyncWrite + Send { has::<S, S>(); } };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Default + Eq + PartialEq + Send + Sync + Unpin + std::fmt::Debug {} has::<lib::auth::Acl>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Eq + PartialEq + Send + Sync + Unpin + std::error::Error + std::fmt::Debug + std::fmt::Display {} has::<lib::auth::AclError>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Copy + Default + Eq + PartialEq + Send + Sync + Unpin + for<'de> serde::de::Deserialize<'de> + std::fmt::Debug {} has::<lib::auth::AclMode>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Copy + Eq + PartialEq + Send + Sync + Unpin + std::fmt::Debug {} has::<lib::auth::Algorithm>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Send + Sync + Unpin + std::fmt::Debug {} has::<lib::auth::AuthHandle>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Send + Sync + Unpin + std::fmt::Debug {} has::<lib::auth::AuthResult>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Send + Sync + Unpin + std::fmt::Debug {} has::<lib::auth::Checked>(); };
+const _: fn() = || { fn has<'a, Subject>() where Subject: ?Sized + Clone + Copy + Send + Sync + Unpin + std::fmt::Debug {} fn check<'a>() { has::<lib::auth::Claim<'a>>(); } };
+const _: fn() = || { fn has<'a, Subject>() where Subject: ?Sized + Clone + Copy + Send + Sync + Unpin + std::fmt::Debug {} fn check<'a>() { has::<lib::auth::Client<'a>>(); } };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Default + Eq + PartialEq + Send + Sync + Unpin + std::fmt::Debug {} has::<lib::auth::ClientIdRule>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Default + Eq + PartialEq + std::fmt::Debug {} has::<lib::auth::Confinement>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Default + Eq + PartialEq + std::fmt::Debug {} has::<lib::auth::DeviceRules>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Send + Sync + Unpin + std::fmt::Debug {} has::<lib::auth::Exchange>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Copy + Eq + PartialEq + Send + Sync + Unpin + std::fmt::Debug {} has::<lib::auth::Grant>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Eq + PartialEq + Send + Sync + Unpin + std::fmt::Debug {} has::<lib::auth::Granted>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Send + Sync + Unpin + std::fmt::Debug {} has::<lib::auth::Issuer>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Eq + PartialEq + Send + Sync + Unpin + std::fmt::Debug {} has::<lib::auth::IssuerSettings>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Default + Eq + PartialEq + Send + Sync + Unpin + std::fmt::Debug {} has::<lib::auth::KeySet>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Eq + PartialEq + Send + Sync + Unpin + std::fmt::Debug {} has::<lib::auth::KeySource>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Send + Sync + Unpin + std::fmt::Debug {} has::<lib::auth::Login>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Send + Sync + Unpin + std::fmt::Debug {} has::<lib::auth::LoginServer>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Eq + PartialEq + Send + Sync + Unpin + std::fmt::Debug {} has::<lib::auth::LoginServerSettings>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Send + Sync + Unpin {} has::<lib::auth::PasswordChecker>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Eq + PartialEq + Send + Sync + Unpin + std::error::Error + std::fmt::Debug + std::fmt::Display {} has::<lib::auth::PasswordError>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Default + Send + Sync + Unpin + std::fmt::Debug {} has::<lib::auth::Passwords>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Default + Send + Sync + Unpin + std::fmt::Debug {} has::<lib::auth::Policy>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Default + Send + Sync + Unpin + std::fmt::Debug {} has::<lib::auth::Proofs>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Send + Sync + Unpin + std::fmt::Debug {} has::<lib::auth::Question>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Copy + Eq + PartialEq + Send + Sync + Unpin + std::error::Error + std::fmt::Debug + std::fmt::Display {} has::<lib::auth::ScramError>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Default + Eq + PartialEq + Send + Sync + Unpin + std::fmt::Debug + std::fmt::Display {} has::<lib::auth::ScramVerifier>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Send + Sync + Unpin + std::fmt::Debug {} has::<lib::auth::Verdict>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Eq + PartialEq + Send + Sync + Unpin + std::fmt::Debug {} has::<lib::auth::Verifier>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Eq + PartialEq + Send + Sync + Unpin + std::fmt::Debug + std::fmt::Display {} has::<lib::auth::Warning>(); };
+const _: fn() = || { fn has<'a, Subject>() where Subject: ?Sized + Default {} fn check<'a>() { has::<lib::auth::WrittenPassword<'a>>(); } };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Send + Sync + Unpin + for<'de> serde::de::Deserialize<'de> + serde::ser::Serialize {} has::<lib::auth::verified::Page>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Copy + Default + Send + Sync + Unpin + for<'de> serde::de::Deserialize<'de> + serde::ser::Serialize + std::fmt::Debug {} has::<lib::auth::verified::Position>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Send + Sync + Unpin {} has::<lib::auth::verified::VerifiedPasswords>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Send + Sync + Unpin + clap::Args + clap::FromArgMatches + std::fmt::Debug {} has::<lib::cli::AdminAccess>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Send + Sync + Unpin + clap::FromArgMatches + clap::Subcommand + std::fmt::Debug {} has::<lib::cli::BackupAction>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Send + Sync + Unpin + clap::Args + clap::FromArgMatches + std::fmt::Debug {} has::<lib::cli::BackupArguments>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Send + Sync + Unpin + clap::FromArgMatches + clap::Subcommand + std::fmt::Debug {} has::<lib::cli::BanQuestion>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Send + Sync + Unpin + clap::Args + clap::FromArgMatches + std::fmt::Debug {} has::<lib::cli::Banned>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Send + Sync + Unpin + clap::Args + clap::FromArgMatches + std::fmt::Debug {} has::<lib::cli::CertificatesArguments>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Send + Sync + Unpin + clap::Args + clap::CommandFactory + clap::FromArgMatches + clap::Parser + std::fmt::Debug {} has::<lib::cli::Cli>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Send + Sync + Unpin + clap::FromArgMatches + clap::Subcommand + std::fmt::Debug {} has::<lib::cli::ClientQuestion>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Send + Sync + Unpin + clap::FromArgMatches + clap::Subcommand + std::fmt::Debug {} has::<lib::cli::Command>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Send + Sync + Unpin + clap::Args + clap::FromArgMatches + std::fmt::Debug {} has::<lib::cli::CtlArguments>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Send + Sync + Unpin + clap::Args + clap::FromArgMatches + std::fmt::Debug {} has::<lib::cli::DeclarationFlags>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Send + Sync + Unpin + clap::Args + clap::FromArgMatches + std::fmt::Debug {} has::<lib::cli::DeclareArguments>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + clap::Args + clap::FromArgMatches + std::fmt::Debug {} has::<lib::cli::EmqxUsers>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Send + Sync + Unpin + clap::Args + clap::FromArgMatches + std::fmt::Debug {} has::<lib::cli::ImportArguments>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Send + Sync + Unpin + clap::FromArgMatches + clap::Subcommand + std::fmt::Debug {} has::<lib::cli::ImportFiles>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Send + Sync + Unpin + clap::Args + clap::FromArgMatches + std::fmt::Debug {} has::<lib::cli::ImportSource>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + clap::Args + clap::FromArgMatches + std::fmt::Debug {} has::<lib::cli::ImportTarget>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Send + Sync + Unpin + clap::Args + clap::FromArgMatches + std::fmt::Debug {} has::<lib::cli::LocalArguments>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Send + Sync + Unpin + clap::FromArgMatches + clap::Subcommand + std::fmt::Debug {} has::<lib::cli::MonitoringQuestion>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + clap::Args + clap::FromArgMatches + std::fmt::Debug {} has::<lib::cli::MosquittoConf>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Send + Sync + Unpin + clap::Args + clap::FromArgMatches + std::fmt::Debug {} has::<lib::cli::MosquittoFiles>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Send + Sync + Unpin + clap::Args + clap::FromArgMatches + std::fmt::Debug {} has::<lib::cli::MqttAccess>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Copy + Eq + PartialEq + Send + Sync + Unpin + clap::ValueEnum + std::fmt::Debug {} has::<lib::cli::Output>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Send + Sync + Unpin + clap::Args + clap::FromArgMatches + std::fmt::Debug {} has::<lib::cli::PasswdArguments>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Default + std::fmt::Debug {} has::<lib::cli::PasswdOptions>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + clap::Args + clap::FromArgMatches + std::fmt::Debug {} has::<lib::cli::PresenceArguments>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Send + Sync + Unpin + clap::Args + clap::FromArgMatches + std::fmt::Debug {} has::<lib::cli::PublishArguments>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Send + Sync + Unpin + clap::FromArgMatches + clap::Subcommand + std::fmt::Debug {} has::<lib::cli::PublishQuestion>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Send + Sync + Unpin + clap::FromArgMatches + clap::Subcommand + std::fmt::Debug {} has::<lib::cli::Question>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Send + Sync + Unpin + clap::FromArgMatches + clap::Subcommand + std::fmt::Debug {} has::<lib::cli::QueueQuestion>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + clap::Args + clap::FromArgMatches + std::fmt::Debug {} has::<lib::cli::RebalanceArguments>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Send + Sync + Unpin + clap::Args + clap::FromArgMatches + std::fmt::Debug {} has::<lib::cli::RecoverArguments>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Send + Sync + Unpin + clap::Args + clap::FromArgMatches + std::fmt::Debug {} has::<lib::cli::RefusalsArguments>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Send + Sync + Unpin + std::fmt::Debug {} has::<lib::cli::Replay>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Send + Sync + Unpin + std::fmt::Debug {} has::<lib::cli::RetainedDeletion>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Default + Send + Sync + Unpin + clap::Args + clap::FromArgMatches + std::fmt::Debug {} has::<lib::cli::Run>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Send + Sync + Unpin + clap::FromArgMatches + clap::Subcommand + std::fmt::Debug {} has::<lib::cli::SessionAction>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Default + Send + Sync + Unpin + std::fmt::Debug {} has::<lib::cli::SessionListing>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Send + Sync + Unpin + clap::FromArgMatches + clap::Subcommand + std::fmt::Debug {} has::<lib::cli::SessionQuestion>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Send + Sync + Unpin + clap::Args + clap::FromArgMatches + std::fmt::Debug {} has::<lib::cli::SubscriptionsOf>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Send + Sync + Unpin + clap::Args + clap::FromArgMatches + std::fmt::Debug {} has::<lib::cli::TopArguments>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Copy + Eq + PartialEq + Send + Sync + Unpin + clap::ValueEnum + std::fmt::Debug {} has::<lib::cli::TopOrder>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Send + Sync + Unpin + clap::Args + clap::FromArgMatches + std::fmt::Debug {} has::<lib::cli::TopicArguments>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Send + Sync + Unpin + clap::FromArgMatches + clap::Subcommand + std::fmt::Debug {} has::<lib::cli::TopicQuestion>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Send + Sync + Unpin + clap::Args + clap::FromArgMatches + std::fmt::Debug {} has::<lib::cli::TopicsArguments>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Send + Sync + Unpin + std::fmt::Debug {} has::<lib::clock::Clock>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Eq + PartialEq + Send + Sync + Unpin + for<'de> serde::de::Deserialize<'de> + serde::ser::Serialize + std::fmt::Debug {} has::<lib::cluster::control::restore::Restore>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Eq + PartialEq + Send + Sync + Unpin + for<'de> serde::de::Deserialize<'de> + serde::ser::Serialize + std::fmt::Debug {} has::<lib::cluster::control::restore::RestoreStep>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Copy + Eq + PartialEq + Send + Sync + Unpin + std::fmt::Debug {} has::<lib::cluster::control::state::Answered>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Default + Eq + PartialEq + Send + Sync + Unpin + for<'de> serde::de::Deserialize<'de> + lib::replication::StateMachine<Effect = lib::cluster::control::state::Answered, Draft = ()> + serde::ser::Serialize + std::fmt::Debug {} has::<lib::cluster::control::state::Control>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Copy + Eq + PartialEq + Send + Sync + Unpin + for<'de> serde::de::Deserialize<'de> + serde::ser::Serialize + std::fmt::Debug {} has::<lib::cluster::control::state::ControlAnswer>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Eq + PartialEq + Send + Sync + Unpin + for<'de> serde::de::Deserialize<'de> + serde::ser::Serialize + std::fmt::Debug {} has::<lib::cluster::control::state::ControlCommand>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Eq + PartialEq + Send + Sync + Unpin + for<'de> serde::de::Deserialize<'de> + serde::ser::Serialize + std::fmt::Debug {} has::<lib::cluster::control::state::Joiner>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Eq + PartialEq + Send + Sync + Unpin + for<'de> serde::de::Deserialize<'de> + serde::ser::Serialize + std::fmt::Debug {} has::<lib::cluster::control::state::Member>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Copy + Eq + PartialEq + Send + Sync + Unpin + for<'de> serde::de::Deserialize<'de> + serde::ser::Serialize + std::fmt::Debug {} has::<lib::cluster::control::state::MemberState>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Send + Sync + Unpin + for<'de> serde::de::Deserialize<'de> + serde::ser::Serialize + std::fmt::Debug {} has::<lib::cluster::control::state::Proposal>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Eq + PartialEq + Send + Sync + Unpin + std::fmt::Debug {} has::<lib::cluster::control::status::DamagedReplica>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Copy + Default + Eq + PartialEq + for<'de> serde::de::Deserialize<'de> + serde::ser::Serialize + std::fmt::Debug {} has::<lib::cluster::control::status::FillCause>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Copy + Default + Eq + PartialEq + Send + Sync + Unpin + for<'de> serde::de::Deserialize<'de> + serde::ser::Serialize + std::fmt::Debug {} has::<lib::cluster::control::status::Lag>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Default + Eq + PartialEq + Send + Sync + Unpin + for<'de> serde::de::Deserialize<'de> + serde::ser::Serialize + std::fmt::Debug {} has::<lib::cluster::control::status::MemberReport>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Eq + PartialEq + Send + Sync + Unpin + std::fmt::Debug {} has::<lib::cluster::control::status::MemberStatus>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Eq + PartialEq + Send + Sync + Unpin + serde::ser::Serialize + std::fmt::Debug {} has::<lib::cluster::control::status::Overflowed>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Default + Eq + PartialEq + Send + Sync + Unpin + std::fmt::Debug {} has::<lib::cluster::control::status::Overflows>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Default + Eq + PartialEq + Send + Sync + Unpin + for<'de> serde::de::Deserialize<'de> + serde::ser::Serialize + std::fmt::Debug {} has::<lib::cluster::control::status::Overview>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Default + Eq + PartialEq + Send + Sync + Unpin + for<'de> serde::de::Deserialize<'de> + serde::ser::Serialize + std::fmt::Debug {} has::<lib::cluster::control::status::Report>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Eq + PartialEq + Send + Sync + Unpin + for<'de> serde::de::Deserialize<'de> + serde::ser::Serialize + std::fmt::Debug {} has::<lib::cluster::control::status::ShardReport>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Copy + Eq + PartialEq + Send + Sync + Unpin + std::fmt::Debug {} has::<lib::cluster::control::status::Stage>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Default + Eq + PartialEq + Send + Sync + Unpin + std::fmt::Debug {} has::<lib::cluster::control::status::Status>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Copy + Eq + PartialEq + Send + Sync + Unpin + std::error::Error + std::fmt::Debug + std::fmt::Display {} has::<lib::cluster::node::api::BootstrapError>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Send + Sync + Unpin {} has::<lib::cluster::node::api::ClusterChannels>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Unpin {} has::<lib::cluster::node::api::ClusterConfig>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Send + Sync + Unpin + std::fmt::Debug {} has::<lib::cluster::node::api::ClusterHandle>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Send + Sync + Unpin + std::fmt::Debug {} has::<lib::cluster::node::api::ClusterRequest>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Unpin {} has::<lib::cluster::node::api::ClusterWorld>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Copy + Eq + PartialEq + Send + Sync + Unpin + std::error::Error + std::fmt::Debug + std::fmt::Display {} has::<lib::cluster::node::api::FactorError>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Eq + PartialEq + Send + Sync + Unpin + std::error::Error + std::fmt::Debug + std::fmt::Display {} has::<lib::cluster::node::api::FinalizeError>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Unpin {} has::<lib::cluster::node::api::Founding>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Send + Sync + Unpin + std::fmt::Debug {} has::<lib::cluster::node::api::Inquiry>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Copy + Eq + PartialEq + Send + Sync + Unpin + std::error::Error + std::fmt::Debug + std::fmt::Display {} has::<lib::cluster::node::api::LeaveError>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Default + Eq + PartialEq + Send + Sync + Unpin + for<'de> serde::de::Deserialize<'de> + serde::ser::Serialize + std::fmt::Debug {} has::<lib::cluster::node::api::LedSessions>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Eq + PartialEq + Send + Sync + Unpin + std::fmt::Debug {} has::<lib::cluster::node::api::MemberAnswer>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + PartialEq + Send + Sync + Unpin + std::fmt::Debug {} has::<lib::cluster::node::api::Peek>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Eq + From<lib::shard::message_queue::CatalogError> + PartialEq + Send + Sync + Unpin + std::error::Error + std::fmt::Debug + std::fmt::Display {} has::<lib::cluster::node::api::QueueError>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Send + Sync + Unpin + std::fmt::Debug {} has::<lib::cluster::node::api::QueueRequest>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Send + Sync + Unpin + std::fmt::Debug {} has::<lib::cluster::node::api::SessionRequest>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Unpin {} has::<lib::cluster::node::api::TakeOver>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Eq + From<lib::shard::ban::BanError> + PartialEq + Send + Sync + Unpin + std::error::Error + std::fmt::Debug + std::fmt::Display {} has::<lib::cluster::node::bans::BanFailure>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Send + Sync + Unpin + std::fmt::Debug {} has::<lib::cluster::node::bans::BanRequest>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Default + Eq + PartialEq + Send + Sync + Unpin + std::fmt::Debug {} has::<lib::cluster::node::recovery::RecoveryPlan>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Send + Sync + Unpin + std::fmt::Debug {} has::<lib::cluster::node::retained::RetainedRequest>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Send + Sync + Unpin + for<'de> serde::de::Deserialize<'de> + serde::ser::Serialize + std::fmt::Debug {} has::<lib::cluster::node::retained::RetainedSearch>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Send + Sync + Unpin + for<'de> serde::de::Deserialize<'de> + serde::ser::Serialize + std::fmt::Debug {} has::<lib::cluster::node::retained::Searched>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + PartialEq + Send + Sync + Unpin + for<'de> serde::de::Deserialize<'de> + serde::ser::Serialize + std::fmt::Debug {} has::<lib::cluster::transport::frames::Frame>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Eq + PartialEq + Send + Sync + Unpin + for<'de> serde::de::Deserialize<'de> + serde::ser::Serialize + std::fmt::Debug {} has::<lib::cluster::transport::frames::Hello>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Eq + PartialEq + Send + Sync + Unpin + std::fmt::Debug {} has::<lib::cluster::transport::frames::Peer>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Eq + PartialEq + Send + Sync + Unpin + for<'de> serde::de::Deserialize<'de> + serde::ser::Serialize + std::fmt::Debug {} has::<lib::cluster::transport::frames::RouteFrame>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Copy + Eq + Ord + PartialEq + PartialOrd + Send + Sync + Unpin + for<'de> serde::de::Deserialize<'de> + serde::ser::Serialize + std::fmt::Debug + std::hash::Hash {} has::<lib::cluster::transport::frames::RouteSource>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Copy + Eq + PartialEq + Send + Sync + Unpin + std::fmt::Debug {} has::<lib::cluster::transport::link::Lane>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + From<std::io::Error> + Send + Sync + Unpin + std::error::Error + std::fmt::Debug + std::fmt::Display {} has::<lib::cluster::transport::link::LinkError>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Default + Send + Unpin {} has::<lib::cluster::transport::link::Outbound>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Copy + Eq + PartialEq + Send + Sync + Unpin + std::error::Error + std::fmt::Debug + std::fmt::Display {} has::<lib::cluster::transport::links::CallError>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Unpin {} has::<lib::cluster::transport::links::Links>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Copy + Default + Send + Sync + Unpin + lib::cluster::transport::net::Net + std::fmt::Debug {} has::<lib::cluster::transport::net::alone::AloneNet>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Unpin {} has::<lib::cluster::transport::net::memory::MemoryNet>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Send + Sync + Unpin {} has::<lib::cluster::transport::net::tls::Tls>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Eq + PartialEq + Send + Sync + Unpin + std::fmt::Debug {} has::<lib::cluster::transport::net::tls::TlsFiles>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Send + Sync + Unpin + lib::cluster::transport::net::Net {} has::<lib::cluster::transport::net::tls::TlsNet>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Send + Unpin {} has::<lib::cluster::transport::pace::Pace>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Default + Send + Unpin + std::fmt::Debug {} has::<lib::cluster::transport::tasks::EndOfTurn>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Default + Send + Sync + Unpin + std::fmt::Debug {} has::<lib::cluster::transport::tasks::Tasks>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Copy + Default + Eq + Ord + PartialEq + PartialOrd + Send + Sync + Unpin + for<'de> serde::de::Deserialize<'de> + serde::ser::Serialize + std::fmt::Debug + std::fmt::Display {} has::<lib::cluster_version::ClusterVersion>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Eq + PartialEq + Send + Sync + Unpin + std::fmt::Debug {} has::<lib::config::Admin>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Eq + PartialEq + Send + Sync + Unpin + for<'de> serde::de::Deserialize<'de> + std::fmt::Debug {} has::<lib::config::CertificateFiles>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Copy + Eq + PartialEq + Send + Sync + Unpin + std::fmt::Debug {} has::<lib::config::ClientCertificates>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + PartialEq + Send + Sync + Unpin + std::fmt::Debug {} has::<lib::config::Config>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Send + Sync + Unpin + std::error::Error + std::fmt::Debug + std::fmt::Display {} has::<lib::config::ConfigError>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Eq + PartialEq + Send + Sync + Unpin + std::fmt::Debug {} has::<lib::config::Devices>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Eq + PartialEq + Send + Sync + Unpin + std::fmt::Debug {} has::<lib::config::Listen>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Eq + PartialEq + Send + Sync + Unpin + std::fmt::Debug {} has::<lib::config::ListenTls>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Copy + Eq + Ord + PartialEq + PartialOrd + Send + Sync + Unpin + std::fmt::Debug + std::fmt::Display {} has::<lib::config::Network>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Eq + PartialEq + Send + Sync + Unpin + std::fmt::Debug {} has::<lib::config::Peers>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Eq + PartialEq + Send + Sync + Unpin + std::fmt::Debug {} has::<lib::config::StorageSize>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Copy + Eq + PartialEq + Send + Sync + Unpin + std::fmt::Debug {} has::<lib::config::TlsVersion>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Copy + Default + Eq + PartialEq + Send + Sync + Unpin + std::fmt::Debug {} has::<lib::config::UserFrom>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Send + Sync + Unpin + for<'de> serde::de::Deserialize<'de> + std::fmt::Debug {} has::<lib::config::file::Admin>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Default + Send + Sync + Unpin + for<'de> serde::de::Deserialize<'de> + std::fmt::Debug {} has::<lib::config::file::Auth>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Send + Sync + Unpin + for<'de> serde::de::Deserialize<'de> + std::fmt::Debug {} has::<lib::config::file::Cluster>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + for<'de> serde::de::Deserialize<'de> + std::fmt::Debug {} has::<lib::config::file::Devices>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Default + Send + Sync + Unpin + for<'de> serde::de::Deserialize<'de> + std::fmt::Debug {} has::<lib::config::file::File>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Send + Sync + Unpin + for<'de> serde::de::Deserialize<'de> + std::fmt::Debug {} has::<lib::config::file::Jwt>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Default + Send + Sync + Unpin + for<'de> serde::de::Deserialize<'de> + std::fmt::Debug {} has::<lib::config::file::Limits>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Send + Sync + Unpin + for<'de> serde::de::Deserialize<'de> + std::fmt::Debug {} has::<lib::config::file::Listener>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Send + Sync + Unpin + for<'de> serde::de::Deserialize<'de> + std::fmt::Debug {} has::<lib::config::file::ListenerTls>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Default + Send + Sync + Unpin + for<'de> serde::de::Deserialize<'de> + std::fmt::Debug {} has::<lib::config::file::Logging>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Send + Sync + Unpin + for<'de> serde::de::Deserialize<'de> + std::fmt::Debug {} has::<lib::config::file::LoginServer>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Default + Send + Sync + Unpin + for<'de> serde::de::Deserialize<'de> + std::fmt::Debug {} has::<lib::config::file::Node>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Send + Sync + Unpin + for<'de> serde::de::Deserialize<'de> + std::fmt::Debug {} has::<lib::config::file::PeerTls>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Default + for<'de> serde::de::Deserialize<'de> + std::fmt::Debug {} has::<lib::config::file::Presence>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Default + Send + Sync + Unpin + for<'de> serde::de::Deserialize<'de> + std::fmt::Debug {} has::<lib::config::file::Queues>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Default + Send + Sync + Unpin + for<'de> serde::de::Deserialize<'de> + std::fmt::Debug {} has::<lib::config::file::Replication>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Default + for<'de> serde::de::Deserialize<'de> + std::fmt::Debug {} has::<lib::config::file::Sessions>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Default + Send + Sync + Unpin + for<'de> serde::de::Deserialize<'de> + std::fmt::Debug {} has::<lib::config::file::SharedSubscriptions>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Default + Send + Sync + Unpin + for<'de> serde::de::Deserialize<'de> + std::fmt::Debug {} has::<lib::config::file::Storage>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Default + Send + Sync + Unpin + for<'de> serde::de::Deserialize<'de> + std::fmt::Debug {} has::<lib::config::file::Telemetry>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Copy + Eq + PartialEq + Send + Sync + Unpin + std::fmt::Debug {} has::<lib::faults::Bug>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Copy + Default + Eq + Ord + PartialEq + PartialOrd + Send + Sync + Unpin + for<'de> serde::de::Deserialize<'de> + serde::ser::Serialize + std::fmt::Debug + std::hash::Hash {} has::<lib::identity::ConnectionId>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Copy + Default + Eq + Ord + PartialEq + PartialOrd + Send + Sync + Unpin + for<'de> serde::de::Deserialize<'de> + serde::ser::Serialize + std::fmt::Debug + std::fmt::Display + std::hash::Hash {} has::<lib::identity::GroupId>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Send + Sync + Unpin + std::fmt::Debug {} has::<lib::identity::HashSeed>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Copy + Default + Eq + Ord + PartialEq + PartialOrd + Send + Sync + Unpin + for<'de> serde::de::Deserialize<'de> + serde::ser::Serialize + std::fmt::Debug + std::hash::Hash {} has::<lib::identity::Incarnation>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Copy + Default + Send + Sync + Unpin + std::fmt::Debug + std::hash::BuildHasher {} has::<lib::identity::KeyedHash>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Copy + Default + Eq + Ord + PartialEq + PartialOrd + Send + Sync + Unpin + for<'de> serde::de::Deserialize<'de> + serde::ser::Serialize + std::fmt::Debug + std::fmt::Display + std::hash::Hash {} has::<lib::identity::NodeId>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Copy + Default + Eq + Ord + PartialEq + PartialOrd + Send + Sync + Unpin + for<'de> serde::de::Deserialize<'de> + serde::ser::Serialize + std::fmt::Debug + std::hash::Hash {} has::<lib::identity::NodeIncarnation>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Default + Eq + PartialEq + Send + Sync + Unpin + for<'de> serde::de::Deserialize<'de> + serde::ser::Serialize + std::fmt::Debug {} has::<lib::identity::Principal>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Copy + Default + Eq + Ord + PartialEq + PartialOrd + Send + Sync + Unpin + for<'de> serde::de::Deserialize<'de> + serde::ser::Serialize + std::fmt::Debug + std::hash::Hash {} has::<lib::identity::ShardId>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Copy + Default + Eq + PartialEq + Send + Sync + Unpin + std::fmt::Debug {} has::<lib::latency::Latencies>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Default + Send + Sync + Unpin + std::fmt::Debug {} has::<lib::latency::PublishedLatencies>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Default + Eq + PartialEq + Send + Sync + Unpin + serde::ser::Serialize + std::fmt::Debug {} has::<lib::limits::ClientLimits>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Send + Unpin {} has::<lib::listener::Accepted>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Send + Sync + Unpin + std::fmt::Debug {} has::<lib::listener::Certificates>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Default + Send + Sync + Unpin + std::fmt::Debug {} has::<lib::listener::ClientCapacity>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Send + Sync + Unpin + std::fmt::Debug {} has::<lib::listener::ConnectionInfo>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Send + Sync + Unpin + std::fmt::Debug + std::ops::Deref<Target = lib::listener::ListenerState> {} has::<lib::listener::ConnectionPermit>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + From<std::io::Error> + Send + Sync + Unpin + std::error::Error + std::fmt::Debug + std::fmt::Display {} has::<lib::listener::HandshakeError>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Default + Send + Sync + Unpin + std::fmt::Debug {} has::<lib::listener::ListenerState>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Send + Unpin {} has::<lib::listener::PendingConnection>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Default + Send + Sync + Unpin {} has::<lib::listener::TurnTaking>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Send + Sync + Unpin {} has::<lib::listener::tls::Loaded>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Default + Eq + PartialEq + Send + Sync + Unpin + std::fmt::Debug {} has::<lib::local::Access>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Send + Sync + Unpin + std::fmt::Debug {} has::<lib::local::Cluster>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Send + Sync + Unpin + std::fmt::Debug {} has::<lib::local::Local>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Default + Send + Sync + Unpin + std::fmt::Debug {} has::<lib::log_format::Lines>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Copy + Default + Eq + PartialEq + Send + Sync + Unpin + for<'de> serde::de::Deserialize<'de> + std::fmt::Debug {} has::<lib::log_format::LogFormat>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Default + Send + Sync + Unpin + std::fmt::Debug {} has::<lib::memory::MemoryUse>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Copy + Default + Eq + Ord + PartialEq + PartialOrd + Send + Sync + Unpin + std::fmt::Debug {} has::<lib::memory::Pressure>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Eq + From<&'static lib::message::Message> + From<lib::message::Message> + PartialEq + Send + Sync + Unpin + for<'de> serde::de::Deserialize<'de> + serde::ser::Serialize + std::fmt::Debug {} has::<lib::message::EncodedMessage>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Default + Eq + PartialEq + Send + Sync + Unpin + for<'de> serde::de::Deserialize<'de> + serde::ser::Serialize + std::fmt::Debug + std::ops::Deref<Target = lib::message::MessageFields> {} has::<lib::message::Message>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Default + Eq + PartialEq + Send + Sync + Unpin + serde::ser::Serialize + std::fmt::Debug {} has::<lib::message::MessageFields>(); };
+const _: fn() = || { fn has<'de, 'm, Subject>() where 'de: 'm, Subject: ?Sized + serde::de::Deserialize<'de> {} fn check<'de, 'm>() where 'de: 'm { has::<lib::message::MessageView<'m>>(); } };
+const _: fn() = || { fn has<'m, Subject>() where Subject: ?Sized + Clone + Copy + Default + Send + Sync + Unpin + std::fmt::Debug {} fn check<'m>() { has::<lib::message::MessageView<'m>>(); } };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Copy + Default + Eq + Ord + PartialEq + PartialOrd + Send + Sync + Unpin + for<'de> serde::de::Deserialize<'de> + serde::ser::Serialize + std::fmt::Debug + std::hash::Hash {} has::<lib::message::QoS>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Eq + PartialEq + Send + Sync + Unpin + for<'de> serde::de::Deserialize<'de> + serde::ser::Serialize + std::fmt::Debug {} has::<lib::message::Subscription>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Copy + Default + Eq + PartialEq + Send + Sync + Unpin + for<'de> serde::de::Deserialize<'de> + serde::ser::Serialize + std::fmt::Debug {} has::<lib::message::SubscriptionOptions>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Send + Sync + Unpin {} has::<lib::node::Node>(); };
+const _: fn() = || { fn has<'a, Subject>() where Subject: ?Sized + Clone + Copy + Eq + PartialEq + Send + Sync + Unpin + std::fmt::Debug {} fn check<'a>() { has::<lib::protocol::Acknowledgement<'a>>(); } };
+const _: fn() = || { fn has<'a, Subject>() where Subject: ?Sized + Clone + Copy + Eq + PartialEq + Send + Sync + Unpin + std::fmt::Debug {} fn check<'a>() { has::<lib::protocol::Auth<'a>>(); } };
+const _: fn() = || { fn has<'a, Subject>() where Subject: ?Sized + Clone + Copy + Eq + PartialEq + Send + Sync + Unpin + std::fmt::Debug {} fn check<'a>() { has::<lib::protocol::ConnAck<'a>>(); } };
+const _: fn() = || { fn has<'a, Subject>() where Subject: ?Sized + Clone + Copy + Eq + PartialEq + Send + Sync + Unpin + std::fmt::Debug {} fn check<'a>() { has::<lib::protocol::Connect<'a>>(); } };
+const _: fn() = || { fn has<'a, Subject>() where Subject: ?Sized + Clone + Copy + Eq + PartialEq + Send + Sync + Unpin + std::fmt::Debug {} fn check<'a>() { has::<lib::protocol::Disconnect<'a>>(); } };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Copy + Eq + From<lib::protocol::ProtocolError> + From<lib::protocol::ReasonCode> + PartialEq + Send + Sync + Unpin + std::fmt::Debug + std::fmt::Display {} has::<lib::protocol::Explained>(); };
+const _: fn() = || { fn has<'a, Subject>() where Subject: ?Sized + Clone + Copy + Eq + PartialEq + Send + Sync + Unpin + std::fmt::Debug {} fn check<'a>() { has::<lib::protocol::Filter<'a>>(); } };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Copy + Eq + PartialEq + Send + Sync + Unpin + std::fmt::Debug {} has::<lib::protocol::Frame>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Copy + Eq + PartialEq + Send + Sync + Unpin + std::fmt::Debug {} has::<lib::protocol::Glimpse>(); };
+const _: fn() = || { fn has<'a, Subject>() where Subject: ?Sized + Clone + Copy + Eq + PartialEq + Send + Sync + Unpin + std::fmt::Debug {} fn check<'a>() { has::<lib::protocol::Packet<'a>>(); } };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Copy + Eq + Ord + PartialEq + PartialOrd + Send + Sync + Unpin + std::fmt::Debug {} has::<lib::protocol::PacketType>(); };
+const _: fn() = || { fn has<'a, Subject>() where Subject: ?Sized + Clone + Copy + Default + Eq + PartialEq + Send + Sync + Unpin + std::fmt::Debug {} fn check<'a>() { has::<lib::protocol::Properties<'a>>(); } };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Default + Send + Sync + Unpin + std::fmt::Debug {} has::<lib::protocol::PropertiesBuilder>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Copy + Eq + Ord + PartialEq + PartialOrd + Send + Sync + Unpin + std::fmt::Debug {} has::<lib::protocol::PropertyId>(); };
+const _: fn() = || { fn has<'a, Subject>() where Subject: ?Sized + Clone + Copy + Eq + PartialEq + Send + Sync + Unpin + std::fmt::Debug {} fn check<'a>() { has::<lib::protocol::PropertyValue<'a>>(); } };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Copy + Eq + PartialEq + Send + Sync + Unpin + std::error::Error + std::fmt::Debug + std::fmt::Display {} has::<lib::protocol::ProtocolError>(); };
+const _: fn() = || { fn has<'a, Subject>() where Subject: ?Sized + Clone + Copy + Eq + PartialEq + Send + Sync + Unpin + std::fmt::Debug {} fn check<'a>() { has::<lib::protocol::Publish<'a>>(); } };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Default + Send + Sync + Unpin + std::fmt::Debug {} has::<lib::protocol::PublishLayout>(); };
+const _: fn() = || { fn has<'a, Subject>() where Subject: ?Sized + Clone + Copy + Send + Sync + Unpin + std::fmt::Debug {} fn check<'a>() { has::<lib::protocol::PublishParts<'a>>(); } };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Copy + Eq + Ord + PartialEq + PartialOrd + Send + Sync + Unpin + std::fmt::Debug + std::fmt::Display + std::hash::Hash {} has::<lib::protocol::ReasonCode>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Copy + Default + Eq + From<&'static str> + PartialEq + Send + Sync + Unpin + std::fmt::Debug + std::fmt::Display {} has::<lib::protocol::ReasonString>(); };
+const _: fn() = || { fn has<'a, Subject>() where Subject: ?Sized + Clone + Copy + Eq + PartialEq + Send + Sync + Unpin + std::fmt::Debug {} fn check<'a>() { has::<lib::protocol::SubAck<'a>>(); } };
+const _: fn() = || { fn has<'a, Subject>() where Subject: ?Sized + Clone + Copy + Eq + PartialEq + Send + Sync + Unpin + std::fmt::Debug {} fn check<'a>() { has::<lib::protocol::Subscribe<'a>>(); } };
+const _: fn() = || { fn has<'a, Subject>() where Subject: ?Sized + Clone + Copy + Eq + PartialEq + Send + Sync + Unpin + std::fmt::Debug {} fn check<'a>() { has::<lib::protocol::SubscribeFilters<'a>>(); } };
+const _: fn() = || { fn has<'a, Subject>() where Subject: ?Sized + Clone + Copy + Eq + PartialEq + Send + Sync + Unpin + std::fmt::Debug {} fn check<'a>() { has::<lib::protocol::Unsubscribe<'a>>(); } };
+const _: fn() = || { fn has<'a, Subject>() where Subject: ?Sized + Clone + Copy + Eq + PartialEq + Send + Sync + Unpin + std::fmt::Debug {} fn check<'a>() { has::<lib::protocol::UnsubscribeFilters<'a>>(); } };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Copy + Eq + Ord + PartialEq + PartialOrd + Send + Sync + Unpin + std::fmt::Debug + std::hash::Hash {} has::<lib::protocol::Version>(); };
+const _: fn() = || { fn has<'a, Subject>() where Subject: ?Sized + Clone + Copy + Eq + PartialEq + Send + Sync + Unpin + std::fmt::Debug {} fn check<'a>() { has::<lib::protocol::WillView<'a>>(); } };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Send + Sync + Unpin + std::fmt::Debug {} has::<lib::rate::LimitedConnection>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Default + Send + Sync + Unpin + std::fmt::Debug {} has::<lib::rate::LimitedUsers>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Copy + Default + Eq + PartialEq + Send + Sync + Unpin + std::fmt::Debug {} has::<lib::rate::SendRate>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Default + Send + Sync + Unpin + std::fmt::Debug {} has::<lib::rate::Sent>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Copy + Default + Eq + PartialEq + Send + Sync + Unpin + std::fmt::Debug {} has::<lib::rate::UserLimits>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Default + Send + Sync + Unpin + std::fmt::Debug {} has::<lib::reload::AdminTokens>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Send + Sync + Unpin + std::fmt::Debug {} has::<lib::reload::ReloadRequest>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Send + Unpin {} has::<lib::reload::Reloader>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Default + Eq + PartialEq + Send + Sync + Unpin + for<'de> serde::de::Deserialize<'de> + schemars::JsonSchema + serde::ser::Serialize + std::fmt::Debug {} has::<lib::reload::Report>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Copy + Default + Eq + PartialEq + Send + Sync + Unpin + std::fmt::Debug {} has::<lib::replication::Arriving>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Unpin {} has::<lib::replication::Capture>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Eq + PartialEq + Send + Sync + Unpin + std::error::Error + std::fmt::Debug + std::fmt::Display {} has::<lib::replication::ChangeError>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Copy + Eq + PartialEq + Send + Sync + Unpin + std::fmt::Debug {} has::<lib::replication::Compaction>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Eq + PartialEq + Send + Sync + Unpin + for<'de> serde::de::Deserialize<'de> + serde::ser::Serialize + std::fmt::Debug {} has::<lib::replication::Copy>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Copy + Default + Eq + PartialEq + Send + Sync + Unpin + std::fmt::Debug {} has::<lib::replication::Footprint>(); };
+const _: fn() = || { fn has<S, Subject>() where Subject: ?Sized + Unpin {} fn check<S>() { has::<S, lib::replication::Group<S>>(); } };
+const _: fn() = || { fn has<S, Subject>() where S: lib::replication::StateMachine, Subject: ?Sized + Clone {} fn check<S>() where S: lib::replication::StateMachine { has::<S, lib::replication::Group<S>>(); } };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Default + From<Vec<u8>> + PartialEq + Unpin + std::fmt::Debug {} has::<lib::replication::Image>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Default + Eq + PartialEq + Send + Sync + Unpin + std::fmt::Debug {} has::<lib::replication::Leadership>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Copy + Eq + PartialEq + Send + Sync + Unpin + std::fmt::Debug {} has::<lib::replication::Observation>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Copy + Default + Eq + PartialEq + Send + Sync + Unpin + for<'de> serde::de::Deserialize<'de> + serde::ser::Serialize + std::fmt::Debug {} has::<lib::replication::Position>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Eq + PartialEq + Send + Sync + Unpin + std::error::Error + std::fmt::Debug + std::fmt::Display {} has::<lib::replication::ProposeError>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Copy + Eq + PartialEq + Send + Sync + Unpin + for<'de> serde::de::Deserialize<'de> + serde::ser::Serialize + std::fmt::Debug {} has::<lib::replication::Removal>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Default + Eq + PartialEq + Send + Sync + Unpin + std::fmt::Debug {} has::<lib::replication::ReplicationStatus>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Copy + Default + Send + Sync + Unpin + std::fmt::Debug {} has::<lib::replication::Settings>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Copy + Default + Eq + PartialEq + Send + Sync + Unpin + std::fmt::Debug {} has::<lib::replication::StateSize>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Eq + PartialEq + Send + Sync + Unpin + std::error::Error + std::fmt::Debug + std::fmt::Display {} has::<lib::replication::TransportError>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Copy + Eq + PartialEq + Send + Sync + Unpin + std::fmt::Debug {} has::<lib::replication::Urgency>(); };
+const _: fn() = || { fn has<'r, Subject>() where Subject: ?Sized + Clone + Copy + Unpin {} fn check<'r>() { has::<lib::router::Found<'r>>(); } };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Copy + Default + Eq + PartialEq + Send + Sync + Unpin + std::fmt::Debug {} has::<lib::router::InterestChange>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Send + Sync + Unpin + std::fmt::Debug {} has::<lib::router::Partition>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Default + Send + Unpin {} has::<lib::router::Router>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Copy + Eq + PartialEq + Send + Sync + Unpin + std::fmt::Debug {} has::<lib::router::Subscriber>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Default + Send + Sync + Unpin + std::fmt::Debug {} has::<lib::router::Subscribers>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Default + Eq + PartialEq + Send + Sync + Unpin + for<'de> serde::de::Deserialize<'de> + serde::ser::Serialize + std::fmt::Debug {} has::<lib::shard::AbsentSessions>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Default + Eq + PartialEq + Send + Sync + Unpin + for<'de> serde::de::Deserialize<'de> + serde::ser::Serialize + std::fmt::Debug {} has::<lib::shard::AbsentWanted>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Copy + Eq + PartialEq + Send + Sync + Unpin + for<'de> serde::de::Deserialize<'de> + serde::ser::Serialize + std::fmt::Debug {} has::<lib::shard::Ack>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Eq + PartialEq + Send + Sync + Unpin + std::fmt::Debug {} has::<lib::shard::Attached>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + PartialEq + Send + Sync + Unpin + for<'de> serde::de::Deserialize<'de> + serde::ser::Serialize + std::fmt::Debug {} has::<lib::shard::Close>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Copy + Eq + PartialEq + Send + Sync + Unpin + for<'de> serde::de::Deserialize<'de> + serde::ser::Serialize + std::fmt::Debug {} has::<lib::shard::CloseCause>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + From<lib::shard::presence::PresenceCommand> + PartialEq + Send + Sync + Unpin + for<'de> serde::de::Deserialize<'de> + serde::ser::Serialize + std::fmt::Debug {} has::<lib::shard::Command>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + PartialEq + Send + Sync + Unpin + for<'de> serde::de::Deserialize<'de> + serde::ser::Serialize + std::fmt::Debug {} has::<lib::shard::Delivery>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Copy + Eq + Ord + PartialEq + PartialOrd + Send + Sync + Unpin + for<'de> serde::de::Deserialize<'de> + serde::ser::Serialize + std::fmt::Debug {} has::<lib::shard::Destination>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + PartialEq + Send + Sync + Unpin + std::fmt::Debug {} has::<lib::shard::Effect>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Default + PartialEq + Send + Sync + Unpin + for<'de> serde::de::Deserialize<'de> + serde::ser::Serialize + std::fmt::Debug {} has::<lib::shard::Entry>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Copy + Eq + PartialEq + Send + Sync + Unpin + for<'de> serde::de::Deserialize<'de> + serde::ser::Serialize + std::fmt::Debug {} has::<lib::shard::Evicted>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Copy + Eq + PartialEq + Send + Sync + Unpin + std::fmt::Debug {} has::<lib::shard::Expected>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Default + PartialEq + Send + Sync + Unpin + for<'de> serde::de::Deserialize<'de> + serde::ser::Serialize + std::fmt::Debug {} has::<lib::shard::Fanout>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Copy + Eq + PartialEq + Send + Sync + Unpin + for<'de> serde::de::Deserialize<'de> + serde::ser::Serialize + std::fmt::Debug {} has::<lib::shard::Holder>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Eq + PartialEq + Send + Sync + Unpin + for<'de> serde::de::Deserialize<'de> + serde::ser::Serialize + std::fmt::Debug {} has::<lib::shard::ListedSession>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Copy + Eq + PartialEq + Send + Sync + Unpin + std::fmt::Debug {} has::<lib::shard::LongQueue>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + PartialEq + Send + Sync + Unpin + for<'de> serde::de::Deserialize<'de> + serde::ser::Serialize + std::fmt::Debug {} has::<lib::shard::NewOwner>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Default + PartialEq + Send + Sync + Unpin + for<'de> serde::de::Deserialize<'de> + serde::ser::Serialize + std::fmt::Debug {} has::<lib::shard::NewerTopics>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + PartialEq + Send + Sync + Unpin + for<'de> serde::de::Deserialize<'de> + serde::ser::Serialize + std::fmt::Debug {} has::<lib::shard::Numbered>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + PartialEq + Send + Sync + Unpin + for<'de> serde::de::Deserialize<'de> + serde::ser::Serialize + std::fmt::Debug {} has::<lib::shard::Open>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + PartialEq + Send + Sync + Unpin + for<'de> serde::de::Deserialize<'de> + serde::ser::Serialize + std::fmt::Debug {} has::<lib::shard::Outcome>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Copy + Default + Eq + PartialEq + Send + Sync + Unpin + for<'de> serde::de::Deserialize<'de> + serde::ser::Serialize + std::fmt::Debug {} has::<lib::shard::Overflow>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Eq + Ord + PartialEq + PartialOrd + Send + Sync + Unpin + for<'de> serde::de::Deserialize<'de> + serde::ser::Serialize + std::fmt::Debug {} has::<lib::shard::Owner>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Default + PartialEq + Send + Sync + Unpin + std::fmt::Debug {} has::<lib::shard::Page>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + PartialEq + Send + Sync + Unpin + std::fmt::Debug {} has::<lib::shard::PeekedMessage>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Eq + PartialEq + Send + Sync + Unpin + std::error::Error + std::fmt::Debug + std::fmt::Display {} has::<lib::shard::PolicyError>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Default + Send + Sync + Unpin + std::fmt::Debug {} has::<lib::shard::ProposedPages>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + PartialEq + Send + Sync + Unpin + for<'de> serde::de::Deserialize<'de> + serde::ser::Serialize + std::fmt::Debug {} has::<lib::shard::PublishOnce>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Default + Eq + PartialEq + Send + Sync + Unpin + for<'de> serde::de::Deserialize<'de> + serde::ser::Serialize + std::fmt::Debug {} has::<lib::shard::QueueClass>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Copy + Eq + PartialEq + Send + Sync + Unpin + std::fmt::Debug {} has::<lib::shard::QueueLimits>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Copy + Eq + PartialEq + Send + Sync + Unpin + for<'de> serde::de::Deserialize<'de> + serde::ser::Serialize + std::fmt::Debug {} has::<lib::shard::QueuePlace>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Default + Eq + PartialEq + Send + Sync + Unpin + for<'de> serde::de::Deserialize<'de> + serde::ser::Serialize + std::fmt::Debug {} has::<lib::shard::QueuePolicy>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Default + Unpin {} has::<lib::shard::QueueRead>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Copy + Default + Eq + PartialEq + Send + Sync + Unpin + std::fmt::Debug {} has::<lib::shard::QueueUsage>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Copy + Eq + PartialEq + Send + Sync + Unpin + for<'de> serde::de::Deserialize<'de> + serde::ser::Serialize + std::fmt::Debug + std::fmt::Display {} has::<lib::shard::QueuedId>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + PartialEq + Send + Sync + Unpin + for<'de> serde::de::Deserialize<'de> + serde::ser::Serialize + std::fmt::Debug {} has::<lib::shard::Redistribute>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Copy + Eq + PartialEq + Send + Sync + Unpin + for<'de> serde::de::Deserialize<'de> + serde::ser::Serialize + std::fmt::Debug {} has::<lib::shard::Refusal>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Copy + Eq + PartialEq + Send + Sync + Unpin + for<'de> serde::de::Deserialize<'de> + serde::ser::Serialize + std::fmt::Debug {} has::<lib::shard::Relayed>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Copy + Eq + PartialEq + Send + Sync + Unpin + for<'de> serde::de::Deserialize<'de> + serde::ser::Serialize + std::fmt::Debug {} has::<lib::shard::Removal>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Default + PartialEq + Send + Sync + Unpin + std::fmt::Debug {} has::<lib::shard::RetainedLevel>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Default + Eq + PartialEq + Send + Sync + Unpin + for<'de> serde::de::Deserialize<'de> + serde::ser::Serialize + std::fmt::Debug {} has::<lib::shard::RetainedPosition>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Copy + Eq + PartialEq + Send + Sync + Unpin + for<'de> serde::de::Deserialize<'de> + serde::ser::Serialize + std::fmt::Debug {} has::<lib::shard::Sender>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Default + Eq + PartialEq + Send + Sync + Unpin + std::fmt::Debug {} has::<lib::shard::SessionList>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Copy + Default + Eq + PartialEq + Send + Sync + Unpin + for<'de> serde::de::Deserialize<'de> + serde::ser::Serialize + std::fmt::Debug {} has::<lib::shard::SessionOrder>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Copy + Default + Eq + PartialEq + Send + Sync + Unpin + std::fmt::Debug {} has::<lib::shard::SessionPlace>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Send + Sync + Unpin {} has::<lib::shard::SessionRanking>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Default + Eq + PartialEq + Send + Sync + Unpin + for<'de> serde::de::Deserialize<'de> + serde::ser::Serialize + std::fmt::Debug {} has::<lib::shard::SessionsWanted>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Default + Unpin + lib::replication::StateMachine<Effect = lib::shard::Effect> {} has::<lib::shard::Shard>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Copy + Default + Eq + PartialEq + Send + Sync + Unpin + for<'de> serde::de::Deserialize<'de> + serde::ser::Serialize + std::fmt::Debug {} has::<lib::shard::ShardLimits>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Default + Eq + PartialEq + Send + Sync + Unpin + for<'de> serde::de::Deserialize<'de> + serde::ser::Serialize + std::fmt::Debug {} has::<lib::shard::SharedGroup>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Send + Sync + Unpin + std::fmt::Debug {} has::<lib::shard::SharedGroups>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Eq + PartialEq + Send + Sync + Unpin + for<'de> serde::de::Deserialize<'de> + serde::ser::Serialize + std::fmt::Debug {} has::<lib::shard::StoredSession>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Eq + PartialEq + Send + Sync + Unpin + for<'de> serde::de::Deserialize<'de> + serde::ser::Serialize + std::fmt::Debug {} has::<lib::shard::Subscribed>(); };
+const _: fn() = || { fn has<'w, Subject>() where Subject: ?Sized + Send + Sync + Unpin {} fn check<'w>() { has::<lib::shard::Subscribers<'w>>(); } };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Eq + PartialEq + Send + Sync + Unpin + for<'de> serde::de::Deserialize<'de> + serde::ser::Serialize + std::fmt::Debug {} has::<lib::shard::Subscriptions>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Eq + PartialEq + Send + Sync + Unpin + for<'de> serde::de::Deserialize<'de> + serde::ser::Serialize + std::fmt::Debug {} has::<lib::shard::SubscriptionsOf>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Copy + Default + Eq + PartialEq + Send + Sync + Unpin + std::fmt::Debug + std::ops::AddAssign {} has::<lib::shard::Totals>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + PartialEq + Send + Sync + Unpin + std::fmt::Debug {} has::<lib::shard::Unassigned>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + PartialEq + Send + Sync + Unpin + for<'de> serde::de::Deserialize<'de> + serde::ser::Serialize + std::fmt::Debug {} has::<lib::shard::Will>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Copy + Eq + Ord + PartialEq + PartialOrd + Send + Sync + Unpin + std::fmt::Debug {} has::<lib::shard::WillPlace>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Copy + Eq + Ord + PartialEq + PartialOrd + Send + Sync + Unpin + for<'de> serde::de::Deserialize<'de> + serde::ser::Serialize + std::fmt::Debug {} has::<lib::shard::WillTopic>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Eq + PartialEq + Send + Sync + Unpin + for<'de> serde::de::Deserialize<'de> + serde::ser::Serialize + std::fmt::Debug {} has::<lib::shard::backup::BackupAnswer>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Eq + PartialEq + Send + Sync + Unpin + for<'de> serde::de::Deserialize<'de> + serde::ser::Serialize + std::fmt::Debug {} has::<lib::shard::backup::BackupRequest>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + PartialEq + for<'de> serde::de::Deserialize<'de> + serde::ser::Serialize + std::fmt::Debug {} has::<lib::shard::backup::BroadcastRecord>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Eq + PartialEq + Send + Sync + Unpin + for<'de> serde::de::Deserialize<'de> + serde::ser::Serialize + std::fmt::Debug {} has::<lib::shard::backup::CaptureAnswer>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Eq + PartialEq + Send + Sync + Unpin + for<'de> serde::de::Deserialize<'de> + serde::ser::Serialize + std::fmt::Debug {} has::<lib::shard::backup::CaptureRequest>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Eq + PartialEq + Send + Sync + Unpin + for<'de> serde::de::Deserialize<'de> + serde::ser::Serialize + std::fmt::Debug {} has::<lib::shard::backup::Cut>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Eq + PartialEq + Send + Sync + Unpin + for<'de> serde::de::Deserialize<'de> + serde::ser::Serialize + std::error::Error + std::fmt::Debug + std::fmt::Display {} has::<lib::shard::backup::Failure>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Copy + Eq + PartialEq + Send + Sync + Unpin + std::fmt::Debug {} has::<lib::shard::backup::InTransit>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Copy + Eq + PartialEq + Send + Sync + Unpin + for<'de> serde::de::Deserialize<'de> + serde::ser::Serialize + std::fmt::Debug {} has::<lib::shard::backup::Obstacle>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Default + Eq + PartialEq + Send + Sync + Unpin + for<'de> serde::de::Deserialize<'de> + serde::ser::Serialize + std::fmt::Debug {} has::<lib::shard::backup::OutboxPositions>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + PartialEq + Send + Sync + Unpin + for<'de> serde::de::Deserialize<'de> + serde::ser::Serialize + std::fmt::Debug {} has::<lib::shard::backup::PartitionRecord>(); };
+const _: fn() = || { fn has<'s, Subject>() where Subject: ?Sized + Unpin {} fn check<'s>() { has::<lib::shard::backup::Piece<'s>>(); } };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + PartialEq + for<'de> serde::de::Deserialize<'de> + serde::ser::Serialize + std::fmt::Debug {} has::<lib::shard::backup::ProgressRecord>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + PartialEq + Send + Sync + Unpin + for<'de> serde::de::Deserialize<'de> + serde::ser::Serialize + std::fmt::Debug {} has::<lib::shard::backup::QueuedRecord>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + PartialEq + for<'de> serde::de::Deserialize<'de> + serde::ser::Serialize + std::fmt::Debug {} has::<lib::shard::backup::Receiver>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + PartialEq + Send + Sync + Unpin + for<'de> serde::de::Deserialize<'de> + serde::ser::Serialize + std::fmt::Debug {} has::<lib::shard::backup::Record>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Send + Sync + Unpin + for<'de> serde::de::Deserialize<'de> + serde::ser::Serialize + std::fmt::Debug {} has::<lib::shard::backup::RestoreAnswer>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Default + PartialEq + Send + Sync + Unpin + for<'de> serde::de::Deserialize<'de> + serde::ser::Serialize + std::fmt::Debug {} has::<lib::shard::backup::RestoreBatch>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Send + Sync + Unpin + for<'de> serde::de::Deserialize<'de> + serde::ser::Serialize + std::fmt::Debug {} has::<lib::shard::backup::RestoreRequest>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Copy + Eq + PartialEq + Send + Sync + Unpin + for<'de> serde::de::Deserialize<'de> + serde::ser::Serialize + std::fmt::Debug {} has::<lib::shard::backup::Restored>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + PartialEq + Send + Sync + Unpin + for<'de> serde::de::Deserialize<'de> + serde::ser::Serialize + std::fmt::Debug {} has::<lib::shard::backup::SessionRecord>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Default + Eq + PartialEq + Send + Sync + Unpin + for<'de> serde::de::Deserialize<'de> + serde::ser::Serialize + std::fmt::Debug {} has::<lib::shard::backup::ShardPosition>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + PartialEq + Send + Sync + Unpin + for<'de> serde::de::Deserialize<'de> + serde::ser::Serialize + std::fmt::Debug {} has::<lib::shard::backup::StoredRecord>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Eq + PartialEq + Send + Sync + Unpin + for<'de> serde::de::Deserialize<'de> + serde::ser::Serialize + std::fmt::Debug + std::fmt::Display {} has::<lib::shard::ban::Ban>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Eq + PartialEq + Send + Sync + Unpin + for<'de> serde::de::Deserialize<'de> + serde::ser::Serialize + std::fmt::Debug {} has::<lib::shard::ban::BanChange>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Eq + PartialEq + Send + Sync + Unpin + std::error::Error + std::fmt::Debug + std::fmt::Display {} has::<lib::shard::ban::BanError>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Copy + Eq + Ord + PartialEq + PartialOrd + Send + Sync + Unpin + for<'de> serde::de::Deserialize<'de> + serde::ser::Serialize + std::fmt::Debug + std::fmt::Display {} has::<lib::shard::ban::BanKind>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Default + Eq + PartialEq + Send + Sync + Unpin + for<'de> serde::de::Deserialize<'de> + serde::ser::Serialize + std::fmt::Debug {} has::<lib::shard::ban::Bans>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Copy + Eq + PartialEq + Send + Sync + Unpin + std::fmt::Debug {} has::<lib::shard::bus::AwaitsTaking>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Eq + PartialEq + Send + Sync + Unpin + std::fmt::Debug {} has::<lib::shard::bus::Fallback>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Copy + Eq + PartialEq + Send + Sync + Unpin + std::fmt::Debug {} has::<lib::shard::bus::Flow>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Copy + Eq + Ord + PartialEq + PartialOrd + Send + Sync + Unpin + std::fmt::Debug {} has::<lib::shard::bus::ForwardedAs>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Copy + Eq + PartialEq + Send + Sync + Unpin + std::fmt::Debug {} has::<lib::shard::bus::Interest>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Eq + PartialEq + Send + Sync + Unpin + std::fmt::Debug {} has::<lib::shard::bus::LeaseEnd>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + PartialEq + Send + Sync + Unpin + std::fmt::Debug {} has::<lib::shard::bus::PeerMessage>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Eq + PartialEq + Send + Sync + Unpin + std::fmt::Debug {} has::<lib::shard::bus::Recipient>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Eq + PartialEq + Send + Sync + Unpin + std::fmt::Debug {} has::<lib::shard::bus::RouteChange>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Copy + Eq + Ord + PartialEq + PartialOrd + Send + Sync + Unpin + std::fmt::Debug + std::hash::Hash {} has::<lib::shard::bus::RouteOwner>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Eq + PartialEq + Send + Sync + Unpin + std::fmt::Debug {} has::<lib::shard::bus::SelectionRequest>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Send + Sync + Unpin + std::fmt::Debug {} has::<lib::shard::bus::ToCluster>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Send + Sync + Unpin + std::fmt::Debug {} has::<lib::shard::bus::ToWorker>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Default + Eq + PartialEq + Send + Sync + Unpin + for<'de> serde::de::Deserialize<'de> + serde::ser::Serialize + std::fmt::Debug {} has::<lib::shard::message_queue::Catalog>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Eq + From<lib::shard::PolicyError> + PartialEq + Send + Sync + Unpin + std::error::Error + std::fmt::Debug + std::fmt::Display {} has::<lib::shard::message_queue::CatalogError>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + PartialEq + Send + Sync + Unpin + for<'de> serde::de::Deserialize<'de> + serde::ser::Serialize + std::fmt::Debug {} has::<lib::shard::message_queue::Change>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Eq + PartialEq + Send + Sync + Unpin + for<'de> serde::de::Deserialize<'de> + serde::ser::Serialize + std::fmt::Debug {} has::<lib::shard::message_queue::Declaration>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Eq + PartialEq + Send + Sync + Unpin + for<'de> serde::de::Deserialize<'de> + serde::ser::Serialize + std::fmt::Debug {} has::<lib::shard::message_queue::DeclaredQueue>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Eq + PartialEq + Send + Sync + Unpin + for<'de> serde::de::Deserialize<'de> + serde::ser::Serialize + std::fmt::Debug {} has::<lib::shard::message_queue::GroupDeclaration>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Default + PartialEq + Send + Sync + Unpin + for<'de> serde::de::Deserialize<'de> + serde::ser::Serialize + std::fmt::Debug {} has::<lib::shard::message_queue::GroupStatus>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Copy + Eq + PartialEq + Send + Sync + Unpin + std::fmt::Debug {} has::<lib::shard::message_queue::LeaseAddress>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Copy + Default + Eq + PartialEq + std::fmt::Debug {} has::<lib::shard::message_queue::LeaseKind>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + PartialEq + Send + Sync + Unpin + for<'de> serde::de::Deserialize<'de> + serde::ser::Serialize + std::fmt::Debug {} has::<lib::shard::message_queue::MemberCommand>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Copy + Eq + Ord + PartialEq + PartialOrd + Send + Sync + Unpin + for<'de> serde::de::Deserialize<'de> + serde::ser::Serialize + std::fmt::Debug + std::hash::Hash {} has::<lib::shard::message_queue::Membership>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Copy + Eq + PartialEq + Send + Sync + Unpin + for<'de> serde::de::Deserialize<'de> + serde::ser::Serialize + std::fmt::Debug + std::fmt::Display {} has::<lib::shard::message_queue::MessageId>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + PartialEq + Send + Sync + Unpin + for<'de> serde::de::Deserialize<'de> + serde::ser::Serialize + std::fmt::Debug {} has::<lib::shard::message_queue::MessagePage>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Copy + Default + Eq + PartialEq + Send + Sync + Unpin + for<'de> serde::de::Deserialize<'de> + serde::ser::Serialize + std::fmt::Debug {} has::<lib::shard::message_queue::Order>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Copy + Eq + PartialEq + std::fmt::Debug {} has::<lib::shard::message_queue::Origin>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Unpin {} has::<lib::shard::message_queue::PageRead>(); };
+const _: fn() = || { fn has<'a, Subject>() where Subject: ?Sized + Clone + Copy + Eq + PartialEq + Send + Sync + Unpin + std::fmt::Debug {} fn check<'a>() { has::<lib::shard::message_queue::PartitionAddress<'a>>(); } };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Copy + Eq + Ord + PartialEq + PartialOrd + Send + Sync + Unpin + for<'de> serde::de::Deserialize<'de> + serde::ser::Serialize + std::fmt::Debug + std::hash::Hash {} has::<lib::shard::message_queue::PartitionId>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + PartialEq + Send + Sync + Unpin + for<'de> serde::de::Deserialize<'de> + serde::ser::Serialize + std::fmt::Debug {} has::<lib::shard::message_queue::PartitionStatus>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + PartialEq + Send + Sync + Unpin + for<'de> serde::de::Deserialize<'de> + serde::ser::Serialize + std::fmt::Debug {} has::<lib::shard::message_queue::Query>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + PartialEq + Send + Sync + Unpin + for<'de> serde::de::Deserialize<'de> + serde::ser::Serialize + std::fmt::Debug {} has::<lib::shard::message_queue::QueryAnswer>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + PartialEq + Send + Sync + Unpin + for<'de> serde::de::Deserialize<'de> + serde::ser::Serialize + std::fmt::Debug {} has::<lib::shard::message_queue::QueueCommand>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Copy + Eq + Ord + PartialEq + PartialOrd + Send + Sync + Unpin + for<'de> serde::de::Deserialize<'de> + serde::ser::Serialize + std::fmt::Debug + std::hash::Hash {} has::<lib::shard::message_queue::QueueId>(); };
+const _: fn() = || { fn has<'r, Subject>() where Subject: ?Sized + Clone + Eq + PartialEq + Send + Sync + Unpin + std::fmt::Debug {} fn check<'r>() { has::<lib::shard::message_queue::QueueRoute<'r>>(); } };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + PartialEq + Send + Sync + Unpin + for<'de> serde::de::Deserialize<'de> + serde::ser::Serialize + std::fmt::Debug {} has::<lib::shard::message_queue::QueuedMessage>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Copy + Eq + PartialEq + Send + Sync + Unpin + for<'de> serde::de::Deserialize<'de> + serde::ser::Serialize + std::fmt::Debug {} has::<lib::shard::message_queue::Start>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Copy + Eq + PartialEq + Send + Sync + Unpin + for<'de> serde::de::Deserialize<'de> + serde::ser::Serialize + std::fmt::Debug {} has::<lib::shard::message_queue::Verdict>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Send + Sync + Unpin {} has::<lib::shard::message_queue::pages::NextPage>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Copy + Eq + PartialEq + Send + Sync + Unpin + for<'de> serde::de::Deserialize<'de> + serde::ser::Serialize + std::fmt::Debug {} has::<lib::shard::message_queue::pages::Opened>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Eq + PartialEq + Send + Sync + Unpin + for<'de> serde::de::Deserialize<'de> + serde::ser::Serialize + std::fmt::Debug {} has::<lib::shard::message_queue::pages::PageAnswer>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Eq + PartialEq + Send + Sync + Unpin + for<'de> serde::de::Deserialize<'de> + serde::ser::Serialize + std::fmt::Debug {} has::<lib::shard::message_queue::pages::PageQuery>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Copy + Default + Eq + PartialEq + Send + Sync + Unpin + for<'de> serde::de::Deserialize<'de> + serde::ser::Serialize + std::fmt::Debug {} has::<lib::shard::message_queue::pages::Progress>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Eq + PartialEq + Send + Sync + Unpin + for<'de> serde::de::Deserialize<'de> + serde::ser::Serialize + std::fmt::Debug {} has::<lib::shard::message_queue::pages::Reader>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Send + Sync + Unpin + std::fmt::Debug {} has::<lib::shard::message_queue::pages::ReaderAnswer>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + PartialEq + Send + Sync + Unpin + for<'de> serde::de::Deserialize<'de> + serde::ser::Serialize + std::fmt::Debug {} has::<lib::shard::message_queue::pages::ReaderCommand>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Send + Sync + Unpin + std::fmt::Debug {} has::<lib::shard::message_queue::pages::ReaderRequest>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Copy + Eq + PartialEq + Send + Sync + Unpin + for<'de> serde::de::Deserialize<'de> + serde::ser::Serialize + std::fmt::Debug {} has::<lib::shard::message_queue::pages::Span>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Copy + Eq + PartialEq + Send + Sync + Unpin + for<'de> serde::de::Deserialize<'de> + serde::ser::Serialize + std::fmt::Debug {} has::<lib::shard::message_queue::pages::Surplus>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Unpin {} has::<lib::shard::message_queue::pages::UnreadPage>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + PartialEq + Send + Sync + Unpin + for<'de> serde::de::Deserialize<'de> + serde::ser::Serialize + std::fmt::Debug {} has::<lib::shard::presence::Event>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Default + PartialEq + Send + Sync + Unpin + for<'de> serde::de::Deserialize<'de> + serde::ser::Serialize + std::fmt::Debug {} has::<lib::shard::presence::Listing>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + PartialEq + Send + Sync + Unpin + for<'de> serde::de::Deserialize<'de> + serde::ser::Serialize + std::fmt::Debug {} has::<lib::shard::presence::Payload>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Default + PartialEq + Send + Sync + Unpin + for<'de> serde::de::Deserialize<'de> + serde::ser::Serialize + std::fmt::Debug {} has::<lib::shard::presence::Peer>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + PartialEq + Send + Sync + Unpin + for<'de> serde::de::Deserialize<'de> + serde::ser::Serialize + std::fmt::Debug {} has::<lib::shard::presence::PresenceCommand>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + PartialEq + Send + Sync + Unpin + for<'de> serde::de::Deserialize<'de> + serde::ser::Serialize + std::fmt::Debug {} has::<lib::shard::presence::Reason>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + PartialEq + Send + Sync + Unpin + for<'de> serde::de::Deserialize<'de> + serde::ser::Serialize + std::fmt::Debug {} has::<lib::shard::presence::Routed>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Copy + Eq + PartialEq + Send + Sync + Unpin + for<'de> serde::de::Deserialize<'de> + serde::ser::Serialize + std::fmt::Debug {} has::<lib::shard::presence::State>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Default + Eq + PartialEq + Send + Sync + Unpin + for<'de> serde::de::Deserialize<'de> + serde::ser::Serialize + std::fmt::Debug {} has::<lib::shard::presence::Wanted>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Default + Eq + PartialEq + Send + Sync + Unpin + for<'de> serde::de::Deserialize<'de> + serde::ser::Serialize + std::fmt::Debug {} has::<lib::shard::space::Histogram>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Eq + PartialEq + Send + Sync + Unpin + for<'de> serde::de::Deserialize<'de> + serde::ser::Serialize + std::fmt::Debug {} has::<lib::shard::space::LargeQueue>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Eq + PartialEq + Send + Sync + Unpin + for<'de> serde::de::Deserialize<'de> + serde::ser::Serialize + std::fmt::Debug {} has::<lib::shard::space::Limits>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Default + Eq + PartialEq + Send + Sync + Unpin + for<'de> serde::de::Deserialize<'de> + serde::ser::Serialize + std::fmt::Debug {} has::<lib::shard::space::Outlook>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Eq + PartialEq + Send + Sync + Unpin + for<'de> serde::de::Deserialize<'de> + serde::ser::Serialize + std::fmt::Debug {} has::<lib::shard::space::PartitionUsage>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Eq + Ord + PartialEq + PartialOrd + Send + Sync + Unpin + for<'de> serde::de::Deserialize<'de> + serde::ser::Serialize + std::fmt::Debug {} has::<lib::shard::space::QueueName>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Default + Eq + PartialEq + Send + Sync + Unpin + for<'de> serde::de::Deserialize<'de> + serde::ser::Serialize + std::fmt::Debug {} has::<lib::shard::space::SessionSizes>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Eq + PartialEq + Send + Sync + Unpin + for<'de> serde::de::Deserialize<'de> + serde::ser::Serialize + std::fmt::Debug {} has::<lib::shard::space::SpaceCommand>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Default + Eq + PartialEq + Send + Sync + Unpin + for<'de> serde::de::Deserialize<'de> + serde::ser::Serialize + std::fmt::Debug {} has::<lib::shard::space::Usage>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Default + Eq + PartialEq + Send + Sync + Unpin + for<'de> serde::de::Deserialize<'de> + serde::ser::Serialize + std::fmt::Debug {} has::<lib::shard::space::quota::Quota>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Eq + PartialEq + Send + Sync + Unpin + for<'de> serde::de::Deserialize<'de> + serde::ser::Serialize + std::fmt::Debug {} has::<lib::shard::space::quota::QuotaCommand>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Eq + PartialEq + Send + Sync + Unpin + for<'de> serde::de::Deserialize<'de> + serde::ser::Serialize + std::fmt::Debug {} has::<lib::shard::space::quota::QuotaLimits>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Eq + PartialEq + Send + Sync + Unpin + for<'de> serde::de::Deserialize<'de> + serde::ser::Serialize + std::fmt::Debug {} has::<lib::shard::space::quota::QuotaOrder>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Default + Eq + PartialEq + Send + Sync + Unpin + serde::ser::Serialize + std::fmt::Debug {} has::<lib::shard::space::quota::QuotaOutlook>(); };
+const _: fn() = || { fn has<'de, Subject>() where lib::shard::space::quota::QuotaOutlook: Default, Subject: ?Sized + serde::de::Deserialize<'de> {} fn check<'de>() where lib::shard::space::quota::QuotaOutlook: Default { has::<lib::shard::space::quota::QuotaOutlook>(); } };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Default + Eq + PartialEq + Send + Sync + Unpin + for<'de> serde::de::Deserialize<'de> + serde::ser::Serialize + std::fmt::Debug {} has::<lib::shard::space::quota::QuotaUsage>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Default + Eq + PartialEq + Send + Sync + Unpin + for<'de> serde::de::Deserialize<'de> + serde::ser::Serialize + std::fmt::Debug + std::ops::Deref<Target = [lib::shard::space::quota::Quota]> {} has::<lib::shard::space::quota::Quotas>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Default + Send + Sync + Unpin + std::fmt::Debug {} has::<lib::shard::window::Window>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Send + Sync + Unpin + std::fmt::Debug {} has::<lib::stop_signals::StopSignals>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Copy + Eq + PartialEq + Send + Sync + Unpin + std::fmt::Debug {} has::<lib::storage::Budget>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Copy + Eq + PartialEq + Send + Sync + Unpin + std::fmt::Debug {} has::<lib::storage::Crash>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Eq + PartialEq + Send + Sync + Unpin + std::fmt::Debug {} has::<lib::storage::Damage>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Copy + Default + Eq + PartialEq + Send + Sync + Unpin + std::fmt::Debug {} has::<lib::storage::Demand>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Unpin {} has::<lib::storage::ExclusiveGroup>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Copy + Default + Send + Sync + Unpin + std::fmt::Debug {} has::<lib::storage::Faults>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Send + Sync + Unpin + lib::storage::Disk {} has::<lib::storage::FileDisk>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Copy + Default + Eq + PartialEq + Send + Sync + Unpin + std::fmt::Debug {} has::<lib::storage::Fill>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Unpin {} has::<lib::storage::GroupLog>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Default + Eq + PartialEq + Send + Sync + Unpin + std::fmt::Debug {} has::<lib::storage::Health>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Copy + Default + Send + Sync + Unpin + std::fmt::Debug {} has::<lib::storage::Limits>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Unpin {} has::<lib::storage::Log>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Default + Send + Unpin + lib::storage::Disk {} has::<lib::storage::MemoryDisk>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Copy + Send + Sync + Unpin + std::fmt::Debug {} has::<lib::storage::Options>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Default + Eq + PartialEq + Send + Sync + Unpin + std::fmt::Debug {} has::<lib::storage::Place>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Eq + PartialEq + Send + Sync + Unpin + std::fmt::Debug {} has::<lib::storage::PostgresPlace>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Copy + Eq + Ord + PartialEq + PartialOrd + std::fmt::Debug {} has::<lib::storage::Pressure>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Unpin {} has::<lib::storage::PurgeHold>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Copy + Default + Eq + PartialEq + Send + Sync + Unpin + std::fmt::Debug {} has::<lib::storage::QueueRoom>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Default + Eq + PartialEq + Send + Sync + Unpin + std::fmt::Debug {} has::<lib::storage::Recovered>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Eq + PartialEq + Send + Sync + Unpin + std::fmt::Debug {} has::<lib::storage::RedisPlace>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Unpin {} has::<lib::storage::Reservation>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Default + Send + Sync + Unpin + std::fmt::Debug {} has::<lib::storage::Sample>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Unpin {} has::<lib::storage::SegmentFiles>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Unpin + lib::storage::Disk {} has::<lib::storage::SimulatedDisk>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Default + Send + Sync + Unpin + std::fmt::Debug {} has::<lib::storage::SizeLimit>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Unpin {} has::<lib::storage::SnapshotReader>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Unpin {} has::<lib::storage::SnapshotWriter>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Copy + Eq + PartialEq + Send + Sync + Unpin + std::fmt::Debug {} has::<lib::storage::Space>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Send + Sync + Unpin {} has::<lib::storage::Store>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Unpin {} has::<lib::storage::StoredSnapshot>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Copy + Eq + PartialEq + Send + Sync + Unpin + std::fmt::Debug {} has::<lib::storage::Torn>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Copy + Default + Eq + PartialEq + Send + Sync + Unpin + std::fmt::Debug {} has::<lib::storage::Usage>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Copy + Eq + PartialEq + Send + Sync + Unpin + std::fmt::Debug {} has::<lib::storage::disk::Durability>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Copy + Eq + PartialEq + Send + Sync + Unpin + std::fmt::Debug {} has::<lib::storage::disk::Extent>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Copy + Eq + Ord + PartialEq + PartialOrd + Send + Sync + Unpin + std::fmt::Debug + std::hash::Hash {} has::<lib::storage::disk::FileName>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Send + Sync + Unpin + std::error::Error + std::fmt::Debug + std::fmt::Display {} has::<lib::storage::disk::WriteError>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Copy + Eq + From<std::net::SocketAddr> + PartialEq + Send + Sync + Unpin + std::fmt::Debug + std::fmt::Display {} has::<lib::transport::ClientAddress>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Copy + Send + Sync + Unpin + std::fmt::Debug {} has::<lib::transport::Quiet>(); };
+const _: fn() = || { fn has<'s, Subject>() where Subject: ?Sized + Send + Sync + Unpin {} fn check<'s>() { has::<lib::transport::SendBuffer<'s>>(); } };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Send + Unpin {} has::<lib::transport::Stream>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Send + Unpin {} has::<lib::transport::WebSocket>(); };
+const _: fn() = || { fn has<'de, T, Subject>() where T: serde::de::Deserialize<'de>, Subject: ?Sized + serde::de::Deserialize<'de> {} fn check<'de, T>() where T: serde::de::Deserialize<'de> { has::<T, lib::trie::LevelList<T>>(); } };
+const _: fn() = || { fn has<T, Subject>() where T: Clone, Subject: ?Sized + Clone {} fn check<T>() where T: Clone { has::<T, lib::trie::LevelList<T>>(); } };
+const _: fn() = || { fn has<T, Subject>() where T: PartialEq, Subject: ?Sized + PartialEq {} fn check<T>() where T: PartialEq { has::<T, lib::trie::LevelList<T>>(); } };
+const _: fn() = || { fn has<T, Subject>() where T: Send, Subject: ?Sized + Send {} fn check<T>() where T: Send { has::<T, lib::trie::LevelList<T>>(); } };
+const _: fn() = || { fn has<T, Subject>() where T: Sync, Subject: ?Sized + Sync {} fn check<T>() where T: Sync { has::<T, lib::trie::LevelList<T>>(); } };
+const _: fn() = || { fn has<T, Subject>() where T: Unpin, Subject: ?Sized + Unpin {} fn check<T>() where T: Unpin { has::<T, lib::trie::LevelList<T>>(); } };
+const _: fn() = || { fn has<T, Subject>() where T: serde::ser::Serialize, Subject: ?Sized + serde::ser::Serialize {} fn check<T>() where T: serde::ser::Serialize { has::<T, lib::trie::LevelList<T>>(); } };
+const _: fn() = || { fn has<T, Subject>() where T: std::fmt::Debug, Subject: ?Sized + std::fmt::Debug {} fn check<T>() where T: std::fmt::Debug { has::<T, lib::trie::LevelList<T>>(); } };
+const _: fn() = || { fn has<T, Subject>() where Subject: ?Sized + Default + Unpin {} fn check<T>() { has::<T, lib::trie::LevelMap<T>>(); } };
+const _: fn() = || { fn has<T, Subject>() where T: Clone, Subject: ?Sized + Clone {} fn check<T>() where T: Clone { has::<T, lib::trie::LevelMap<T>>(); } };
+const _: fn() = || { fn has<T, Subject>() where T: Send, Subject: ?Sized + Send {} fn check<T>() where T: Send { has::<T, lib::trie::LevelMap<T>>(); } };
+const _: fn() = || { fn has<T, Subject>() where T: Sync, Subject: ?Sized + Sync {} fn check<T>() where T: Sync { has::<T, lib::trie::LevelMap<T>>(); } };
+const _: fn() = || { fn has<T, Subject>() where T: std::fmt::Debug, Subject: ?Sized + std::fmt::Debug {} fn check<T>() where T: std::fmt::Debug { has::<T, lib::trie::LevelMap<T>>(); } };
+const _: fn() = || { fn has<T, Subject>() where Subject: ?Sized + Unpin {} fn check<T>() { has::<T, lib::trie::LevelPage<T>>(); } };
+const _: fn() = || { fn has<T, Subject>() where T: Clone, Subject: ?Sized + Clone {} fn check<T>() where T: Clone { has::<T, lib::trie::LevelPage<T>>(); } };
+const _: fn() = || { fn has<T, Subject>() where T: Send, Subject: ?Sized + Send {} fn check<T>() where T: Send { has::<T, lib::trie::LevelPage<T>>(); } };
+const _: fn() = || { fn has<T, Subject>() where T: Sync, Subject: ?Sized + Sync {} fn check<T>() where T: Sync { has::<T, lib::trie::LevelPage<T>>(); } };
+const _: fn() = || { fn has<T, Subject>() where T: std::fmt::Debug, Subject: ?Sized + std::fmt::Debug {} fn check<T>() where T: std::fmt::Debug { has::<T, lib::trie::LevelPage<T>>(); } };
+const _: fn() = || { fn has<T, Subject>() where Subject: ?Sized + Default {} fn check<T>() { has::<T, lib::trie::Trie<T>>(); } };
+const _: fn() = || { fn has<T, Subject>() where T: Clone, Subject: ?Sized + Clone {} fn check<T>() where T: Clone { has::<T, lib::trie::Trie<T>>(); } };
+const _: fn() = || { fn has<T, Subject>() where T: Send, Subject: ?Sized + Send {} fn check<T>() where T: Send { has::<T, lib::trie::Trie<T>>(); } };
+const _: fn() = || { fn has<T, Subject>() where T: Sync, Subject: ?Sized + Sync {} fn check<T>() where T: Sync { has::<T, lib::trie::Trie<T>>(); } };
+const _: fn() = || { fn has<T, Subject>() where T: Unpin, Subject: ?Sized + Unpin {} fn check<T>() where T: Unpin { has::<T, lib::trie::Trie<T>>(); } };
+const _: fn() = || { fn has<T, Subject>() where T: std::fmt::Debug, Subject: ?Sized + std::fmt::Debug {} fn check<T>() where T: std::fmt::Debug { has::<T, lib::trie::Trie<T>>(); } };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Send + Sync + Unpin + std::fmt::Debug {} has::<lib::worker::AdminRequest>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Copy + Eq + Ord + PartialEq + PartialOrd + std::fmt::Debug {} has::<lib::worker::Candidate>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Copy + for<'de> serde::de::Deserialize<'de> + serde::ser::Serialize + std::fmt::Debug {} has::<lib::worker::CandidatesWanted>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Copy + Default + Eq + PartialEq + Send + Sync + Unpin + for<'de> serde::de::Deserialize<'de> + serde::ser::Serialize + std::fmt::Debug {} has::<lib::worker::ClientOrder>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Send + Sync + Unpin + std::fmt::Debug {} has::<lib::worker::ClientSearch>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Default + Send + Sync + Unpin + serde::ser::Serialize + std::fmt::Debug {} has::<lib::worker::ClientTraffic>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Default + Eq + PartialEq + Send + Sync + Unpin + for<'de> serde::de::Deserialize<'de> + serde::ser::Serialize + std::fmt::Debug {} has::<lib::worker::ClientsWanted>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Eq + PartialEq + Send + Sync + Unpin + serde::ser::Serialize + std::fmt::Debug {} has::<lib::worker::ConnectedClient>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Copy + Default + Eq + PartialEq + Send + Sync + Unpin + std::fmt::Debug {} has::<lib::worker::Counters>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Default + Send + Sync + Unpin + std::fmt::Debug {} has::<lib::worker::FoundClients>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Send + Sync + Unpin + serde::ser::Serialize + std::fmt::Debug {} has::<lib::worker::MeteredClient>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Default + Send + Sync + Unpin + std::fmt::Debug {} has::<lib::worker::PublishedCounters>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + std::fmt::Debug {} has::<lib::worker::RebalanceRequest>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Send + Sync + Unpin + std::fmt::Debug {} has::<lib::worker::SeenLevel>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Send + Sync + Unpin + std::fmt::Debug {} has::<lib::worker::SeenTopic>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Copy + Default + Send + Sync + Unpin + for<'de> serde::de::Deserialize<'de> + serde::ser::Serialize + std::fmt::Debug {} has::<lib::worker::TopicOrder>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Copy + Default + PartialEq + Send + Sync + Unpin + for<'de> serde::de::Deserialize<'de> + serde::ser::Serialize + std::fmt::Debug {} has::<lib::worker::TopicRate>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Send + Sync + Unpin + std::fmt::Debug {} has::<lib::worker::TopicsRequest>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Eq + PartialEq + Send + Sync + Unpin + serde::ser::Serialize + std::fmt::Debug {} has::<lib::worker::UserConnections>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Send + Sync + Unpin {} has::<lib::worker::WorkerChannels>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Send + Sync + Unpin + std::fmt::Debug {} has::<lib::worker::WorkerConfig>(); };
+const _: fn() = || { fn has<Subject>() where Subject: ?Sized + Clone + Send + Sync + Unpin + std::fmt::Debug {} has::<lib::worker::WorkerHandle>(); };
