@@ -13,7 +13,7 @@ const OTHER_VARIABLES: [&str; 5] = [USER, PASSWORD, ADMIN_TOKEN, "MQTT_BROKER_LO
 pub(crate) const HELP: &str = "\
 Variables without a flag:
   MQTT_BROKER_USER, MQTT_BROKER_PASSWORD  One user, instead of a password file
-  MQTT_BROKER_ADMIN_TOKEN                 The token of the admin API and the console, instead of admin.token_file
+  MQTT_BROKER_ADMIN_TOKEN                 A token of the admin API and the console, beside that of admin.token_file
   MQTT_BROKER_LOG                         The log filter, such as `debug`";
 
 /// Unsets variables that are empty: compose files write `NAME=${OTHER}` and mean an unset variable.

@@ -1,6 +1,5 @@
 //! `mqtt-broker`: see `mqtt-broker --help`.
 
-mod default_listener;
 mod environment;
 
 use std::io::{ErrorKind, IsTerminal as _, Write as _};
@@ -46,7 +45,6 @@ fn main() -> ExitCode {
     }
     if cli.command.is_none() {
         environment::unknown_variables(&flags).iter().for_each(|warning| tracing::warn!("{warning}"));
-        default_listener::unused_certificate(&cli.run).inspect(|warning| tracing::warn!("{warning}"));
     }
     // A person runs these commands, so their errors go to the terminal instead of the log.
     let answers_a_person = cli.command.is_some() || cli.run.check_config;
@@ -64,10 +62,9 @@ fn main() -> ExitCode {
 }
 
 fn parse_arguments() -> (Cli, PasswdOptions) {
-    let mut command = Cli::command().version(version()).arg(default_listener::flag()).after_help(environment::HELP);
+    let mut command = Cli::command().version(version()).after_help(environment::HELP);
     let matches = command.get_matches_mut();
-    let mut cli = Cli::from_arg_matches(&matches).unwrap_or_else(|error| error.format(&mut command).exit());
-    default_listener::apply(&matches, &mut cli.run);
+    let cli = Cli::from_arg_matches(&matches).unwrap_or_else(|error| error.format(&mut command).exit());
     (cli, PasswdOptions::asked_by(&matches))
 }
 

@@ -5,8 +5,10 @@ pub use mqtt_node::cli::{
     Command, CtlArguments, DeclarationFlags, DeclareArguments, ImportArguments, ImportFiles, ImportSource,
     LocalArguments, MonitoringQuestion, MosquittoFiles, MqttAccess, Output, PasswdArguments, PasswdOptions,
     PublishArguments, PublishQuestion, Question, QueueQuestion, RecoverArguments, RefusalsArguments, Replay,
-    RetainedDeletion, Run, SessionAction, SessionListing, SessionQuestion, SubscriptionsOf, TopArguments, TopOrder,
+    RetainedDeletion, SessionAction, SessionListing, SessionQuestion, SubscriptionsOf, TopArguments, TopOrder,
     TopicArguments, TopicQuestion, TopicsArguments, ctl, passwd, recover,
 };
 #[doc(hidden)]
 pub use mqtt_node::cli::{EmqxUsers, ImportTarget, MosquittoConf, PresenceArguments, RebalanceArguments, passwd_with};
+
+pub use crate::released::config::run::Run;

@@ -4,8 +4,10 @@
 pub use mqtt_frontend::listener::TurnTaking;
 pub use mqtt_frontend::listener::{
     Accepted, Certificates, ClientCapacity, ConnectionInfo, ConnectionPermit, HandshakeError, ListenerState,
-    PendingConnection, StepScheduler, bind, bind_all, run, run_counting,
+    PendingConnection, StepScheduler, bind, bind_all,
 };
+
+pub use crate::released::listener::{run, run_counting};
 
 /// The PROXY protocol, versions 1 and 2, by which a load balancer names the client's address.
 pub mod proxy {
@@ -20,8 +22,10 @@ pub mod requests {
 /// The settings of a listener, checked by the configuration.
 pub mod settings {
     pub use mqtt_frontend::listener::settings::{
-        CertificateFiles, ClientCertificates, Listen, ListenTls, Network, TlsVersion, UserFrom,
+        CertificateFiles, ClientCertificates, ListenTls, Network, TlsVersion, UserFrom,
     };
+
+    pub use crate::released::listener::Listen;
 }
 
 /// TLS for clients.

@@ -65,7 +65,7 @@ where
     answer(to, |result| result.map_err(A::into))
 }
 
-async fn unless<T>(closed: impl Future<Output = ()>, next: impl Future<Output = T>) -> Option<T> {
+pub(super) async fn unless<T>(closed: impl Future<Output = ()>, next: impl Future<Output = T>) -> Option<T> {
     tokio::select! {
         biased;
         () = closed => None,

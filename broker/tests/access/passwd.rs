@@ -6,7 +6,7 @@ use std::process::{Command, Stdio};
 use std::sync::mpsc;
 use std::time::Duration;
 
-use mqtt_broker::auth::Passwords;
+use mqtt_auth::Passwords;
 use mqtt_test_support::broker::{passwd, program};
 use rustix::pty::{OpenptFlags, grantpt, openpt, ptsname, unlockpt};
 

@@ -3,7 +3,7 @@
 use std::fs;
 use std::path::Path;
 
-use mqtt_broker::auth::{Acl, Client, Passwords};
+use mqtt_auth::{Acl, Client, Passwords};
 use mqtt_test_support::authority::Authority;
 use serde_json::{Value, json};
 

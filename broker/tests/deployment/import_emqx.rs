@@ -2,7 +2,7 @@
 
 use std::fs;
 
-use mqtt_broker::auth::Passwords;
+use mqtt_auth::Passwords;
 use serde_json::json;
 
 use crate::deployment::imported::{noted, run, users};

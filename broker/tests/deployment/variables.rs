@@ -71,13 +71,50 @@ fn variables_alone_give_a_user_and_a_console_behind_a_token() {
 
 #[test]
 #[ignore = "e2e/test processes"]
-fn credentials_that_are_incomplete_or_contradict_a_setting_stop_the_start() {
+fn credentials_that_are_invalid_or_contradict_a_setting_stop_the_start() {
     let (shell, check) = (Shell::new(), "mqtt-broker --check-config");
-    shell.fails(&format!("MQTT_BROKER_USER=alice MQTT_BROKER_PASSWORD= {check}"), "set both");
     shell.fails(&format!("MQTT_BROKER_USER=a:b MQTT_BROKER_PASSWORD=c {check}"), "MQTT_BROKER_USER");
     shell.fails(&format!("MQTT_BROKER_USER=a MQTT_BROKER_PASSWORD=b {check} --password-file users"), "contradicts");
     let with_token = format!("MQTT_BROKER_ADMIN_TOKEN=t {check}");
     shell.fails(&format!("{with_token} --admin 127.0.0.1:1 --admin-allow-anonymous"), "contradicts");
     shell.fails(&format!("MQTT_BROKER_ADMIN_TOKEN=töken {check} --admin 127.0.0.1:1"), "is not ASCII");
     assert!(shell.run(&with_token).contains("there is no admin server"));
+}
+
+#[test]
+#[ignore = "e2e/test processes"]
+fn half_of_a_user_is_ignored_with_a_warning_and_opens_nothing() {
+    for variable in ["MQTT_BROKER_USER", "MQTT_BROKER_PASSWORD"] {
+        let (mut shell, mqtt) = (Shell::new(), free_address());
+        shell.fails(&format!("{variable}=alice {}", check_in_image()), "there are no users");
+        shell.run("echo secret | mqtt-broker passwd users bob");
+        shell.start(&format!("{variable}=alice mqtt-broker --password-file users --listen mqtt://{mqtt}"));
+        let publish = format!("mosquitto_pub -p {} -q 1 -t a -m b", mqtt.port());
+        shell.until(&format!("{publish} -u bob -P secret"));
+        let log = shell.read("log");
+        assert!(log.contains(&format!("{variable} is ignored, because")) && !log.contains("alice"), "{log}");
+        for credentials in ["", "-u alice", "-u alice -P alice"] {
+            shell.fails(&format!("{publish} {credentials}"), "Connection Refused");
+        }
+    }
+}
+
+#[test]
+#[ignore = "e2e/test processes"]
+fn the_tokens_of_the_variable_and_of_the_file_both_work() {
+    let (mut shell, mqtt, admin) = (Shell::new(), free_address(), free_address());
+    shell.run(&format!("echo first >token; echo 'admin: {{listen: {admin}, token_file: token}}' >broker.yaml"));
+    shell.start(&format!("MQTT_BROKER_ADMIN_TOKEN=variable mqtt-broker --config broker.yaml --listen mqtt://{mqtt}"));
+    shell.until("mqtt-broker ctl --config broker.yaml status");
+    let reload = |token| {
+        shell.run(&format!(
+            "curl -s -o answer -w '%{{http_code}}' -X POST -H 'Authorization: Bearer {token}' {admin}/api/v1/reload"
+        ))
+    };
+    let tokens = ["variable", "first", "second", ""];
+    assert_eq!(tokens.map(reload), ["200", "200", "401", "401"]);
+    shell.run("echo second >token");
+    assert_eq!(tokens.map(reload), ["200", "401", "200", "401"]);
+    shell.run(&format!("echo 'admin: {{listen: {admin}}}' >broker.yaml"));
+    assert_eq!(tokens.map(reload), ["200", "401", "401", "401"]);
 }

@@ -4,13 +4,13 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use mqtt_broker::auth::{Acl, Client, Passwords};
-use mqtt_broker::cli::Run;
-use mqtt_broker::config::Config;
+use mqtt_auth::{Acl, Client, Passwords};
 use mqtt_broker::identity::{ConnectionId, GroupId, Incarnation, NodeId, NodeIncarnation, Principal};
 use mqtt_broker::message::{Message, MessageFields, QoS, Subscription, SubscriptionOptions};
 use mqtt_broker::storage::disk::FileName;
 use mqtt_broker::storage::{Faults, Limits, Log, Options, Recovered, SimulatedDisk};
+use mqtt_node::cli::Run;
+use mqtt_node::config::Config;
 use mqtt_shard::{Ack, Close, CloseCause, Command, Entry, Numbered, Open, Owner, Shard, Will};
 
 use crate::mutation::fuzz;

@@ -7,11 +7,11 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::task::{Context, Poll, Wake, Waker};
 use std::time::Duration;
 
-use mqtt_broker::auth::{Exchange, ScramVerifier};
-use mqtt_broker::cli::Run;
-use mqtt_broker::config::Config;
-use mqtt_broker::listener::{Accepted, HandshakeError, ListenerState, StepScheduler, proxy, upgrade};
+use mqtt_auth::{Exchange, ScramVerifier};
 use mqtt_broker::transport::{Stream, WebSocket};
+use mqtt_frontend::listener::{Accepted, HandshakeError, ListenerState, StepScheduler, proxy, upgrade};
+use mqtt_node::cli::Run;
+use mqtt_node::config::Config;
 use mqtt_test_support::authority::Authority;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 

@@ -4,9 +4,9 @@ use std::path::Path;
 use std::time::Duration;
 
 use bytes::Bytes;
-use mqtt_broker::config::Config;
 use mqtt_broker::identity::{GroupId, NodeId, NodeIncarnation};
 use mqtt_broker::storage::{GroupLog, Health, Log, Options, Place, Recovered, Store};
+use mqtt_node::config::Config;
 use mqtt_test_support::servers::{Postgres, Redis, Server};
 use tokio::sync::oneshot;
 
@@ -21,7 +21,7 @@ pub(crate) fn run<T>(test: impl Future<Output = T>) -> T {
 
 /// The place that this configuration file names.
 pub(crate) fn place(text: &str) -> Place {
-    Config::check(&mqtt_broker::cli::Run::default(), text).expect("a configuration").storage
+    Config::check(&mqtt_node::cli::Run::default(), text).expect("a configuration").storage
 }
 
 pub(crate) fn database(url: &str) -> Place {

@@ -54,8 +54,8 @@ fn caller(shared: &Shared, request: &Request) -> Result<Caller, Response> {
     let reads = matches!(*request.method(), Method::GET | Method::HEAD);
     let publishes = request.method() == Method::POST && request.uri().path() == publish::PATH;
     let forbidden = |what| Err(refuse(StatusCode::FORBIDDEN, what));
-    match (tokens.write.as_deref(), tokens.read.as_deref()) {
-        (Some(token), _) if bears(request, token) => Ok(Caller::Administrator),
+    match (&tokens.write[..], tokens.read.as_deref()) {
+        (write, _) if write.iter().any(|token| bears(request, token)) => Ok(Caller::Administrator),
         (_, Some(token)) if bears(request, token) && reads => Ok(Caller::Reader),
         (_, Some(token)) if bears(request, token) => {
             forbidden("this token may read and change nothing; admin.token_file has the other")
@@ -65,17 +65,17 @@ fn caller(shared: &Shared, request: &Request) -> Result<Caller, Response> {
             let takes_tokens = !shared.node.auth.clone().policy().issuers.is_empty();
             mqtt_user(request, takes_tokens).ok_or_else(no_publisher)
         }
-        (None, _) if shared.node.allow_anonymous => Ok(Caller::Administrator),
-        (None, _) if !is_local(request) => forbidden(
+        ([], _) if shared.node.allow_anonymous => Ok(Caller::Administrator),
+        ([], _) if !is_local(request) => forbidden(
             "there is no admin.token_file, so /api answers to this machine alone; give one, or set admin.allow_anonymous",
         ),
-        (None, _) if !names_this_machine(request) => forbidden(
+        ([], _) if !names_this_machine(request) => forbidden(
             "without a token, ask by an address or a plain name of this machine: another name may be somebody else's; \
              or set admin.token_file or admin.allow_anonymous",
         ),
-        (None, _) => Ok(Caller::Administrator),
-        (Some(_), _) if publishes => Err(no_publisher()),
-        (Some(_), _) => Err(unauthorized("send `Authorization: Bearer TOKEN` with the token of admin.token_file")),
+        ([], _) => Ok(Caller::Administrator),
+        _ if publishes => Err(no_publisher()),
+        _ => Err(unauthorized("send `Authorization: Bearer TOKEN` with the token of admin.token_file")),
     }
 }
 
@@ -102,12 +102,10 @@ fn no_publisher() -> Response {
 /// Checks whether a request may read `/metrics`.
 pub(super) async fn authorize_metrics(State(shared): State<Arc<Shared>>, request: Request, next: Next) -> Response {
     let tokens = (shared.node.tokens)();
-    let bears_one = [&tokens.write, &tokens.read]
-        .into_iter()
-        .any(|token| token.as_deref().is_some_and(|token| bears(&request, token)));
+    let bears_one = tokens.write.iter().chain(&tokens.read).any(|token| bears(&request, token));
     if shared.node.open_metrics
         || bears_one
-        || (tokens.write.is_none() && is_local(&request) && names_this_machine(&request))
+        || (tokens.write.is_empty() && is_local(&request) && names_this_machine(&request))
     {
         return next.run(request).await;
     }
@@ -119,7 +117,7 @@ pub(super) async fn authorize_metrics(State(shared): State<Arc<Shared>>, request
 /// Serves the console only where its requests can succeed.
 pub(super) async fn authorize_console(State(shared): State<Arc<Shared>>, request: Request, next: Next) -> Response {
     let tokens = (shared.node.tokens)();
-    let has_token = tokens.write.is_some() || tokens.read.is_some();
+    let has_token = !tokens.write.is_empty() || tokens.read.is_some();
     if is_local(&request) || has_token || shared.node.allow_anonymous {
         return next.run(request).await;
     }

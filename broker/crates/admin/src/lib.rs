@@ -59,7 +59,7 @@ use mqtt_cluster::links::net::tls::TlsFiles;
 use mqtt_cluster::node::api::{ClusterHandle, ClusterRequest};
 use mqtt_frontend::client_log::ClientLog;
 use mqtt_frontend::listener::ListenerState;
-use mqtt_frontend::worker::{WorkerHandle, WorkerSettings};
+use mqtt_frontend::worker::WorkerHandle;
 use mqtt_runtime::clock::Clock;
 use mqtt_runtime::log_rate::LogRate;
 use mqtt_runtime::memory::MemoryUse;
@@ -109,18 +109,16 @@ pub struct AdminState {
     pub monitor: Arc<Monitor>,
     /// The `sessions.absence_seconds_max` that is in force.
     pub absence_seconds_max: Arc<AtomicU32>,
-    /// The settings of the workers that are in force.
-    pub settings: watch::Receiver<WorkerSettings>,
     /// The quotas of this node's configuration.
     pub quotas: watch::Receiver<Quotas>,
     /// The limits of clients that are in force.
     pub limits: Box<dyn Fn() -> ClientLimits + Send + Sync>,
 }
 
-/// The tokens in force; `None` where none is required.
+/// The tokens in force.
 pub struct Tokens {
-    /// For all requests.
-    pub write: Option<Arc<String>>,
+    /// For all requests; empty if none is required.
+    pub write: Vec<Arc<String>>,
     /// For requests that only read.
     pub read: Option<Arc<String>>,
 }

@@ -14,7 +14,7 @@ use super::server::Question;
 use super::{AuthHandle, Policy, tokens};
 
 /// The credentials of a CONNECT.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, Debug, Default)]
 pub struct Claim<'a> {
     /// The user name from a client certificate.
     pub certified: Option<&'a Arc<str>>,

@@ -39,7 +39,7 @@ pub use server::{Answer, AskLogin, LoginServer, LoginServerSettings, Question};
 pub use tokens::{Algorithm, Issuer, IssuerSettings, KeySet, KeySource, Login, METHOD as TOKEN_METHOD};
 use tokio::sync::watch;
 
-use crate::limits::ClientLimits;
+use crate::limits::{ClientLimits, ConsumerStall};
 
 /// Why a subscription is refused although the client may read some of its topics.
 pub const PARTLY_READABLE: &str = "the client may read only a part of the filter; a shared subscription, or any with auth.acl_mode: strict, needs all of it";
@@ -57,6 +57,8 @@ pub struct Policy {
     pub acl: Option<Arc<Acl>>,
     /// The limits of clients.
     pub limits: ClientLimits,
+    /// When a consumer counts as stalled.
+    pub consumer_stall: ConsumerStall,
     /// The largest packet of another broker's bridge, if that is more than [`ClientLimits::packet_bytes_max`].
     #[doc(hidden)]
     pub edge_packet_bytes_max: u32,

@@ -72,6 +72,17 @@ pub struct ClientLimits {
     /// are disconnected (0x97). From 90 % on, every CONNECT and PUBLISH is refused. 0 means the limit of the process's control
     /// group, as Kubernetes sets it, or else the memory of the machine.
     pub memory_bytes: u64,
+    /// Silence after which the broker sends TCP keepalive probes to a client that has a Keep Alive of 0. If the client's system answers
+    /// nothing for half as long again, and at least 5 seconds, the connection ends and its will is published. Clients with a Keep Alive get
+    /// no probes. 0 turns the probes off. A change applies to new connections.
+    /// Default: `limits.keep_alive_seconds_max` if that is set, otherwise 300.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub tcp_keepalive_seconds: Option<u16>,
+    /// Slow QoS 1 and 2 publishers down for every subscriber that lags, even while other receivers of their messages keep up, and leave a
+    /// member of a shared subscription its turns. One slow subscriber then holds up all others.
+    // Clients of the admin API read the limits as a map of numbers.
+    #[serde(skip)]
+    pub wait_for_slow_subscribers: bool,
 }
 
 impl Default for ClientLimits {
@@ -98,7 +109,29 @@ impl Default for ClientLimits {
             stall_ms: 30_000,
             peer_batches_max: 64,
             memory_bytes: 0,
+            tcp_keepalive_seconds: None,
+            wait_for_slow_subscribers: false,
         }
+    }
+}
+
+/// How long the oldest message of a consumer may stay unfinished before health calls that a stall.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct ConsumerStall {
+    /// 0 reports no stalls.
+    pub seconds: u32,
+}
+
+impl Default for ConsumerStall {
+    fn default() -> Self {
+        ConsumerStall { seconds: 60 }
+    }
+}
+
+impl ConsumerStall {
+    /// `None` if no stalls are reported.
+    pub fn timeout(self) -> Option<Duration> {
+        (self.seconds > 0).then(|| Duration::from_secs(self.seconds.into()))
     }
 }
 

@@ -22,11 +22,11 @@ use http_body_util::Full;
 use hyper::Request;
 use mqtt_http::HttpClient;
 use mqtt_model::flow::{Amount, FairShare};
-use mqtt_runtime::bounded_file;
 use mqtt_runtime::limits::VALUE_FILE_BYTES_MAX;
 use mqtt_runtime::log_rate::LogRate;
 use mqtt_runtime::mutex::lock;
 use mqtt_runtime::pem;
+use mqtt_runtime::settings_file;
 use serde_json::json;
 use tokio::runtime::Handle;
 use tokio::time::Instant;
@@ -163,7 +163,9 @@ impl Shared {
             Err(error) => return Reply::Invalid(error),
         };
         match self.client.load_full().exchange(request, LOGIN_ANSWER_BYTES_MAX, self.settings.patience).await {
-            Ok((status, body)) if self.settings.is_for_emqx => emqx::read(status, body, &question.user, wall_time()),
+            Ok((status, body)) if self.settings.is_for_emqx => {
+                emqx::read(status, body, &question.user, &self.settings.ignored_rule_fields, wall_time())
+            }
             Ok((status, body)) => Reply::read(status, body, &question.user),
             Err(error) => Reply::Outage(error),
         }
@@ -190,7 +192,7 @@ impl Shared {
     /// The token for the server, which may have changed.
     fn token(&self) -> Result<Option<String>> {
         let read = |path| {
-            bounded_file::read_to_string(path, VALUE_FILE_BYTES_MAX)
+            settings_file::read_to_string(path, VALUE_FILE_BYTES_MAX)
                 .with_context(|| format!("auth.http.token_file: {path:?}"))
         };
         Ok(self.settings.token_file.as_deref().map(read).transpose()?.map(|token| token.trim().to_owned()))

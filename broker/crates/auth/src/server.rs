@@ -9,7 +9,7 @@ use std::time::Duration;
 use super::checking::Verdict;
 
 /// How to ask the server.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct LoginServerSettings {
     /// Its address.
     pub url: String,
@@ -28,10 +28,12 @@ pub struct LoginServerSettings {
     /// The server was written for EMQX.
     #[doc(hidden)]
     pub is_for_emqx: bool,
+    /// Fields of the rules in such a server's answers that are no conditions.
+    pub ignored_rule_fields: Vec<String>,
 }
 
 /// A login to decide about.
-#[derive(Clone)]
+#[derive(Clone, Default)]
 pub struct Question {
     /// The claimed user name.
     pub user: Box<str>,

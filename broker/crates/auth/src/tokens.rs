@@ -26,7 +26,7 @@ use crate::limits::TOKEN_KEYS_MAX;
 pub const METHOD: &str = "OAUTH2-JWT";
 
 /// An issuer whose tokens are accepted, and the meaning of their claims.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct IssuerSettings {
     /// The claim `iss`.
     pub issuer: String,
@@ -64,6 +64,13 @@ pub enum KeySource {
         /// Interval of the requests.
         refresh: Duration,
     },
+}
+
+impl Default for KeySource {
+    /// A file that does not exist, so no token is valid.
+    fn default() -> Self {
+        KeySource::File(PathBuf::new())
+    }
 }
 
 /// How a token is signed.
@@ -241,7 +248,7 @@ impl Key {
 }
 
 /// A client's identity and rights, from a valid token or the login server.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 pub struct Login {
     /// The user.
     pub user: Arc<str>,

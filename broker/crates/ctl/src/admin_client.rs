@@ -8,9 +8,10 @@ use bytes::Bytes;
 use hyper::StatusCode;
 use mqtt_admin_api::limits::{ADMIN_PAGE_MAX, ANSWER_BYTES_MAX};
 use mqtt_admin_api::{Client, Error, Page, Request, Verbatim};
-use mqtt_runtime::credential_variables::{ADMIN_TOKEN, read_admin_token};
-use mqtt_runtime::note;
+use mqtt_runtime::credential_variables::{ADMIN_TOKEN, Secret};
+use mqtt_runtime::limits::VALUE_FILE_BYTES_MAX;
 use mqtt_runtime::terminal::printable;
+use mqtt_runtime::{note, settings_file};
 use serde::de::DeserializeOwned;
 use serde_json::json;
 
@@ -28,18 +29,43 @@ pub(crate) struct Refusal {
     pub what: String,
 }
 
+/// Where the token of the admin API is.
+#[derive(Clone)]
+pub(crate) enum Token {
+    /// The file is read for each request, since the token may be replaced during a long command.
+    File(PathBuf),
+    Variable(Secret),
+}
+
+impl Token {
+    fn read(&self) -> Result<String> {
+        match self {
+            Token::File(path) => {
+                settings_file::read_to_string(path, VALUE_FILE_BYTES_MAX).with_context(|| self.place())
+            }
+            Token::Variable(token) => Ok(token.0.clone()),
+        }
+    }
+
+    fn place(&self) -> String {
+        match self {
+            Token::File(path) => path.display().to_string(),
+            Token::Variable(_) => format!("${ADMIN_TOKEN}"),
+        }
+    }
+}
+
 /// The admin API of one broker.
 #[derive(Clone)]
 pub(crate) struct AdminClient {
     pub address: SocketAddr,
-    /// It is read for each request, since the token may be replaced during a long command.
-    token_file: Option<PathBuf>,
+    token: Option<Token>,
     answer_bytes_max: usize,
 }
 
 impl AdminClient {
-    pub(crate) fn new(address: SocketAddr, token_file: Option<PathBuf>) -> AdminClient {
-        AdminClient { address, token_file, answer_bytes_max: PLAIN_ANSWER_BYTES_MAX }
+    pub(crate) fn new(address: SocketAddr, token: Option<Token>) -> AdminClient {
+        AdminClient { address, token, answer_bytes_max: PLAIN_ANSWER_BYTES_MAX }
     }
 
     /// The same client for answers that may hold the largest message.
@@ -89,22 +115,21 @@ impl AdminClient {
     }
 
     fn client(&self) -> Result<Client> {
-        let read = |path: &PathBuf| read_admin_token(path).with_context(|| path.display().to_string());
-        let token = self.token_file.as_ref().map(read).transpose()?;
+        let token = self.token.as_ref().map(Token::read).transpose()?;
         let client = Client::new(self.address, token.map(|token| token.trim().to_owned()));
         Ok(Client { answer_bytes_max: self.answer_bytes_max, ..client })
     }
 
     fn explain(&self, error: Error) -> anyhow::Error {
         let (address, Some(status)) = (self.address, error.status()) else { return error.into() };
-        let what = match (status, &self.token_file) {
+        let what = match (status, &self.token) {
             (StatusCode::UNAUTHORIZED, None) => format!(
                 "the broker at {address} needs the token of its admin.token_file; give --token-file, or its configuration with --config, \
                  or set {ADMIN_TOKEN}"
             ),
-            (StatusCode::UNAUTHORIZED, Some(file)) => format!(
+            (StatusCode::UNAUTHORIZED, Some(token)) => format!(
                 "the token in {} is wrong for the broker at {address}; give --token-file with that of its admin.token_file",
-                file.display()
+                token.place()
             ),
             _ => printable(&error.to_string()),
         };

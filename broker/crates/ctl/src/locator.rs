@@ -4,8 +4,9 @@ use std::net::{IpAddr, Ipv4Addr, SocketAddr, ToSocketAddrs as _};
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context as _, Result, ensure};
+use mqtt_runtime::credential_variables::Secret;
 
-use crate::admin_client::AdminClient;
+use crate::admin_client::{AdminClient, Token};
 use crate::flags::AdminAccess;
 
 /// Where a command without flags, variables or a configuration asks: the broker of the README, or the first node of `mqtt-broker local`.
@@ -15,6 +16,8 @@ const ADMIN_DEFAULT: SocketAddr = SocketAddr::new(IpAddr::V4(Ipv4Addr::LOCALHOST
 pub struct LocalBroker {
     /// `admin.listen`.
     pub admin: Option<SocketAddr>,
+    /// The token in `MQTT_BROKER_ADMIN_TOKEN`.
+    pub token: Option<Secret>,
     /// `admin.token_file`.
     pub token_file: Option<PathBuf>,
     /// The URLs of its listeners.
@@ -49,8 +52,9 @@ impl Locator {
         }
         addresses.sort();
         addresses.dedup();
-        let token_file = self.access.token_file.clone().or(local.token_file);
-        let client = |address| AdminClient::new(reachable(address), token_file.clone());
+        let configured = local.token.map(Token::Variable).or(local.token_file.map(Token::File));
+        let token = self.access.token_file.clone().map(Token::File).or(configured);
+        let client = |address| AdminClient::new(reachable(address), token.clone());
         Ok(addresses.into_iter().map(client).collect())
     }
 

@@ -56,10 +56,10 @@ pub(crate) const SLOW_HANDSHAKE_FACTOR: u32 = 6;
 pub(crate) const SLOW_HANDSHAKES_MAX: usize = 16_384;
 /// How often such a handshake checks whether others need its place.
 pub(crate) const SLOW_HANDSHAKE_POLL: Duration = Duration::from_millis(500);
-/// Default of `tcp_keepalive_seconds`, unless `limits.keep_alive_seconds_max` is set.
+/// Default of `limits.tcp_keepalive_seconds`, unless `limits.keep_alive_seconds_max` is set.
 pub(crate) const TCP_KEEPALIVE_SECONDS_DEFAULT: u16 = 300;
 /// The longest silence before TCP keepalive probes that Linux accepts.
-pub const TCP_KEEPALIVE_SECONDS_MAX: u16 = 32_767;
+pub(crate) const TCP_KEEPALIVE_SECONDS_MAX: u16 = 32_767;
 /// Unanswered TCP keepalive probes after which the kernel ends a connection.
 pub(crate) const TCP_KEEPALIVE_PROBES: u32 = 5;
 /// Unanswered retransmissions or window probes before a silent client counts as gone. The kernel may wait two minutes between them, so
@@ -182,8 +182,6 @@ pub(crate) const PACED_STALL_MS: u64 = 500;
 pub(crate) const RECOUNT_MS: u64 = 500;
 /// Milliseconds of one tick of a worker's timer, which is the precision of keep-alive and time-outs.
 pub const TICK_MS: u64 = 100;
-/// The default of `consumer_stall_seconds`.
-pub(crate) const CONSUMER_STALL_SECONDS_DEFAULT: u32 = 60;
 /// Connections that a worker checks for a stall in one tick.
 pub(crate) const STALL_CHECKS_PER_TICK: u32 = 1_000;
 /// Ticks between two passes over all of them.

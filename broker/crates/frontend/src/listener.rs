@@ -39,8 +39,35 @@ pub use steps::StepScheduler as TurnTaking;
 
 use crate::client_log::{Cause, ClientLog};
 use crate::limits::LISTEN_BACKLOG;
-use crate::listener::settings::{Listen, ListenTls, Network, UserFrom};
+use crate::listener::settings::{Listen, ListenTls, Network, ToListen, UserFrom};
 use crate::transport::{ClientAddress, Duplex, Stream};
+
+/// A listener as its sockets and their handshakes see it.
+#[derive(Debug, Default)]
+pub struct Listener {
+    /// Its settings at the start.
+    pub(crate) settings: Listen,
+    /// What a connection keeps after its handshakes.
+    pub state: Arc<ListenerState>,
+    /// Number of TLS handshakes that have lasted longer than `connect_ms`, and go on.
+    pub(crate) slow_handshakes: AtomicU64,
+}
+
+impl Listener {
+    /// Creates a listener from its configuration.
+    ///
+    /// # Errors
+    /// If a certificate cannot be read or used; the error names the file.
+    pub fn new(listen: &Listen, capacity: &Arc<ClientCapacity>) -> anyhow::Result<Arc<Listener>> {
+        let state = Arc::new(ListenerState::new(listen, capacity)?);
+        Ok(Arc::new(Listener { settings: listen.clone(), state, slow_handshakes: AtomicU64::new(0) }))
+    }
+
+    /// A listener that has no settings beyond its state.
+    pub fn of(state: Arc<ListenerState>) -> Arc<Listener> {
+        Arc::new(Listener { settings: Listen::default(), state, slow_handshakes: AtomicU64::new(0) })
+    }
+}
 
 /// The settings and counters of a listener.
 #[derive(Debug, Default)]
@@ -79,15 +106,6 @@ pub struct ListenerState {
     pub refused_full: AtomicU64,
     /// Number of connections that ended before MQTT started.
     pub handshakes_failed: AtomicU64,
-}
-
-/// The settings and counters of a listener for which the exported [`ListenerState`] has no room.
-#[derive(Debug, Default)]
-pub struct AddedState {
-    /// The addresses whose `X-Forwarded-For` headers are accepted.
-    pub trusted_proxies: Vec<Network>,
-    /// Number of TLS handshakes that have lasted longer than `connect_ms`, and go on.
-    pub slow_handshakes: AtomicU64,
 }
 
 /// The certificates in force.
@@ -133,18 +151,19 @@ impl ListenerState {
     ///
     /// # Errors
     /// If a certificate cannot be read or used; the error names the file.
-    pub fn new(listen: &Listen, capacity: &Arc<ClientCapacity>) -> anyhow::Result<ListenerState> {
+    pub fn new(listen: &impl ToListen, capacity: &Arc<ClientCapacity>) -> anyhow::Result<ListenerState> {
+        let listen = listen.to_listen();
         let tls = listen.tls.as_ref().map(|tls| tls::load(tls).map(Certificates::new));
         Ok(ListenerState {
-            url: listen.url.clone(),
+            url: listen.url,
             anonymous: listen.anonymous,
             proxy_protocol: listen.proxy_protocol,
-            proxy_protocol_from: listen.proxy_protocol_from.clone(),
-            origins: listen.origins.clone(),
+            proxy_protocol_from: listen.proxy_protocol_from,
+            origins: listen.origins,
             capacity: capacity.clone(),
             tls: tls.transpose()?,
             user_from: listen.tls.as_ref().map(|tls| tls.user_from).unwrap_or_default(),
-            web_path: listen.web_path.clone(),
+            web_path: listen.web_path,
             connections_max: listen.connections_max,
             connections_per_second: listen.connections_per_second,
             rate: listen.rate,
@@ -221,8 +240,7 @@ pub struct Accepted {
     peer: Option<SocketAddr>,
     since: Instant,
     stream: AcceptedStream,
-    /// `None` unless [`run_with`] has accepted it.
-    pub(crate) added: Option<Arc<AddedState>>,
+    pub(crate) listener: Arc<Listener>,
 }
 
 enum AcceptedStream {
@@ -241,9 +259,13 @@ impl Accepted {
         peer: SocketAddr,
         listener_state: &Arc<ListenerState>,
     ) -> io::Result<Option<Accepted>> {
-        let Some(permit) = listener_state.enter() else { return Ok(None) };
+        Accepted::at(Listener::of(listener_state.clone()), stream, peer)
+    }
+
+    fn at(listener: Arc<Listener>, stream: TcpStream, peer: SocketAddr) -> io::Result<Option<Accepted>> {
+        let Some(permit) = listener.state.enter() else { return Ok(None) };
         let stream = AcceptedStream::Tcp(stream.into_std()?);
-        Ok(Some(Accepted { permit, peer: Some(peer), since: Instant::now(), stream, added: None }))
+        Ok(Some(Accepted { permit, peer: Some(peer), since: Instant::now(), stream, listener }))
     }
 
     /// Any other byte stream.
@@ -252,7 +274,7 @@ impl Accepted {
         permit.connections.fetch_add(1, Ordering::Relaxed);
         permit.capacity.enter();
         let stream = AcceptedStream::Other(Stream::other(stream));
-        Accepted { permit, peer: None, since: Instant::now(), stream, added: None }
+        Accepted { listener: Listener::of(permit.share()), permit, peer: None, since: Instant::now(), stream }
     }
 
     /// Registers the stream with this thread's runtime. [`PendingConnection::shake_hands`] comes next, unless MQTT can
@@ -360,35 +382,20 @@ pub fn bind(address: SocketAddr) -> io::Result<TcpListener> {
 }
 
 /// Accepts connections until all workers have ended. A failed accept does not stop it.
-pub async fn run(listener: TcpListener, listener_state: Arc<ListenerState>, workers: Vec<mpsc::Sender<Accepted>>) {
-    run_counting(listener, listener_state, workers, Arc::default()).await;
-}
-
-/// Like [`run`]; `client_log` counts the connections that are closed at a limit.
-#[doc(hidden)]
-pub async fn run_counting(
-    listener: TcpListener,
-    listener_state: Arc<ListenerState>,
+/// `client_log` counts the connections that are closed at a limit.
+pub async fn run(
+    socket: TcpListener,
+    listener: Arc<Listener>,
     workers: Vec<mpsc::Sender<Accepted>>,
     client_log: Arc<ClientLog>,
 ) {
-    run_with(listener, listener_state, Arc::default(), workers, client_log).await;
-}
-
-/// Like [`run_counting`], with the added settings of the listener.
-pub async fn run_with(
-    listener: TcpListener,
-    listener_state: Arc<ListenerState>,
-    added: Arc<AddedState>,
-    workers: Vec<mpsc::Sender<Accepted>>,
-    client_log: Arc<ClientLog>,
-) {
+    let listener_state = &listener.state;
     let mut next = 0;
     let mut pace = Pace::new(listener_state.connections_per_second);
     let mut log_rate = LogRate::default();
     loop {
         pace.wait().await;
-        let (stream, peer) = match listener.accept().await {
+        let (stream, peer) = match socket.accept().await {
             Ok(accepted) => accepted,
             Err(error) => {
                 // Either the client has gone already, or no descriptors are left: wait a moment.
@@ -400,9 +407,9 @@ pub async fn run_with(
             }
         };
         // The broker batches packets itself, so the system must not delay them.
-        let accepted = stream.set_nodelay(true).and_then(|()| Accepted::tcp(stream, peer, &listener_state));
+        let accepted = stream.set_nodelay(true).and_then(|()| Accepted::at(listener.clone(), stream, peer));
         let accepted = match accepted {
-            Ok(Some(accepted)) => Accepted { added: Some(added.clone()), ..accepted },
+            Ok(Some(accepted)) => accepted,
             Ok(None) => {
                 let why = "there are as many connections as the listener, or the descriptors of this process, allow";
                 client_log.count_stranger(&listener_state.url, Some(peer.into()), Cause::Limit, why.to_owned());

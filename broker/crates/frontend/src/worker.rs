@@ -30,7 +30,6 @@ mod presence;
 mod publish;
 mod readers;
 mod rebalance;
-mod settings;
 mod slow_handshakes;
 mod subscribe;
 mod tcp_keepalive;
@@ -50,7 +49,7 @@ use mqtt_runtime::event_loop;
 use mqtt_runtime::memory::MemoryUse;
 use mqtt_runtime::spans::Spans;
 use mqtt_shard::bus::{ToCluster, ToWorker};
-use tokio::sync::{mpsc, watch};
+use tokio::sync::mpsc;
 use tokio::task::coop::unconstrained;
 use tokio::task::{AbortHandle, spawn_local};
 use tokio::time::MissedTickBehavior;
@@ -66,7 +65,6 @@ pub use self::observe::topics::questions::{SeenLevel, SeenTopic, TopicOrder, Top
 use self::peers::Peers;
 #[doc(hidden)]
 pub use self::rebalance::{Candidate, CandidatesWanted, RebalanceRequest};
-pub use self::settings::WorkerSettings;
 use self::slow_handshakes::SlowHandshakes;
 use self::timeouts::ticks;
 use crate::client_log::ClientLog;
@@ -107,7 +105,6 @@ pub struct WorkerChannels {
     /// running.
     peers: Vec<mpsc::WeakUnboundedSender<Vec<ToWorker>>>,
     counters: Arc<PublishedCounters>,
-    settings: watch::Receiver<WorkerSettings>,
 }
 
 /// The other threads' ends of a worker's channels.
@@ -128,15 +125,6 @@ pub fn channels(
     workers: u16,
     to_cluster: &mpsc::UnboundedSender<Vec<ToCluster>>,
 ) -> Vec<(WorkerChannels, WorkerHandle)> {
-    channels_with(workers, to_cluster, &watch::channel(WorkerSettings::default()).1)
-}
-
-/// Like [`channels`], for workers that follow `settings`, and know a cluster `version` after 5.
-pub fn channels_with(
-    workers: u16,
-    to_cluster: &mpsc::UnboundedSender<Vec<ToCluster>>,
-    settings: &watch::Receiver<WorkerSettings>,
-) -> Vec<(WorkerChannels, WorkerHandle)> {
     let (senders, receivers): (Vec<_>, Vec<_>) = (0..workers).map(|_| mpsc::unbounded_channel()).unzip();
     let peers: Vec<_> = senders.iter().map(mpsc::UnboundedSender::downgrade).collect();
     let ends = senders.into_iter().zip(receivers);
@@ -151,7 +139,6 @@ pub fn channels_with(
             admin_requests,
             peers: peers.clone(),
             counters: counters.clone(),
-            settings: settings.clone(),
         };
         let handle = WorkerHandle {
             commands: commands_sender,
@@ -172,10 +159,9 @@ pub fn spawn(config: WorkerConfig, channels: WorkerChannels) -> io::Result<()> {
 /// Runs a worker until all its handles are dropped. Must be called where [`spawn_local`] works. Dropping the future closes
 /// every connection.
 pub async fn run(config: WorkerConfig, channels: WorkerChannels) {
-    let WorkerChannels { to_cluster, mut commands, mut accepted, mut admin_requests, peers, counters, settings } =
-        channels;
+    let WorkerChannels { to_cluster, mut commands, mut accepted, mut admin_requests, peers, counters } = channels;
     let cluster = ClusterLink::new(config.index, to_cluster);
-    let core = RefCell::new(Core::new(config, cluster, Peers::new(peers), counters, settings));
+    let core = RefCell::new(Core::new(config, cluster, Peers::new(peers), counters));
     let worker =
         Rc::new(Worker { core, handshakes: StepScheduler::default(), slow_handshakes: SlowHandshakes::default() });
     let mut tasks = Tasks { worker: worker.clone(), handles: Vec::new() };

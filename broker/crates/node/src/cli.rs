@@ -15,13 +15,12 @@ pub use mqtt_ctl::flags::{
 #[doc(hidden)]
 pub use mqtt_ctl::flags::{EmqxUsers, ImportTarget, MosquittoConf, PresenceArguments, RebalanceArguments};
 use mqtt_ctl::{LocalBroker, host_and_port};
-use mqtt_runtime::credential_variables::{self, ADMIN_TOKEN};
 pub use passwd::{passwd, passwd_with};
 
-use crate::config::Config;
 pub use crate::config::flags::{
     CertificatesArguments, Cli, Command, LocalArguments, PasswdArguments, PasswdOptions, Run,
 };
+use crate::config::{Config, Credentials};
 
 /// Asks the question and prints the answer.
 ///
@@ -46,7 +45,8 @@ fn local_broker(config: Option<&Path>) -> Result<LocalBroker> {
     let Config { admin, listeners, .. } = Config::load(&Run { admin: listen, ..run })?;
     Ok(LocalBroker {
         admin: admin.as_ref().map(|admin| admin.listen),
-        token_file: admin.and_then(|admin| admin.token_file).or_else(|| credential_variables::path(ADMIN_TOKEN)),
+        token_file: admin.and_then(|admin| admin.token_file),
+        token: Credentials::of_process().admin_token()?,
         listeners: listeners.into_iter().map(|listener| listener.url).collect(),
     })
 }

@@ -5,9 +5,9 @@
 //! value and the remedy. Deliberately absent: whether a named host, certificate or directory exists; that shows when it
 //! is used.
 
-mod additions;
 mod credentials;
 mod devices;
+mod earlier_names;
 mod error;
 pub mod file;
 pub(crate) mod flags;
@@ -16,6 +16,8 @@ mod login;
 mod otel_variables;
 mod place;
 mod presence;
+mod proxies;
+pub(crate) mod source;
 mod storage;
 mod telemetry;
 mod warnings;
@@ -25,13 +27,15 @@ use std::path::{Path, PathBuf};
 #[doc(hidden)]
 pub use devices::Devices;
 pub use error::ConfigError;
-use mqtt_auth::{AclMode, ClientIdRule, IssuerSettings, LoginServerSettings};
+use mqtt_auth::limits::ConsumerStall;
+use mqtt_auth::{AclMode, ClientIdRule, IssuerSettings, LoginServerSettings, Policy};
+use mqtt_cluster::node::api::DropFloor;
 pub use mqtt_frontend::listener::settings::{
     CertificateFiles, ClientCertificates, Listen, ListenTls, Network, TlsVersion, UserFrom,
 };
 use mqtt_model::cluster_version::ClusterVersion;
 use mqtt_model::shared_subscription::Strategy;
-use mqtt_runtime::credential_variables::ADMIN_TOKEN;
+use mqtt_runtime::credential_variables::{ADMIN_TOKEN, Secret};
 use mqtt_runtime::{spans, yaml_limits};
 use mqtt_shard::QueuePolicy;
 use mqtt_shard::space::quota::Quotas;
@@ -39,8 +43,10 @@ use mqtt_storage::Place;
 use rustls_pki_types::ServerName;
 pub use storage::StorageSize;
 
-pub(crate) use self::additions::{AddedConfig, TrustedProxies};
+pub use self::credentials::{Credentials, User};
+pub use self::earlier_names::EarlierNames;
 use self::otel_variables::Variables;
+pub use self::source::{Source, Stamp};
 use crate::config::flags::Run;
 use crate::limits::{self, ANY_PEER_NAME, ClientLimits};
 use crate::log_format::LogFormat;
@@ -62,6 +68,8 @@ const SHARDS_MAX: u16 = 256;
 const WORKERS_MAX: u16 = 256;
 /// A terabyte.
 const QUEUE_MEMORY_BYTES_MAX: u64 = 1 << 40;
+/// The name of a node whose host has none.
+const NODE_NAME_DEFAULT: &str = "mqtt-broker";
 /// Greatest length of a DNS name.
 const NODE_NAME_BYTES_MAX: usize = 253;
 /// As in Mosquitto.
@@ -76,6 +84,10 @@ const LISTEN_DEFAULT: &str = "mqtt://127.0.0.1:1883";
 /// The validated configuration of a node.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Config {
+    /// The file that was read; `None`: there is none.
+    pub source: Option<Source>,
+    /// The keys that the file has under their earlier names.
+    pub earlier_names: EarlierNames,
     /// Unique within the cluster.
     pub node_name: String,
     /// Where it runs; empty: nobody knows.
@@ -94,6 +106,12 @@ pub struct Config {
     pub awaits_restore: bool,
     /// The listeners for clients, at least one.
     pub listeners: Vec<Listen>,
+    /// The trusted proxies of the listeners that have no list of their own.
+    pub trusted_proxies: Vec<Network>,
+    /// The certificate of the flags serves no listener, so clients get plaintext where TLS was meant.
+    pub has_unused_certificate: bool,
+    /// The user of the environment variables, in place of a password file.
+    pub user: Option<User>,
     /// The password file.
     pub password_file: Option<PathBuf>,
     /// The access control list.
@@ -138,6 +156,10 @@ pub struct Config {
     pub shards: u16,
     /// Limits of the session queues, if this node founds the cluster.
     pub queues: QueuePolicy,
+    /// When a consumer counts as stalled.
+    pub consumer_stall: ConsumerStall,
+    /// The part of a store or a quota below which no queue loses a message.
+    pub drop_floor: DropFloor,
     /// Limits on what teams store.
     #[doc(hidden)]
     pub quotas: Quotas,
@@ -175,6 +197,8 @@ pub struct Admin {
     pub probe_listen: Option<std::net::SocketAddr>,
     /// File with the token for all requests to `/api`.
     pub token_file: Option<PathBuf>,
+    /// The token of the environment variable, which is valid beside that of `token_file`.
+    pub token: Option<Secret>,
     /// File with the token for requests that only read.
     pub read_token_file: Option<PathBuf>,
     /// `/metrics` needs no token.
@@ -183,8 +207,23 @@ pub struct Admin {
     pub allow_anonymous: bool,
 }
 
+impl Admin {
+    /// A server at this address, with the defaults of all other settings.
+    pub fn at(listen: std::net::SocketAddr) -> Admin {
+        Admin {
+            listen,
+            probe_listen: None,
+            token_file: None,
+            token: None,
+            read_token_file: None,
+            open_metrics: true,
+            allow_anonymous: false,
+        }
+    }
+}
+
 /// The connections between this node and the others.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Peers {
     /// The address on which this node listens for peers.
     pub listen: String,
@@ -236,21 +275,24 @@ impl Peers {
     }
 }
 
+impl Default for Config {
+    /// The configuration without file, flags and variables.
+    fn default() -> Config {
+        let run = Run { node_name: Some(NODE_NAME_DEFAULT.to_owned()), ..Run::default() };
+        Config::new(file::File::default(), &run, &Credentials::default(), &Variables::default())
+            .expect("the defaults are valid")
+    }
+}
+
 impl Config {
     /// Loads the configuration from the command line, the environment (both in `run`) and the file.
     ///
     /// # Errors
     /// The first error, with its place and remedy.
     pub fn load(run: &Run) -> Result<Config, ConfigError> {
-        Ok(Config::load_with_added(run)?.0)
-    }
-
-    /// Like [`Config::load`], with the settings for which this type has no room.
-    pub(crate) fn load_with_added(run: &Run) -> Result<(Config, AddedConfig), ConfigError> {
-        let Some(path) = &run.config else {
-            return Ok((Config::new(file::File::default(), run)?, AddedConfig::default()));
-        };
-        Config::read(path, &additions::read_text(path)?, run)
+        let Some(path) = &run.config else { return Config::validate(file::File::default(), run) };
+        let (source, text) = Source::read(path)?;
+        Ok(Config { source: Some(source), ..Config::read(path, &text, run)? })
     }
 
     /// Loads the configuration as if the file had this text.
@@ -258,28 +300,69 @@ impl Config {
     /// # Errors
     /// Like [`Config::load`].
     pub fn check(run: &Run, text: &str) -> Result<Config, ConfigError> {
-        Ok(Config::read(run.config.as_deref().unwrap_or(Path::new("configuration")), text, run)?.0)
+        Config::read(run.config.as_deref().unwrap_or(Path::new("configuration")), text, run)
     }
 
-    fn read(path: &Path, text: &str, run: &Run) -> Result<(Config, AddedConfig), ConfigError> {
-        let config = Config::new(parse(path, text)?, run);
-        let config = config.map_err(|error| error.at(path, without_byte_order_mark(text)))?;
-        Ok((config, AddedConfig::read(path, text)?))
+    /// Whether the broker has passwords of its own.
+    pub(crate) fn has_passwords(&self) -> bool {
+        self.password_file.is_some() || self.user.is_some()
     }
 
-    fn new(file: file::File, run: &Run) -> Result<Config, ConfigError> {
+    /// The settings of the workers, without the users and rules that other files have.
+    pub(crate) fn policy(&self) -> Policy {
+        Policy {
+            passwords: None,
+            issuers: [].into(),
+            server: None,
+            acl: None,
+            limits: self.limits.clone(),
+            consumer_stall: self.consumer_stall,
+            edge_packet_bytes_max: self.edge_packet_bytes_max,
+            strategy: self.shared_subscriptions,
+            client_id: self.client_id.clone(),
+            allow_control_characters: self.allow_control_characters,
+            allow_revoked_publishers: self.allow_revoked_publishers,
+            copy_per_subscription_identifier: self.copy_per_subscription_identifier,
+            presence: self.presence.clone(),
+        }
+    }
+
+    fn read(path: &Path, text: &str, run: &Run) -> Result<Config, ConfigError> {
+        Config::validate(parse(path, text)?, run).map_err(|error| error.at(path, without_byte_order_mark(text)))
+    }
+
+    fn validate(mut file: file::File, run: &Run) -> Result<Config, ConfigError> {
+        let earlier_names = EarlierNames::resolve(&mut file)?;
+        match Config::new(file, run, &Credentials::of_process(), &Variables::of_process()) {
+            Ok(config) => Ok(Config { earlier_names, ..config }),
+            Err(error) => Err(earlier_names.rename(error)),
+        }
+    }
+
+    fn new(file: file::File, run: &Run, credentials: &Credentials, otel: &Variables) -> Result<Config, ConfigError> {
+        let queues = file.queues.unwrap_or_default();
         let node = file.node.unwrap_or_default();
         let replication = file.replication.unwrap_or_default();
         let limits = file.limits.unwrap_or_default();
         let auth = file.auth.unwrap_or_default();
-        let password_file = credentials::password_file(run.password_file.clone().or(auth.password_file))?;
+        let password_file = run.password_file.clone().or(auth.password_file);
+        let user = credentials.user(password_file.as_deref())?;
+        let has_passwords = password_file.is_some() || user.is_some();
         let jwt = login::issuers(auth.jwt.unwrap_or_default())?;
-        let login_server = auth.http.map(login::server).transpose()?;
-        let has_users = password_file.is_some() || !jwt.is_empty() || login_server.is_some();
-        let listeners = listeners(run, file.listeners, has_users)?;
+        let login_server =
+            auth.http.map(|http| login::server(http, auth.ignored_rule_fields.unwrap_or_default())).transpose()?;
+        let has_users = has_passwords || !jwt.is_empty() || login_server.is_some();
+        let trusted_proxies = proxies::networks("trusted_proxies", &file.trusted_proxies.unwrap_or_default())?;
+        let urls =
+            if run.listen.is_empty() && file.listeners.is_none() { run.default_listen.as_slice() } else { &run.listen };
+        let listeners =
+            listeners(run, urls, file.listeners, listen::Shared { has_users, trusted_proxies: &trusted_proxies })?;
+        let uses_certificate = !urls.is_empty() && listeners.iter().any(|listen| listen.tls.is_some());
         let authenticates = has_users || listeners.iter().any(Listen::has_certified_users);
         let node_name = node_name(run.node_name.as_deref(), node.name)?;
         let config = Config {
+            source: None,
+            earlier_names: EarlierNames::default(),
             zone: zone(run.zone.as_deref(), node.zone)?,
             workers: workers(run.workers, node.workers)?,
             queue_memory_bytes: queue_memory_bytes(node.queue_memory_bytes)?,
@@ -290,7 +373,10 @@ impl Config {
             awaits_restore: file.awaits_restore.unwrap_or(false),
             node_name,
             listeners,
-            devices: auth.devices.map(|typed| Devices::new(typed, password_file.is_some())).transpose()?,
+            trusted_proxies,
+            has_unused_certificate: (run.tls_cert.is_some() || run.tls_key.is_some()) && !uses_certificate,
+            user,
+            devices: auth.devices.map(|typed| Devices::new(typed, has_passwords)).transpose()?,
             password_file,
             client_id: client_id_rule(auth.client_id, authenticates)?,
             jwt,
@@ -313,8 +399,8 @@ impl Config {
                 file.probe_interval_seconds,
                 PROBE_INTERVAL_SECONDS_DEFAULT,
             )?,
-            telemetry: telemetry::spans(file.telemetry.unwrap_or_default(), &Variables::of_process())?,
-            admin: admin(run, file.admin)?,
+            telemetry: telemetry::spans(file.telemetry.unwrap_or_default(), otel)?,
+            admin: admin(run, file.admin, credentials)?,
             replication_factor: match replication.factor {
                 None => None,
                 Some(factor @ (1 | 3 | 5)) => Some(factor as u8),
@@ -327,7 +413,9 @@ impl Config {
                 None => SHARDS_DEFAULT,
                 Some(shards) => within("replication.shards", shards, SHARDS_MAX)?,
             },
-            queues: queues(file.queues.unwrap_or_default())?,
+            consumer_stall: queues.consumer_stall_seconds.map(|seconds| ConsumerStall { seconds }).unwrap_or_default(),
+            drop_floor: queues.drop_floor_percent.map(drop_floor).transpose()?.unwrap_or_default(),
+            queues: queue_policy(queues)?,
             quotas: Quotas::new(file.quotas.unwrap_or_default())
                 .map_err(|error| ConfigError::value(&error.key, &error.value, &error.remedy))?,
             repair_after_seconds: match replication.repair_after_seconds {
@@ -398,8 +486,21 @@ fn without_byte_order_mark(text: &str) -> &str {
     text.strip_prefix('\u{feff}').unwrap_or(text)
 }
 
-fn queues(file: file::Queues) -> Result<QueuePolicy, ConfigError> {
-    let file::Queues { overflow, messages_max, bytes_max, classes, per_shard } = file;
+fn drop_floor(percent: f64) -> Result<DropFloor, ConfigError> {
+    let remedy = format!("choose from 0 to {}", DropFloor::PERCENT_MAX);
+    DropFloor::from_percent(percent).ok_or_else(|| ConfigError::value("queues.drop_floor_percent", percent, &remedy))
+}
+
+fn queue_policy(file: file::Queues) -> Result<QueuePolicy, ConfigError> {
+    let file::Queues {
+        overflow,
+        messages_max,
+        bytes_max,
+        classes,
+        per_shard,
+        consumer_stall_seconds: _,
+        drop_floor_percent: _,
+    } = file;
     let default = QueuePolicy::unlimited();
     let policy = QueuePolicy {
         overflow: overflow.unwrap_or_default(),
@@ -499,8 +600,14 @@ fn queue_memory_bytes(file: Option<u64>) -> Result<usize, ConfigError> {
     }
 }
 
-fn listeners(run: &Run, file: Option<Vec<file::Listener>>, users: bool) -> Result<Vec<Listen>, ConfigError> {
-    if !run.listen.is_empty() {
+/// The listeners at the `urls` of flags, or else those of the file.
+fn listeners(
+    run: &Run,
+    urls: &[String],
+    file: Option<Vec<file::Listener>>,
+    shared: listen::Shared<'_>,
+) -> Result<Vec<Listen>, ConfigError> {
+    if !urls.is_empty() {
         let tls = match (&run.tls_cert, &run.tls_key) {
             (Some(cert_file), Some(key_file)) => Some(CertificateFiles {
                 cert_file: cert_file.clone(),
@@ -510,10 +617,10 @@ fn listeners(run: &Run, file: Option<Vec<file::Listener>>, users: bool) -> Resul
             (None, None) => None,
             _ => return Err(ConfigError::value("--tls-cert", "and --tls-key", "give both, or neither")),
         };
-        return run.listen.iter().map(|url| listen::from_flag(url, tls.clone(), run.allow_anonymous, users)).collect();
+        return urls.iter().map(|url| listen::from_flag(url, tls.clone(), run.allow_anonymous, shared)).collect();
     }
     match file {
-        None => Ok(vec![listen::from_flag(LISTEN_DEFAULT, None, run.allow_anonymous, users)?]),
+        None => Ok(vec![listen::from_flag(LISTEN_DEFAULT, None, run.allow_anonymous, shared)?]),
         Some(asked) if asked.is_empty() => {
             Err(ConfigError::value("listeners", "[]", "give at least one, or leave the key out"))
         }
@@ -521,14 +628,14 @@ fn listeners(run: &Run, file: Option<Vec<file::Listener>>, users: bool) -> Resul
             let each = asked.into_iter().enumerate();
             let each = each.map(|(index, mut one)| {
                 one.allow_anonymous = one.allow_anonymous.or(run.allow_anonymous.then_some(true));
-                listen::from_file(&format!("listeners[{index}]"), one, users)
+                listen::from_file(&format!("listeners[{index}]"), one, shared)
             });
             distinct(each.collect::<Result<_, _>>()?)
         }
     }
 }
 
-fn admin(run: &Run, file: Option<file::Admin>) -> Result<Option<Admin>, ConfigError> {
+fn admin(run: &Run, file: Option<file::Admin>, credentials: &Credentials) -> Result<Option<Admin>, ConfigError> {
     let flag = run.admin.as_deref();
     let key = if flag.is_some() { "--admin" } else { "admin.listen" };
     let Some(listen) = flag.or(file.as_ref().map(|file| file.listen.as_str())) else { return Ok(None) };
@@ -536,9 +643,10 @@ fn admin(run: &Run, file: Option<file::Admin>) -> Result<Option<Admin>, ConfigEr
     let probe_listen = file.as_ref().and_then(|file| file.probe_listen.as_deref());
     let allow_anonymous =
         run.admin_allow_anonymous || file.as_ref().is_some_and(|file| file.allow_anonymous == Some(true));
-    let token_file = credentials::token_file(file.as_ref().and_then(|file| file.token_file.clone()))?;
+    let token_file = file.as_ref().and_then(|file| file.token_file.clone());
+    let token = credentials.admin_token()?;
     let read_token_file = file.as_ref().and_then(|file| file.read_token_file.clone());
-    if allow_anonymous && (token_file.is_some() || read_token_file.is_some()) {
+    if allow_anonymous && (token.is_some() || token_file.is_some() || read_token_file.is_some()) {
         let key = if run.admin_allow_anonymous { "--admin-allow-anonymous" } else { "admin.allow_anonymous" };
         let remedy =
             format!("it contradicts admin.token_file and admin.read_token_file, and {ADMIN_TOKEN}; remove it, or them");
@@ -551,6 +659,7 @@ fn admin(run: &Run, file: Option<file::Admin>) -> Result<Option<Admin>, ConfigEr
         open_metrics: file.as_ref().and_then(|file| file.open_metrics).unwrap_or(true),
         read_token_file,
         token_file,
+        token,
     }))
 }
 
@@ -661,7 +770,7 @@ fn strategy(file: Option<String>) -> Result<Strategy, ConfigError> {
 }
 
 fn host_name() -> String {
-    Some(mqtt_platform::host_name()).filter(|name| !name.is_empty()).unwrap_or_else(|| "mqtt-broker".to_owned())
+    Some(mqtt_platform::host_name()).filter(|name| !name.is_empty()).unwrap_or_else(|| NODE_NAME_DEFAULT.to_owned())
 }
 
 #[cfg(test)]

@@ -14,7 +14,7 @@ use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::Duration;
 
 use anyhow::{Context as _, Result};
-use mqtt_admin::{AdminState, Monitor, Probe, Tokens};
+use mqtt_admin::{AdminState, Monitor, Probe};
 use mqtt_auth::{AuthHandle, PasswordChecker, Policy, login_server};
 use mqtt_cluster::control::state::{RUN_BITS, process};
 use mqtt_cluster::links::net::alone::AloneNet;
@@ -24,7 +24,7 @@ use mqtt_cluster::node::api::{
     TakeOver,
 };
 use mqtt_frontend::client_log::ClientLog;
-use mqtt_frontend::listener::{self, AddedState, ClientCapacity, ListenerState};
+use mqtt_frontend::listener::{self, ClientCapacity, Listener, ListenerState};
 use mqtt_frontend::worker::{self, WorkerConfig, WorkerHandle};
 use mqtt_model::cluster_version::ClusterVersion;
 use mqtt_model::identity::{self, Incarnation, NodeId, NodeIncarnation};
@@ -45,9 +45,9 @@ use tokio::time::{Instant, sleep, timeout};
 pub use zone_file::with_zone_from_file;
 
 use crate::config::flags::Run;
-use crate::config::{AddedConfig, Config, Listen, Peers, StorageSize};
+use crate::config::{Config, Listen, Peers, StorageSize};
 use crate::limits;
-use crate::reload::{AddedInForce, AdminTokens, ReloadRequest, Reloader, SetLogFilter};
+use crate::reload::{AdminTokens, ReloadRequest, Reloader, SetLogFilter};
 
 /// A running node.
 pub struct Node {
@@ -69,7 +69,6 @@ pub struct Node {
 /// If a file, directory or address cannot be used; the error names it.
 #[expect(clippy::disallowed_methods, reason = "what is random in a process begins here")]
 pub async fn start(config: Config, run: Run, set_log_filter: Option<SetLogFilter>) -> Result<Node> {
-    let added = AddedInForce::new(AddedConfig::at_start(&run));
     let store = open_store(&config).await?;
     let origin = started(&store);
     identity::seed_hashes(rand::random::<u64>());
@@ -88,8 +87,7 @@ pub async fn start(config: Config, run: Run, set_log_filter: Option<SetLogFilter
     };
     let (policy, auth) = start_auth(&config)?;
     let (to_cluster, from_workers) = mpsc::unbounded_channel();
-    let workers: Vec<(worker::WorkerChannels, WorkerHandle)> =
-        worker::channels_with(config.workers, &to_cluster, &added.workers.subscribe());
+    let workers: Vec<(worker::WorkerChannels, WorkerHandle)> = worker::channels(config.workers, &to_cluster);
     drop(to_cluster);
     let handles: Vec<WorkerHandle> = workers.iter().map(|(_, handle)| handle.clone()).collect();
     let client_log = Arc::new(ClientLog::default());
@@ -118,6 +116,7 @@ pub async fn start(config: Config, run: Run, set_log_filter: Option<SetLogFilter
     });
     let (cluster_channels, cluster) = api::channels();
     let quotas = watch::Sender::new(config.quotas.clone());
+    let drop_floor = watch::Sender::new(config.drop_floor);
     let span_counts = Arc::<SpanCounts>::default();
     let (spans, sending) = match &config.telemetry {
         None => (None, None),
@@ -150,17 +149,16 @@ pub async fn start(config: Config, run: Run, set_log_filter: Option<SetLogFilter
         spans,
         policy: policy.subscribe(),
         quotas: quotas.subscribe(),
-        drop_floor: added.drop_floor.subscribe(),
+        drop_floor: drop_floor.subscribe(),
     };
     let ended = spawn_cluster(&config, store, shared, clock.clone(), from_workers, commands, cluster_channels)?;
     let restore_failed = restore::spawn(&config, &cluster).context("cannot start the thread that restores")?;
 
-    let listener_states: Vec<Arc<ListenerState>> = listeners.iter().map(|(_, state)| state.clone()).collect();
-    for (index, (sockets, state)) in listeners.into_iter().enumerate() {
-        let trusted_proxies = added.trusted_proxies.of(index, &config.listeners[index]);
-        let states = (state, Arc::new(AddedState { trusted_proxies, ..AddedState::default() }));
+    let listener_states: Vec<Arc<ListenerState>> =
+        listeners.iter().map(|(_, listener)| listener.state.clone()).collect();
+    for (sockets, listener) in listeners {
         for socket in sockets {
-            accept_clients(socket, states.clone(), &handles, &cluster, &auth, client_log.clone());
+            accept_clients(socket, listener.clone(), &handles, &cluster, &auth, client_log.clone());
         }
     }
     if let Some(seconds) = config.sys_interval_seconds {
@@ -188,11 +186,12 @@ pub async fn start(config: Config, run: Run, set_log_filter: Option<SetLogFilter
         tokens: tokens.clone(),
         set_log_filter,
     };
-    let (settings, quotas_in_force) = (added.workers.subscribe(), quotas.subscribe());
+    let quotas_in_force = quotas.subscribe();
     let (told, absence) = (monitor.clone(), absence_seconds_max.clone());
-    tokio::spawn(reloader.run_telling(requests, Some(added), move |report, config| {
+    tokio::spawn(reloader.run(requests, move |report, Reloader { config, .. }| {
         told.reloaded(report);
         quotas.send_replace(config.quotas.clone());
+        drop_floor.send_replace(config.drop_floor);
         absence.store(config.absence_seconds_max, Ordering::Relaxed);
     }));
     let probe = Arc::new(Probe::default());
@@ -202,7 +201,6 @@ pub async fn start(config: Config, run: Run, set_log_filter: Option<SetLogFilter
     let state = AdminState {
         probe,
         absence_seconds_max,
-        settings,
         quotas: quotas_in_force,
         monitor,
         clock,
@@ -214,7 +212,7 @@ pub async fn start(config: Config, run: Run, set_log_filter: Option<SetLogFilter
         spans: span_counts,
         peer_files,
         listener_states,
-        tokens: Box::new(move || Tokens { write: tokens.write.load_full(), read: tokens.read.load_full() }),
+        tokens: Box::new(move || tokens.in_force()),
         auth: auth.clone(),
         open_metrics,
         allow_anonymous,
@@ -228,25 +226,24 @@ pub async fn start(config: Config, run: Run, set_log_filter: Option<SetLogFilter
     Ok(Node { cluster, ended, restore_failed, _reload: reload, sending })
 }
 
-/// The sockets of each listener, and its state.
-fn bind_listeners(config: &Config) -> Result<Vec<(Vec<TcpListener>, Arc<ListenerState>)>> {
+/// Each listener with its sockets.
+fn bind_listeners(config: &Config) -> Result<Vec<(Vec<TcpListener>, Arc<Listener>)>> {
     let mut listeners = Vec::new();
     let capacity = ClientCapacity::of_process();
     for listen in &config.listeners {
-        let listener_state =
-            ListenerState::new(listen, &capacity).with_context(|| format!("listener {}", listen.url))?;
+        let listener = Listener::new(listen, &capacity).with_context(|| format!("listener {}", listen.url))?;
         let bound = listener::bind_all(&listen.addresses).with_context(|| format!("listener {}", listen.url))?;
         for bound in &bound {
             tracing::info!(url = listen.url, address = %bound.local_addr()?, "listening for clients");
         }
-        listeners.push((bound, Arc::new(listener_state)));
+        listeners.push((bound, listener));
     }
     Ok(listeners)
 }
 
 fn accept_clients(
     socket: TcpListener,
-    (state, added): (Arc<ListenerState>, Arc<AddedState>),
+    listener: Arc<Listener>,
     workers: &[WorkerHandle],
     cluster: &ClusterHandle,
     auth: &AuthHandle,
@@ -263,7 +260,7 @@ fn accept_clients(
         // Clients that connect during the start wait in the backlog instead of being refused, but not forever: a
         // node without a majority must refuse them (K3).
         let _ = timeout(limits::START_TIMEOUT, started).await;
-        listener::run_with(socket, state, added, accepted, client_log).await;
+        listener::run(socket, listener, accepted, client_log).await;
     });
 }
 
@@ -401,7 +398,7 @@ fn spawn_cluster(
 /// The first file that cannot be read or is invalid, with its key and name.
 pub fn check_files(config: &Config) -> Result<()> {
     for listen in &config.listeners {
-        ListenerState::new(listen, &Arc::default()).with_context(|| format!("listener {}", listen.url))?;
+        Listener::new(listen, &Arc::default()).with_context(|| format!("listener {}", listen.url))?;
     }
     policy(config)?;
     config.admin.as_ref().map(AdminTokens::read).transpose()?;
@@ -417,14 +414,7 @@ fn policy(config: &Config) -> Result<Policy> {
         issuers: crate::reload::issuers(&config.jwt).context("auth.jwt")?,
         server: config.login_server.clone().map(login_server::connect).transpose().context("auth.http")?,
         acl: crate::reload::acl_in_force(config, acl),
-        limits: config.limits.clone(),
-        edge_packet_bytes_max: config.edge_packet_bytes_max,
-        strategy: config.shared_subscriptions,
-        client_id: config.client_id.clone(),
-        allow_control_characters: config.allow_control_characters,
-        allow_revoked_publishers: config.allow_revoked_publishers,
-        copy_per_subscription_identifier: config.copy_per_subscription_identifier,
-        presence: config.presence.clone(),
+        ..config.policy()
     })
 }
 

@@ -9,14 +9,14 @@ use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
 /// How long a pipe or a device may take to reach its end.
-const STREAM_TIMEOUT: Duration = Duration::from_secs(5);
+pub(crate) const STREAM_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Reads a whole file. Like those of the system, the errors leave it to the caller to name the file.
 ///
 /// # Errors
 /// If it cannot be read, has more than `bytes_max` bytes ([`ErrorKind::FileTooLarge`]), or does not end ([`ErrorKind::TimedOut`]).
 pub fn read(path: &Path, bytes_max: u64) -> io::Result<Vec<u8>> {
-    read_within(path, bytes_max, STREAM_TIMEOUT)
+    read_within(&open(path)?, bytes_max, STREAM_TIMEOUT)
 }
 
 /// The same for a text in UTF-8, or in UTF-16 with a byte order mark, which PowerShell writes. The mark is removed.
@@ -24,7 +24,11 @@ pub fn read(path: &Path, bytes_max: u64) -> io::Result<Vec<u8>> {
 /// # Errors
 /// Like [`read`], and if the file has another encoding.
 pub fn read_to_string(path: &Path, bytes_max: u64) -> io::Result<String> {
-    let mut text = decode(read(path, bytes_max)?)
+    text(read(path, bytes_max)?)
+}
+
+pub(crate) fn text(bytes: Vec<u8>) -> io::Result<String> {
+    let mut text = decode(bytes)
         .map_err(|what| io::Error::new(ErrorKind::InvalidData, format!("{what}; save the file as UTF-8")))?;
     if text.starts_with('\u{feff}') {
         text.remove(0);
@@ -73,19 +77,22 @@ fn decode(bytes: Vec<u8>) -> Result<String, String> {
     text.ok().filter(|_| rest.is_empty()).ok_or_else(|| "the text is not valid UTF-16".to_owned())
 }
 
-#[expect(clippy::disallowed_methods, reason = "the kernel waits for the pipe, whatever the clock of a simulation says")]
-fn read_within(path: &Path, bytes_max: u64, timeout: Duration) -> io::Result<Vec<u8>> {
+pub(crate) fn open(path: &Path) -> io::Result<File> {
     // Without the flag, opening a FIFO waits for a writer.
-    let file = OpenOptions::new().read(true).custom_flags(libc::O_NONBLOCK).open(path)?;
+    OpenOptions::new().read(true).custom_flags(libc::O_NONBLOCK).open(path)
+}
+
+#[expect(clippy::disallowed_methods, reason = "the kernel waits for the pipe, whatever the clock of a simulation says")]
+pub(crate) fn read_within(file: &File, bytes_max: u64, timeout: Duration) -> io::Result<Vec<u8>> {
     let metadata = file.metadata()?;
     if metadata.is_file() && metadata.len() > bytes_max {
         return Err(too_large(&format!("has {} bytes, more than", metadata.len()), bytes_max));
     }
     let deadline = Instant::now() + timeout;
-    let (mut bytes, mut rest) = (Vec::new(), (&file).take(bytes_max.saturating_add(1)));
+    let (mut bytes, mut rest) = (Vec::new(), file.take(bytes_max.saturating_add(1)));
     loop {
         let left = deadline.saturating_duration_since(Instant::now());
-        if metadata.is_file() || is_readable(&file, left)? {
+        if metadata.is_file() || is_readable(file, left)? {
             match rest.read_to_end(&mut bytes) {
                 Ok(_) if rest.limit() == 0 => return Err(too_large("goes on beyond", bytes_max)),
                 Ok(_) => return Ok(bytes),
@@ -144,7 +151,7 @@ mod tests {
     fn a_pipe_is_read_only_if_it_ends_in_time() {
         let (reader, mut writer) = io::pipe().unwrap();
         let path = PathBuf::from(format!("/dev/fd/{}", reader.as_raw_fd()));
-        assert_eq!(read_within(&path, 9, SHORT).unwrap_err().kind(), ErrorKind::TimedOut);
+        assert_eq!(read_within(&open(&path).unwrap(), 9, SHORT).unwrap_err().kind(), ErrorKind::TimedOut);
         writer.write_all(b"12345").unwrap();
         drop(writer);
         assert_eq!(read(&path, 9).unwrap(), b"12345");
@@ -152,6 +159,10 @@ mod tests {
         let folder = tempfile::tempdir().unwrap();
         let fifo = folder.path().join("fifo");
         assert!(Command::new("mkfifo").arg(&fifo).status().unwrap().success());
-        assert_eq!(read_within(&fifo, 9, SHORT).unwrap_err().kind(), ErrorKind::TimedOut, "it has no writer");
+        assert_eq!(
+            read_within(&open(&fifo).unwrap(), 9, SHORT).unwrap_err().kind(),
+            ErrorKind::TimedOut,
+            "it has no writer"
+        );
     }
 }

@@ -17,6 +17,7 @@ pub mod peer_certificate;
 pub mod pem;
 pub mod progress;
 pub mod rate;
+pub mod settings_file;
 pub mod spans;
 pub mod steps;
 pub mod stop_signals;

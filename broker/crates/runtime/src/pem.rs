@@ -14,9 +14,9 @@ use rustls_pki_types::{CertificateDer, PrivateKeyDer};
 use x509_parser::prelude::{FromDer as _, X509Certificate, X509Version};
 
 use self::blocks::Block;
-use crate::bounded_file;
 use crate::limits::CERTIFICATE_FILE_BYTES_MAX;
 use crate::mutex::lock;
+use crate::settings_file;
 use crate::x509::der::{self, Element};
 use crate::x509::{Certificate, RSA_BITS_MIN, version_1};
 
@@ -128,7 +128,7 @@ fn pair(
 impl File<'_> {
     /// Reads and splits a file; the error names it.
     pub fn read(path: &Path) -> Result<File<'_>> {
-        let bytes = bounded_file::read(path, CERTIFICATE_FILE_BYTES_MAX).map_err(anyhow::Error::from);
+        let bytes = settings_file::read(path, CERTIFICATE_FILE_BYTES_MAX).map_err(anyhow::Error::from);
         let blocks = bytes.and_then(|bytes| blocks::parse(&bytes));
         Ok(File { path, blocks: blocks.with_context(|| format!("cannot read {}", path.display()))? })
     }

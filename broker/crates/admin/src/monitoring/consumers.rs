@@ -71,7 +71,7 @@ pub(super) fn subject(finding: &Finding) -> Subject {
 pub(super) async fn watch(shared: &Shared) {
     let (node, mut judge, mut told) = (&shared.node, Judge::default(), BTreeMap::new());
     loop {
-        let stall_timeout = node.settings.borrow().stall_timeout();
+        let stall_timeout = node.auth.clone().policy().consumer_stall.timeout();
         let interval = stall_timeout.map_or(CONSUMER_INTERVAL, |timeout| CONSUMER_INTERVAL.min(timeout / 4));
         sleep(interval).await;
         let Some(mut look) = look(shared, &judge).await else {

@@ -63,7 +63,13 @@ enum Action {
 }
 
 /// Interprets the response to a login under the user name `claimed`. `now` is the time since 1970.
-pub(super) fn read(status: StatusCode, body: Result<Bytes>, claimed: &str, now: Duration) -> Reply {
+pub(super) fn read(
+    status: StatusCode,
+    body: Result<Bytes>,
+    claimed: &str,
+    ignored_fields: &[String],
+    now: Duration,
+) -> Reply {
     let json = body.as_ref().ok().and_then(|body| serde_json::from_slice::<Value>(body).ok()).unwrap_or_default();
     match (status.as_u16(), json["result"].as_str()) {
         _ if json["allow"] == false => Reply::read(status, body, claimed),
@@ -71,15 +77,15 @@ pub(super) fn read(status: StatusCode, body: Result<Bytes>, claimed: &str, now: 
         (400..=599, _) => Reply::read(status, body, claimed),
         // EMQX would go on to its next authenticator. Here the server is the last one.
         (200, Some("ignore")) => Reply::Refused("the login server of auth.http answers `ignore`: nobody knows the client"),
-        (204, _) => accept(b"{}", claimed, now).unwrap_or_else(Reply::Invalid),
-        (200, Some("allow")) => body.and_then(|body| accept(&body, claimed, now)).unwrap_or_else(Reply::Invalid),
+        (204, _) => accept(b"{}", claimed, ignored_fields, now).unwrap_or_else(Reply::Invalid),
+        (200, Some("allow")) => body.and_then(|body| accept(&body, claimed, ignored_fields, now)).unwrap_or_else(Reply::Invalid),
         _ => Reply::Invalid(body.err().unwrap_or_else(|| {
             anyhow!("the answer ({status}) is not a decision; answer 204, or 200 with a `result` of allow, deny or ignore in JSON")
         })),
     }
 }
 
-fn accept(body: &[u8], claimed: &str, now: Duration) -> Result<Reply> {
+fn accept(body: &[u8], claimed: &str, ignored_fields: &[String], now: Duration) -> Result<Reply> {
     let Acceptance { is_superuser, acl, expire_at, .. } = serde_json::from_slice(body).context("the answer")?;
     if claimed.is_empty() {
         // All such clients would be one user, who could take over each other's sessions.
@@ -102,7 +108,7 @@ fn accept(body: &[u8], claimed: &str, now: Duration) -> Result<Reply> {
         rules.push(Effect::Allow, Access::Read, "$SYS/#", false);
     } else {
         for (number, rule) in (1..).zip(acl.iter().flatten()) {
-            rule.add_to(&mut rules).with_context(|| format!("rule {number} in `acl` of the answer"))?;
+            rule.add_to(&mut rules, ignored_fields).with_context(|| format!("rule {number} in `acl` of the answer"))?;
         }
     }
     let login =
@@ -119,16 +125,19 @@ fn is_true(value: &Value) -> bool {
 }
 
 impl AclRule {
-    fn add_to(&self, rules: &mut OrderedRules) -> Result<()> {
+    fn add_to(&self, rules: &mut OrderedRules, ignored_fields: &[String]) -> Result<()> {
         // A `deny` with such a condition applies always.
         ensure!(
             self.permission == Permission::Deny || !self.has_condition(),
             "rights do not depend on `qos` or `retain` here; remove them from the rule"
         );
-        let mut conditions =
-            self.others.iter().filter(|(name, value)| !value.is_null() && !ANNOTATIONS.contains(&name.as_str()));
+        let is_ignored = |name: &String| ANNOTATIONS.contains(&name.as_str()) || ignored_fields.contains(name);
+        let mut conditions = self.others.iter().filter(|(name, value)| !value.is_null() && !is_ignored(name));
         if let Some((name, _)) = conditions.next().filter(|_| self.permission == Permission::Allow) {
-            bail!("the broker does not evaluate {name:?}; have the server decide by it, and leave it out of the rule");
+            bail!(
+                "the broker does not evaluate {name:?}; have the server decide by it, and leave it out of the rule; \
+                 if it is no condition, list it in auth.ignored_rule_fields"
+            );
         }
         let topics = self.topic.as_ref().map(std::slice::from_ref).or(self.topics.as_deref());
         for topic in topics.context("it has no `topic`")? {
@@ -198,7 +207,7 @@ mod tests {
     const NOW: Duration = Duration::from_secs(1_800_000_000);
 
     fn reply(status: u16, body: &str, claimed: &str) -> Reply {
-        read(StatusCode::from_u16(status).unwrap(), Ok(Bytes::copy_from_slice(body.as_bytes())), claimed, NOW)
+        read(StatusCode::from_u16(status).unwrap(), Ok(Bytes::copy_from_slice(body.as_bytes())), claimed, &[], NOW)
     }
 
     /// For each topic or filter: `w` if `ann` may publish to it, and `r` or `p` if she may read all or a part of it.

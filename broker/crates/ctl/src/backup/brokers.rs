@@ -9,8 +9,8 @@ use mqtt_admin_api::Request;
 use mqtt_admin_api::backups::{cut_backup, read_backup_part, restore_backup_part};
 use mqtt_admin_api::node::get_node;
 use mqtt_model::encoding::encoded;
-use mqtt_runtime::bounded_file;
 use mqtt_runtime::limits::VALUE_FILE_BYTES_MAX;
+use mqtt_runtime::settings_file;
 use mqtt_shard::backup::{BackupAnswer, BackupRequest, CaptureRequest, Failure, RestoreAnswer, RestoreRequest};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
@@ -37,7 +37,7 @@ enum Choice {
 impl Brokers {
     pub(super) fn new(locator: &Locator) -> Result<Brokers> {
         if let Some(file) = &locator.access.token_file {
-            bounded_file::read_to_string(file, VALUE_FILE_BYTES_MAX).with_context(|| file.display().to_string())?;
+            settings_file::read_to_string(file, VALUE_FILE_BYTES_MAX).with_context(|| file.display().to_string())?;
         }
         Ok(Brokers { locator: locator.clone(), choice: Mutex::new(Choice::Open { failed: None }) })
     }

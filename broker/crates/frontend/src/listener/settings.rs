@@ -1,6 +1,7 @@
 //! The settings of a listener, checked by the configuration.
 
 use std::net::SocketAddr;
+use std::ops::Deref;
 use std::path::PathBuf;
 
 use mqtt_runtime::rate::SendRate;
@@ -8,7 +9,7 @@ pub use mqtt_shard::ban::Network;
 use serde::Deserialize;
 
 /// A listener for clients.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Listen {
     /// As written.
     pub url: String,
@@ -21,6 +22,8 @@ pub struct Listen {
     pub proxy_protocol: bool,
     /// The addresses whose PROXY headers are accepted; `None`: none.
     pub proxy_protocol_from: Option<Vec<Network>>,
+    /// The addresses whose `X-Forwarded-For` headers are accepted.
+    pub trusted_proxies: Vec<Network>,
     /// Web origins that may connect; `None`: all.
     pub origins: Option<Vec<String>>,
     /// Greatest number of connections.
@@ -39,6 +42,24 @@ impl Listen {
     /// Whether a client's certificate names its user.
     pub fn has_certified_users(&self) -> bool {
         self.tls.as_ref().is_some_and(|tls| tls.user_from != UserFrom::Nothing)
+    }
+}
+
+/// The settings of a listener in any form, also behind a pointer.
+pub trait ToListen {
+    /// A copy of the settings.
+    fn to_listen(&self) -> Listen;
+}
+
+impl ToListen for Listen {
+    fn to_listen(&self) -> Listen {
+        self.clone()
+    }
+}
+
+impl<P: Deref<Target: ToListen>> ToListen for P {
+    fn to_listen(&self) -> Listen {
+        (**self).to_listen()
     }
 }
 

@@ -26,8 +26,8 @@ use crate::transport::poll_after_others;
 const CONNECT: u8 = 0x10;
 
 /// Accepts a connection. Its handshakes before MQTT, if it needs any, run in a separate task.
-pub(crate) fn accept(worker: &Rc<Worker>, mut accepted: Accepted) {
-    let added = accepted.added.take();
+pub(crate) fn accept(worker: &Rc<Worker>, accepted: Accepted) {
+    let listener = accepted.listener.clone();
     let Ok(pending) = accepted.arrive() else { return };
     if pending.is_ready() {
         return begin(worker, pending);
@@ -38,7 +38,7 @@ pub(crate) fn accept(worker: &Rc<Worker>, mut accepted: Accepted) {
         spawn_local(handshake_task::run(
             worker.clone(),
             pending,
-            added.unwrap_or_default(),
+            listener,
             Duration::from_millis(core.connections.limits.connect_ms),
         ));
     }

@@ -7,13 +7,13 @@ use mqtt_auth::limits::ClientLimits;
 use mqtt_runtime::memory::MemoryUse;
 use slab::Slab;
 
+use super::Counters;
 use super::flow::congestion::SlowReceivers;
 use super::flow::promises::Promises;
 use super::flow::send_buffers::SendBuffers;
 use super::flush::EndOfTurn;
 use super::members::Members;
 use super::timeouts::Wheel;
-use super::{Counters, WorkerSettings};
 use crate::connection::{BufferPool, Connection, ConnectionKey, Layouts, Meter, Pause};
 use crate::limits::{RATE_READINGS_PER_TICK_MAX, SCRATCH_BYTES};
 use crate::router::Subscriber;
@@ -25,7 +25,6 @@ pub(crate) struct Connections {
     /// Number of further connections that have not started MQTT.
     pub handshakes: usize,
     pub limits: ClientLimits,
-    pub settings: WorkerSettings,
     /// [`Policy::copy_per_subscription_identifier`].
     pub copy_per_identifier: bool,
     /// Decides whether output to clients may be sent.
@@ -51,17 +50,11 @@ pub(crate) struct Connections {
 }
 
 impl Connections {
-    pub(crate) fn new(
-        policy: &Policy,
-        settings: WorkerSettings,
-        promises: Promises,
-        memory: Arc<MemoryUse>,
-    ) -> Connections {
+    pub(crate) fn new(policy: &Policy, promises: Promises, memory: Arc<MemoryUse>) -> Connections {
         Connections {
             slab: Slab::new(),
             handshakes: 0,
             limits: policy.limits.clone(),
-            settings,
             copy_per_identifier: policy.copy_per_subscription_identifier,
             meter: Meter::new(promises.clock().wall_ms(), promises.clock().steady_ms()),
             promises,

@@ -14,7 +14,6 @@ use mqtt_runtime::memory::MemoryUse;
 use mqtt_shard::bus::ToCluster;
 use rand::SeedableRng;
 use rand::rngs::SmallRng;
-use tokio::sync::watch;
 
 use super::availability::{Availability, DRAINED};
 use super::cluster_link::ClusterLink;
@@ -31,7 +30,7 @@ use super::lifetime::Leaving;
 use super::observe::Observers;
 use super::peers::Peers;
 use super::subscribe::retained::RetainedRetry;
-use super::{Connections, Ending, PublishedCounters, WorkerConfig, WorkerSettings};
+use super::{Connections, Ending, PublishedCounters, WorkerConfig};
 use crate::connection::ConnectionKey;
 use crate::router::Router;
 
@@ -43,8 +42,6 @@ pub(crate) struct Core {
     pub auth: AuthHandle,
     /// The policy in force.
     pub policy: Arc<Policy>,
-    /// The settings of the last reload. Those in force are in [`Connections`].
-    pub settings: watch::Receiver<WorkerSettings>,
     /// How scarce the process's memory is.
     pub memory: Arc<MemoryUse>,
     /// Chooses members of shared subscriptions.
@@ -79,19 +76,16 @@ impl Core {
         cluster: ClusterLink,
         peers: Peers,
         published: Arc<PublishedCounters>,
-        settings: watch::Receiver<WorkerSettings>,
     ) -> Core {
         let mut auth = config.auth;
         let policy = auth.policy();
-        let in_force = *settings.borrow();
         Core {
             index: config.index,
             node: config.node,
             cluster_version: ClusterVersion::default(),
-            connections: Connections::new(&policy, in_force, Promises::new(config.clock), config.memory.clone()),
+            connections: Connections::new(&policy, Promises::new(config.clock), config.memory.clone()),
             auth,
             policy,
-            settings,
             memory: config.memory,
             random: SmallRng::seed_from_u64(config.seed),
             ids: Ids::new(config.seed, config.id_seed),
@@ -153,7 +147,6 @@ impl Core {
         }
         self.check_promises();
         self.follow_policy();
-        self.follow_settings();
         self.track_some();
         self.observers.end_traces();
         self.observers.topics.tick(self.memory.pressure());

@@ -12,7 +12,7 @@ use mqtt_runtime::memory::Pressure;
 
 use super::Core;
 use crate::limits::SLOW_HANDSHAKES_MAX;
-use crate::listener::{AddedState, ListenerState};
+use crate::listener::Listener;
 
 /// The slow handshakes of a worker, by address.
 #[derive(Default)]
@@ -22,26 +22,20 @@ pub(super) struct SlowHandshakes(RefCell<FairShare<Option<IpAddr>>>);
 pub(super) struct SlowHandshake<'h> {
     all: &'h SlowHandshakes,
     address: Option<IpAddr>,
-    listener: &'h ListenerState,
-    added: &'h AddedState,
+    listener: &'h Listener,
 }
 
 impl SlowHandshakes {
     /// `None` if the worker or the address has too many.
-    pub(super) fn enter<'h>(
-        &'h self,
-        address: Option<IpAddr>,
-        listener: &'h ListenerState,
-        added: &'h AddedState,
-    ) -> Option<SlowHandshake<'h>> {
+    pub(super) fn enter<'h>(&'h self, address: Option<IpAddr>, listener: &'h Listener) -> Option<SlowHandshake<'h>> {
         let mut by_address = self.0.borrow_mut();
         if !by_address.has_room(&address, Amount::item(0), Amount { items: SLOW_HANDSHAKES_MAX, bytes: 0 }) {
             return None;
         }
         by_address.add(address, Amount::item(0));
-        added.slow_handshakes.fetch_add(1, Ordering::Relaxed);
-        listener.capacity.slow_handshakes.fetch_add(1, Ordering::Relaxed);
-        Some(SlowHandshake { all: self, address, listener, added })
+        listener.slow_handshakes.fetch_add(1, Ordering::Relaxed);
+        listener.state.capacity.slow_handshakes.fetch_add(1, Ordering::Relaxed);
+        Some(SlowHandshake { all: self, address, listener })
     }
 }
 
@@ -49,11 +43,11 @@ impl SlowHandshake<'_> {
     /// What others need more than this handshake does, if anything.
     pub(super) fn shortage(&self, core: &Core) -> Option<&'static str> {
         let read = |count: &AtomicU64| count.load(Ordering::Relaxed);
-        let (listener, connections) = (self.listener, &core.connections);
+        let (listener, connections) = (&self.listener.state, &core.connections);
         let of_listener = listener.connections_max.unwrap_or(u64::MAX).saturating_sub(read(&listener.connections));
         let of_worker =
             connections.limits.connections_max.saturating_sub(connections.slab.len() + connections.handshakes);
-        if read(&self.added.slow_handshakes) > of_listener {
+        if read(&self.listener.slow_handshakes) > of_listener {
             Some("the listener is near its connections_max")
         } else if self.all.0.borrow().total().items > of_worker {
             Some("the worker is near limits.connections_max")
@@ -68,8 +62,8 @@ impl SlowHandshake<'_> {
 impl Drop for SlowHandshake<'_> {
     fn drop(&mut self) {
         self.all.0.borrow_mut().subtract(&self.address, Amount::item(0));
-        self.added.slow_handshakes.fetch_sub(1, Ordering::Relaxed);
-        self.listener.capacity.slow_handshakes.fetch_sub(1, Ordering::Relaxed);
+        self.listener.slow_handshakes.fetch_sub(1, Ordering::Relaxed);
+        self.listener.state.capacity.slow_handshakes.fetch_sub(1, Ordering::Relaxed);
     }
 }
 
@@ -79,14 +73,14 @@ mod tests {
 
     #[test]
     fn k13_one_address_gets_half_of_the_slow_handshakes() {
-        let (all, listener, added) = (SlowHandshakes::default(), ListenerState::default(), AddedState::default());
-        let enter = |last: u8| all.enter(Some(IpAddr::from([192, 0, 2, last])), &listener, &added);
+        let (all, listener) = (SlowHandshakes::default(), Listener::default());
+        let enter = |last: u8| all.enter(Some(IpAddr::from([192, 0, 2, last])), &listener);
         let held: Vec<_> = (0..SLOW_HANDSHAKES_MAX).map_while(|_| enter(1)).collect();
         assert_eq!(held.len(), SLOW_HANDSHAKES_MAX / 2);
         assert!(enter(2).is_some());
         drop(held);
         assert_eq!(all.0.borrow().total().items, 0);
-        assert_eq!(added.slow_handshakes.load(Ordering::Relaxed), 0);
-        assert_eq!(listener.capacity.slow_handshakes.load(Ordering::Relaxed), 0);
+        assert_eq!(listener.slow_handshakes.load(Ordering::Relaxed), 0);
+        assert_eq!(listener.state.capacity.slow_handshakes.load(Ordering::Relaxed), 0);
     }
 }

@@ -79,7 +79,7 @@ impl Core {
     }
 
     fn tcp_keepalive_schedule(&self) -> Option<Schedule> {
-        Schedule::new(self.connections.settings.tcp_keepalive_seconds, self.connections.limits.keep_alive_seconds_max)
+        Schedule::new(self.connections.limits.tcp_keepalive_seconds, self.connections.limits.keep_alive_seconds_max)
     }
 }
 

@@ -1,41 +1,84 @@
-//! The user and the admin token of environment variables, in place of the files for them.
+//! The user and the admin token of environment variables.
 
-use std::path::PathBuf;
+use std::env;
+use std::ffi::OsString;
+use std::path::Path;
 
-use mqtt_runtime::credential_variables::{self as variables, ADMIN_TOKEN, PASSWORD, USER};
+use mqtt_runtime::credential_variables::{ADMIN_TOKEN, PASSWORD, Secret, USER};
 
 use super::{Config, ConfigError};
 
-/// The password file, or what stands for the user of the variables.
-pub(super) fn password_file(file: Option<PathBuf>) -> Result<Option<PathBuf>, ConfigError> {
-    match (variables::path(USER), variables::path(PASSWORD), file) {
-        (None, None, file) => Ok(file),
-        (Some(user), Some(_), None) => Ok(Some(user)),
-        (Some(_), Some(_), Some(file)) => {
+/// The only user of a broker without a password file.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct User {
+    /// `MQTT_BROKER_USER`.
+    pub name: String,
+    /// `MQTT_BROKER_PASSWORD`.
+    pub password: Secret,
+}
+
+/// The variables with credentials that are set and not empty.
+#[derive(Default)]
+pub struct Credentials {
+    user: Option<OsString>,
+    password: Option<OsString>,
+    admin_token: Option<OsString>,
+}
+
+impl Credentials {
+    /// Reads the environment.
+    pub fn of_process() -> Credentials {
+        let [user, password, admin_token] =
+            [USER, PASSWORD, ADMIN_TOKEN].map(|name| env::var_os(name).filter(|value| !value.is_empty()));
+        Credentials { user, password, admin_token }
+    }
+
+    /// The user, if both name and password are set.
+    ///
+    /// # Errors
+    /// If there is a password file too, or a value is not UTF-8.
+    pub fn user(&self, password_file: Option<&Path>) -> Result<Option<User>, ConfigError> {
+        let (Some(name), Some(password)) = (&self.user, &self.password) else { return Ok(None) };
+        if let Some(file) = password_file {
             let remedy = format!("it contradicts {USER}; add that user to the file, and unset the variables");
-            Err(ConfigError::value("auth.password_file", file.display(), &remedy))
+            return Err(ConfigError::value("auth.password_file", file.display(), &remedy));
         }
-        (user, ..) => {
-            let missing = if user.is_none() { USER } else { PASSWORD };
-            Err(ConfigError::value(
-                missing,
-                "is empty or not set",
-                &format!("set both {USER} and {PASSWORD}, or neither"),
-            ))
+        let text = |variable, value: &OsString| {
+            value
+                .clone()
+                .into_string()
+                .map_err(|_| ConfigError::value(variable, "is not UTF-8", "choose another value"))
+        };
+        Ok(Some(User { name: text(USER, name)?, password: Secret(text(PASSWORD, password)?) }))
+    }
+
+    /// The admin token, if it is set.
+    ///
+    /// # Errors
+    /// If no request could bear it.
+    pub fn admin_token(&self) -> Result<Option<Secret>, ConfigError> {
+        let Some(token) = &self.admin_token else { return Ok(None) };
+        match token.to_str().filter(|token| token.is_ascii()).map(str::trim) {
+            None => {
+                Err(ConfigError::value(ADMIN_TOKEN, "is not ASCII", "choose a token that fits into an HTTP header"))
+            }
+            Some("") => Err(ConfigError::value(ADMIN_TOKEN, "is blank", "set it to a token, or unset it")),
+            Some(token) => Ok(Some(Secret(token.to_owned()))),
         }
     }
-}
 
-/// What stands for the token of the variable, or else the file.
-pub(super) fn token_file(file: Option<PathBuf>) -> Result<Option<PathBuf>, ConfigError> {
-    if variables::value(ADMIN_TOKEN).is_ok_and(|token| !token.is_ascii()) {
-        return Err(ConfigError::value(ADMIN_TOKEN, "is not ASCII", "choose a token that fits into an HTTP header"));
+    /// Warnings about variables that have no effect.
+    pub(super) fn warnings(&self, config: &Config) -> Vec<String> {
+        let mut warnings = Vec::new();
+        if self.user.is_some() != self.password.is_some() {
+            let (set, missing) = if self.user.is_some() { (USER, PASSWORD) } else { (PASSWORD, USER) };
+            warnings.push(format!("{set} is ignored, because {missing} is empty or not set; set both, or neither"));
+        }
+        if self.admin_token.is_some() && config.admin.is_none() {
+            warnings.push(format!(
+                "{ADMIN_TOKEN} is set, but there is no admin server; set MQTT_BROKER_ADMIN too, to 0.0.0.0:8080 in a container"
+            ));
+        }
+        warnings
     }
-    Ok(variables::path(ADMIN_TOKEN).or(file))
-}
-
-pub(super) fn warning(config: &Config) -> Option<String> {
-    variables::path(ADMIN_TOKEN).filter(|_| config.admin.is_none()).map(|_| {
-        format!("{ADMIN_TOKEN} is set, but there is no admin server; set MQTT_BROKER_ADMIN too, to 0.0.0.0:8080 in a container")
-    })
 }

@@ -13,7 +13,6 @@ use mqtt_shard::space::quota::Quota;
 use mqtt_shard::{Overflow, QueueClass, ShardLimits};
 use serde::Deserialize;
 
-use super::additions::Released;
 use super::error::ConfigError;
 use crate::limits::{ClientLimits, LARGEST_PACKET_BYTES};
 use crate::log_format::LogFormat;
@@ -24,7 +23,7 @@ use crate::log_format::LogFormat;
 /// If it is not valid YAML with the expected keys.
 pub fn parse(text: &str) -> Result<File, serde_yaml::Error> {
     // A file that is empty or has only comments uses all defaults.
-    Ok(<Option<File> as Released>::read(serde_yaml::Deserializer::from_str(text))?.unwrap_or_default())
+    Ok(serde_yaml::from_str::<Option<File>>(text)?.unwrap_or_default())
 }
 
 /// The whole file. Every key is optional.
@@ -48,8 +47,10 @@ pub struct File {
     pub awaits_restore: Option<bool>,
     /// Addresses at which clients connect.
     /// Default: one listener, `mqtt://127.0.0.1:1883`.
-    #[serde(default, deserialize_with = "Released::read")]
     pub listeners: Option<Vec<Listener>>,
+    /// The default of `listeners[].trusted_proxies`, for all `ws` and `wss` listeners. An MqttBroker sets it in `spec.config`.
+    /// Default: none.
+    pub trusted_proxies: Option<Vec<String>>,
     /// Authentication and authorization of clients.
     pub auth: Option<Auth>,
     /// What the node logs.
@@ -99,7 +100,7 @@ pub struct File {
     #[doc(hidden)]
     pub presence: Option<Presence>,
     /// Queues of persistent sessions, of the cluster that this node bootstraps. `PUT /api/v1/queues` of the admin API changes them
-    /// later.
+    /// later. Only `consumer_stall_seconds` and `drop_floor_percent` are settings of each node, and are reloaded.
     pub queues: Option<Queues>,
     /// Limits on what teams store: at most 256, with 4096 prefixes in all. The prefixes of two quotas must not overlap. Give all nodes the
     /// same list; see [Quotas](../sizing.md#quotas).
@@ -109,6 +110,23 @@ pub struct File {
     pub limits: Option<Limits>,
     /// Shared subscriptions (`$share/NAME/FILTER`).
     pub shared_subscriptions: Option<SharedSubscriptions>,
+    /// The earlier name of [`queues.consumer_stall_seconds`](#queues). If both are set, they must be equal.
+    /// Default: none.
+    /// Reload: yes.
+    pub consumer_stall_seconds: Option<u32>,
+    /// The earlier name of [`queues.drop_floor_percent`](#queues). If both are set, they must be equal.
+    /// Default: none.
+    /// Reload: yes.
+    pub drop_floor_percent: Option<f64>,
+    /// The earlier name of [`limits.tcp_keepalive_seconds`](#limits). If both are set, they must be equal.
+    /// Default: none.
+    /// Range: 0 to 32767.
+    /// Reload: yes.
+    pub tcp_keepalive_seconds: Option<u64>,
+    /// The earlier name of [`limits.wait_for_slow_subscribers`](#limits). If both are set, they must be equal.
+    /// Default: none.
+    /// Reload: yes.
+    pub wait_for_slow_subscribers: Option<bool>,
 }
 
 /// The section `node`.
@@ -200,7 +218,7 @@ pub struct Presence {
 }
 
 /// An element of `listeners`.
-#[derive(Clone, Debug, Deserialize)]
+#[derive(Clone, Debug, Default, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Listener {
     /// `mqtt://HOST:PORT`, `mqtts://HOST:PORT`, `ws://HOST:PORT/PATH` or `wss://HOST:PORT/PATH`. A WebSocket listener
@@ -218,6 +236,10 @@ pub struct Listener {
     /// another address keeps it, whatever its header says. `::/0` includes all addresses, also those of IPv4.
     /// Default: none, with a warning at the start.
     pub proxy_protocol_from: Option<Vec<String>>,
+    /// [HTTP proxies](../operating/proxies.md) whose header `X-Forwarded-For` is believed by `ws` and `wss`: addresses, or networks such as
+    /// `10.0.0.0/8`. The client's address is the last one in the header that is not in this list.
+    /// Default: `trusted_proxies` at the top of the file, or none.
+    pub trusted_proxies: Option<Vec<String>>,
     /// Origins (`https://HOST[:PORT]`) whose web pages may connect to `ws` and `wss`. A client that is not a browser may connect if it
     /// sends no origin or, like Paho, the address in its `Host` header.
     /// Default: all.
@@ -294,6 +316,11 @@ pub struct Auth {
     pub jwt: Option<Vec<Jwt>>,
     /// HTTP server that decides about logins that neither the password file nor a token decides.
     pub http: Option<LoginServer>,
+    /// Names of fields that are ignored in the rules of a login server with `format: emqx`, beside `id`, `comment` and `description`. Any
+    /// other unknown field in a rule that allows fails the login. Do not list a condition such as `ipaddr`: its rule would always apply.
+    /// Default: none.
+    /// Reload: yes.
+    pub ignored_rule_fields: Option<Vec<String>>,
     /// The client ids that a user may have. `any`: every id. `user`: every id that no session of another user has. `prefix`: the
     /// same, and the id must begin with the user name. A text with `%u` for the user name: the same, and the id must begin with
     /// that text.
@@ -511,6 +538,17 @@ pub struct Queues {
     pub classes: Option<Vec<QueueClass>>,
     /// Limits of each shard. One user gets about half of the sessions and of the retained messages.
     pub per_shard: Option<ShardLimits>,
+    /// How long the oldest message of a group, a bridge or a connected client may stay unfinished before health reports
+    /// [a stall](../operating/monitoring.md#consumers). Raise it for groups whose workers run only now and then. 0 reports no stalls.
+    /// Default: `60`.
+    /// Reload: yes.
+    pub consumer_stall_seconds: Option<u32>,
+    /// The percentage of a store's room, or of a quota, below which no queue loses a message [when that is full](../sizing.md#when-the-disk-fills).
+    /// Lower it, down to 0, to have the largest queues drop their oldest messages for longer before new ones are refused. The default is
+    /// also the highest value. Give every broker the same.
+    /// Default: `12.5`.
+    /// Reload: yes.
+    pub drop_floor_percent: Option<f64>,
 }
 
 /// The section `cluster`.
@@ -606,12 +644,12 @@ pub struct SharedSubscriptions {
 }
 
 macro_rules! limits {
-    ($($name:ident: $type:ty, $min:literal..=$max:literal;)*) => {
+    (numbers { $($name:ident: $type:ty, $min:literal..=$max:literal;)* } switches { $($switch:ident;)* }) => {
         /// `limits`; see [`ClientLimits`] for what each bounds, and its default.
         #[derive(Clone, Debug, Default, Deserialize)]
         #[serde(deny_unknown_fields)]
         #[expect(missing_docs, reason = "told at ClientLimits")]
-        pub struct Limits { $(pub $name: Option<u64>,)* }
+        pub struct Limits { $(pub $name: Option<u64>,)* $(pub $switch: Option<bool>,)* }
 
         impl Limits {
             /// Name, minimum and maximum of each limit.
@@ -622,12 +660,12 @@ macro_rules! limits {
                 // Every limit is named here, so that a new one does not compile without a range.
                 Ok(ClientLimits { $($name: match self.$name {
                     None => defaults.$name,
-                    Some(value @ $min..=$max) => value as $type,
+                    Some(value @ $min..=$max) => (value as $type).into(),
                     Some(value) => {
                         let remedy = format!("choose from {} to {}", $min, $max);
                         return Err(ConfigError::value(concat!("limits.", stringify!($name)), value, &remedy));
                     }
-                },)* })
+                },)* $($switch: self.$switch.unwrap_or(defaults.$switch),)* })
             }
         }
     };
@@ -660,25 +698,31 @@ impl Limits {
 }
 
 limits! {
-    packet_bytes_max: u32, 128..=16_777_216;
-    connect_bytes_max: u32, 128..=16_777_216;
-    receive_maximum: u16, 1..=65_535;
-    in_flight_max: u16, 1..=65_000;
-    waiting_items_max: usize, 1..=10_000_000;
-    waiting_bytes_max: usize, 1_024..=1_073_741_824;
-    output_bytes_max: usize, 1_024..=1_073_741_824;
-    subscriptions_max: usize, 1..=1_000_000;
-    overlapping_max: usize, 1..=10_000;
-    subscription_bytes_max: usize, 1_024..=1_073_741_824;
-    awaited_max: usize, 1..=65_535;
-    topic_aliases_max: u16, 0..=65_535;
-    persistent_topic_aliases_max: u16, 0..=65_535;
-    keep_alive_seconds_max: u16, 0..=65_535;
-    connections_max: usize, 1..=10_000_000;
-    connect_ms: u64, 100..=600_000;
-    linger_ms: u64, 100..=600_000;
-    congestion_ms: u64, 1..=600_000;
-    stall_ms: u64, 1..=600_000;
-    peer_batches_max: usize, 1..=65_536;
-    memory_bytes: u64, 0..=1_125_899_906_842_624_u64;
+    numbers {
+        packet_bytes_max: u32, 128..=16_777_216;
+        connect_bytes_max: u32, 128..=16_777_216;
+        receive_maximum: u16, 1..=65_535;
+        in_flight_max: u16, 1..=65_000;
+        waiting_items_max: usize, 1..=10_000_000;
+        waiting_bytes_max: usize, 1_024..=1_073_741_824;
+        output_bytes_max: usize, 1_024..=1_073_741_824;
+        subscriptions_max: usize, 1..=1_000_000;
+        overlapping_max: usize, 1..=10_000;
+        subscription_bytes_max: usize, 1_024..=1_073_741_824;
+        awaited_max: usize, 1..=65_535;
+        topic_aliases_max: u16, 0..=65_535;
+        persistent_topic_aliases_max: u16, 0..=65_535;
+        keep_alive_seconds_max: u16, 0..=65_535;
+        connections_max: usize, 1..=10_000_000;
+        connect_ms: u64, 100..=600_000;
+        linger_ms: u64, 100..=600_000;
+        congestion_ms: u64, 1..=600_000;
+        stall_ms: u64, 1..=600_000;
+        peer_batches_max: usize, 1..=65_536;
+        memory_bytes: u64, 0..=1_125_899_906_842_624_u64;
+        tcp_keepalive_seconds: u16, 0..=32_767;
+    }
+    switches {
+        wait_for_slow_subscribers;
+    }
 }

@@ -56,6 +56,9 @@ pub struct Run {
     /// configuration file
     #[arg(long, value_name = "mqtt://HOST:PORT", env = "MQTT_BROKER_LISTEN", value_delimiter = ',')]
     pub listen: Vec<String>,
+    /// Address to listen on if neither --listen, its variable nor the configuration file names one
+    #[arg(long, value_name = "mqtt://HOST:PORT")]
+    pub default_listen: Option<String>,
     /// Certificate for --listen mqtts:// and wss:// (PEM)
     #[arg(long, value_name = "FILE", env = "MQTT_BROKER_TLS_CERT")]
     pub tls_cert: Option<PathBuf>,

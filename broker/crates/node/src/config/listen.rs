@@ -8,17 +8,24 @@ use mqtt_frontend::listener::settings::{
 use mqtt_runtime::rate::SendRate;
 
 use super::error::ConfigError;
-use super::file;
+use super::{file, proxies};
 
 const URL_REMEDY: &str = "write mqtt://HOST:PORT, mqtts://HOST:PORT, ws://HOST:PORT/PATH or wss://HOST:PORT/PATH";
 
-/// The listener of a `--listen` flag. `anonymous` is the flag `--allow-anonymous`; `users` tells whether there is a
-/// password file.
+/// What the rest of the configuration says about all listeners.
+#[derive(Clone, Copy)]
+pub(super) struct Shared<'c> {
+    pub has_users: bool,
+    /// For the listeners without a list of their own.
+    pub trusted_proxies: &'c [Network],
+}
+
+/// The listener of a `--listen` flag. `anonymous` is the flag `--allow-anonymous`.
 pub(super) fn from_flag(
     url: &str,
     tls: Option<CertificateFiles>,
     anonymous: bool,
-    users: bool,
+    shared: Shared<'_>,
 ) -> Result<Listen, ConfigError> {
     let is_encrypted = url.starts_with("mqtts:") || url.starts_with("wss:");
     let tls = tls.filter(|_| is_encrypted).map(|files| file::ListenerTls {
@@ -32,24 +39,18 @@ pub(super) fn from_flag(
     let asked = file::Listener {
         url: url.to_owned(),
         allow_anonymous: anonymous.then_some(true),
-        proxy_protocol: None,
-        proxy_protocol_from: None,
-        origins: None,
-        connections_max: None,
-        connections_per_second: None,
-        messages_per_second: None,
-        bytes_per_second: None,
         tls,
+        ..file::Listener::default()
     };
-    settings("--listen", "--listen", asked, users)
+    settings("--listen", "--listen", asked, shared)
 }
 
 /// The listener at `place` in the configuration file.
-pub(super) fn from_file(place: &str, asked: file::Listener, users: bool) -> Result<Listen, ConfigError> {
-    settings(place, &format!("{place}.url"), asked, users)
+pub(super) fn from_file(place: &str, asked: file::Listener, shared: Shared<'_>) -> Result<Listen, ConfigError> {
+    settings(place, &format!("{place}.url"), asked, shared)
 }
 
-fn settings(place: &str, key: &str, asked: file::Listener, users: bool) -> Result<Listen, ConfigError> {
+fn settings(place: &str, key: &str, asked: file::Listener, shared: Shared<'_>) -> Result<Listen, ConfigError> {
     let url = asked.url.as_str();
     let refuse = |remedy: &str| Err(ConfigError::value(key, url, remedy));
     let Some((scheme, rest)) = url.split_once("://") else { return refuse(URL_REMEDY) };
@@ -79,9 +80,9 @@ fn settings(place: &str, key: &str, asked: file::Listener, users: bool) -> Resul
         (false, Some(_)) => return refuse("tls is given, but the URL is not mqtts:// or wss://"),
     };
     let is_local = addresses.iter().all(|address| address.ip().is_loopback());
-    let anonymous = asked.allow_anonymous.unwrap_or(is_local && !users);
+    let anonymous = asked.allow_anonymous.unwrap_or(is_local && !shared.has_users);
     let certified = tls.as_ref().is_some_and(|tls| tls.user_from != UserFrom::Nothing);
-    if !anonymous && !users && !certified {
+    if !anonymous && !shared.has_users && !certified {
         return refuse(
             "there are no users, so no client could connect: set --allow-anonymous (or MQTT_BROKER_ALLOW_ANONYMOUS=true, or \
                  allow_anonymous: true of the listener) to accept every client that reaches this address, or give \
@@ -142,6 +143,10 @@ fn settings(place: &str, key: &str, asked: file::Listener, users: bool) -> Resul
         anonymous,
         proxy_protocol,
         proxy_protocol_from: networks.transpose()?,
+        trusted_proxies: match &asked.trusted_proxies {
+            Some(listed) => proxies::of_listener(place, is_web, listed)?,
+            None => shared.trusted_proxies.to_vec(),
+        },
         origins: asked.origins,
         connections_max: asked.connections_max,
         connections_per_second: rate.transpose()?,

@@ -94,7 +94,10 @@ fn issuer(key: &dyn Fn(&str) -> String, file: file::Jwt) -> Result<IssuerSetting
     })
 }
 
-pub(super) fn server(file: file::LoginServer) -> Result<LoginServerSettings, ConfigError> {
+pub(super) fn server(
+    file: file::LoginServer,
+    ignored_rule_fields: Vec<String>,
+) -> Result<LoginServerSettings, ConfigError> {
     let timeout_ms = file.timeout_ms.unwrap_or(TIMEOUT_MS_DEFAULT);
     if !(TIMEOUT_MS_MIN..=TIMEOUT_MS_MAX).contains(&timeout_ms) {
         let remedy = format!("choose from {TIMEOUT_MS_MIN} to {TIMEOUT_MS_MAX}");
@@ -130,6 +133,7 @@ pub(super) fn server(file: file::LoginServer) -> Result<LoginServerSettings, Con
     };
     Ok(LoginServerSettings {
         is_for_emqx,
+        ignored_rule_fields,
         url: web_address("auth.http.url", file.url)?,
         ca_file: file.ca_file,
         token_file: file.token_file,

@@ -16,6 +16,7 @@ const SERVICE_NAME: &str = "OTEL_SERVICE_NAME";
 const ATTRIBUTES: &str = "OTEL_RESOURCE_ATTRIBUTES";
 
 /// The variables that begin with `OTEL_` and are not empty.
+#[derive(Default)]
 pub(super) struct Variables(BTreeMap<String, String>);
 
 impl Variables {

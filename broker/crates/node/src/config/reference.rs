@@ -2,21 +2,19 @@
 //! their defaults, ranges and reload marks must match the parser. After a change, run `UPDATE_DOCS=1 cargo test -p
 //! mqtt-broker --lib config::reference`.
 
-use std::collections::BTreeMap;
 use std::path::Path;
 
 use super::file::Limits;
-use super::{AddedConfig, Config, Run};
+use super::{Config, Run};
 use crate::limits::ClientLimits;
 
 const FILE_SOURCE: &str = include_str!("file.rs");
-const ADDED_SOURCE: &str = include_str!("additions/file.rs");
 /// Sections whose types belong to another module.
 const QUEUES_SOURCE: &str = include_str!("../../../shard/src/queue_policy.rs");
 const QUOTAS_SOURCE: &str = include_str!("../../../shard/src/space/quota/settings.rs");
 const LISTENER_SOURCE: &str = include_str!("../../../frontend/src/listener/settings.rs");
 const LIMITS_SOURCE: &str = include_str!("../../../auth/src/limits.rs");
-const RELOAD_SOURCE: &str = include_str!("../reload.rs");
+const RELOAD_SOURCE: &str = include_str!("../reload/changes.rs");
 
 /// One key of the configuration file.
 #[derive(Debug, Default)]
@@ -95,14 +93,7 @@ fn source_of(name: &str) -> Option<&'static str> {
 }
 
 fn add(name: &str, above: &str, keys: &mut Vec<Key>) {
-    let mut all = fields(source_of(name).unwrap_or(FILE_SOURCE), name);
-    if ADDED_SOURCE.contains(&format!(" struct {name} {{\n")) {
-        // A section that leads to added keys is in both types.
-        let mut added = fields(ADDED_SOURCE, name);
-        added.retain(|(field, ..)| all.iter().all(|(released, ..)| released != field));
-        all.extend(added);
-    }
-    for (field, kind, doc) in all {
+    for (field, kind, doc) in fields(source_of(name).unwrap_or(FILE_SOURCE), name) {
         let path = format!("{above}{field}");
         let inner = kind.trim_start_matches("Option<").trim_start_matches("Vec<").trim_end_matches('>');
         let path = if kind.contains("Vec<") && inner != "String" { format!("{path}[]") } else { path };
@@ -119,16 +110,15 @@ fn add(name: &str, above: &str, keys: &mut Vec<Key>) {
 /// Adds the limits, whose ranges and defaults come from the parser.
 fn add_limits(above: &str, keys: &mut Vec<Key>) {
     let defaults = format!("{:?}", ClientLimits::default());
-    let docs: BTreeMap<_, _> =
-        fields(LIMITS_SOURCE, "ClientLimits").into_iter().map(|(name, _, doc)| (name, doc)).collect();
-    for (name, min, max) in Limits::BOUNDS {
+    for (name, _, doc) in fields(LIMITS_SOURCE, "ClientLimits") {
         let path = format!("{above}.{name}");
         let default = defaults.split(&format!("{name}: ")).nth(1).unwrap().split([',', ' ']).next().unwrap();
+        let key = described(path, &doc);
         keys.push(Key {
-            default: Some(format!("`{default}`")),
-            range: Some((*min, *max)),
-            reload: !needs_restart(&path),
-            ..described(path, &docs[*name])
+            default: key.default.or(Some(format!("`{default}`"))),
+            range: Limits::BOUNDS.iter().find(|(known, ..)| *known == name).map(|(_, min, max)| (*min, *max)),
+            reload: !needs_restart(&key.path),
+            ..key
         });
     }
 }
@@ -166,7 +156,7 @@ fn file_with(path: &str, value: Option<&str>) -> String {
     }
 }
 
-fn load(text: &str) -> Result<(Config, AddedConfig), String> {
+fn load(text: &str) -> Result<Config, String> {
     Config::read(Path::new("broker.yaml"), text, &Run::default()).map_err(|error| error.to_string())
 }
 
@@ -195,7 +185,7 @@ fn every_default_that_is_a_value_is_the_parsers() {
         let is_value = |value: &&str| !value.contains('`') && !value.starts_with("cluster.");
         let Some(value) = literal.filter(is_value) else { continue };
         let (said, silent) = (load(&file_with(&key.path, Some(value))), load(&file_with(&key.path, None)));
-        let ((mut said, said_added), (silent, silent_added)) = (said.unwrap(), silent.unwrap());
+        let (mut said, silent) = (said.unwrap(), silent.unwrap());
         // Each of these is also the default of another limit, but only if it is set.
         match key.path.as_str() {
             "limits.packet_bytes_max" => said.edge_packet_bytes_max = silent.edge_packet_bytes_max,
@@ -205,7 +195,7 @@ fn every_default_that_is_a_value_is_the_parsers() {
             }
             _ => {}
         }
-        assert_eq!((said, said_added), (silent, silent_added), "{}: {value} is not the default", key.path);
+        assert_eq!(said, silent, "{}: {value} is not the default", key.path);
         checked += 1;
     }
     assert!(checked > 20, "only {checked} were checked");

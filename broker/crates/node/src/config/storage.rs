@@ -2,7 +2,7 @@
 
 use std::path::{Path, PathBuf};
 
-use mqtt_runtime::bounded_file;
+use mqtt_runtime::settings_file;
 use mqtt_storage::{Place, PostgresPlace, RedisPlace};
 
 use super::error::ConfigError;
@@ -79,7 +79,7 @@ fn while_nodes_move(
 ) -> Result<Place, ConfigError> {
     let key = "--storage-nodes (or MQTT_BROKER_STORAGE_NODES)";
     let refused = |remedy: &str| ConfigError::value(key, names.display(), remedy);
-    let text = bounded_file::read_to_string(names, limits::VALUE_FILE_BYTES_MAX)
+    let text = settings_file::read_to_string(names, limits::VALUE_FILE_BYTES_MAX)
         .map_err(|error| refused(&format!("it can't be read: {error}")))?;
     let url = run.storage_url.clone().or_else(|| storage.url.clone());
     let directory_of_node = run.data_dir.clone().or(data_dir);

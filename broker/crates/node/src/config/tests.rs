@@ -8,7 +8,7 @@ fn load(text: &str) -> Result<Config, String> {
 }
 
 fn load_with(text: &str, run: &Run) -> Result<Config, String> {
-    Config::read(Path::new("broker.yaml"), text, run).map(|(config, _)| config).map_err(|error| error.to_string())
+    Config::read(Path::new("broker.yaml"), text, run).map_err(|error| error.to_string())
 }
 
 #[track_caller]
@@ -207,40 +207,8 @@ fn a_value_out_of_range_is_named_with_its_place_and_what_to_write() {
 
 #[test]
 fn every_limit_can_be_set_and_each_default_is_allowed() {
-    let ClientLimits {
-        packet_bytes_max,
-        connect_bytes_max,
-        receive_maximum,
-        in_flight_max,
-        waiting_items_max,
-        waiting_bytes_max,
-        output_bytes_max,
-        subscriptions_max,
-        overlapping_max,
-        subscription_bytes_max,
-        awaited_max,
-        topic_aliases_max,
-        persistent_topic_aliases_max,
-        keep_alive_seconds_max,
-        connections_max,
-        connect_ms,
-        linger_ms,
-        congestion_ms,
-        stall_ms,
-        peer_batches_max,
-        memory_bytes,
-    } = ClientLimits::default();
-    let text = format!(
-        "limits: {{ packet_bytes_max: {packet_bytes_max}, connect_bytes_max: {connect_bytes_max}, receive_maximum: {receive_maximum}, \
-         in_flight_max: {in_flight_max}, waiting_items_max: {waiting_items_max}, \
-         waiting_bytes_max: {waiting_bytes_max}, output_bytes_max: {output_bytes_max}, \
-         subscriptions_max: {subscriptions_max}, overlapping_max: {overlapping_max}, \
-         subscription_bytes_max: {subscription_bytes_max}, awaited_max: {awaited_max}, \
-         topic_aliases_max: {topic_aliases_max}, keep_alive_seconds_max: {keep_alive_seconds_max}, \
-         persistent_topic_aliases_max: {persistent_topic_aliases_max}, connections_max: {connections_max}, \
-         connect_ms: {connect_ms}, linger_ms: {linger_ms}, congestion_ms: {congestion_ms}, stall_ms: {stall_ms}, \
-         peer_batches_max: {peer_batches_max}, memory_bytes: {memory_bytes} }}"
-    );
+    let fields = format!("{:?}", ClientLimits::default());
+    let text = fields.replace("ClientLimits", "limits:").replace("None", "null");
     assert_eq!(load(&text).unwrap().limits, ClientLimits::default());
     assert_eq!(load("limits: {linger_ms: 123}").unwrap().limits.linger_ms, 123);
     for (packet, accepted) in [("packet_bytes_max", 268_435_455), ("connect_bytes_max", LARGEST_PACKET_BYTES)] {

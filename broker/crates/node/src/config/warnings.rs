@@ -3,14 +3,21 @@
 use mqtt_auth::ClientIdRule;
 
 use super::otel_variables::Variables;
-use super::{Admin, Config, Listen, Network, Peers};
+use super::{Admin, Config, Credentials, Listen, Network, Peers};
 use crate::limits::{ClientLimits, LARGEST_PACKET_BYTES};
 
 impl Config {
     /// Warnings about settings that are valid but may surprise.
     pub fn warnings(&self) -> Vec<String> {
         let mut warnings: Vec<String> = self.admin.iter().filter_map(of_admin).collect();
-        warnings.extend(super::credentials::warning(self));
+        warnings.extend(Credentials::of_process().warnings(self));
+        if self.has_unused_certificate {
+            warnings.push(
+                "--tls-cert and --tls-key are ignored, because --listen names no TLS listener; set it, or MQTT_BROKER_LISTEN, to \
+                 mqtts://HOST:PORT"
+                    .to_owned(),
+            );
+        }
         warnings.extend(self.listeners.iter().filter_map(of_listener));
         warnings.extend(self.cluster.iter().filter_map(of_peers));
         warnings.extend(of_raised_limits(&self.limits));
@@ -21,7 +28,7 @@ impl Config {
                  replicate; larger packets are refused (0x95)"
             ));
         }
-        let has_users = self.password_file.is_some() || !self.jwt.is_empty() || self.login_server.is_some();
+        let has_users = self.has_passwords() || !self.jwt.is_empty() || self.login_server.is_some();
         if self.client_id == ClientIdRule::Any && (has_users || self.listeners.iter().any(Listen::has_certified_users))
         {
             warnings.push(
@@ -48,7 +55,7 @@ fn of_admin(admin: &Admin) -> Option<String> {
              set admin.token_file instead"
         ));
     }
-    (admin.token_file.is_none() && !listen.ip().is_loopback()).then(|| {
+    (admin.token.is_none() && admin.token_file.is_none() && !listen.ip().is_loopback()).then(|| {
         format!(
             "admin.listen: {listen}: there is no admin.token_file, so /api answers to this machine alone (unless \
              admin.allow_anonymous is set); others get /healthz, /readyz{}",

@@ -50,7 +50,7 @@ async fn ask_all(files: &[PathBuf]) -> Result<()> {
 async fn ask(file: &Path, nodes: usize) -> Result<()> {
     let admin = Config::load(&Run::beside_broker(Some(file.to_owned()))?)?.admin;
     let admin = admin.context("the configuration has no admin.listen")?;
-    let token = AdminTokens::read(&admin)?.write.load().as_deref().cloned();
+    let token = AdminTokens::read(&admin)?.in_force().write.pop().as_deref().cloned();
     let client = Client::new(mqtt_ctl::reachable(admin.listen), token);
     client.send(&Request::<()>::get("/readyz")).await?;
     judge(&client.ask(&get_cluster()).await?, nodes)

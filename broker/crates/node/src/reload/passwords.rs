@@ -1,21 +1,24 @@
 //! Reads the two password files. Different people may write them, so each is reloaded although the other is invalid.
 
 use std::path::Path;
-use std::sync::{Arc, OnceLock};
+use std::sync::Arc;
 
 use anyhow::{Context as _, Result, anyhow, ensure};
 use mqtt_auth::{PasswordError, Passwords, hash_password};
-use mqtt_runtime::credential_variables::{self as variables, PASSWORD, USER};
+use mqtt_runtime::credential_variables::USER;
 
 use super::{Report, log_warnings, note, text};
-use crate::config::Config;
+use crate::config::{Config, User};
 
 const OF_USERS: &str = "auth.password_file";
 const OF_DEVICES: &str = "auth.devices.password_file";
 
 /// The passwords of a node that starts.
 pub(crate) fn at_start(config: &Config) -> Result<Option<Arc<Passwords>>> {
-    let users = config.password_file.as_ref().map(|path| read(path, None)).transpose().context(OF_USERS)?;
+    let users = match &config.user {
+        Some(user) => Some(of_user(user)?),
+        None => config.password_file.as_ref().map(|path| read(path, None)).transpose().context(OF_USERS)?,
+    };
     let devices = config.device_password_file().map(|path| read(path, None)).transpose().context(OF_DEVICES)?;
     Ok(users.map(|users| combine(users, devices)))
 }
@@ -34,7 +37,11 @@ pub(super) fn reload(config: &Config, before: Option<&Arc<Passwords>>, report: &
         note(report, key.to_owned(), result);
         in_force
     };
-    let users = read_or_keep(OF_USERS, config.password_file.as_ref()?, before)?;
+    let users = match &config.user {
+        // The variables never change, and a new salt would look like a new password.
+        Some(user) => before.cloned().unwrap_or_else(|| of_user(user).unwrap_or_default()),
+        None => read_or_keep(OF_USERS, config.password_file.as_ref()?, before)?,
+    };
     let devices_before = before.and_then(|before| before.devices());
     let devices = config.device_password_file().and_then(|path| read_or_keep(OF_DEVICES, path, devices_before));
     Some(combine(users, devices))
@@ -42,9 +49,6 @@ pub(super) fn reload(config: &Config, before: Option<&Arc<Passwords>>, report: &
 
 /// Reads a file or a folder, which is to replace `before`.
 pub(super) fn read(path: &Path, before: Option<&Passwords>) -> Result<Arc<Passwords>> {
-    if variables::is_path_of(USER, path) {
-        return of_variables();
-    }
     let text = text::read_parts(path)?;
     let in_its_file = |error: PasswordError| {
         anyhow!("{}: {}; write it with `mqtt-broker passwd`", text.place(error.line), error.what)
@@ -57,15 +61,13 @@ pub(super) fn read(path: &Path, before: Option<&Passwords>) -> Result<Arc<Passwo
     Ok(Arc::new(passwords))
 }
 
-/// The user of the environment variables. They never change, and a new salt would look like a new password.
-fn of_variables() -> Result<Arc<Passwords>> {
-    static HASHED: OnceLock<Arc<Passwords>> = OnceLock::new();
-    if let Some(passwords) = HASHED.get() {
-        return Ok(passwords.clone());
-    }
-    let lines = hash_password(&variables::value(USER)?, variables::value(PASSWORD)?.as_bytes(), false).context(USER)?;
-    let passwords = Passwords::parse(&lines).map_err(|error| anyhow!("{USER}: {}", error.what))?;
-    Ok(HASHED.get_or_init(|| Arc::new(passwords)).clone())
+/// Hashes the password of the only user.
+///
+/// # Errors
+/// If a password file could not have that name.
+pub fn of_user(user: &User) -> Result<Arc<Passwords>> {
+    let lines = hash_password(&user.name, user.password.0.as_bytes(), false).context(USER)?;
+    Passwords::parse(&lines).map(Arc::new).map_err(|error| anyhow!("{USER}: {}", error.what))
 }
 
 fn combine(users: Arc<Passwords>, devices: Option<Arc<Passwords>>) -> Arc<Passwords> {

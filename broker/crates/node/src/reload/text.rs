@@ -5,7 +5,7 @@ use std::io;
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context as _, Result, ensure};
-use mqtt_runtime::bounded_file;
+use mqtt_runtime::{bounded_file, settings_file};
 
 use crate::limits::{USERS_BYTES_MAX, USERS_FILES_MAX, USERS_LINES_MAX};
 
@@ -42,7 +42,7 @@ pub(super) fn read_parts(path: &Path) -> Result<Text> {
     let name = path.display();
     let (mut whole, mut parts, mut before) = (String::new(), Vec::new(), 0);
     for file in files(path).with_context(|| name.to_string())? {
-        let text = bounded_file::read_to_string(&file, USERS_BYTES_MAX).with_context(|| file.display().to_string())?;
+        let text = settings_file::read_to_string(&file, USERS_BYTES_MAX).with_context(|| file.display().to_string())?;
         let bytes = (whole.len() + text.len()) as u64;
         ensure!(
             bytes <= USERS_BYTES_MAX,

@@ -12,8 +12,8 @@ use aws_lc_rs::pbkdf2;
 use rustls_pki_types::PrivateKeyDer;
 use x509_parser::asn1_rs::oid;
 
-use crate::bounded_file;
 use crate::limits::{KEY_ITERATIONS_MAX, KEY_PASSWORD_FILE_BYTES_MAX};
+use crate::settings_file;
 use crate::x509::der::{self, Element};
 
 const PBES2: &[u8] = &oid!(raw 1.2.840.113549.1.5.13);
@@ -56,7 +56,7 @@ pub(super) fn decrypt(key: EncryptedKey<'_>, password_file: Option<&Path>) -> Re
     );
     let file = password_file
         .with_context(|| format!("key {key} is encrypted: give key_password_file beside key_file, or {decrypt}"))?;
-    let text = bounded_file::read(file, KEY_PASSWORD_FILE_BYTES_MAX)
+    let text = settings_file::read(file, KEY_PASSWORD_FILE_BYTES_MAX)
         .with_context(|| format!("key_password_file: cannot read {}", file.display()))?;
     let text = text.strip_prefix("\u{feff}".as_bytes()).unwrap_or(&text);
     let password = text.split(|byte| b"\r\n".contains(byte)).next().unwrap_or_default();

@@ -31,7 +31,7 @@ impl Consumer<'_> {
             ),
             (None, 0) => (
                 format!("has no members, and has finished nothing for {idle}"),
-                "Start its consumers, or remove the group. If they run only now and then, raise `consumer_stall_seconds`."
+                "Start its consumers, or remove the group. If they run only now and then, raise `queues.consumer_stall_seconds`."
                     .to_owned(),
             ),
             (None, members) => (

@@ -56,7 +56,7 @@ impl Core {
     /// Called at every tick: finds the subscribers that lag, tells the other workers, and releases the publishers that need not wait.
     pub(crate) fn check_laggards(&mut self) {
         let laggards = self.find_laggards();
-        let may_be_left_behind = !laggards.is_empty() && !self.connections.settings.wait_for_slow_subscribers;
+        let may_be_left_behind = !laggards.is_empty() && !self.connections.limits.wait_for_slow_subscribers;
         self.connections.slow.laggards.may_be_left_behind = may_be_left_behind;
         let mut marks = self.marks_of_stalled_members();
         marks.extend(may_be_left_behind.then(|| self.marks_of(&laggards)).into_iter().flatten());
@@ -79,7 +79,7 @@ impl Core {
         let (now, stall_ticks) = (self.now(), ticks(MEMBER_STALLED_MS));
         let (mut members, mut marks) =
             (std::mem::take(&mut self.connections.slow.laggards.busy_members), BTreeSet::new());
-        let loses_turns = !self.connections.settings.wait_for_slow_subscribers;
+        let loses_turns = !self.connections.limits.wait_for_slow_subscribers;
         members.retain(|key, (acknowledged, since)| {
             let Some(session) = self.connections.session(*key).filter(|session| session.in_flight() > 0) else {
                 return false;

@@ -82,7 +82,7 @@ impl Core {
         if now < stalls.paused_until {
             return;
         }
-        let timeout_ms = self.connections.settings.stall_timeout().map_or(u64::MAX, |time| time.as_millis() as u64);
+        let timeout_ms = self.policy.consumer_stall.timeout().map_or(u64::MAX, |time| time.as_millis() as u64);
         let slots = self.connections.slab.capacity() as u32;
         let end = slots.min(stalls.next_slot + STALL_CHECKS_PER_TICK);
         for slot in stalls.next_slot..end {

@@ -138,6 +138,7 @@ fn tls_listener() -> Arc<ListenerState> {
         anonymous: true,
         proxy_protocol: false,
         proxy_protocol_from: None,
+        trusted_proxies: Vec::new(),
         origins: None,
         connections_max: None,
         connections_per_second: None,

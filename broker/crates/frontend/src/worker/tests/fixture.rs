@@ -30,7 +30,7 @@ use tokio::task::{LocalSet, spawn_local};
 use tokio::time::timeout;
 
 use crate::listener::{self, Accepted, ListenerState};
-use crate::worker::{Counters, WorkerChannels, WorkerConfig, WorkerHandle, WorkerSettings, channels_with, run, spawn};
+use crate::worker::{Counters, WorkerChannels, WorkerConfig, WorkerHandle, channels, run, spawn};
 
 /// The maximum duration of any step, on tokio's paused clock.
 const TIMEOUT: Duration = Duration::from_secs(60);
@@ -54,7 +54,6 @@ pub(super) struct Node {
     pub memory: Arc<MemoryUse>,
     /// Replaces the policy, which at first lets everybody do everything.
     pub policy: watch::Sender<Arc<Policy>>,
-    pub settings: watch::Sender<WorkerSettings>,
     pub cluster: Rc<RefCell<Cluster>>,
 }
 
@@ -116,9 +115,7 @@ impl Node {
         mut start: impl FnMut(WorkerConfig, WorkerChannels),
     ) -> Node {
         let (to_cluster, mut from_workers) = mpsc::unbounded_channel();
-        let settings = watch::Sender::default();
-        let (channels, handles): (Vec<_>, Vec<_>) =
-            channels_with(workers, &to_cluster, &settings.subscribe()).into_iter().unzip();
+        let (channels, handles): (Vec<_>, Vec<_>) = channels(workers, &to_cluster).into_iter().unzip();
         let (clock, memory) = (clock_for_test(), Arc::<MemoryUse>::default());
         let (policy, followed) = watch::channel(Arc::new(Policy { limits, ..Policy::default() }));
         for (index, channels) in channels.into_iter().enumerate() {
@@ -137,7 +134,7 @@ impl Node {
             start(config, channels);
         }
         let cluster = Rc::new(RefCell::new(Cluster { answers_publishes: true, ..Cluster::default() }));
-        let node = Node { workers: handles.clone(), clock, memory, policy, settings, cluster: cluster.clone() };
+        let node = Node { workers: handles.clone(), clock, memory, policy, cluster: cluster.clone() };
         node.command_all(|| ToWorker::Serving(true));
         spawn_local(async move {
             while let Some(batch) = from_workers.recv().await {
@@ -159,7 +156,7 @@ impl Node {
         let listener = listener::bind("127.0.0.1:0".parse().unwrap()).unwrap();
         let address = listener.local_addr().unwrap();
         let workers = self.workers.iter().map(|worker| worker.accepted.clone()).collect();
-        spawn_local(listener::run(listener, state, workers));
+        spawn_local(listener::run(listener, listener::Listener::of(state), workers, Arc::default()));
         address
     }
 

@@ -234,8 +234,7 @@ fn a_stalled_member_loses_its_turns_and_at_last_its_messages() {
 fn a_setting_has_publishers_wait_for_every_subscriber() {
     for filter in ["a", GROUP] {
         run_test(async move {
-            let node = Node::with_limits(1, limits());
-            node.settings.send_modify(|settings| settings.wait_for_slow_subscribers = true);
+            let node = Node::with_limits(1, ClientLimits { wait_for_slow_subscribers: true, ..limits() });
             subscriber(&node, 0, "phone", filter, CRAWLS).await;
             subscriber(&node, 0, "healthy", filter, QUICK).await;
             publish_steadily(&node, 600).await.assert_slowed();

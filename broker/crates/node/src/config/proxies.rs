@@ -1,42 +1,18 @@
 //! The HTTP proxies that each WebSocket listener trusts.
 
-use super::file;
-use crate::config::{ConfigError, Listen, Network};
+use super::{ConfigError, Network};
 
-/// The trusted proxies of all listeners.
-#[derive(Clone, Debug, Default, PartialEq)]
-pub(crate) struct TrustedProxies {
-    default: Vec<Network>,
-    /// The listeners that have a list of their own: place in the file, URL and list.
-    own: Vec<(usize, String, Vec<Network>)>,
+/// The list of the listener at `place`.
+pub(super) fn of_listener(place: &str, is_web: bool, listed: &[String]) -> Result<Vec<Network>, ConfigError> {
+    let key = format!("{place}.trusted_proxies");
+    if !is_web {
+        let remedy = "only ws:// and wss:// listeners get HTTP headers; set proxy_protocol instead";
+        return Err(ConfigError::value(&key, "set", remedy));
+    }
+    networks(&key, listed)
 }
 
-impl TrustedProxies {
-    pub(super) fn new(
-        default: Option<Vec<String>>,
-        listeners: Vec<file::Listener>,
-    ) -> Result<TrustedProxies, ConfigError> {
-        let mut own = Vec::new();
-        for (index, file::Listener { url, trusted_proxies }) in listeners.into_iter().enumerate() {
-            let Some(listed) = trusted_proxies else { continue };
-            let key = format!("listeners[{index}].trusted_proxies");
-            if !url.starts_with("ws://") && !url.starts_with("wss://") {
-                let remedy = "only ws:// and wss:// listeners get HTTP headers; set proxy_protocol instead";
-                return Err(ConfigError::value(&key, "set", remedy));
-            }
-            own.push((index, url, networks(&key, &listed)?));
-        }
-        Ok(TrustedProxies { default: networks("trusted_proxies", &default.unwrap_or_default())?, own })
-    }
-
-    /// Those of the listener at `index`. Flags or a program may have put another listener than the file's there.
-    pub(crate) fn of(&self, index: usize, listen: &Listen) -> Vec<Network> {
-        let own = self.own.iter().find(|(place, url, _)| *place == index && *url == listen.url);
-        own.map_or(&self.default, |(.., networks)| networks).clone()
-    }
-}
-
-fn networks(key: &str, listed: &[String]) -> Result<Vec<Network>, ConfigError> {
+pub(super) fn networks(key: &str, listed: &[String]) -> Result<Vec<Network>, ConfigError> {
     let each = listed.iter().map(|text| {
         let remedy = match Network::parse(text) {
             Some(network) if !network.is_unrestricted() => return Ok(network),
@@ -50,16 +26,14 @@ fn networks(key: &str, listed: &[String]) -> Result<Vec<Network>, ConfigError> {
 
 #[cfg(test)]
 mod tests {
-    use std::path::Path;
-
     use crate::config::{Config, Run};
 
     #[test]
     fn a_listener_has_its_own_proxies_or_the_default_ones() {
         let text = "trusted_proxies: [10.0.0.0/8]\nlisteners:\n- {url: 'ws://127.0.0.1:1'}\n\
                     - {url: 'ws://127.0.0.1:2', trusted_proxies: [192.0.2.1]}\n- {url: 'ws://127.0.0.1:3', trusted_proxies: []}";
-        let (config, added) = Config::read(Path::new("f"), text, &Run::default()).unwrap();
-        let of = |index: usize| added.trusted_proxies.of(index, &config.listeners[index]);
+        let config = Config::check(&Run::default(), text).unwrap();
+        let of = |index: usize| &config.listeners[index].trusted_proxies;
         let found = [0, 1, 2].map(|index| of(index).iter().map(ToString::to_string).collect::<String>());
         assert_eq!(found, ["10.0.0.0/8", "192.0.2.1", ""]);
     }

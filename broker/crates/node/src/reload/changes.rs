@@ -1,0 +1,204 @@
+//! Decides for each setting whether a change takes effect at a reload or needs a restart.
+
+use std::mem;
+
+use mqtt_storage::Place;
+
+use super::{LOG_FILTER_DEFAULT, Reloader, Report, note};
+use crate::config::{Admin, Config, Listen, ListenTls};
+use crate::limits::ClientLimits;
+
+impl Reloader {
+    /// Applies the parts of a new configuration that can change, and reports the others.
+    pub(super) fn take_config(&mut self, new: Config, report: &mut Report) {
+        let old = &mut self.config;
+        // Destructured, so that a new key does not compile until it is handled here.
+        let Config {
+            source,
+            earlier_names,
+            trusted_proxies,
+            consumer_stall,
+            drop_floor,
+            node_name,
+            zone,
+            workers,
+            queue_memory_bytes,
+            storage,
+            storage_size,
+            mut listeners,
+            password_file,
+            acl_file,
+            acl_mode,
+            devices,
+            client_id,
+            jwt,
+            login_server,
+            log_filter,
+            log_format,
+            sys_interval_seconds,
+            probe_interval_seconds,
+            sys_client_events,
+            allow_control_characters,
+            allow_revoked_publishers,
+            copy_per_subscription_identifier,
+            telemetry,
+            admin,
+            cluster,
+            // Flags and variables do not change.
+            user: _,
+            has_unused_certificate: _,
+            // Of a cluster that is founded; the API changes both later.
+            replication_factor: _,
+            queues: _,
+            restore_from: _,
+            awaits_restore: _,
+            quotas,
+            shards,
+            repair_after_seconds,
+            commit_delay_ms,
+            pause_max_ms,
+            take_over_after_seconds,
+            limits,
+            excessive_packet_bytes_max,
+            edge_packet_bytes_max,
+            shared_subscriptions,
+            absence_seconds_max,
+            presence,
+        } = new;
+        old.source = source;
+        let mut changed = |key: &str, is_same: bool| {
+            if !is_same {
+                report.restart_needed.push(key.to_owned());
+            }
+        };
+        changed("node.name", node_name == old.node_name);
+        changed("node.zone", zone == old.zone);
+        changed("node.workers", workers == old.workers);
+        changed("node.queue_memory_bytes", queue_memory_bytes == old.queue_memory_bytes);
+        changed(
+            if matches!(old.storage, Place::Directory(_)) { "data_dir" } else { "storage" },
+            storage == old.storage,
+        );
+        changed("storage.size_bytes", storage_size == old.storage_size);
+        changed("sys_interval_seconds", sys_interval_seconds == old.sys_interval_seconds);
+        changed("sys_client_events", sys_client_events == old.sys_client_events);
+        changed("probe_interval_seconds", probe_interval_seconds == old.probe_interval_seconds);
+        changed("telemetry", telemetry == old.telemetry);
+        changed("cluster", cluster == old.cluster);
+        changed("replication.shards", shards == old.shards);
+        changed("replication.repair_after_seconds", repair_after_seconds == old.repair_after_seconds);
+        changed("replication.commit_delay_ms", commit_delay_ms == old.commit_delay_ms);
+        changed("replication.pause_max_ms", pause_max_ms == old.pause_max_ms);
+        changed("replication.take_over_after_seconds", take_over_after_seconds == old.take_over_after_seconds);
+        changed("limits.peer_batches_max", limits.peer_batches_max == old.limits.peer_batches_max);
+        let fixed_of_admin = |admin: &Option<Admin>| {
+            admin.as_ref().map(|admin| {
+                let tokens = (admin.token_file.is_some() || admin.token.is_some(), admin.read_token_file.is_some());
+                (admin.listen, admin.probe_listen, admin.open_metrics, admin.allow_anonymous, tokens)
+            })
+        };
+        let same_admin = fixed_of_admin(&admin) == fixed_of_admin(&old.admin);
+        changed("admin", same_admin);
+        // Whether there is a password file decides which listeners accept anonymous clients.
+        changed("auth.password_file", password_file.is_some() == old.password_file.is_some());
+        let mut same_proxies = trusted_proxies == old.trusted_proxies;
+        for (new, old) in listeners.iter_mut().zip(&old.listeners).filter(|(new, old)| new.url == old.url) {
+            same_proxies &= mem::replace(&mut new.trusted_proxies, old.trusted_proxies.clone()) == old.trusted_proxies;
+        }
+        let fixed = |listeners: &[Listen]| listeners.iter().map(without_files).collect::<Vec<_>>();
+        let same_listeners = fixed(&listeners) == fixed(&old.listeners);
+        changed("listeners", same_listeners);
+        changed("trusted_proxies", same_proxies);
+        if same_listeners {
+            old.listeners = listeners;
+        }
+        if password_file.is_some() == old.password_file.is_some() {
+            old.password_file = password_file;
+        }
+        // Only whether there are users at all is decided at the start.
+        let same_login = old.has_passwords() || jwt.is_empty() == old.jwt.is_empty();
+        changed("auth.jwt", same_login);
+        if same_login {
+            old.jwt = jwt;
+        }
+        let same_login = old.has_passwords() || login_server.is_some() == old.login_server.is_some();
+        changed("auth.http", same_login);
+        if same_login {
+            old.login_server = login_server;
+        }
+        old.acl_file = acl_file;
+        take(report, "auth.acl_mode", &mut old.acl_mode, acl_mode);
+        take(report, "auth.devices", &mut old.devices, devices);
+        if same_admin {
+            old.admin = admin;
+        }
+        // A key that was removed is named as it was written before.
+        let names_before = mem::replace(&mut old.earlier_names, earlier_names);
+        let named = |key| names_before.as_written(old.earlier_names.as_written(key));
+        take(report, named("queues.drop_floor_percent"), &mut old.drop_floor, drop_floor);
+        take(report, named("queues.consumer_stall_seconds"), &mut old.consumer_stall, consumer_stall);
+        take(
+            report,
+            named("limits.tcp_keepalive_seconds"),
+            &mut old.limits.tcp_keepalive_seconds,
+            limits.tcp_keepalive_seconds,
+        );
+        take(
+            report,
+            named("limits.wait_for_slow_subscribers"),
+            &mut old.limits.wait_for_slow_subscribers,
+            limits.wait_for_slow_subscribers,
+        );
+        let limits = ClientLimits { peer_batches_max: old.limits.peer_batches_max, ..limits };
+        if limits != old.limits || edge_packet_bytes_max != old.edge_packet_bytes_max {
+            (old.limits, old.edge_packet_bytes_max) = (limits, edge_packet_bytes_max);
+            report.reloaded.push("limits".to_owned());
+        }
+        old.excessive_packet_bytes_max = excessive_packet_bytes_max;
+        take(report, "allow_revoked_publishers", &mut old.allow_revoked_publishers, allow_revoked_publishers);
+        take(report, "allow_control_characters", &mut old.allow_control_characters, allow_control_characters);
+        take(
+            report,
+            "copy_per_subscription_identifier",
+            &mut old.copy_per_subscription_identifier,
+            copy_per_subscription_identifier,
+        );
+        take(report, "quotas", &mut old.quotas, quotas);
+        take(report, "auth.client_id", &mut old.client_id, client_id);
+        take(report, "shared_subscriptions.strategy", &mut old.shared_subscriptions, shared_subscriptions);
+        take(report, "sessions.absence_seconds_max", &mut old.absence_seconds_max, absence_seconds_max);
+        take(report, "presence", &mut old.presence, presence);
+        if log_format != old.log_format {
+            old.log_format = log_format;
+            log_format.choose();
+            report.reloaded.push("log.format".to_owned());
+        }
+        if log_filter != old.log_filter
+            && let Some(set) = &self.set_log_filter
+        {
+            old.log_filter = log_filter;
+            let set = set(old.log_filter.as_deref().unwrap_or(LOG_FILTER_DEFAULT));
+            note(report, "log.filter".to_owned(), set);
+        }
+    }
+}
+
+/// Puts a value in force, and reports its key if it has changed.
+fn take<T: PartialEq>(report: &mut Report, key: &str, in_force: &mut T, new: T) {
+    if *in_force != new {
+        *in_force = new;
+        report.reloaded.push(key.to_owned());
+    }
+}
+
+/// A listener without the parts that can be reloaded.
+fn without_files(listen: &Listen) -> Listen {
+    let tls = listen.tls.as_ref().map(|tls| ListenTls {
+        certificates: Vec::new(),
+        // Whether clients need certificates can be reloaded too.
+        client_ca_file: None,
+        crl_file: None,
+        ..tls.clone()
+    });
+    Listen { tls, ..listen.clone() }
+}

@@ -1,0 +1,560 @@
+//! The configuration file as it is written. Each type is parsed as its inner one, so later keys are checked and skipped.
+
+mod from_inner;
+
+use std::collections::BTreeMap;
+use std::path::PathBuf;
+
+use mqtt_node::config::file as inner;
+use serde::Deserialize;
+
+use crate::auth::AclMode;
+use crate::config::CertificateFiles;
+use crate::log_format::LogFormat;
+use crate::shard::space::quota::Quota;
+use crate::shard::{Overflow, QueueClass, ShardLimits};
+
+/// Parses a file.
+///
+/// # Errors
+/// If it is not valid YAML with the expected keys.
+pub fn parse(text: &str) -> Result<File, serde_yaml::Error> {
+    inner::parse(text).map(File::from)
+}
+
+/// The whole file. Every key is optional.
+#[derive(Clone, Debug, Default, Deserialize)]
+#[serde(from = "inner::File")]
+pub struct File {
+    /// The node itself.
+    pub node: Option<Node>,
+    /// Directory for durable state. Without one, all state is in memory and is lost when the process stops.
+    /// Default: none.
+    pub data_dir: Option<PathBuf>,
+    /// Where durable state is stored, if not in `data_dir`.
+    pub storage: Option<Storage>,
+    /// A backup that this node restores if it bootstraps the cluster, which serves nobody until then. A cluster that exists ignores it.
+    /// If it is encrypted, the variable `MQTT_BACKUP_IDENTITY_FILE` names the file with its key.
+    /// Default: none.
+    pub restore_from: Option<PathBuf>,
+    /// A cluster that this node bootstraps serves nobody until `mqtt-broker ctl backup restore` has sent it a backup. A cluster that
+    /// exists ignores it.
+    /// Default: `false`.
+    pub awaits_restore: Option<bool>,
+    /// Addresses at which clients connect.
+    /// Default: one listener, `mqtt://127.0.0.1:1883`.
+    pub listeners: Option<Vec<Listener>>,
+    /// Authentication and authorization of clients.
+    pub auth: Option<Auth>,
+    /// What the node logs.
+    pub log: Option<Logging>,
+    /// Interval of the node's reports on `$SYS/broker/…` topics; a new subscriber receives the latest one at once. 0 turns
+    /// them off.
+    /// Default: `10`.
+    pub sys_interval_seconds: Option<u64>,
+    /// Whether to publish on `$SYS/broker/clients/ID/connected` and `…/disconnected` when a client comes and goes, at QoS 0 and to the
+    /// subscribers of all nodes. In the topic, `/`, `+`, `#`, `%` and control characters of the client id are percent-encoded: `%2F`.
+    /// Default: `false`.
+    pub sys_client_events: Option<bool>,
+    /// Accept control characters and Unicode non-characters in client ids, topics, filters and the text properties of messages. Subscribers
+    /// that use libmosquitto disconnect at each such message.
+    /// Default: `false`.
+    pub allow_control_characters: Option<bool>,
+    /// Deliver retained messages and wills even if their publisher has been removed or has lost the right to publish to their topic.
+    /// Default: `false`.
+    pub allow_revoked_publishers: Option<bool>,
+    /// Send a message once for each Subscription Identifier of a client's matching subscriptions, instead of once with all of them. Node-RED
+    /// needs that in MQTT 5.0 if its filters overlap. From the queue of a persistent session, the further copies have QoS 0; they precede the
+    /// acknowledged copy, and are sent again with it.
+    /// Default: `false`.
+    #[doc(hidden)]
+    pub copy_per_subscription_identifier: Option<bool>,
+    /// How often this node publishes a message through every shard, and looks whether the one before is still there. It counts in
+    /// `mqtt_broker_probe_seconds` and `mqtt_broker_probe_lost_total`. 0 turns the probe off.
+    /// Default: `60`.
+    pub probe_interval_seconds: Option<u64>,
+    /// Spans for OpenTelemetry.
+    pub telemetry: Option<Telemetry>,
+    /// HTTP server for health, metrics and the admin API. Absent: no such server.
+    pub admin: Option<Admin>,
+    /// The cluster that this node belongs to. Absent: this node is a cluster of its own.
+    pub cluster: Option<Cluster>,
+    /// Replication of sessions, queues and retained messages.
+    pub replication: Option<Replication>,
+    /// Persistent sessions.
+    #[doc(hidden)]
+    pub sessions: Option<Sessions>,
+    /// The retained state of each client on `$SYS/presence/CLIENT_ID`. It needs the same settings on every node.
+    #[doc(hidden)]
+    pub presence: Option<Presence>,
+    /// Queues of persistent sessions, of the cluster that this node bootstraps. `PUT /api/v1/queues` of the admin API changes them
+    /// later.
+    pub queues: Option<Queues>,
+    /// Limits on what teams store: at most 256, with 4096 prefixes in all. The prefixes of two quotas must not overlap. Give all nodes the
+    /// same list; see [Quotas](../sizing.md#quotas).
+    #[doc(hidden)]
+    pub quotas: Option<Vec<Quota>>,
+    /// Limits of each client and connection. A `packet_bytes_max` above its range, up to 268435455, is lowered with a warning.
+    pub limits: Option<Limits>,
+    /// Shared subscriptions (`$share/NAME/FILTER`).
+    pub shared_subscriptions: Option<SharedSubscriptions>,
+}
+
+/// The section `node`.
+#[derive(Clone, Debug, Default, Deserialize)]
+#[serde(from = "inner::Node")]
+pub struct Node {
+    /// Name of this node, unique within the cluster.
+    /// Default: the host name.
+    pub name: Option<String>,
+    /// Zone (failure domain) that this node runs in, in Kubernetes the label `topology.kubernetes.io/zone` of its node. The replicas
+    /// of a shard are in different zones, as far as there are enough.
+    /// Default: unknown.
+    pub zone: Option<String>,
+    /// Number of worker threads. Each owns a share of the connections.
+    /// Default: one per core.
+    pub workers: Option<u64>,
+    /// Memory for queued messages, in all shards of the node together. Beyond it the oldest are in files of the data
+    /// directory.
+    /// Default: `67108864`.
+    pub queue_memory_bytes: Option<u64>,
+}
+
+/// The section `storage`.
+#[derive(Clone, Debug, Default, Deserialize)]
+#[serde(from = "inner::Storage")]
+pub struct Storage {
+    /// `postgres://USER:PASSWORD@HOST/DATABASE` for a PostgreSQL database, `redis://:PASSWORD@HOST` for Redis or Valkey (`rediss://`
+    /// with TLS), `file:DIR` for a directory, which is the same as `data_dir: DIR`, or `memory:` for no durable state. The environment variable `MQTT_BROKER_STORAGE_URL` keeps a password out of
+    /// this file.
+    /// Default: none; `data_dir` decides.
+    pub url: Option<String>,
+    /// The schema of the database that has the tables of this cluster; in Redis, the beginning of its keys. Clusters that share a database need different ones.
+    /// Default: `mqtt_broker`.
+    pub schema: Option<String>,
+    /// Certificate authority of the database (PEM).
+    /// Default: those that the system trusts; for PostgreSQL, only with `sslmode=verify-ca` or `verify-full`.
+    pub ca_file: Option<PathBuf>,
+    /// Use a database that loses what it has confirmed if its machine fails.
+    /// Default: `false`.
+    pub accept_weaker: Option<bool>,
+    /// The most that this node may store, where the file system or Redis has more or the size is unknown, as in PostgreSQL.
+    /// Default: the number in the file `storage-size` beside this one, which may change while the broker runs; without it, no limit.
+    pub size_bytes: Option<u64>,
+}
+
+/// The section `sessions`.
+#[doc(hidden)]
+#[derive(Clone, Debug, Default, Deserialize)]
+#[serde(from = "inner::Sessions")]
+pub struct Sessions {
+    /// A session ends, with its subscriptions and its queue, when its client has been away for this long, whatever expiry the client has
+    /// asked for and also in MQTT 3.1.1. 0 is no limit. It needs the same value on every node.
+    /// Default: `0`.
+    pub absence_seconds_max: Option<u64>,
+}
+
+/// The section `presence`.
+#[doc(hidden)]
+#[derive(Clone, Debug, Default, Deserialize)]
+#[serde(from = "inner::Presence")]
+pub struct Presence {
+    /// Publish and retain whether each client is online. A client whose id the broker has assigned has no presence.
+    /// Default: `true` if `users` or `client_ids` is set, otherwise `false`.
+    pub enabled: Option<bool>,
+    /// Only the clients of these users have presence. In each of at most 256 patterns, `*` stands for any text.
+    /// Default: all clients, also anonymous ones.
+    pub users: Option<Vec<String>>,
+    /// Only clients with these ids have presence. The patterns are like those of `users`.
+    /// Default: all client ids.
+    pub client_ids: Option<Vec<String>>,
+    /// A client that reconnects within this time stays online, so `offline` is published only after it.
+    /// Default: `0`.
+    pub offline_delay_seconds: Option<u64>,
+    /// For how long the state of an offline client is retained. With 0, it stays until the client returns or the state is deleted.
+    /// Default: `2592000`.
+    pub offline_expiry_seconds: Option<u64>,
+}
+
+/// An element of `listeners`.
+#[derive(Clone, Debug, Deserialize)]
+#[serde(from = "inner::Listener")]
+pub struct Listener {
+    /// `mqtt://HOST:PORT`, `mqtts://HOST:PORT`, `ws://HOST:PORT/PATH` or `wss://HOST:PORT/PATH`. A WebSocket listener
+    /// serves every path if the URL has none, and `/` beside the path `/mqtt`.
+    /// Default: required.
+    pub url: String,
+    /// Accept clients without credentials.
+    /// Default: true on loopback addresses while there are no users, otherwise false.
+    pub allow_anonymous: Option<bool>,
+    /// Expect a PROXY protocol header (version 1 or 2) from a load balancer at the start of each connection. A connection
+    /// without one is closed.
+    /// Default: `false`.
+    pub proxy_protocol: Option<bool>,
+    /// Load balancers whose PROXY protocol headers are believed: addresses, or networks such as `10.0.0.0/8`. A client with
+    /// another address keeps it, whatever its header says. `::/0` includes all addresses, also those of IPv4.
+    /// Default: none, with a warning at the start.
+    pub proxy_protocol_from: Option<Vec<String>>,
+    /// Origins (`https://HOST[:PORT]`) whose web pages may connect to `ws` and `wss`. A client that is not a browser may connect if it
+    /// sends no origin or, like Paho, the address in its `Host` header.
+    /// Default: all.
+    pub origins: Option<Vec<String>>,
+    /// Number of connections at the same time. Further ones are closed.
+    /// Default: no limit.
+    pub connections_max: Option<u64>,
+    /// Number of connections accepted per second. Further ones wait in the backlog of the operating system.
+    /// Default: no limit.
+    pub connections_per_second: Option<u64>,
+    /// Messages per second that all clients of this listener together may publish. Clients that send more are read more slowly.
+    /// Default: no limit.
+    pub messages_per_second: Option<u64>,
+    /// The same in bytes of all packets.
+    /// Default: no limit.
+    pub bytes_per_second: Option<u64>,
+    /// TLS settings of `mqtts` and `wss`.
+    pub tls: Option<ListenerTls>,
+}
+
+/// The section `listeners[].tls`.
+#[derive(Clone, Debug, Deserialize)]
+#[serde(from = "inner::ListenerTls")]
+pub struct ListenerTls {
+    /// At least one certificate. Each is presented for the names it is valid for, the first one for all other names. Of an
+    /// ECDSA and an RSA certificate for one name, a client gets the first that it can verify.
+    /// Default: required.
+    pub certificates: Vec<CertificateFiles>,
+    /// Oldest TLS version to accept: `1.2` or `1.3`.
+    /// Default: `"1.2"`.
+    pub min_version: Option<String>,
+    /// Certificate authorities of client certificates, and optionally their revocation lists (PEM or DER, at most 16 MiB).
+    /// Default: none; clients are not asked for certificates.
+    pub client_ca_file: Option<PathBuf>,
+    /// Further revocation lists of those authorities (PEM or DER, at most 16 MiB), or a folder with up to 64 such files.
+    /// Default: none.
+    pub crl_file: Option<PathBuf>,
+    /// Whether a client must present a certificate: `required` or `optional`.
+    /// Default: `required`.
+    pub client_certificates: Option<String>,
+    /// The part of a client's certificate that becomes its user name: `cn` (common name), `san` (first alternative name) or
+    /// `none`.
+    /// Default: `none`.
+    pub user_from: Option<String>,
+}
+
+/// The section `auth`.
+#[derive(Clone, Debug, Default, Deserialize)]
+#[serde(from = "inner::Auth")]
+pub struct Auth {
+    /// Password file: one `USER:HASH` per line, written by `mqtt-broker passwd`. Mosquitto's `$6$` and `$7$` hashes are read, and so
+    /// are bcrypt and EMQX's hashes. The files in a folder are read as one, in the order of their names.
+    /// Default: none; no client has a password.
+    pub password_file: Option<PathBuf>,
+    /// Access control list in Mosquitto's format, extended by `client ID` headings. A folder is read like that of `password_file`.
+    /// Default: none; every client may publish and subscribe to every topic.
+    pub acl_file: Option<PathBuf>,
+    /// How the rules of `acl_file`, of tokens and of `http` apply. `mosquitto`: a subscription is granted if the client may read some of its
+    /// topics, and gets only those; a user's own rules decide before `pattern deny`. `strict`: the client must be allowed to read all of
+    /// them, and every `deny` takes precedence.
+    /// Default: `mosquitto`.
+    pub acl_mode: Option<AclMode>,
+    /// Rules and passwords of a fleet, beside the users of `acl_file` and `password_file`. With this section, whatever no rule allows is
+    /// denied.
+    #[doc(hidden)]
+    pub devices: Option<Devices>,
+    /// Issuers of signed tokens (JSON Web Tokens, OpenID Connect) that clients may send as their password.
+    pub jwt: Option<Vec<Jwt>>,
+    /// HTTP server that decides about logins that neither the password file nor a token decides.
+    pub http: Option<LoginServer>,
+    /// The client ids that a user may have. `any`: every id. `user`: every id that no session of another user has. `prefix`: the
+    /// same, and the id must begin with the user name. A text with `%u` for the user name: the same, and the id must begin with
+    /// that text.
+    /// Default: `user` where clients authenticate, otherwise `any`.
+    pub client_id: Option<String>,
+}
+
+/// The section `auth.devices`.
+#[doc(hidden)]
+#[derive(Clone, Debug, Deserialize)]
+#[serde(from = "inner::Devices")]
+pub struct Devices {
+    /// Rules for each user who has no heading in `acl_file`, however it has logged in: a list such as
+    /// `["readwrite devices/%u/#", "deny devices/%u/key"]`, in which `%u` and `%c` stand for user and client id.
+    /// Default: none.
+    pub rules: Option<Vec<String>>,
+    /// The rules apply only to users whose names begin with one of these texts.
+    /// Default: none; they apply to all names.
+    pub user_prefixes: Option<Vec<String>>,
+    /// A second password file or folder, for the names that `auth.password_file` lacks. It needs that setting. A fault in one of the two
+    /// does not hold up a reload of the other.
+    /// Default: none.
+    pub password_file: Option<PathBuf>,
+}
+
+/// An element of `auth.jwt`.
+#[derive(Clone, Debug, Deserialize)]
+#[serde(from = "inner::Jwt")]
+pub struct Jwt {
+    /// The claim `iss` of the tokens, such as `https://login.example.com/`.
+    /// Default: required.
+    pub issuer: String,
+    /// Names of this broker, one of which must be in the claim of `audience_claim`.
+    /// Default: required.
+    pub audience: Vec<String>,
+    /// The claim with the audience, such as `azp` or `client_id`. Like `user_claim` and `rules_claim`, it is a name, which may be a
+    /// URL, or a path to a nested claim: `resource_access.mqtt.roles`.
+    /// Default: `aud`; in a token without it that has `token_use: access` (Amazon Cognito), `client_id`.
+    pub audience_claim: Option<String>,
+    /// File with the public keys of the issuer, a JSON Web Key Set. It is read again when it changes.
+    /// Default: none; `jwks_url` is required instead.
+    pub jwks_file: Option<PathBuf>,
+    /// Address (`https://…`) of the public keys. If it does not answer, the last keys stay in force.
+    /// Default: none; `jwks_file` is required instead.
+    pub jwks_url: Option<String>,
+    /// Certificate authority of `jwks_url` (PEM).
+    /// Default: those that the system trusts.
+    pub jwks_ca_file: Option<PathBuf>,
+    /// How often the keys are fetched from `jwks_url`. A token that names an unknown key waits while they are fetched again.
+    /// Default: `300`.
+    pub jwks_refresh_seconds: Option<u64>,
+    /// Algorithms that tokens may be signed with: `RS256`, `RS384`, `RS512`, `PS256`, `PS384`, `PS512`, `ES256`, `ES384`, `EdDSA`.
+    /// Default: RS256 and ES256.
+    pub algorithms: Option<Vec<String>>,
+    /// The claim that names the user. The user name in CONNECT does not matter then.
+    /// Default: `sub`.
+    pub user_claim: Option<String>,
+    /// Text before the user names of this issuer, so that it cannot name users of others.
+    /// Default: none.
+    pub user_prefix: Option<String>,
+    /// The claim with rules for the user: a list such as `["readwrite home/#", "deny home/safe"]`, in which `%u` and `%c` stand for
+    /// user and client id, or a string with one rule or with such a list. They are valid beside those of `acl_file`.
+    /// Default: none.
+    pub rules_claim: Option<String>,
+    /// Accept only users for whom `acl_file` has a heading `user NAME`.
+    /// Default: `false`.
+    pub known_users: Option<bool>,
+    /// By how much the clocks of issuer and broker may differ.
+    /// Default: `30`.
+    pub clock_skew_seconds: Option<u64>,
+}
+
+/// The section `auth.http`.
+#[derive(Clone, Debug, Deserialize)]
+#[serde(from = "inner::LoginServer")]
+pub struct LoginServer {
+    /// Address (`https://…`) to which the broker sends one POST request for each login.
+    /// Default: required.
+    pub url: String,
+    /// Certificate authority of the server (PEM).
+    /// Default: those that the system trusts.
+    pub ca_file: Option<PathBuf>,
+    /// File with a token that the requests have in `Authorization: Bearer`.
+    /// Default: none.
+    pub token_file: Option<PathBuf>,
+    /// How long an answer may take.
+    /// Default: `2000`.
+    pub timeout_ms: Option<u64>,
+    /// How long an answer is valid for the same client with the same password and address. 0: ask each time.
+    /// Default: `60`.
+    pub cache_seconds: Option<u64>,
+    /// What happens during an outage of the server (no answer, or status 408, 429 or 5xx): `refuse` tells clients to try again later;
+    /// `allow_known` accepts those that it has accepted before with the same password and address, on the same node.
+    /// Default: `refuse`.
+    pub without_answer: Option<String>,
+    /// For how long after the server has last accepted a client `allow_known` admits it.
+    /// Default: `86400`.
+    pub known_seconds: Option<u64>,
+    /// The form of requests and answers: `native`, or `emqx` for a server that was written for EMQX 5 or later.
+    /// Default: `native`.
+    #[doc(hidden)]
+    pub format: Option<String>,
+}
+
+/// The section `log`.
+#[derive(Clone, Debug, Default, Deserialize)]
+#[serde(from = "inner::Logging")]
+pub struct Logging {
+    /// `text` for people, or `json`: one object a line with `time`, `level`, `target`, `message` and the values of the line.
+    /// Default: text.
+    pub format: LogFormat,
+    /// Level (`error`, `warn`, `info`, `debug`, `trace`, `off`), or `TARGET=LEVEL` separated by commas. The environment
+    /// variable `MQTT_BROKER_LOG` takes precedence.
+    /// Default: info, with warnings of the Raft library off.
+    pub filter: Option<String>,
+}
+
+/// The section `telemetry`.
+#[derive(Clone, Debug, Default, Deserialize)]
+#[serde(from = "inner::Telemetry")]
+pub struct Telemetry {
+    /// `http://HOST:PORT` or `https://HOST:PORT` of a collector that takes OTLP over HTTP, usually at port 4318. It gets the spans of
+    /// messages whose user property `traceparent` asks for them; `/v1/traces` is added to the address.
+    /// Default: the environment variable `OTEL_EXPORTER_OTLP_TRACES_ENDPOINT` or `OTEL_EXPORTER_OTLP_ENDPOINT`; without them, there are no spans.
+    pub otlp_endpoint: Option<String>,
+    /// The attribute `service.name` of the spans.
+    /// Default: the environment variable `OTEL_SERVICE_NAME`, or `mqtt-broker`.
+    pub service_name: Option<String>,
+    /// Headers that the collector asks for, such as `{ Authorization: Bearer TOKEN }`. The environment variable
+    /// `OTEL_EXPORTER_OTLP_HEADERS` (`NAME=VALUE,…`) keeps a token out of this file.
+    /// Default: none.
+    pub headers: Option<BTreeMap<String, String>>,
+    /// Certificate authority of the collector (PEM).
+    /// Default: the environment variable `OTEL_EXPORTER_OTLP_CERTIFICATE`, or those that the system trusts.
+    pub ca_file: Option<PathBuf>,
+}
+
+/// The section `admin`.
+#[derive(Clone, Debug, Deserialize)]
+#[serde(from = "inner::Admin")]
+pub struct Admin {
+    /// Address of the HTTP server: `HOST:PORT`.
+    /// Default: required.
+    pub listen: String,
+    /// Another address, `HOST:PORT`, that serves /healthz and /readyz and nothing else.
+    /// Default: none.
+    pub probe_listen: Option<String>,
+    /// File with the token that `/api` asks for.
+    /// Default: none; the API answers to this machine alone.
+    pub token_file: Option<PathBuf>,
+    /// File with a token that may read from `/api` but change nothing.
+    /// Default: none.
+    pub read_token_file: Option<PathBuf>,
+    /// Whether `/metrics` answers without a token.
+    /// Default: `true`.
+    pub open_metrics: Option<bool>,
+    /// Serve `/api` and the console without a token to every machine, under any host name. Excludes the token files.
+    /// Default: `false`.
+    pub allow_anonymous: Option<bool>,
+}
+
+/// The section `queues`.
+#[derive(Clone, Debug, Default, Deserialize)]
+#[serde(from = "inner::Queues")]
+pub struct Queues {
+    /// What happens at a limit: `drop_oldest`, `drop_newest`, or `refuse`, which refuses the publish (0x97) if no other queue
+    /// takes it.
+    /// Default: `drop_oldest`.
+    pub overflow: Option<Overflow>,
+    /// Messages in one queue. With `drop_oldest`, messages that may be in flight to a connected client do not count.
+    /// Default: what the disk holds.
+    pub messages_max: Option<u64>,
+    /// Size of those messages together, with topics, properties and 64 bytes for each.
+    /// Default: what the disk holds.
+    pub bytes_max: Option<u64>,
+    /// Up to 32 classes of sessions with other limits, by user or client id. The first class that matches a session applies.
+    /// Default: none.
+    pub classes: Option<Vec<QueueClass>>,
+    /// Limits of each shard. One user gets about half of the sessions and of the retained messages.
+    pub per_shard: Option<ShardLimits>,
+}
+
+/// The section `cluster`.
+#[derive(Clone, Debug, Deserialize)]
+#[serde(from = "inner::Cluster")]
+pub struct Cluster {
+    /// Address to listen on for the other nodes: `HOST:PORT`.
+    /// Default: required.
+    pub listen: String,
+    /// Address at which the other nodes reach this one: `HOST:PORT`.
+    /// Default: `cluster.listen`.
+    pub advertise: Option<String>,
+    /// Addresses of other nodes: `HOST:PORT`, or `dns://HOST:PORT` for every address of a DNS name. One that answers is
+    /// enough.
+    /// Default: none.
+    pub peers: Vec<String>,
+    /// Name of the one node that may bootstrap the cluster.
+    /// Default: none; this node joins a cluster and never bootstraps one.
+    pub bootstrap: Option<String>,
+    /// File whose existence permits the bootstrap; the node removes it afterwards.
+    /// Default: none.
+    pub bootstrap_marker: Option<PathBuf>,
+    /// Cluster version of a cluster that this node bootstraps. With an older one, nodes of older releases can join.
+    /// Default: the newest of this release.
+    pub initial_version: Option<u64>,
+    /// Certificates of the connections between nodes.
+    pub tls: PeerTls,
+}
+
+/// The section `cluster.tls`.
+#[derive(Clone, Debug, Deserialize)]
+#[serde(from = "inner::PeerTls")]
+pub struct PeerTls {
+    /// Certificate authority of the nodes (PEM).
+    /// Default: required.
+    pub ca_file: PathBuf,
+    /// Certificate of this node (PEM). `%n` stands for the name of this node, so that all nodes can have the same configuration.
+    /// Default: required.
+    pub cert_file: PathBuf,
+    /// Its private key (PEM), with `%n` as above.
+    /// Default: required.
+    pub key_file: PathBuf,
+    /// DNS names or IP addresses. The certificate of another node must be valid for one of them; `%n` stands for the name of that
+    /// node. `"*"` accepts every certificate of the authority.
+    /// Default: `%n.HOST` for a peer `dns://HOST:PORT` and `HOST` for a peer `HOST:PORT`; `%n` without peers.
+    pub names: Vec<String>,
+}
+
+/// The section `replication`.
+#[derive(Clone, Debug, Default, Deserialize)]
+#[serde(from = "inner::Replication")]
+pub struct Replication {
+    /// Number of replicas of each shard: 1, 3 or 5, in a cluster that this node bootstraps. `PUT /api/v1/replication` of the admin
+    /// API changes it later.
+    /// Default: 1 while the cluster has fewer than three nodes, then 3.
+    pub factor: Option<u64>,
+    /// Number of shards. Fixed when the cluster is bootstrapped.
+    /// Default: `16`.
+    pub shards: Option<u64>,
+    /// Time after which a shard that has lost a replica gets another one on a node that has none of it.
+    /// Default: `300`.
+    pub repair_after_seconds: Option<u64>,
+    /// Time after which another node takes over from one that can't be reached, where shards have one replica and nodes store their state
+    /// in the same database.
+    /// Default: `10`.
+    pub take_over_after_seconds: Option<u64>,
+    /// Time for which the leader of a shard waits for more messages, to store them together. A fleet that sends many small messages then
+    /// takes less CPU and fewer syncs, and each commit takes up to that much longer. A PUBACK waits for one commit; QoS 2 may take several.
+    /// Default: `0`.
+    pub commit_delay_ms: Option<u64>,
+    /// The longest time for which a node may stand still without losing its connections. Beyond the default, the wills of a machine that
+    /// has failed, and the requests that wait for it, are later by as much. Give all nodes the same value.
+    /// Default: `2000`.
+    pub pause_max_ms: Option<u64>,
+}
+
+/// The section `shared_subscriptions`.
+#[derive(Clone, Debug, Default, Deserialize)]
+#[serde(from = "inner::SharedSubscriptions")]
+pub struct SharedSubscriptions {
+    /// How the broker chooses the connected member that receives a message: `round_robin` (per worker), `random`, `sticky`,
+    /// `hash_client` or `hash_topic`.
+    /// Default: `round_robin`.
+    pub strategy: Option<String>,
+}
+
+/// `limits`; see [`ClientLimits`](crate::limits::ClientLimits) for what each bounds, and its default.
+#[derive(Clone, Debug, Default, Deserialize)]
+#[serde(from = "inner::Limits")]
+#[expect(missing_docs, reason = "told at ClientLimits")]
+pub struct Limits {
+    pub packet_bytes_max: Option<u64>,
+    pub connect_bytes_max: Option<u64>,
+    pub receive_maximum: Option<u64>,
+    pub in_flight_max: Option<u64>,
+    pub waiting_items_max: Option<u64>,
+    pub waiting_bytes_max: Option<u64>,
+    pub output_bytes_max: Option<u64>,
+    pub subscriptions_max: Option<u64>,
+    pub overlapping_max: Option<u64>,
+    pub subscription_bytes_max: Option<u64>,
+    pub awaited_max: Option<u64>,
+    pub topic_aliases_max: Option<u64>,
+    pub persistent_topic_aliases_max: Option<u64>,
+    pub keep_alive_seconds_max: Option<u64>,
+    pub connections_max: Option<u64>,
+    pub connect_ms: Option<u64>,
+    pub linger_ms: Option<u64>,
+    pub congestion_ms: Option<u64>,
+    pub stall_ms: Option<u64>,
+    pub peer_batches_max: Option<u64>,
+    pub memory_bytes: Option<u64>,
+}

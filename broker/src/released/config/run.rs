@@ -1,0 +1,98 @@
+//! The flags of a broker.
+
+use std::path::PathBuf;
+
+use clap::Args;
+use mqtt_node::cli as inner;
+
+use crate::released::convert::fields;
+
+/// The options of a broker. A flag takes precedence over its environment variable, which takes precedence over the file.
+#[derive(Clone, Debug, Default, Args)]
+pub struct Run {
+    /// Configuration file (YAML)
+    #[arg(long, value_name = "FILE", env = "MQTT_BROKER_CONFIG")]
+    pub config: Option<PathBuf>,
+    /// Address to listen on for clients: mqtt://, mqtts://, ws:// or wss://. Repeat it for several. Replaces the listeners of the
+    /// configuration file
+    #[arg(long, value_name = "mqtt://HOST:PORT", env = "MQTT_BROKER_LISTEN", value_delimiter = ',')]
+    pub listen: Vec<String>,
+    /// Certificate for --listen mqtts:// and wss:// (PEM)
+    #[arg(long, value_name = "FILE", env = "MQTT_BROKER_TLS_CERT")]
+    pub tls_cert: Option<PathBuf>,
+    /// Private key of --tls-cert (PEM)
+    #[arg(long, value_name = "FILE", env = "MQTT_BROKER_TLS_KEY")]
+    pub tls_key: Option<PathBuf>,
+    /// Accept clients without credentials on all listeners that do not set `allow_anonymous` themselves [default: only on
+    /// loopback addresses, and only without a password file]
+    #[arg(long, env = "MQTT_BROKER_ALLOW_ANONYMOUS")]
+    pub allow_anonymous: bool,
+    /// Password file, written by `mqtt-broker passwd`; Mosquitto's format is read too
+    #[arg(long, value_name = "FILE", env = "MQTT_BROKER_PASSWORD_FILE")]
+    pub password_file: Option<PathBuf>,
+    /// Access control list (Mosquitto format). Without one, every client may publish and subscribe to every topic
+    #[arg(long, value_name = "FILE", env = "MQTT_BROKER_ACL_FILE")]
+    pub acl_file: Option<PathBuf>,
+    /// Directory for durable state. Without one, all state is in memory and is lost when the process stops
+    #[arg(long, value_name = "DIR", env = "MQTT_BROKER_DATA_DIR")]
+    pub data_dir: Option<PathBuf>,
+    /// Where durable state is stored, instead of --data-dir: file:DIR, postgres://USER:PASSWORD@HOST/DATABASE,
+    /// redis://:PASSWORD@HOST or memory:. Other users of this machine see flags, so set the environment variable if there is a password
+    #[arg(long, value_name = "URL", env = "MQTT_BROKER_STORAGE_URL", hide_env_values = true)]
+    pub storage_url: Option<String>,
+    /// For a cluster that moves from data directories to a database, or back, with one configuration for all nodes: a file with the
+    /// names of the nodes that store their state at the URL, one a line. The others use the directory, although there is a URL
+    #[arg(long, value_name = "FILE", env = "MQTT_BROKER_STORAGE_NODES")]
+    pub storage_nodes: Option<PathBuf>,
+    /// Name of this node, unique within its cluster [default: the host name]
+    #[arg(long, value_name = "NAME", env = "MQTT_BROKER_NODE_NAME")]
+    pub node_name: Option<String>,
+    /// Zone (failure domain) that this node runs in; replicas are spread over zones [default: unknown]
+    #[arg(long, value_name = "ZONE", env = "MQTT_BROKER_ZONE")]
+    pub zone: Option<String>,
+    /// File with the zone, or with `-` for none, if --zone is not given. The start waits up to 5 seconds while it is missing or empty
+    #[arg(long, value_name = "FILE", env = "MQTT_BROKER_ZONE_FILE")]
+    pub zone_file: Option<PathBuf>,
+    /// Address at which the other nodes of the cluster reach this one
+    #[arg(long, value_name = "HOST:PORT", env = "MQTT_BROKER_ADVERTISE")]
+    pub advertise: Option<String>,
+    /// Address of the HTTP server for health, metrics and the admin API
+    #[arg(long, value_name = "HOST:PORT", env = "MQTT_BROKER_ADMIN")]
+    pub admin: Option<String>,
+    /// Serve the admin API without a token to every machine [default: only to this one]
+    #[arg(long, env = "MQTT_BROKER_ADMIN_ALLOW_ANONYMOUS")]
+    pub admin_allow_anonymous: bool,
+    /// Number of worker threads [default: one per core]
+    #[arg(long, value_name = "N", env = "MQTT_BROKER_WORKERS")]
+    pub workers: Option<u16>,
+    /// Check the configuration and the files it names, report the first error, and exit
+    #[arg(long)]
+    pub check_config: bool,
+}
+
+impl Run {
+    /// The options of the broker with this configuration file, for a command that runs beside it: in its container, for instance, where the
+    /// same environment variables complete the file.
+    pub fn beside_broker(config: Option<PathBuf>) -> Result<Run, clap::Error> {
+        inner::Run::beside_broker(config).map(Run::from)
+    }
+}
+
+impl From<inner::Run> for Run {
+    fn from(run: inner::Run) -> Self {
+        fields!(run => Self {
+            config, listen, tls_cert, tls_key, allow_anonymous, password_file, acl_file, data_dir, storage_url,
+            storage_nodes, node_name, zone, zone_file, advertise, admin, admin_allow_anonymous, workers, check_config,
+        })
+    }
+}
+
+impl From<Run> for inner::Run {
+    fn from(run: Run) -> Self {
+        fields!(run => Self {
+            config, listen, tls_cert, tls_key, allow_anonymous, password_file, acl_file, data_dir, storage_url,
+            storage_nodes, node_name, zone, zone_file, advertise, admin, admin_allow_anonymous, workers, check_config;
+            ..Self::default()
+        })
+    }
+}
