@@ -221,3 +221,30 @@ fn a_server_for_emqx_gets_its_request_and_its_answers_are_obeyed() {
     binary.send(&Connect { user, password, ..Connect::clean(V5, "door") }.bytes());
     binary.refused(0x86, 4);
 }
+
+#[test]
+#[ignore = "e2e/test processes"]
+fn an_unknown_field_of_a_rule_fails_the_login_until_it_is_listed_as_ignored() {
+    let (server, broker, address) = start("cache_seconds: 0, format: emqx", "");
+    let attempt = |field: &str| {
+        let rule = json!({ "permission": "allow", "action": "all", "topic": "a", field: "1" });
+        server.answers(200, &json!({ "result": "allow", "acl": [rule] }).to_string());
+        login(address, "door", "ann", "right")
+    };
+    attempt("created_at").refused(0x88, 3);
+    let log = || std::fs::read_to_string(broker.path("log")).unwrap();
+    broker.until("the log names the setting", || log().contains("list it in auth.ignored_rule_fields"));
+
+    let config = std::fs::read_to_string(broker.path("broker.yaml")).unwrap();
+    let config = config.replace("auth: {", "auth: { ignored_rule_fields: [created_at, qos],");
+    std::fs::write(broker.path("broker.yaml"), config).unwrap();
+    assert_eq!(broker.call("POST /api/v1/reload", "").0, 200);
+    // Connections go to the workers in turn.
+    let workers = std::thread::available_parallelism().unwrap().get();
+    broker.until("the workers have the setting", || (0..workers).all(|_| attempt("created_at").next().body[1] == 0));
+    let mut ann = attempt("created_at");
+    ann.accepted();
+    assert_eq!((ann.subscribe("a", 0), ann.subscribe("b", 0)), (0, 0x87));
+    attempt("ipaddr").refused(0x88, 3);
+    attempt("qos").refused(0x88, 3);
+}

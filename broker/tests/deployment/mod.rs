@@ -10,5 +10,6 @@ mod limited_broker;
 mod local;
 mod manual;
 pub(crate) mod old_broker;
+mod pipes;
 mod shell;
 mod variables;
