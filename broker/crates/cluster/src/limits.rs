@@ -2,6 +2,8 @@
 
 use std::time::Duration;
 
+pub use mqtt_model::limits::{CAPTURE_IDLE_MAX, LARGEST_PACKET_BYTES};
+
 /// Bytes of topics, properties and payloads of the retained messages on one page of the admin API, not counting the
 /// last few. At the limit, the page ends.
 pub const ADMIN_RETAINED_BYTES_MAX: usize = 4 << 20;
@@ -28,8 +30,6 @@ pub const LARGE_SESSION_BYTES_MIN: usize = 64 << 10;
 /// Bytes of a list in one frame or command: routes, results, deliveries. A longer list goes in several; a
 /// single larger item goes alone.
 pub const LIST_BYTES_MAX: usize = 256 << 10;
-/// The largest packet that a client can be allowed to send (`limits.packet_bytes_max`).
-pub const LARGEST_PACKET_BYTES: usize = 16 << 20;
 /// Bytes of a single command, with its message and those that it is for. A larger one is refused: 0x97 Quota exceeded.
 pub const COMMAND_BYTES_MAX: usize = 32 << 20;
 /// Bytes of one frame between nodes. A larger one is not sent, and ends the link where it arrives.
@@ -174,8 +174,6 @@ pub const CATCH_UP_BYTES_PER_SECOND: u64 = 16 << 20;
 pub const RELAY_PAUSE_MAX: Duration = Duration::from_secs(1);
 /// Backups for which a node keeps captures at one time. More are refused.
 pub const BACKUPS_MAX: usize = 8;
-/// The captures of a backup end when nobody has asked about them for so long.
-pub const CAPTURE_IDLE_MAX: Duration = Duration::from_secs(60);
 /// Timeout of another node's answer about a capture.
 pub const CAPTURE_ANSWER_TIMEOUT: Duration = Duration::from_secs(4);
 /// Bytes of entries in one such answer, about.

@@ -8,8 +8,8 @@ use std::time::Duration;
 
 use anyhow::{Context as _, Result, anyhow};
 use mqtt_client::{Address, Connection, Connector, Credentials, Options, Transport};
-use mqtt_cluster::limits::LARGEST_PACKET_BYTES;
 use mqtt_http::tls;
+use mqtt_model::limits::LARGEST_PACKET_BYTES;
 use mqtt_runtime::limits::VALUE_FILE_BYTES_MAX;
 use mqtt_runtime::terminal::printable;
 use mqtt_runtime::{bounded_file, pem};

@@ -6,7 +6,7 @@ use anyhow::{Result, ensure};
 use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
 use mqtt_admin_api::publish::{Publication, PublishedProperties, PublishedUserProperty, publish};
-use mqtt_cluster::limits::LARGEST_PACKET_BYTES;
+use mqtt_model::limits::LARGEST_PACKET_BYTES;
 use mqtt_model::protocol::ReasonCode;
 use mqtt_runtime::terminal::printable;
 

@@ -7,8 +7,8 @@ use std::thread;
 use std::time::Duration;
 
 use anyhow::Result;
-use mqtt_cluster::limits::CAPTURE_IDLE_MAX;
 use mqtt_model::identity::NodeId;
+use mqtt_model::limits::CAPTURE_IDLE_MAX;
 use mqtt_shard::backup::{BackupAnswer, BackupRequest, CaptureRequest, Failure};
 
 use super::brokers::Brokers;

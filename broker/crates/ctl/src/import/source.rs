@@ -8,8 +8,8 @@ use anyhow::{Context as _, Result, anyhow, bail, ensure};
 use mqtt_client::{
     Connection, Credentials, Error, Event, Message, Options, QoS, ReasonCode, Subscription, Unreadable, Version,
 };
-use mqtt_cluster::limits::LARGEST_PACKET_BYTES;
 use mqtt_http::tls;
+use mqtt_model::limits::LARGEST_PACKET_BYTES;
 use tokio::runtime::Runtime;
 use tokio::time::{Instant, timeout, timeout_at};
 
