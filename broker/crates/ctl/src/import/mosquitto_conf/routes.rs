@@ -58,7 +58,7 @@ impl Topic {
         let is_prefix = |text: &str| text.len() <= PREFIX_BYTES_MAX && !text.contains(['+', '#']);
         if !(is_filter(&local) && is_filter(&remote) && is_prefix(local_prefix) && is_prefix(remote_prefix)) {
             return Err(
-                "prefix and pattern are not topic filter of at most 512 bytes, or a prefix has a wildcard or more than 256 bytes",
+                "prefix and pattern do not form a topic filter of at most 512 bytes, or a prefix has a wildcard or more than 256 bytes",
             );
         }
         if matches!(local.split('/').next(), Some("$SYS" | "$share" | "$dead")) {
