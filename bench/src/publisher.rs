@@ -5,7 +5,7 @@ use std::net::{SocketAddr, TcpStream};
 use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, Result, ensure};
-use mqtt_broker::identity::ShardId;
+use mqtt_model::identity::ShardId;
 
 use crate::client::{self, Client};
 use crate::{cluster, wire};

@@ -6,9 +6,9 @@
 use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, Result, ensure};
-use mqtt_broker::message::{QoS, SubscriptionOptions};
-use mqtt_broker::router::{Subscriber, Subscribers};
-use mqtt_broker::trie::Trie;
+use mqtt_frontend::router::{Subscriber, Subscribers};
+use mqtt_model::message::{QoS, SubscriptionOptions};
+use mqtt_model::trie::Trie;
 use rand::rngs::StdRng;
 use rand::{Rng as _, SeedableRng as _};
 

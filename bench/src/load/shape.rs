@@ -81,7 +81,7 @@ impl Plan {
 
 #[cfg(test)]
 mod tests {
-    use mqtt_broker::trie::Trie;
+    use mqtt_model::trie::Trie;
 
     use super::*;
 
