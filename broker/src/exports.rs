@@ -20,7 +20,7 @@ pub mod bounded_file {
 
 /// `mqtt-broker certificates`.
 pub mod certificates {
-    pub use mqtt_node::certificates::make;
+    pub use crate::released::cli::make;
 }
 
 /// The clocks of a process.

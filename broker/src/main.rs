@@ -7,12 +7,12 @@ use std::process::ExitCode;
 
 use anyhow::{Context as _, Result};
 use clap::{Args as _, CommandFactory as _, FromArgMatches as _};
-use mqtt_node::cli::{self, Cli, Command, LocalArguments, PasswdOptions, Question, Run};
+use mqtt_ctl::flags::Question;
+use mqtt_node::cli::{self, Cli, Command, Run};
 use mqtt_node::config::Config;
-use mqtt_node::local::{Access, Local};
 use mqtt_node::log_format::Lines;
 use mqtt_node::reload::{LOG_FILTER_DEFAULT, SetLogFilter};
-use mqtt_node::{certificates, log_target, node};
+use mqtt_node::{certificates, local, log_target, node};
 use mqtt_runtime::limits::MEMORY_POLL_INTERVAL;
 use mqtt_runtime::stop_signals::StopSignals;
 use mqtt_runtime::{steps, terminal};
@@ -38,7 +38,7 @@ fn main() -> ExitCode {
     let flags = Run::augment_args(clap::Command::new("mqtt-broker"));
     environment::normalize_switches(&flags);
     let compression = environment::forget_span_compression();
-    let (cli, passwd) = parse_arguments();
+    let cli = parse_arguments();
     let (set_log_filter, from_environment) = start_log();
     if let (Some(variable), None) = (compression, &cli.command) {
         tracing::warn!("{variable} is ignored: spans are sent without compression");
@@ -48,7 +48,7 @@ fn main() -> ExitCode {
     }
     // A person runs these commands, so their errors go to the terminal instead of the log.
     let answers_a_person = cli.command.is_some() || cli.run.check_config;
-    match stop.and_then(|(runtime, stop)| run(&runtime, stop, cli, passwd, set_log_filter, from_environment)) {
+    match stop.and_then(|(runtime, stop)| run(&runtime, stop, cli, set_log_filter, from_environment)) {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) if answers_a_person => {
             terminal::note(format_args!("error: {error:#}"));
@@ -61,11 +61,10 @@ fn main() -> ExitCode {
     }
 }
 
-fn parse_arguments() -> (Cli, PasswdOptions) {
+fn parse_arguments() -> Cli {
     let mut command = Cli::command().version(version()).after_help(environment::HELP);
     let matches = command.get_matches_mut();
-    let cli = Cli::from_arg_matches(&matches).unwrap_or_else(|error| error.format(&mut command).exit());
-    (cli, PasswdOptions::asked_by(&matches))
+    Cli::from_arg_matches(&matches).unwrap_or_else(|error| error.format(&mut command).exit())
 }
 
 /// The release and its commit. They are looked up here, so that a new commit compiles no library again.
@@ -107,7 +106,6 @@ fn run(
     runtime: &Runtime,
     stop: StopSignals,
     cli: Cli,
-    passwd: PasswdOptions,
     set_log_filter: SetLogFilter,
     from_environment: bool,
 ) -> Result<()> {
@@ -123,7 +121,7 @@ fn run(
         Some(Command::Passwd(asked)) => {
             // `passwd` waits for input, so Ctrl-C must end it at once.
             stop.give_back();
-            cli::passwd_with(&asked, &passwd)
+            cli::passwd(&asked)
         }
         Some(Command::Ctl(asked)) => {
             // A drill in a pod of its own ends by itself, and the drain of its node is to wait for the result.
@@ -146,11 +144,13 @@ fn run(
             cli::recover(&asked)
         }
         Some(Command::Certificates(asked)) => certificates::make(&asked),
-        Some(Command::Local(arguments)) => {
-            let LocalArguments { nodes, data_dir, port, websocket_port, password_file, acl_file, print } = arguments;
-            let local = Local { nodes, data_dir, port }.with(Access { password_file, acl_file, websocket_port });
+        Some(Command::Local(asked)) => {
             let program = std::env::current_exe()?;
-            if print { local.print(&program) } else { runtime.block_on(local.run(&program, stop)) }
+            if asked.print {
+                local::print(&asked, &program)
+            } else {
+                runtime.block_on(local::run(&asked, &program, stop))
+            }
         }
     }
 }

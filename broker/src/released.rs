@@ -7,12 +7,14 @@ mod inline_task;
 
 pub(crate) mod auth;
 pub(crate) mod bus;
+pub(crate) mod cli;
 pub(crate) mod cluster;
 pub(crate) mod cluster_version;
 pub(crate) mod config;
 pub(crate) mod faults;
-pub(crate) mod shard;
 pub(crate) mod listener;
+pub(crate) mod local;
 pub(crate) mod node;
 pub(crate) mod reload;
+pub(crate) mod shard;
 pub(crate) mod worker;

@@ -1,3 +1,3 @@
 //! A cluster on this machine's loopback interface, for trials and tests.
 
-pub use mqtt_node::local::{Access, Cluster, Local};
+pub use crate::released::local::{Access, Cluster, Local};

@@ -20,14 +20,14 @@ pub(super) fn ask_first(question: &Question, broker: &AdminClient) -> Result<()>
     }
     let describe = |name| broker.ask(get_message_queue(queue::checked(name)?));
     let action = match question {
-        Question::Disconnect { client_id } => format!("disconnect {client_id}"),
-        Question::Queue(QueueQuestion::Delete { name, discard: true }) => {
+        Question::Disconnect { client_id, yes: false } => format!("disconnect {client_id}"),
+        Question::Queue(QueueQuestion::Delete { name, discard: true, yes: false }) => {
             format!("delete queue {name} with {}", messages(describe(name)?.messages))
         }
-        Question::Queue(QueueQuestion::Purge { name, group: None }) => {
+        Question::Queue(QueueQuestion::Purge { name, group: None, yes: false }) => {
             format!("remove {} from queue {name}", messages(describe(name)?.messages))
         }
-        Question::Queue(QueueQuestion::Purge { name, group: Some(group) }) => {
+        Question::Queue(QueueQuestion::Purge { name, group: Some(group), yes: false }) => {
             let found = describe(name)?.groups.into_iter().find(|found| found.name == *group);
             let backlog = found.and_then(|found| found.backlog);
             format!("remove {} from group {group} of queue {name}", messages(backlog))

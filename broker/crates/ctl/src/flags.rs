@@ -1,10 +1,11 @@
-//! The flags and subcommands of `ctl` and `recover`, as they were typed. All that is public here is public in `mqtt_broker::cli`.
+//! The flags and subcommands of `ctl` and `recover`, as they were typed.
+//!
+//! `mqtt_broker::cli` exports [`Output`], [`TopOrder`] and the `#[non_exhaustive]` structs as they are, so a new field of such a struct is
+//! `pub(crate)`. Of the other types it has copies.
 
-pub(crate) mod added;
 mod backup;
 mod bans;
 mod clients;
-mod confirmation;
 mod emqx;
 mod import;
 mod monitoring;
@@ -17,28 +18,24 @@ mod topics;
 
 use std::path::PathBuf;
 
-use clap::{ArgMatches, Args, FromArgMatches, Subcommand};
+use clap::{Args, Subcommand};
 use serde::de::DeserializeOwned;
 
-use self::added::AddedQuestion;
-pub use self::backup::{BackupAction, BackupArguments};
+pub use self::backup::*;
 pub use self::bans::*;
 pub use self::clients::*;
-#[doc(hidden)]
-pub use self::emqx::EmqxUsers;
-pub use self::import::{ImportArguments, ImportFiles, ImportSource, MosquittoFiles};
-#[doc(hidden)]
-pub use self::import::{ImportTarget, MosquittoConf};
+pub use self::emqx::*;
+pub use self::import::*;
 pub use self::monitoring::*;
-#[doc(hidden)]
-pub use self::presence::PresenceArguments;
+pub use self::presence::*;
 pub use self::publish::*;
-pub use self::queue::{DeclarationFlags, DeclareArguments, QueueQuestion, Replay};
-
-#[doc(hidden)]
-pub use self::rebalance::RebalanceArguments;
+pub use self::queue::*;
+pub use self::rebalance::*;
 pub use self::sessions::*;
 pub use self::topics::*;
+
+/// The place of `help` in the list of commands: at its end, where the order is alphabetical.
+const BESIDE_HELP: usize = 999;
 
 /// How to reach the admin API of running brokers.
 #[derive(Clone, Debug, Args)]
@@ -56,54 +53,17 @@ pub struct AdminAccess {
 }
 
 /// The arguments of `mqtt-broker ctl`.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Args)]
 pub struct CtlArguments {
     /// What to ask.
+    #[command(subcommand)]
     pub question: Question,
     /// Whom to ask.
-    pub broker: AdminAccess,
-    /// Format of the answer.
-    pub output: Output,
-}
-
-/// The same as clap derives them: without [`Question::Replay`], which shares its subcommand with [`Question::Sub`].
-#[derive(Args)]
-struct CtlFlags {
-    #[command(subcommand)]
-    question: Question,
     #[command(flatten)]
-    broker: AdminAccess,
+    pub broker: AdminAccess,
     /// Format of the answer
     #[arg(short, long, global = true, value_enum, default_value = "table")]
-    output: Output,
-}
-
-impl Args for CtlArguments {
-    fn augment_args(command: clap::Command) -> clap::Command {
-        AddedQuestion::augment(CtlFlags::augment_args(command))
-    }
-
-    fn augment_args_for_update(command: clap::Command) -> clap::Command {
-        CtlArguments::augment_args(command)
-    }
-}
-
-impl FromArgMatches for CtlArguments {
-    fn from_arg_matches(matches: &ArgMatches) -> Result<CtlArguments, clap::Error> {
-        if let Some((question, output)) = AddedQuestion::asked_by(matches).zip(matches.get_one("output").copied()) {
-            let broker = AdminAccess::from_arg_matches(matches)?;
-            return Ok(CtlArguments { question, broker, output });
-        }
-        let CtlFlags { question, broker, output } = CtlFlags::from_arg_matches(matches)?;
-        let question = RetainedDeletion::asked_by(matches).unwrap_or(question);
-        let question = confirmation::wrap_if_given(question, matches);
-        let question = SessionListing::asked_by(matches).unwrap_or(question);
-        Ok(CtlArguments { question: Replay::asked_by(matches).map_or(question, Question::Replay), broker, output })
-    }
-
-    fn update_from_arg_matches(&mut self, matches: &ArgMatches) -> Result<(), clap::Error> {
-        CtlArguments::from_arg_matches(matches).map(|arguments| *self = arguments)
-    }
+    pub output: Output,
 }
 
 /// What `mqtt-broker ctl` can ask.
@@ -120,11 +80,17 @@ pub enum Question {
         limit: usize,
     },
     /// The persistent sessions, with what waits in their queues
-    #[command(args = SessionListing::flags())]
     Sessions {
         /// Show at most so many
         #[arg(long, value_name = "N", default_value_t = 1000, value_parser = at_least_one)]
         limit: usize,
+        /// The largest or the oldest first [default: queued_messages in a table, client_id in JSON]
+        #[arg(long, value_name = "KEY")]
+        #[arg(value_parser = ["client_id", "queued_messages", "queued_bytes", "dropped_messages", "oldest_message_at_ms"])]
+        sort: Option<String>,
+        /// Only those whose client id contains this text
+        #[arg(long, value_name = "TEXT")]
+        search: Option<String>,
     },
     /// The subscriptions of a client, or the subscribers of a filter or topic
     Subscriptions {
@@ -142,7 +108,6 @@ pub enum Question {
         limit: usize,
     },
     /// List or delete retained messages
-    #[command(args = RetainedDeletion::flags())]
     Retained {
         /// Only topics that this filter matches
         #[arg(default_value = "#")]
@@ -150,6 +115,13 @@ pub enum Question {
         /// Show at most so many
         #[arg(long, value_name = "N", default_value_t = 1000, value_parser = at_least_one)]
         limit: usize,
+        /// Delete them, after showing their number; the filter must be given. Subscribers are not told
+        // The default of the filter does not meet `requires`.
+        #[arg(long, requires = "filter", conflicts_with = "limit")]
+        delete: bool,
+        /// Do not ask before deleting
+        #[arg(long, short, requires = "delete")]
+        yes: bool,
     },
     /// Whether a client is connected, what waits for it, how it was last disconnected, and what it was refused
     Why {
@@ -185,7 +157,6 @@ pub enum Question {
         to: MqttAccess,
     },
     /// Subscribe, and print what arrives
-    #[command(args = Replay::flags())]
     Sub {
         /// Topic filters
         #[arg(required_unless_present = "queue")]
@@ -199,6 +170,12 @@ pub enum Question {
         /// Where to connect.
         #[command(flatten)]
         to: MqttAccess,
+        /// Print what this message queue stores, by the admin API instead of a subscription; the messages stay in it
+        #[arg(long, value_name = "NAME", conflicts_with_all = ["filters", "url", "user"])]
+        queue: Option<String>,
+        /// First print its history from here: a duration (1h), an RFC 3339 time, the id of a message, or earliest
+        #[arg(long, value_name = "POSITION", requires = "queue", conflicts_with = "filters")]
+        since: Option<String>,
     },
     /// Prove that nothing is lost: publish and subscribe for a while, on topics of its own, and compare what was acknowledged with what
     /// arrived. Kill, drain or scale brokers meanwhile. It ends with an error if an acknowledged message is missing
@@ -220,17 +197,16 @@ pub enum Question {
         file: PathBuf,
     },
     /// Disconnect a client; its session continues
-    #[command(arg = confirmation::flag())]
     Disconnect {
         /// The client id
         client_id: String,
+        /// Do not ask first at a terminal
+        #[arg(long, short)]
+        yes: bool,
     },
     /// Have the broker that is asked hand over its shards and ask its clients to go. It takes no clients until it is restarted,
     /// which undoes the drain
     Drain,
-    /// `disconnect`, `queue purge` or `queue delete` with `--yes`.
-    #[command(skip)]
-    Confirmed(Box<Question>),
     /// End an upgrade: raise the cluster version, after which the older release cannot run in this cluster
     Finalize,
     /// Back up the sessions, queues, retained messages and settings of the running cluster, or restore them
@@ -238,20 +214,16 @@ pub enum Question {
     /// Declare, show and change message queues
     #[command(subcommand)]
     Queue(QueueQuestion),
-    /// `sub` with `--queue`.
-    #[command(skip)]
-    Replay(Replay),
     /// Copy the retained messages of another broker, or turn its files into resources
     Import(Box<ImportArguments>),
     /// See [`TopicQuestion`].
     #[command(flatten)]
     AboutTopics(TopicQuestion),
-    /// See [`SessionQuestion`].
-    #[command(flatten)]
-    AboutSessions(SessionQuestion),
-    /// See [`PublishQuestion`].
-    #[command(flatten)]
-    AboutPublish(PublishQuestion),
+    /// Look into the queue of a persistent session, drop messages from it, end the session, or prune abandoned ones
+    #[command(subcommand)]
+    Session(SessionAction),
+    /// Publish a message by the admin API, without an MQTT login, and wait until it is acknowledged
+    Publish(Box<PublishArguments>),
     /// See [`MonitoringQuestion`].
     #[command(flatten)]
     AboutMonitoring(MonitoringQuestion),
@@ -263,15 +235,31 @@ pub enum Question {
     AboutBans(BanQuestion),
     /// Even out the connections, as after scaling out: brokers with more than their share disconnect clients, without their wills,
     /// until the load balancer has spread them
-    #[doc(hidden)]
     Rebalance(RebalanceArguments),
     /// Which clients are online, and since when and why the others are offline. It needs the setting `presence`
-    #[doc(hidden)]
     Presence(PresenceArguments),
+    /// The bridges, with their states, backlogs and counts
+    #[command(display_order = BESIDE_HELP)]
+    Bridges,
+    /// The quotas, and how far each is used up
+    #[command(display_order = BESIDE_HELP)]
+    Quotas,
+    /// Where the messages of a topic go, and what has become of the newest in each queue and group
+    #[command(display_order = BESIDE_HELP)]
+    Follow {
+        /// A topic, without wildcards
+        topic: String,
+        /// Only the messages from this client id
+        #[arg(long, value_name = "CLIENT_ID")]
+        publisher: Option<String>,
+        /// Show at most so many messages of each queue
+        #[arg(long, value_name = "N", default_value_t = 20, value_parser = at_least_one)]
+        limit: usize,
+    },
 }
 
 /// How to connect as an MQTT client.
-#[derive(Clone, Debug, Args)]
+#[derive(Clone, Debug, Default, Args)]
 pub struct MqttAccess {
     /// Address of a listener; repeat it for those of other brokers [default: the first one without TLS of the configuration]
     #[arg(long, value_name = "mqtt://HOST:PORT", value_delimiter = ',')]
@@ -310,7 +298,8 @@ pub(crate) fn variant<T: DeserializeOwned>(name: &str) -> serde_json::Result<T> 
     serde_json::from_value(name.into())
 }
 
-fn at_least_one(text: &str) -> Result<usize, String> {
+/// Reads a number from 1 on.
+pub fn at_least_one(text: &str) -> Result<usize, String> {
     text.parse().ok().filter(|number| *number > 0).ok_or_else(|| "give a number from 1 on".to_owned())
 }
 
@@ -337,4 +326,22 @@ pub struct RecoverArguments {
     /// Found an empty cluster with this broker, because nothing is left of the one that it belonged to
     #[arg(long, conflicts_with = "give_up")]
     pub begin_anew: bool,
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn every_command_with_yes_has_the_short_flag() {
+        let (mut commands, mut found) = (vec![CtlArguments::augment_args(clap::Command::new("ctl"))], Vec::new());
+        while let Some(command) = commands.pop() {
+            for flag in command.get_arguments().filter(|flag| flag.get_long() == Some("yes")) {
+                assert_eq!(flag.get_short(), Some('y'), "{}", command.get_name());
+                found.push(command.get_name().to_owned());
+            }
+            commands.extend(command.get_subcommands().cloned());
+        }
+        assert!(found.iter().any(|name| name == "retained"), "{found:?}");
+    }
 }

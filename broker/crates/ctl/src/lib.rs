@@ -59,12 +59,12 @@ use mqtt_client::{Message, QoS};
 
 use self::admin_client::AdminClient;
 use self::choice::{first_that_answers, one_that_answers};
-use self::flags::added::{AddedQuestion, OwnSubcommand};
 use self::flags::{CtlArguments, Question};
 use self::locator::Locator;
 pub use self::locator::{LocalBroker, ReadConfig, host_and_port, reachable};
 use self::output::{OutputClosed, answer, say};
 pub use self::recover::recover;
+use self::replay::Replay;
 
 /// Asks the question and prints the answer.
 ///
@@ -86,8 +86,11 @@ fn run(asked: &CtlArguments, locator: &Locator) -> Result<()> {
         }
         Question::Backup(arguments) => return backup::run(asked, locator, arguments),
         Question::Import(wanted) => return import::run(asked, locator, wanted),
-        Question::Replay(wanted) => return replay::follow(&locator.admin_clients()?, wanted, asked.output),
-        Question::Sub { filters, count, seconds, to } => {
+        Question::Sub { queue: Some(queue), since, count, seconds, .. } => {
+            let wanted = Replay { queue: queue.clone(), since: since.clone(), count: *count, seconds: *seconds };
+            return replay::follow(&locator.admin_clients()?, &wanted, asked.output);
+        }
+        Question::Sub { queue: None, filters, count, seconds, to, .. } => {
             let lasts = seconds.map(Duration::from_secs);
             return pub_sub::subscribe(to, locator, asked.output, filters, *count, lasts);
         }
@@ -112,21 +115,27 @@ fn ask_admin_api(asked: &CtlArguments, broker: &AdminClient) -> Result<()> {
         Question::AboutBans(question) => bans::ask(asked, broker, question)?,
         Question::AboutClients(question) => clients::ask(asked, broker, question)?,
         Question::AboutMonitoring(question) => monitoring::ask(asked, broker, question)?,
-        Question::AboutPublish(question) => publish::ask(asked, broker, question)?,
-        Question::AboutSessions(question) => sessions::ask(asked, broker, question)?,
+        Question::Publish(wanted) => publish::ask(asked, broker, wanted)?,
+        Question::Session(action) => sessions::ask(asked, broker, action)?,
         Question::AboutTopics(question) => topics::ask(asked, broker, question)?,
         Question::Presence(wanted) => presence::ask(asked, broker, wanted)?,
         Question::Queue(question) => queue::ask(asked, broker, question)?,
         Question::Clients { search, limit } => clients::list(asked, broker, search.as_deref(), *limit)?,
-        Question::Disconnect { client_id } => clients::disconnect(broker, client_id)?,
-        Question::Sessions { limit } => sessions::list(asked, broker, None, None, *limit)?,
+        Question::Disconnect { client_id, .. } => clients::disconnect(broker, client_id)?,
+        Question::Sessions { limit, sort, search } => {
+            sessions::list(asked, broker, sort.as_deref(), search.as_deref(), *limit)?
+        }
         Question::Groups { limit } => subscriptions::groups(asked, broker, *limit)?,
-        Question::Retained { filter, limit } => topics::retained(asked, broker, filter, *limit)?,
+        Question::Retained { delete: true, filter, yes, .. } => topics::delete_retained(asked, broker, filter, *yes)?,
+        Question::Retained { delete: false, filter, limit, .. } => topics::retained(asked, broker, filter, *limit)?,
         Question::Subscriptions { of, limit } => subscriptions::list(asked, broker, of, *limit)?,
-        Question::Why { client_id } => match AddedQuestion::in_client_id(client_id) {
-            Some(question) => ask_added(asked, broker, question)?,
-            None => why::ask(asked, broker, client_id)?,
-        },
+        Question::Why { client_id } => why::ask(asked, broker, client_id)?,
+        Question::Bridges => bridges::list(asked, broker)?,
+        Question::Quotas => quotas::list(asked, broker)?,
+        Question::Follow { topic, publisher, limit } => {
+            let query = FlowQuery { topic: topic.clone(), publisher: publisher.clone(), limit: Some(*limit) };
+            follow::ask(asked, broker, &query)?
+        }
         Question::Trace { client_id, filter, seconds } => {
             return trace::follow(
                 asked.output,
@@ -140,13 +149,9 @@ fn ask_admin_api(asked: &CtlArguments, broker: &AdminClient) -> Result<()> {
         // Answered by `run`.
         Question::Pub { .. }
         | Question::Sub { .. }
-        | Question::Replay(_)
         | Question::Backup(_)
         | Question::Import(_)
         | Question::Drill { .. } => String::new(),
-        Question::Confirmed(question) => {
-            return ask_admin_api(&CtlArguments { question: (**question).clone(), ..asked.clone() }, broker);
-        }
         Question::Finalize => {
             let raised = broker.verbatim(finalize_cluster())?;
             let version = raised.cluster_version;
@@ -163,16 +168,4 @@ fn ask_admin_api(asked: &CtlArguments, broker: &AdminClient) -> Result<()> {
         }
     };
     say(&text)
-}
-
-fn ask_added(asked: &CtlArguments, broker: &AdminClient, question: AddedQuestion) -> Result<String> {
-    match question {
-        AddedQuestion::Own(OwnSubcommand::Bridges) => bridges::list(asked, broker),
-        AddedQuestion::Own(OwnSubcommand::Quotas) => quotas::list(asked, broker),
-        AddedQuestion::Own(OwnSubcommand::Follow { topic, publisher, limit }) => {
-            follow::ask(asked, broker, &FlowQuery { topic, publisher, limit: Some(limit) })
-        }
-        AddedQuestion::Reject(rejection) => queue::reject(asked, broker, rejection),
-        AddedQuestion::Peek(arguments) => queue::peek(asked, broker, arguments),
-    }
 }

@@ -11,12 +11,11 @@ use mqtt_model::protocol::ReasonCode;
 use mqtt_runtime::terminal::printable;
 
 use crate::admin_client::AdminClient;
-use crate::flags::{CtlArguments, PublishArguments, PublishQuestion};
+use crate::flags::{CtlArguments, PublishArguments};
 use crate::output::answer;
 
 /// Returns what is to be printed.
-pub(super) fn ask(asked: &CtlArguments, broker: &AdminClient, question: &PublishQuestion) -> Result<String> {
-    let PublishQuestion::Publish(wanted) = question;
+pub(super) fn ask(asked: &CtlArguments, broker: &AdminClient, wanted: &PublishArguments) -> Result<String> {
     let published = broker.verbatim(publish(&publication(wanted)?))?;
     Ok(answer(asked, &published.json, || {
         let is_unwanted = published.reason_code == ReasonCode::NO_MATCHING_SUBSCRIBERS.0;

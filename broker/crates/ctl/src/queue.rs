@@ -18,8 +18,7 @@ use serde_json::{Value, json};
 use tokio::time::Instant;
 
 use crate::admin_client::{AdminClient, page_limit};
-use crate::flags::added::{PeekArguments, Rejection, Selection};
-use crate::flags::{CtlArguments, DeclarationFlags, DeclareArguments, QueueQuestion, variant};
+use crate::flags::{CtlArguments, DeclarationFlags, DeclareArguments, PeekArguments, QueueQuestion, variant};
 use crate::output::{answer, counted};
 use crate::replay::OUTAGE_MAX;
 
@@ -36,15 +35,12 @@ pub(super) fn ask(asked: &CtlArguments, broker: &AdminClient, question: &QueueQu
         }
         QueueQuestion::Show { name } => describe(broker.verbatim(get_message_queue(checked(name)?))?),
         QueueQuestion::Declare(arguments) => describe(declare(broker, arguments)?),
-        QueueQuestion::Delete { name, discard } => {
+        QueueQuestion::Delete { name, discard, .. } => {
             broker.ask(delete_message_queue(checked(name)?, &Discard { discard: *discard }))?;
             answer(asked, &json!({ "deleted": name }), || format!("queue {name} is deleted\n"))
         }
-        QueueQuestion::Peek { name, group, since, limit } => {
-            let (name, group, since) = (name.clone(), group.clone(), since.clone());
-            peek(asked, broker, PeekArguments { name, group, since, limit: *limit, selection: Selection::default() })?
-        }
-        QueueQuestion::Purge { name, group } => {
+        QueueQuestion::Peek(arguments) => peek(asked, broker, arguments.clone())?,
+        QueueQuestion::Purge { name, group, .. } => {
             let done = broker.verbatim(purge_message_queue(checked(name)?, &OfGroup { group: group.clone() }))?;
             answer(asked, &done.json, || format!("{} messages are purged\n", done.purged))
         }
@@ -58,17 +54,13 @@ pub(super) fn ask(asked: &CtlArguments, broker: &AdminClient, question: &QueueQu
             let queue = broker.verbatim(seek_message_queue_group(checked(name)?, group, &seek))?;
             answer(asked, &queue.json, || tables::groups(&queue.groups))
         }
+        QueueQuestion::Reject { name, group, id } => {
+            ensure!(!group.is_empty(), "--group is empty; give the name of a group");
+            let request = reject_message_queue_message(checked(name)?, group, &Reject { id: id.clone() });
+            let queue = broker.verbatim(request)?;
+            answer(asked, &queue.json, || tables::groups(&queue.groups))
+        }
     })
-}
-
-pub(super) fn reject(
-    asked: &CtlArguments,
-    broker: &AdminClient,
-    Rejection { name, group, id }: Rejection,
-) -> Result<String> {
-    ensure!(!group.is_empty(), "--group is empty; give the name of a group");
-    let queue = broker.verbatim(reject_message_queue_message(checked(&name)?, &group, &Reject { id }))?;
-    Ok(answer(asked, &queue.json, || tables::groups(&queue.groups)))
 }
 
 /// The name of a queue, unless it is empty and would make the path of another operation.
@@ -123,11 +115,10 @@ fn declaration(flags: &DeclarationFlags) -> Result<Declaration> {
     })
 }
 
-pub(super) fn peek(asked: &CtlArguments, broker: &AdminClient, arguments: PeekArguments) -> Result<String> {
-    let PeekArguments { name, group, since, limit, selection } = arguments;
-    let (is_search, begun) = (selection != Selection::default(), Instant::now());
-    let [group, since, topic, publisher] =
-        [group, since, selection.topic, selection.publisher].map(Option::unwrap_or_default);
+fn peek(asked: &CtlArguments, broker: &AdminClient, arguments: PeekArguments) -> Result<String> {
+    let PeekArguments { name, group, since, limit, topic, publisher } = arguments;
+    let (is_search, begun) = (topic.is_some() || publisher.is_some(), Instant::now());
+    let [group, since, topic, publisher] = [group, since, topic, publisher].map(Option::unwrap_or_default);
     let mut query = ReadQuery { group, since, topic, publisher, ..ReadQuery::default() };
     let (mut messages, mut json_messages, mut more, mut searched) = (Vec::new(), Vec::new(), true, 0);
     while more && messages.len() < limit && !(is_search && begun.elapsed() >= SEARCH_TIME_MAX) {

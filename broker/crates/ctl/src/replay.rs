@@ -15,7 +15,7 @@ use serde_json::Value;
 use tokio::time::Instant;
 
 use crate::admin_client::{AdminClient, Refusal, is_final, page_limit};
-use crate::flags::{Output, Replay};
+use crate::flags::Output;
 use crate::output::say;
 use crate::queue;
 
@@ -23,6 +23,18 @@ use crate::queue;
 pub(super) const OUTAGE_MAX: Duration = Duration::from_secs(120);
 /// Pause after an error, and at the end of the queue.
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
+
+/// Which messages to print.
+pub(super) struct Replay {
+    /// Name of the message queue.
+    pub queue: String,
+    /// The position of the first message; the next new one if `None`.
+    pub since: Option<String>,
+    /// End after so many messages.
+    pub count: Option<usize>,
+    /// End after so many seconds.
+    pub seconds: Option<u64>,
+}
 
 pub(super) fn follow(brokers: &[AdminClient], wanted: &Replay, output: Output) -> Result<()> {
     let read = |broker: usize, request| brokers[broker].for_messages().verbatim(request);

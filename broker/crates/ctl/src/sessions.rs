@@ -15,18 +15,12 @@ use serde_json::{Value, json};
 
 use crate::admin_client::{AdminClient, page_limit};
 use crate::confirm::confirm;
-use crate::flags::{CtlArguments, Output, SessionAction, SessionListing, SessionQuestion, variant};
+use crate::flags::{CtlArguments, Output, SessionAction, variant};
 use crate::output::{answer, counted};
 use crate::table::{ago, beginning};
 
 /// Returns what is to be printed.
-pub(super) fn ask(asked: &CtlArguments, broker: &AdminClient, question: &SessionQuestion) -> Result<String> {
-    let action = match question {
-        SessionQuestion::Session(action) => action,
-        SessionQuestion::Listing(SessionListing { sort, search, limit }) => {
-            return list(asked, broker, sort.as_deref(), search.as_deref(), *limit);
-        }
-    };
+pub(super) fn ask(asked: &CtlArguments, broker: &AdminClient, action: &SessionAction) -> Result<String> {
     let (value, text) = match action {
         SessionAction::Peek { client_id, id: None, limit } => Session { broker, client_id }.peek(*limit)?,
         SessionAction::Peek { client_id, id: Some(id), .. } => Session { broker, client_id }.show(id)?,

@@ -13,7 +13,7 @@ use serde_json::json;
 
 use crate::admin_client::AdminClient;
 use crate::confirm::confirm;
-use crate::flags::{CtlArguments, RetainedDeletion, TopicQuestion};
+use crate::flags::{CtlArguments, TopicQuestion};
 use crate::output::{answer, counted};
 
 /// Returns what is to be printed.
@@ -21,7 +21,6 @@ pub(super) fn ask(asked: &CtlArguments, broker: &AdminClient, question: &TopicQu
     match question {
         TopicQuestion::Topics(wanted) => tree::show(asked, broker, wanted),
         TopicQuestion::Topic(wanted) => value::show(asked, broker, wanted),
-        TopicQuestion::DeleteRetained(wanted) => delete(asked, broker, wanted),
     }
 }
 
@@ -33,13 +32,13 @@ pub(crate) fn retained(asked: &CtlArguments, broker: &AdminClient, filter: &str,
     }))
 }
 
-fn delete(asked: &CtlArguments, broker: &AdminClient, wanted: &RetainedDeletion) -> Result<String> {
-    let (matching, filter) = (Matching { filter: wanted.filter.clone() }, printable(&wanted.filter));
-    let count = broker.ask(count_retained(&CountQuery { filter: Some(wanted.filter.clone()) }))?.count;
+pub(crate) fn delete_retained(asked: &CtlArguments, broker: &AdminClient, filter: &str, yes: bool) -> Result<String> {
+    let count = broker.ask(count_retained(&CountQuery { filter: Some(filter.into()) }))?.count;
+    let (matching, filter) = (Matching { filter: filter.into() }, printable(filter));
     if count == 0 {
         return Ok(answer(asked, &json!({ "deleted": 0 }), || format!("no retained message matches {filter}\n")));
     }
-    confirm(&format!("delete {} matching {filter}", messages(count)), wanted.yes)?;
+    confirm(&format!("delete {} matching {filter}", messages(count)), yes)?;
     note!("deleting {} matching {filter}", messages(count));
     let mut deleted = 0;
     loop {

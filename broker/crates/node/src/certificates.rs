@@ -18,7 +18,7 @@ use rcgen::{
 use rustls_pki_types::pem::PemObject as _;
 use rustls_pki_types::{CertificateDer, ServerName, UnixTime};
 
-use crate::config::flags::CertificatesArguments;
+use crate::cli::CertificatesArguments;
 use crate::limits::VALUE_FILE_BYTES_MAX;
 
 /// The files of the authority are `ca.crt` and `ca.key`.

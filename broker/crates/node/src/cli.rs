@@ -1,25 +1,17 @@
 //! The command line, and the commands that work on a node from outside: `ctl`, `passwd` and `recover`.
 
+mod flags;
 mod passwd;
 
 use std::path::Path;
 
 use anyhow::Result;
-pub use mqtt_ctl::flags::{
-    AdminAccess, BackupAction, BackupArguments, BanQuestion, Banned, ClientQuestion, CtlArguments, DeclarationFlags,
-    DeclareArguments, ImportArguments, ImportFiles, ImportSource, MonitoringQuestion, MosquittoFiles, MqttAccess,
-    Output, PublishArguments, PublishQuestion, Question, QueueQuestion, RecoverArguments, RefusalsArguments, Replay,
-    RetainedDeletion, SessionAction, SessionListing, SessionQuestion, SubscriptionsOf, TopArguments, TopOrder,
-    TopicArguments, TopicQuestion, TopicsArguments,
-};
-#[doc(hidden)]
-pub use mqtt_ctl::flags::{EmqxUsers, ImportTarget, MosquittoConf, PresenceArguments, RebalanceArguments};
+use mqtt_ctl::flags::{CtlArguments, RecoverArguments};
 use mqtt_ctl::{LocalBroker, host_and_port};
-pub use passwd::{passwd, passwd_with};
 
-pub use crate::config::flags::{
-    CertificatesArguments, Cli, Command, LocalArguments, PasswdArguments, PasswdOptions, Run,
-};
+pub use self::flags::{CertificatesArguments, Cli, Command, LocalArguments, PasswdArguments, seconds_with_unit};
+pub use self::passwd::passwd;
+pub use crate::config::flags::Run;
 use crate::config::{Config, Credentials};
 
 /// Asks the question and prints the answer.

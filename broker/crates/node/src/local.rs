@@ -18,6 +18,7 @@ use anyhow::{Context as _, Result, bail, ensure};
 use mqtt_runtime::stop_signals::StopSignals;
 
 use self::files::Node;
+use crate::cli::LocalArguments;
 use crate::reload::{read_acl, read_passwords};
 
 /// How long to wait for the nodes to end after SIGTERM, before SIGKILL.
@@ -29,137 +30,87 @@ const PEER_PORT_OFFSET: u16 = 2000;
 /// More nodes are of no use on one machine, and their ports would overlap.
 const NODES_MAX: u16 = 9;
 
-/// The size and the place of a local cluster.
-#[derive(Clone, Debug)]
-pub struct Local {
-    /// Number of nodes, 1 to 9.
-    pub nodes: u16,
-    /// Directory for certificates, configuration files and data.
-    pub data_dir: PathBuf,
-    /// Node i listens on `port` + i for MQTT, + 1000 for the admin API, + 2000 for peers.
-    pub port: u16,
-}
-
-/// How clients get in. By default all may, by TCP only.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Access {
-    /// The users.
-    pub password_file: Option<PathBuf>,
-    /// What they may do.
-    pub acl_file: Option<PathBuf>,
-    /// Node i listens on this port + i for WebSocket.
-    pub websocket_port: Option<u16>,
-}
-
-/// A local cluster with everything that can be chosen.
-#[derive(Clone, Debug)]
-pub struct Cluster {
-    local: Local,
-    access: Access,
-}
-
-impl Local {
-    /// The cluster with this access for clients.
-    pub fn with(&self, access: Access) -> Cluster {
-        Cluster { local: self.clone(), access }
+/// Prints one line per node, `HOST:PORT COMMAND`, with the command that starts or restarts that node.
+pub fn print(local: &LocalArguments, program: &Path) -> Result<()> {
+    let (nodes, notes) = prepare(local)?;
+    // Programs read the standard output.
+    notes.iter().chain(&console(&nodes)).for_each(|words| note(words));
+    let mut out = std::io::stdout().lock();
+    for node in &nodes {
+        match writeln!(out, "{} {} --config {}", address(node), program.display(), node.file.display()) {
+            Err(error) if error.kind() == std::io::ErrorKind::BrokenPipe => break,
+            written => written?,
+        }
     }
-
-    /// [`Cluster::print`] with the default access.
-    pub fn print(&self, program: &Path) -> Result<()> {
-        self.with(Access::default()).print(program)
-    }
-
-    /// [`Cluster::run`] with the default access.
-    pub async fn run(&self, program: &Path, stop: StopSignals) -> Result<()> {
-        self.with(Access::default()).run(program, stop).await
-    }
+    Ok(())
 }
 
-impl Cluster {
-    /// Prints one line per node, `HOST:PORT COMMAND`, with the command that starts or restarts that node.
-    pub fn print(&self, program: &Path) -> Result<()> {
-        let (nodes, notes) = self.prepare()?;
-        // Programs read the standard output.
-        notes.iter().chain(&console(&nodes)).for_each(|words| note(words));
-        let mut out = std::io::stdout().lock();
-        for node in &nodes {
-            match writeln!(out, "{} {} --config {}", address(node), program.display(), node.file.display()) {
-                Err(error) if error.kind() == std::io::ErrorKind::BrokenPipe => break,
-                written => written?,
+/// Runs the nodes until SIGINT or SIGTERM, then ends them.
+pub async fn run(local: &LocalArguments, program: &Path, mut stop: StopSignals) -> Result<()> {
+    let (nodes, notes) = prepare(local)?;
+    notes.iter().for_each(|words| note(words));
+    if readiness::can_be_asked(&nodes) {
+        tokio::spawn(readiness::announce(nodes.iter().map(|node| node.file.clone()).collect()));
+    } else {
+        note("cannot tell when the cluster is ready: the admin address of a node is missing or in use");
+    }
+    let mut running = Vec::new();
+    for node in &nodes {
+        let child = start(program, node).with_context(|| format!("starting {}", node.name))?;
+        let urls: Vec<&str> = node.config.listeners.iter().map(|listen| listen.url.as_str()).collect();
+        say(&format!("{} serves {} (process {})", node.name, urls.join(" and "), child.id()));
+        running.push((node, child));
+    }
+    console(&nodes).iter().for_each(|words| say(words));
+    let mut check = tokio::time::interval(Duration::from_millis(250));
+    while !running.is_empty() {
+        tokio::select! {
+            () = stop.received() => break,
+            _ = check.tick() => {}
+        }
+        let mut alive = Vec::new();
+        for (node, mut child) in running {
+            match child.try_wait()? {
+                None => alive.push((node, child)),
+                Some(status) => report_end(program, node, status),
             }
         }
-        Ok(())
+        running = alive;
     }
+    if running.is_empty() {
+        bail!("no node is left");
+    }
+    end(running.into_iter().map(|(_, child)| child).collect()).await
+}
 
-    /// Runs the nodes until SIGINT or SIGTERM, then ends them.
-    pub async fn run(&self, program: &Path, mut stop: StopSignals) -> Result<()> {
-        let (nodes, notes) = self.prepare()?;
-        notes.iter().for_each(|words| note(words));
-        if readiness::can_be_asked(&nodes) {
-            tokio::spawn(readiness::announce(nodes.iter().map(|node| node.file.clone()).collect()));
-        } else {
-            note("cannot tell when the cluster is ready: the admin address of a node is missing or in use");
-        }
-        let mut running = Vec::new();
-        for node in &nodes {
-            let child = start(program, node).with_context(|| format!("starting {}", node.name))?;
-            let urls: Vec<&str> = node.config.listeners.iter().map(|listen| listen.url.as_str()).collect();
-            say(&format!("{} serves {} (process {})", node.name, urls.join(" and "), child.id()));
-            running.push((node, child));
-        }
-        console(&nodes).iter().for_each(|words| say(words));
-        let mut check = tokio::time::interval(Duration::from_millis(250));
-        while !running.is_empty() {
-            tokio::select! {
-                () = stop.received() => break,
-                _ = check.tick() => {}
-            }
-            let mut alive = Vec::new();
-            for (node, mut child) in running {
-                match child.try_wait()? {
-                    None => alive.push((node, child)),
-                    Some(status) => report_end(program, node, status),
-                }
-            }
-            running = alive;
-        }
-        if running.is_empty() {
-            bail!("no node is left");
-        }
-        end(running.into_iter().map(|(_, child)| child).collect()).await
-    }
+/// Checks the flags and writes the files; returns the nodes, and notes for the user.
+fn prepare(local: &LocalArguments) -> Result<(Vec<Node>, Vec<String>)> {
+    check_ports(local)?;
+    let LocalArguments { data_dir, password_file, acl_file, .. } = local;
+    password_file.as_deref().map(read_passwords).transpose().context("--password-file")?;
+    acl_file.as_deref().map(read_acl).transpose().context("--acl-file")?;
+    // The printed commands work in every directory.
+    let absolute = |file: &Option<PathBuf>| file.as_ref().map(std::path::absolute).transpose();
+    let (password_file, acl_file) = (absolute(password_file)?, absolute(acl_file)?);
+    fs::create_dir_all(data_dir).with_context(|| format!("creating {}", data_dir.display()))?;
+    files::prepare(&LocalArguments { data_dir: data_dir.canonicalize()?, password_file, acl_file, ..*local })
+}
 
-    /// Checks the flags and writes the files; returns the nodes, and notes for the user.
-    fn prepare(&self) -> Result<(Vec<Node>, Vec<String>)> {
-        self.check_ports()?;
-        let Access { password_file, acl_file, websocket_port } = &self.access;
-        password_file.as_deref().map(read_passwords).transpose().context("--password-file")?;
-        acl_file.as_deref().map(read_acl).transpose().context("--acl-file")?;
-        // The printed commands work in every directory.
-        let absolute = |file: &Option<PathBuf>| file.as_ref().map(std::path::absolute).transpose();
-        let (password_file, acl_file) = (absolute(password_file)?, absolute(acl_file)?);
-        let data_dir = &self.local.data_dir;
-        fs::create_dir_all(data_dir).with_context(|| format!("creating {}", data_dir.display()))?;
-        let local = Local { data_dir: data_dir.canonicalize()?, ..self.local };
-        files::prepare(&local, &Access { password_file, acl_file, websocket_port: *websocket_port })
+fn check_ports(local: &LocalArguments) -> Result<()> {
+    let LocalArguments { nodes, port, .. } = *local;
+    ensure!((1..=NODES_MAX).contains(&nodes), "--nodes {nodes}: choose from 1 to {NODES_MAX}");
+    let port_max = u16::MAX - PEER_PORT_OFFSET - nodes;
+    ensure!(port <= port_max, "--port {port}: choose at most {port_max}");
+    let Some(web) = local.websocket_port else { return Ok(()) };
+    let web_max = u16::MAX - (nodes - 1);
+    ensure!((1..=web_max).contains(&web), "--websocket-port {web}: choose from 1 to {web_max}");
+    for first in [port, port + ADMIN_PORT_OFFSET, port + PEER_PORT_OFFSET] {
+        ensure!(
+            first.abs_diff(web) >= nodes,
+            "--websocket-port {web}: its {nodes} ports overlap with the nodes' ports from {first} on; choose another"
+        );
     }
-
-    fn check_ports(&self) -> Result<()> {
-        let Local { nodes, port, .. } = self.local;
-        ensure!((1..=NODES_MAX).contains(&nodes), "--nodes {nodes}: choose from 1 to {NODES_MAX}");
-        let port_max = u16::MAX - PEER_PORT_OFFSET - nodes;
-        ensure!(port <= port_max, "--port {port}: choose at most {port_max}");
-        let Some(web) = self.access.websocket_port else { return Ok(()) };
-        let web_max = u16::MAX - (nodes - 1);
-        ensure!((1..=web_max).contains(&web), "--websocket-port {web}: choose from 1 to {web_max}");
-        for first in [port, port + ADMIN_PORT_OFFSET, port + PEER_PORT_OFFSET] {
-            ensure!(
-                first.abs_diff(web) >= nodes,
-                "--websocket-port {web}: its {nodes} ports overlap with the nodes' ports from {first} on; choose another"
-            );
-        }
-        Ok(())
-    }
+    Ok(())
 }
 
 /// Where a node listens for clients: its first listener.

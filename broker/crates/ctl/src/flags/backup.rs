@@ -7,7 +7,6 @@ use clap::{Args, Subcommand};
 /// The arguments of `mqtt-broker ctl backup`.
 #[derive(Clone, Debug, Args)]
 #[command(subcommand_negates_reqs = true)]
-#[non_exhaustive]
 pub struct BackupArguments {
     /// Where to write the backup: a file, s3://BUCKET/KEY, or - for standard output. An existing one is replaced once the backup is complete
     #[arg(required = true)]
@@ -21,11 +20,9 @@ pub struct BackupArguments {
     /// Encrypt the backup for this public key of age (age1...). Repeat it for several
     #[arg(long, global = true, value_name = "KEY", value_delimiter = ',')]
     #[arg(env = "MQTT_BACKUP_RECIPIENTS", hide_env_values = true)]
-    #[doc(hidden)]
     pub recipient: Vec<String>,
     /// File with the secret key of an encrypted backup, as age-keygen writes it. A backup that is written is encrypted for this key too
     #[arg(long, global = true, value_name = "FILE", env = "MQTT_BACKUP_IDENTITY_FILE", hide_env_values = true)]
-    #[doc(hidden)]
     pub identity: Option<PathBuf>,
     /// What to do with a backup instead of taking one.
     #[command(subcommand)]
@@ -34,7 +31,6 @@ pub struct BackupArguments {
 
 /// What `mqtt-broker ctl backup` can do beside taking a backup.
 #[derive(Clone, Debug, Subcommand)]
-#[non_exhaustive]
 pub enum BackupAction {
     /// Check the checksums of a backup, and show when it was taken and what it has
     Inspect {
@@ -62,7 +58,6 @@ pub enum BackupAction {
         file: PathBuf,
     },
     /// Show the backups in and below a folder, the newest first; needs no broker
-    #[doc(hidden)]
     List {
         /// A folder, s3://BUCKET or s3://BUCKET/PREFIX
         place: PathBuf,

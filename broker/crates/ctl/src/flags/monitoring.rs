@@ -33,7 +33,7 @@ pub enum MonitoringQuestion {
 }
 
 /// Reads a duration; a plain number is one of seconds.
-pub(super) fn seconds(text: &str) -> Result<u32, String> {
+pub fn seconds(text: &str) -> Result<u32, String> {
     let with_units = || text.parse::<Span>().ok()?.total((Unit::Second, SpanRelativeTo::days_are_24_hours())).ok();
     let seconds = text.parse().ok().or_else(|| u32::try_from(with_units()? as i64).ok());
     seconds

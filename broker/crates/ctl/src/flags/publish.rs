@@ -1,13 +1,6 @@
 //! The arguments of `mqtt-broker ctl publish`.
 
-use clap::{Args, Subcommand};
-
-/// What `mqtt-broker ctl` can publish by the admin API.
-#[derive(Clone, Debug, Subcommand)]
-pub enum PublishQuestion {
-    /// Publish a message by the admin API, without an MQTT login, and wait until it is acknowledged
-    Publish(Box<PublishArguments>),
-}
+use clap::Args;
 
 /// The arguments of `mqtt-broker ctl publish`.
 #[derive(Clone, Debug, Args)]

@@ -1,10 +1,10 @@
-//! The arguments of `mqtt-broker ctl queue` and `mqtt-broker ctl sub --queue`.
+//! The arguments of `mqtt-broker ctl queue`.
 
 use std::path::PathBuf;
 
-use clap::{Arg, ArgMatches, Args, Subcommand};
+use clap::{Args, Subcommand};
 
-use super::{at_least_one, confirmation};
+use super::at_least_one;
 
 /// What `mqtt-broker ctl queue` can do.
 #[derive(Clone, Debug, Subcommand)]
@@ -19,36 +19,28 @@ pub enum QueueQuestion {
     /// Declare a queue, or replace its declaration; it ends with an error unless the queue is ready within five seconds
     Declare(Box<DeclareArguments>),
     /// Delete a queue
-    #[command(arg = confirmation::flag())]
     Delete {
         /// Name of the queue
         name: String,
         /// Also if it holds messages, which are lost
         #[arg(long)]
         discard: bool,
+        /// Do not ask first at a terminal
+        #[arg(long, short)]
+        yes: bool,
     },
     /// Show the oldest messages; they stay in the queue
-    Peek {
-        /// Name of the queue
-        name: String,
-        /// Only those that this group has not finished
-        #[arg(long)]
-        group: Option<String>,
-        /// Begin here: a duration (1h), an RFC 3339 time, or the id of a message
-        #[arg(long, value_name = "POSITION")]
-        since: Option<String>,
-        /// Show at most so many
-        #[arg(long, value_name = "N", default_value_t = 20, value_parser = at_least_one)]
-        limit: usize,
-    },
+    Peek(PeekArguments),
     /// Remove all messages of a queue, or the backlog of one group
-    #[command(arg = confirmation::flag())]
     Purge {
         /// Name of the queue
         name: String,
         /// Only the backlog of this group
         #[arg(long)]
         group: Option<String>,
+        /// Do not ask first at a terminal
+        #[arg(long, short)]
+        yes: bool,
     },
     /// Move dead letters back to the groups where they have failed; those whose group is gone stay
     Redrive {
@@ -68,6 +60,17 @@ pub enum QueueQuestion {
         /// Give up the unfinished messages before the position [default: false for an id, otherwise true]
         #[arg(long, value_name = "BOOL", num_args = 0..=1, require_equals = true, default_missing_value = "true")]
         discard: Option<bool>,
+    },
+    /// Move one message that a group has not finished to its dead-letter queue
+    Reject {
+        /// Name of the queue
+        name: String,
+        /// The group
+        #[arg(long)]
+        group: String,
+        /// The id of the message, as `queue peek` and the errors of bridges show it
+        #[arg(long)]
+        id: String,
     },
 }
 
@@ -104,7 +107,6 @@ pub struct DeclarationFlags {
     pub dead_letter_queue: Option<String>,
     /// Give MQTT 5.0 members the id, time, publisher and attempt of each message as user properties
     #[arg(long, requires = "group")]
-    #[doc(hidden)]
     pub metadata: bool,
     /// Number of partitions, which cannot change [default: as it is, or 4]
     #[arg(long, value_name = "N")]
@@ -123,50 +125,24 @@ pub struct DeclarationFlags {
     pub keep_seconds: Option<u64>,
 }
 
-/// `mqtt-broker ctl sub --queue`.
-#[derive(Clone, Debug)]
-#[non_exhaustive]
-pub struct Replay {
-    /// Name of the message queue.
-    pub queue: String,
-    /// The position of the first message; the next new one if `None`.
+/// The arguments of `mqtt-broker ctl queue peek`.
+#[derive(Clone, Debug, Args)]
+pub struct PeekArguments {
+    /// Name of the queue
+    pub name: String,
+    /// Only those that this group has not finished
+    #[arg(long)]
+    pub group: Option<String>,
+    /// Begin here: a duration (1h), an RFC 3339 time, or the id of a message
+    #[arg(long, value_name = "POSITION")]
     pub since: Option<String>,
-    /// End after so many messages.
-    pub count: Option<usize>,
-    /// End after so many seconds.
-    pub seconds: Option<u64>,
-}
-
-impl Replay {
-    /// The flags that make a `sub` a replay.
-    pub(super) fn flags() -> [Arg; 2] {
-        let queue =
-            "Print what this message queue stores, by the admin API instead of a subscription; the messages stay in it";
-        let since =
-            "First print its history from here: a duration (1h), an RFC 3339 time, the id of a message, or earliest";
-        [
-            Arg::new("queue")
-                .long("queue")
-                .value_name("NAME")
-                .conflicts_with_all(["filters", "url", "user"])
-                .help(queue),
-            Arg::new("since")
-                .long("since")
-                .value_name("POSITION")
-                .requires("queue")
-                .conflicts_with("filters")
-                .help(since),
-        ]
-    }
-
-    /// The replay that the arguments of `ctl` ask for, if any.
-    pub(super) fn asked_by(ctl: &ArgMatches) -> Option<Replay> {
-        let sub = ctl.subcommand_matches("sub")?;
-        Some(Replay {
-            queue: sub.get_one("queue").cloned()?,
-            since: sub.get_one("since").cloned(),
-            count: sub.get_one("count").copied(),
-            seconds: sub.get_one("seconds").copied(),
-        })
-    }
+    /// Show at most so many
+    #[arg(long, value_name = "N", default_value_t = 20, value_parser = at_least_one)]
+    pub limit: usize,
+    /// Only those whose topic this topic filter matches
+    #[arg(long, value_name = "FILTER", display_order = 0)]
+    pub topic: Option<String>,
+    /// Only those from this client id
+    #[arg(long, value_name = "CLIENT_ID", display_order = 1)]
+    pub publisher: Option<String>,
 }

@@ -1,20 +1,8 @@
 //! The arguments of `mqtt-broker ctl` for sessions.
 
-use clap::{Arg, ArgMatches, Subcommand};
+use clap::Subcommand;
 
-use super::monitoring::seconds;
-use super::{Question, at_least_one};
-
-/// What `mqtt-broker ctl` can do about sessions.
-#[derive(Clone, Debug, Subcommand)]
-pub enum SessionQuestion {
-    /// Look into the queue of a persistent session, drop messages from it, end the session, or prune abandoned ones
-    #[command(subcommand)]
-    Session(SessionAction),
-    /// `sessions` with `--sort` or `--search`.
-    #[command(skip)]
-    Listing(SessionListing),
-}
+use super::{at_least_one, seconds};
 
 /// What `mqtt-broker ctl session` does.
 #[derive(Clone, Debug, Subcommand)]
@@ -58,7 +46,6 @@ pub enum SessionAction {
         yes: bool,
     },
     /// Count the sessions whose clients have been away for long, and delete them with their subscriptions and queues
-    #[doc(hidden)]
     Prune {
         /// Those whose clients have been away for longer than this, such as 12h or 30d
         #[arg(long, value_name = "DURATION", value_parser = seconds)]
@@ -73,36 +60,4 @@ pub enum SessionAction {
         #[arg(long, short)]
         yes: bool,
     },
-}
-
-/// The sessions that `mqtt-broker ctl sessions` lists.
-#[derive(Clone, Debug, Default)]
-pub struct SessionListing {
-    /// The key to sort them by.
-    pub sort: Option<String>,
-    /// Only those whose client id contains this text.
-    pub search: Option<String>,
-    /// Show at most so many.
-    pub limit: usize,
-}
-
-impl SessionListing {
-    /// The flags that [`Question::Sessions`] has no fields for.
-    pub(super) fn flags() -> [Arg; 2] {
-        let keys = ["client_id", "queued_messages", "queued_bytes", "dropped_messages", "oldest_message_at_ms"];
-        let sort = "The largest or the oldest first [default: queued_messages in a table, client_id in JSON]";
-        [
-            Arg::new("sort").long("sort").value_name("KEY").value_parser(keys).help(sort),
-            Arg::new("search").long("search").value_name("TEXT").help("Only those whose client id contains this text"),
-        ]
-    }
-
-    /// The question that the arguments of `ctl` ask, if they have one of these flags.
-    pub(super) fn asked_by(ctl: &ArgMatches) -> Option<Question> {
-        let sessions = ctl.subcommand_matches("sessions")?;
-        let [sort, search] = ["sort", "search"].map(|flag| sessions.get_one::<String>(flag).cloned());
-        let listing = SessionListing { sort, search, limit: *sessions.get_one("limit")? };
-        (listing.sort.is_some() || listing.search.is_some())
-            .then_some(Question::AboutSessions(SessionQuestion::Listing(listing)))
-    }
 }

@@ -1,6 +1,6 @@
 //! The arguments of `mqtt-broker ctl` for topics.
 
-use clap::{Arg, ArgAction, ArgMatches, Args, Subcommand};
+use clap::{Args, Subcommand};
 
 use super::at_least_one;
 
@@ -11,9 +11,6 @@ pub enum TopicQuestion {
     Topics(TopicsArguments),
     /// The latest value of one topic, with its properties
     Topic(TopicArguments),
-    /// `retained` with `--delete`.
-    #[command(skip)]
-    DeleteRetained(RetainedDeletion),
 }
 
 /// The arguments of `mqtt-broker ctl topics`.
@@ -42,33 +39,4 @@ pub struct TopicArguments {
     /// Show the retained message, even if another was published later
     #[arg(long)]
     pub retained: bool,
-}
-
-/// `mqtt-broker ctl retained FILTER --delete`.
-#[derive(Clone, Debug)]
-#[non_exhaustive]
-pub struct RetainedDeletion {
-    /// The topic filter.
-    pub filter: String,
-    /// Do not ask.
-    pub yes: bool,
-}
-
-impl RetainedDeletion {
-    /// The flags that make a `retained` a deletion. The default of the filter does not meet `requires`.
-    pub(super) fn flags() -> [Arg; 2] {
-        let flag = |name| Arg::new(name).long(name).action(ArgAction::SetTrue);
-        let delete = "Delete them, after showing their number; the filter must be given. Subscribers are not told";
-        [
-            flag("delete").requires("filter").conflicts_with("limit").help(delete),
-            flag("yes").short('y').requires("delete").help("Do not ask before deleting"),
-        ]
-    }
-
-    /// The deletion that the arguments of `ctl` ask for, if any.
-    pub(super) fn asked_by(ctl: &ArgMatches) -> Option<super::Question> {
-        let retained = ctl.subcommand_matches("retained").filter(|retained| retained.get_flag("delete"))?;
-        let deletion = RetainedDeletion { filter: retained.get_one("filter").cloned()?, yes: retained.get_flag("yes") };
-        Some(super::Question::AboutTopics(TopicQuestion::DeleteRetained(deletion)))
-    }
 }

@@ -16,37 +16,30 @@ use mqtt_runtime::note;
 use mqtt_runtime::terminal;
 use rustix::termios::{LocalModes, OptionalActions, Termios, tcgetattr, tcsetattr};
 
-use crate::cli::{PasswdArguments, PasswdOptions};
+use crate::cli::PasswdArguments;
 use crate::limits::{USERS_BYTES_MAX, VALUE_FILE_BYTES_MAX};
 
 /// Adds, changes or removes the user. The password comes from standard input; a terminal does not show it.
 ///
 /// # Errors
-/// If the file cannot be read or written, or the user to remove does not exist.
+/// If the file cannot be read or written, the user to remove does not exist, a name is invalid, or generated passwords cannot be
+/// printed. The password file is then unchanged.
 pub fn passwd(asked: &PasswdArguments) -> Result<()> {
-    passwd_with(asked, &PasswdOptions::default())
-}
-
-/// The same with further options.
-///
-/// # Errors
-/// Also if a name is invalid, or generated passwords cannot be printed. The password file is then unchanged.
-#[doc(hidden)]
-pub fn passwd_with(asked: &PasswdArguments, options: &PasswdOptions) -> Result<()> {
     let name = asked.file.display();
-    let sets_passwords = !(asked.delete || options.end_previous || options.split.is_some());
+    let sets_passwords = !(asked.delete || asked.end_previous || asked.split.is_some());
     let before = match bounded_file::read_to_string(&asked.file, USERS_BYTES_MAX) {
         Err(error) if error.kind() == io::ErrorKind::NotFound && sets_passwords => String::new(),
         read => read.with_context(|| name.to_string())?,
     };
-    if let Some(count) = options.split {
+    if let Some(count) = asked.split {
         return parts::write(&asked.file, &before, count.into());
     }
-    let users = options.users_from.as_deref().map_or_else(|| Ok(vec![asked.user.clone()]), user_list::read)?;
+    let user = asked.user.as_deref().unwrap_or_default();
+    let users = asked.users_from.as_deref().map_or_else(|| Ok(vec![user.to_owned()]), user_list::read)?;
     if sets_passwords {
-        return set_passwords(asked, options, &before, &users);
+        return set_passwords(asked, &before, &users);
     }
-    let is_for_all = options.end_previous && options.users_from.is_none() && asked.user.is_empty();
+    let is_for_all = asked.end_previous && asked.users_from.is_none() && user.is_empty();
     let users: BTreeSet<&str> = users.iter().map(String::as_str).collect();
     let (without, found) = without_users(&before, &users);
     if found < users.len() && !is_for_all {
@@ -63,10 +56,10 @@ pub fn passwd_with(asked: &PasswdArguments, options: &PasswdOptions) -> Result<(
     Ok(())
 }
 
-fn set_passwords(asked: &PasswdArguments, options: &PasswdOptions, before: &str, users: &[String]) -> Result<()> {
+fn set_passwords(asked: &PasswdArguments, before: &str, users: &[String]) -> Result<()> {
     let name = asked.file.display();
     let (mut text, replaced) = without_users(before, &users.iter().map(String::as_str).collect());
-    let kept = options.keep_previous_seconds.map(|seconds| (WrittenPassword::all_in(before), seconds));
+    let kept = asked.keep_previous_seconds.map(|seconds| (WrittenPassword::all_in(before), seconds));
     let mut printed = String::new();
     for user in users {
         let kept = kept.as_ref().and_then(|(written, seconds)| Some((written.get(user.as_str())?, *seconds)));
@@ -75,7 +68,7 @@ fn set_passwords(asked: &PasswdArguments, options: &PasswdOptions, before: &str,
             !kept.is_some_and(|(written, _)| written.has_previous()),
             "user {user:?} still has a previous password, which this would end: end it first with --end-previous"
         );
-        let (password, lines) = if options.generate {
+        let (password, lines) = if asked.generate {
             generate_password(user, asked.scram)?
         } else {
             let password = read_password()?;
@@ -90,8 +83,8 @@ fn set_passwords(asked: &PasswdArguments, options: &PasswdOptions, before: &str,
             text.len() as u64 <= USERS_BYTES_MAX,
             "{name} would grow beyond the limit of {USERS_BYTES_MAX} bytes; give fewer users"
         );
-        match options.users_from {
-            _ if !options.generate => {}
+        match asked.users_from {
+            _ if !asked.generate => {}
             Some(_) => printed.extend([user, ":", &password, "\n"]),
             None => printed.extend([&password, "\n"]),
         }
@@ -101,7 +94,7 @@ fn set_passwords(asked: &PasswdArguments, options: &PasswdOptions, before: &str,
         let written = io::stdout().write_all(printed.as_bytes()).and_then(|()| io::stdout().flush());
         written.with_context(|| format!("cannot print the passwords, so {name} is unchanged"))
     })?;
-    if options.generate && replaced > 0 {
+    if asked.generate && replaced > 0 {
         note!("replaced {replaced} of the passwords in {name}");
     }
     Ok(())

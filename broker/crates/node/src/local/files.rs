@@ -10,9 +10,9 @@ use anyhow::{Context as _, Result, bail};
 use mqtt_runtime::bounded_file;
 use rcgen::KeyPair;
 
-use super::{ADMIN_PORT_OFFSET, Access, Local, NODES_MAX, PEER_PORT_OFFSET};
+use super::{ADMIN_PORT_OFFSET, NODES_MAX, PEER_PORT_OFFSET};
 use crate::certificates::{self, AUTHORITY_DAYS, CERTIFICATE_MODE, KEY_MODE};
-use crate::cli::Run;
+use crate::cli::{LocalArguments, Run};
 use crate::config::Config;
 use crate::limits::CONFIG_BYTES_MAX;
 
@@ -30,12 +30,12 @@ pub(super) struct Node {
 }
 
 /// Writes what is missing or outdated; returns the nodes, and notes for the user. `local.data_dir` exists and is absolute.
-pub(super) fn prepare(local: &Local, access: &Access) -> Result<(Vec<Node>, Vec<String>)> {
+pub(super) fn prepare(local: &LocalArguments) -> Result<(Vec<Node>, Vec<String>)> {
     let (mut nodes, mut notes, mut outdated) = (Vec::new(), Vec::new(), Vec::new());
     for index in 0..local.nodes {
         let name = format!("node-{index}");
         let file = local.data_dir.join(format!("{name}.yaml"));
-        let text = with_checksum(&settings(local, access, index));
+        let text = with_checksum(&settings(local, index));
         let wanted = Config::check(&Run::default(), &text)?;
         let present = match bounded_file::read(&file, CONFIG_BYTES_MAX) {
             Ok(bytes) => Some(String::from_utf8_lossy(&bytes).into_owned()),
@@ -44,10 +44,10 @@ pub(super) fn prepare(local: &Local, access: &Access) -> Result<(Vec<Node>, Vec<
         };
         let config = match present {
             Some(present) if present == text => wanted,
-            Some(present) if is_edited(&present, index) => keep(&file, wanted, access, &mut notes)?,
+            Some(present) if is_edited(&present, index) => keep(&file, wanted, local, &mut notes)?,
             present => {
                 let before = present.and_then(|present| Config::check(&Run::default(), &present).ok());
-                notes.extend(before.iter().flat_map(|before| dropped_protection(&name, before, access)));
+                notes.extend(before.iter().flat_map(|before| dropped_protection(&name, before, local)));
                 outdated.push((file.clone(), text));
                 wanted
             }
@@ -72,11 +72,12 @@ pub(super) fn prepare(local: &Local, access: &Access) -> Result<(Vec<Node>, Vec<
 }
 
 /// The configuration of an edited file. A flag without a default must be in force there; the others may have been edited on purpose.
-fn keep(file: &Path, wanted: Config, access: &Access, notes: &mut Vec<String>) -> Result<Config> {
+fn keep(file: &Path, wanted: Config, local: &LocalArguments, notes: &mut Vec<String>) -> Result<Config> {
     let shown = file.display();
+    let must_apply = local.password_file.is_some() || local.acl_file.is_some() || local.websocket_port.is_some();
     let config = match Config::load(&Run { config: Some(file.to_owned()), ..Run::default() }) {
         Ok(config) => config,
-        Err(error) if *access != Access::default() => bail!("{shown} was edited and is invalid: {error}"),
+        Err(error) if must_apply => bail!("{shown} was edited and is invalid: {error}"),
         // The environment may complete it. If not, only this node fails.
         Err(error) => {
             notes.push(format!("{shown} was edited and is kept, but it is invalid: {error}"));
@@ -116,10 +117,10 @@ fn keep(file: &Path, wanted: Config, access: &Access, notes: &mut Vec<String>) -
 }
 
 /// Notes about users and rules that the previous run had and this one has not.
-fn dropped_protection(name: &str, before: &Config, access: &Access) -> Vec<String> {
+fn dropped_protection(name: &str, before: &Config, local: &LocalArguments) -> Vec<String> {
     let flags = [
-        ("--password-file", &before.password_file, &access.password_file, "accepts clients without a password"),
-        ("--acl-file", &before.acl_file, &access.acl_file, "allows every topic"),
+        ("--password-file", &before.password_file, &local.password_file, "accepts clients without a password"),
+        ("--acl-file", &before.acl_file, &local.acl_file, "allows every topic"),
     ];
     let dropped = flags.into_iter().filter_map(|(flag, before, now, effect)| {
         let before = before.as_ref().filter(|_| now.is_none())?;
@@ -129,7 +130,7 @@ fn dropped_protection(name: &str, before: &Config, access: &Access) -> Vec<Strin
 }
 
 /// The configuration of a node, without the header.
-fn settings(local: &Local, access: &Access, index: u16) -> String {
+fn settings(local: &LocalArguments, index: u16) -> String {
     let port = local.port + index;
     let path = |name: &str| quoted(&local.data_dir.join(name));
     let peer = |node: u16| format!("\"127.0.0.1:{}\"", local.port + PEER_PORT_OFFSET + node);
@@ -138,11 +139,11 @@ fn settings(local: &Local, access: &Access, index: u16) -> String {
         format!("data_dir: {}", path(&format!("node-{index}"))),
         format!("listeners:\n  - url: mqtt://127.0.0.1:{port}"),
     ];
-    lines.extend(access.websocket_port.map(|first| format!("  - url: ws://127.0.0.1:{}/mqtt", first + index)));
-    if access.password_file.is_some() || access.acl_file.is_some() {
+    lines.extend(local.websocket_port.map(|first| format!("  - url: ws://127.0.0.1:{}/mqtt", first + index)));
+    if local.password_file.is_some() || local.acl_file.is_some() {
         lines.push("auth:".to_owned());
-        lines.extend(access.password_file.iter().map(|file| format!("  password_file: {}", quoted(file))));
-        lines.extend(access.acl_file.iter().map(|file| format!("  acl_file: {}", quoted(file))));
+        lines.extend(local.password_file.iter().map(|file| format!("  password_file: {}", quoted(file))));
+        lines.extend(local.acl_file.iter().map(|file| format!("  acl_file: {}", quoted(file))));
     }
     lines.extend([
         format!("admin: {{ listen: \"127.0.0.1:{}\" }}", port + ADMIN_PORT_OFFSET),
@@ -172,8 +173,9 @@ fn as_written_without_checksum(text: &str, index: u16) -> Option<String> {
     let nodes = u16::try_from(cluster.peers.len()).ok().filter(|nodes| *nodes <= NODES_MAX)?;
     let port = cluster.listen.rsplit_once(':')?.1.parse::<u16>().ok()?.checked_sub(PEER_PORT_OFFSET + index)?;
     port.checked_add(PEER_PORT_OFFSET + nodes)?;
-    let local = Local { nodes, data_dir: cluster.bootstrap_marker?.parent()?.to_owned(), port };
-    Some(format!("{HEADER}{}", settings(&local, &Access::default(), index)))
+    let data_dir = cluster.bootstrap_marker?.parent()?.to_owned();
+    let local = LocalArguments { nodes, data_dir, port, ..LocalArguments::default() };
+    Some(format!("{HEADER}{}", settings(&local, index)))
 }
 
 /// A path as a YAML double-quoted scalar.

@@ -19,14 +19,13 @@ cluster:
     key_file: "/elsewhere/pki/node.key"
 "#;
 
-fn cluster(folder: &Path, nodes: u16, port: u16) -> Cluster {
-    Local { nodes, data_dir: folder.into(), port }.with(Access::default())
+fn cluster(folder: &Path, nodes: u16, port: u16) -> LocalArguments {
+    LocalArguments { nodes, data_dir: folder.into(), port, ..LocalArguments::default() }
 }
 
-fn with_users(folder: &Path) -> Cluster {
+fn with_users(folder: &Path) -> LocalArguments {
     fs::write(folder.join("users"), "").unwrap();
-    let access = Access { password_file: Some(folder.join("users")), ..Access::default() };
-    Cluster { access, ..cluster(folder, 3, 1883) }
+    LocalArguments { password_file: Some(folder.join("users")), ..cluster(folder, 3, 1883) }
 }
 
 #[test]
@@ -34,12 +33,12 @@ fn preparing_twice_keeps_certificates_and_founds_once() {
     let folder = tempfile::tempdir().unwrap();
     let data_dir = folder.path().join("it's \"quoted\"");
     let local = cluster(&data_dir, 3, 21_883);
-    let (nodes, _) = local.prepare().unwrap();
+    let (nodes, _) = prepare(&local).unwrap();
     assert_eq!(nodes.iter().map(|node| address(node).port()).collect::<Vec<_>>(), [21_883, 21_884, 21_885]);
     assert_eq!(crate::node::check_peer_certificate(&nodes[1].config).unwrap(), None);
     let authority = fs::read(data_dir.join("pki/ca.crt")).unwrap();
     fs::remove_file(data_dir.join("never-initialised")).unwrap();
-    assert_eq!(local.prepare().unwrap().1, [""; 0]);
+    assert_eq!(prepare(&local).unwrap().1, [""; 0]);
     assert_eq!(fs::read(data_dir.join("pki/ca.crt")).unwrap(), authority);
     assert!(!data_dir.join("never-initialised").exists(), "a founded cluster must not be founded again");
 }
@@ -47,28 +46,28 @@ fn preparing_twice_keeps_certificates_and_founds_once() {
 #[test]
 fn flags_that_cannot_work_are_named() {
     let folder = tempfile::tempdir().unwrap();
-    let error = |cluster: Cluster| format!("{:#}", cluster.prepare().unwrap_err());
+    let error = |cluster: LocalArguments| format!("{:#}", prepare(&cluster).unwrap_err());
     assert!(error(cluster(folder.path(), 0, 1883)).contains("--nodes 0"));
     assert!(error(cluster(folder.path(), 3, 65_000)).contains("--port 65000"));
-    let with = |access| error(Cluster { access, ..cluster(folder.path(), 3, 1883) });
+    let valid = || cluster(folder.path(), 3, 1883);
     for port in [0, 1881, 1885, 2883, 3884, 65_534] {
-        let error = with(Access { websocket_port: Some(port), ..Access::default() });
+        let error = error(LocalArguments { websocket_port: Some(port), ..valid() });
         assert!(error.contains(&format!("--websocket-port {port}")), "{error}");
     }
     let missing = Some(folder.path().join("missing"));
-    assert!(with(Access { password_file: missing.clone(), ..Access::default() }).contains("--password-file"));
-    assert!(with(Access { acl_file: missing, ..Access::default() }).contains("--acl-file"));
+    assert!(error(LocalArguments { password_file: missing.clone(), ..valid() }).contains("--password-file"));
+    assert!(error(LocalArguments { acl_file: missing, ..valid() }).contains("--acl-file"));
 }
 
 #[test]
 fn a_file_that_nobody_edited_follows_the_flags() {
     let folder = tempfile::tempdir().unwrap();
     fs::write(folder.path().join("node-1.yaml"), WITHOUT_CHECKSUM).unwrap();
-    let (nodes, notes) = with_users(folder.path()).prepare().unwrap();
+    let (nodes, notes) = prepare(&with_users(folder.path())).unwrap();
     assert_eq!(notes, [""; 0]);
     assert!(fs::read_to_string(&nodes[1].file).unwrap().contains("password_file"));
 
-    let (nodes, notes) = cluster(folder.path(), 3, 7000).prepare().unwrap();
+    let (nodes, notes) = prepare(&cluster(folder.path(), 3, 7000)).unwrap();
     assert!(fs::read_to_string(&nodes[1].file).unwrap().contains("mqtt://127.0.0.1:7001"));
     assert!(notes[1].contains("node-1 now accepts clients without a password"), "{notes:?}");
 }
@@ -77,7 +76,7 @@ fn a_file_that_nobody_edited_follows_the_flags() {
 fn an_edited_file_is_never_overwritten() {
     let folder = tempfile::tempdir().unwrap();
     let local = cluster(folder.path(), 2, 4000);
-    let file = local.prepare().unwrap().0.remove(1).file;
+    let file = prepare(&local).unwrap().0.remove(1).file;
     for written in [fs::read_to_string(&file).unwrap().as_str(), WITHOUT_CHECKSUM] {
         for edited in [
             format!("{written}auth: {{ password_file: /users }}\n"),
@@ -89,7 +88,7 @@ fn an_edited_file_is_never_overwritten() {
             String::new(),
         ] {
             fs::write(&file, &edited).unwrap();
-            let (_, notes) = local.prepare().unwrap();
+            let (_, notes) = prepare(&local).unwrap();
             assert_eq!(fs::read_to_string(&file).unwrap(), edited);
             assert!(notes.len() == 1 && notes[0].contains("node-1.yaml") && notes[0].contains("edited"), "{notes:?}");
         }
@@ -99,18 +98,18 @@ fn an_edited_file_is_never_overwritten() {
 #[test]
 fn flags_that_an_edit_keeps_from_applying_are_named() {
     let folder = tempfile::tempdir().unwrap();
-    let (nodes, _) = cluster(folder.path(), 3, 1883).prepare().unwrap();
+    let (nodes, _) = prepare(&cluster(folder.path(), 3, 1883)).unwrap();
     let [first, last] = [0, 2].map(|index| fs::read_to_string(&nodes[index].file).unwrap());
     fs::write(&nodes[2].file, format!("{last}# edited\n")).unwrap();
-    let error = with_users(folder.path()).prepare().unwrap_err().to_string();
+    let error = prepare(&with_users(folder.path())).unwrap_err().to_string();
     assert!(error.contains("--password-file cannot apply") && error.contains("node-2.yaml"), "{error}");
     assert_eq!(fs::read_to_string(&nodes[0].file).unwrap(), first, "a refused run changes nothing");
 
     let users = folder.path().join("users");
     fs::write(&nodes[2].file, format!("{last}auth: {{ password_file: {} }}\n", users.display())).unwrap();
-    with_users(folder.path()).prepare().expect("the edit says what the flag says");
+    prepare(&with_users(folder.path())).expect("the edit says what the flag says");
 
-    let (nodes, notes) = cluster(folder.path(), 4, 7000).prepare().unwrap();
+    let (nodes, notes) = prepare(&cluster(folder.path(), 4, 7000)).unwrap();
     assert!(notes.iter().any(|note| note.contains("--port and --nodes cannot apply")), "{notes:?}");
     assert_eq!(nodes.iter().map(|node| address(node).port()).collect::<Vec<_>>(), [7000, 7001, 1885, 7003]);
 }

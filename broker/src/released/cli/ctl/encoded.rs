@@ -1,22 +1,23 @@
-//! The subcommands and flags for which the exported [`Question`] has no room. They travel in it as the question about a client id that
+//! The five commands of release 0.5 for which [`Question`] has no room. They travel in it as the question about a client id that
 //! no command line can have.
 
 use clap::{ArgMatches, Args, Command, FromArgMatches as _, Subcommand};
+use mqtt_ctl::flags::at_least_one;
 use serde::{Deserialize, Serialize};
 
-use super::{Question, at_least_one};
+use super::Question;
 
 const MARK: char = '\0';
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub(crate) enum AddedQuestion {
+pub(super) enum EncodedQuestion {
     Own(OwnSubcommand),
     Reject(Rejection),
     Peek(PeekArguments),
 }
 
 #[derive(Clone, Debug, Serialize, Deserialize, Subcommand)]
-pub(crate) enum OwnSubcommand {
+pub(super) enum OwnSubcommand {
     /// The bridges, with their states, backlogs and counts
     Bridges,
     /// The quotas, and how far each is used up
@@ -36,7 +37,7 @@ pub(crate) enum OwnSubcommand {
 
 /// `mqtt-broker ctl queue reject`.
 #[derive(Clone, Debug, Serialize, Deserialize, Args)]
-pub(crate) struct Rejection {
+pub(super) struct Rejection {
     /// Name of the queue
     pub name: String,
     /// The group
@@ -49,7 +50,7 @@ pub(crate) struct Rejection {
 
 /// `mqtt-broker ctl queue peek` with a [`Selection`].
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub(crate) struct PeekArguments {
+pub(super) struct PeekArguments {
     pub name: String,
     pub group: Option<String>,
     pub since: Option<String>,
@@ -58,7 +59,7 @@ pub(crate) struct PeekArguments {
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, Args)]
-pub(crate) struct Selection {
+pub(super) struct Selection {
     /// Only those whose topic this topic filter matches
     #[arg(long, value_name = "FILTER")]
     pub topic: Option<String>,
@@ -67,7 +68,7 @@ pub(crate) struct Selection {
     pub publisher: Option<String>,
 }
 
-impl AddedQuestion {
+impl EncodedQuestion {
     /// Adds them to `ctl`.
     pub(super) fn augment(ctl: Command) -> Command {
         let about = "Move one message that a group has not finished to its dead-letter queue";
@@ -81,10 +82,10 @@ impl AddedQuestion {
 
     /// The question that the arguments of `ctl` ask, if it is one of these.
     pub(super) fn asked_by(ctl: &ArgMatches) -> Option<Question> {
-        let added = match ctl.subcommand()? {
+        let question = match ctl.subcommand()? {
             ("queue", queue) => match queue.subcommand()? {
-                ("reject", matches) => AddedQuestion::Reject(Rejection::from_arg_matches(matches).ok()?),
-                ("peek", matches) => AddedQuestion::Peek(PeekArguments {
+                ("reject", matches) => EncodedQuestion::Reject(Rejection::from_arg_matches(matches).ok()?),
+                ("peek", matches) => EncodedQuestion::Peek(PeekArguments {
                     name: matches.get_one("name").cloned()?,
                     group: matches.get_one("group").cloned(),
                     since: matches.get_one("since").cloned(),
@@ -93,13 +94,13 @@ impl AddedQuestion {
                 }),
                 _ => return None,
             },
-            _ => AddedQuestion::Own(OwnSubcommand::from_arg_matches(ctl).ok()?),
+            _ => EncodedQuestion::Own(OwnSubcommand::from_arg_matches(ctl).ok()?),
         };
-        Some(Question::Why { client_id: format!("{MARK}{}", serde_json::to_string(&added).ok()?) })
+        Some(Question::Why { client_id: format!("{MARK}{}", serde_json::to_string(&question).ok()?) })
     }
 
     /// The question that a client id stands for, if it does.
-    pub(crate) fn in_client_id(client_id: &str) -> Option<AddedQuestion> {
+    pub(super) fn in_client_id(client_id: &str) -> Option<EncodedQuestion> {
         serde_json::from_str(client_id.strip_prefix(MARK)?).ok()
     }
 }

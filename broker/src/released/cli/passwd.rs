@@ -1,9 +1,13 @@
-//! Further flags of `passwd`. Programs may name all fields of `PasswdArguments`, so that cannot get another.
+//! `passwd`, and its flags for which `PasswdArguments` has no fields.
 
 use std::path::PathBuf;
 
+use anyhow::Result;
 use clap::builder::ArgPredicate;
 use clap::{Arg, ArgAction, ArgMatches};
+use mqtt_node::cli as inner;
+
+use super::PasswdArguments;
 
 const GENERATE: &str = "generate";
 const USERS_FROM: &str = "users-from";
@@ -43,6 +47,36 @@ impl PasswdOptions {
     }
 }
 
+/// Adds, changes or removes the user. The password comes from standard input; a terminal does not show it.
+///
+/// # Errors
+/// If the file cannot be read or written, or the user to remove does not exist.
+pub fn passwd(asked: &PasswdArguments) -> Result<()> {
+    passwd_with(asked, &PasswdOptions::default())
+}
+
+/// The same with further options.
+///
+/// # Errors
+/// Also if a name is invalid, or generated passwords cannot be printed. The password file is then unchanged.
+#[doc(hidden)]
+pub fn passwd_with(asked: &PasswdArguments, options: &PasswdOptions) -> Result<()> {
+    let PasswdArguments { file, user, delete, scram } = asked.clone();
+    let PasswdOptions { generate, users_from, keep_previous_seconds, end_previous, split } = options.clone();
+    let user = Some(user).filter(|user| !user.is_empty());
+    inner::passwd(&inner::PasswdArguments {
+        file,
+        user,
+        delete,
+        scram,
+        generate,
+        users_from,
+        keep_previous_seconds,
+        end_previous,
+        split,
+    })
+}
+
 pub(super) fn flags() -> [Arg; 5] {
     [
         Arg::new(GENERATE)
@@ -63,7 +97,7 @@ pub(super) fn flags() -> [Arg; 5] {
         Arg::new(KEEP_PREVIOUS)
             .long(KEEP_PREVIOUS)
             .value_name("TIME")
-            .value_parser(seconds)
+            .value_parser(inner::seconds_with_unit)
             .conflicts_with_all(["delete", END_PREVIOUS])
             .help("Keep the replaced password valid for this long, such as 90s, 15m, 12h or 30d"),
         Arg::new(END_PREVIOUS)
@@ -92,11 +126,4 @@ pub(super) fn adapt(argument: Arg) -> Arg {
             .default_value_if(END_PREVIOUS, "true", ""),
         _ => argument.group(FOR_LISTS),
     }
-}
-
-fn seconds(text: &str) -> Result<u64, &'static str> {
-    let in_unit =
-        |(unit, seconds): (char, u64)| Some(u64::from(text.strip_suffix(unit)?.parse::<u32>().ok()?) * seconds);
-    let seconds = [('s', 1), ('m', 60), ('h', 3600), ('d', 86_400)].into_iter().find_map(in_unit);
-    seconds.filter(|seconds| *seconds > 0).ok_or("write a number from 1 on with the unit s, m, h or d, such as 30d")
 }

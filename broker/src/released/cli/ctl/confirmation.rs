@@ -19,23 +19,3 @@ pub(super) fn wrap_if_given(question: Question, ctl: &ArgMatches) -> Question {
         false => question,
     }
 }
-
-#[cfg(test)]
-mod tests {
-    use clap::Args as _;
-
-    use crate::flags::CtlArguments;
-
-    #[test]
-    fn every_command_with_yes_has_the_short_flag() {
-        let (mut commands, mut found) = (vec![CtlArguments::augment_args(clap::Command::new("ctl"))], Vec::new());
-        while let Some(command) = commands.pop() {
-            for flag in command.get_arguments().filter(|flag| flag.get_long() == Some("yes")) {
-                assert_eq!(flag.get_short(), Some('y'), "{}", command.get_name());
-                found.push(command.get_name().to_owned());
-            }
-            commands.extend(command.get_subcommands().cloned());
-        }
-        assert!(found.iter().any(|name| name == "retained"), "{found:?}");
-    }
-}
