@@ -175,6 +175,7 @@ async fn serve(run: Run, mut stop: StopSignals, set_log_filter: Option<SetLogFil
     if let (Some(set), Some(filter)) = (&set_log_filter, &config.log_filter) {
         set(filter)?;
     }
+    warn_if_unoptimised();
     tokio::spawn(steps::watch("main".into(), MEMORY_POLL_INTERVAL));
     // The runtime has not handled signals yet: let it do so for those that arrived while the configuration was read.
     tokio::task::yield_now().await;
@@ -184,6 +185,14 @@ async fn serve(run: Run, mut stop: StopSignals, set_log_filter: Option<SetLogFil
         started = node::start(config, run, set_log_filter) => started?,
     };
     node.run(stop).await
+}
+
+fn warn_if_unoptimised() {
+    if env!("MQTT_OPT_LEVEL") == "0" && std::env::var_os(local::NO_BUILD_WARNING).is_none() {
+        tracing::warn!(
+            "this build is unoptimised and slow: for production or measurements, use `cargo build --release`"
+        );
+    }
 }
 
 fn stopped_before_start() -> Result<()> {

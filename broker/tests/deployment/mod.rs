@@ -12,4 +12,5 @@ mod manual;
 pub(crate) mod old_broker;
 mod pipes;
 mod shell;
+mod unoptimised;
 mod variables;

@@ -21,6 +21,9 @@ use self::files::Node;
 use crate::cli::LocalArguments;
 use crate::reload::{read_acl, read_passwords};
 
+/// The variable that all nodes but the first get, so that a cluster warns only once of an unoptimised build.
+pub const NO_BUILD_WARNING: &str = "MQTT_NO_BUILD_WARNING";
+
 /// How long to wait for the nodes to end after SIGTERM, before SIGKILL.
 const STOP_TIMEOUT: Duration = Duration::from_secs(20);
 /// Distance of a node's admin port from its MQTT port.
@@ -56,7 +59,7 @@ pub async fn run(local: &LocalArguments, program: &Path, mut stop: StopSignals) 
     }
     let mut running = Vec::new();
     for node in &nodes {
-        let child = start(program, node).with_context(|| format!("starting {}", node.name))?;
+        let child = start(program, node, running.is_empty()).with_context(|| format!("starting {}", node.name))?;
         let urls: Vec<&str> = node.config.listeners.iter().map(|listen| listen.url.as_str()).collect();
         say(&format!("{} serves {} (process {})", node.name, urls.join(" and "), child.id()));
         running.push((node, child));
@@ -134,9 +137,12 @@ fn note(line: &str) {
     let _ = writeln!(std::io::stderr(), "{line}");
 }
 
-fn start(program: &Path, node: &Node) -> Result<Child> {
+fn start(program: &Path, node: &Node, is_first: bool) -> Result<Child> {
     let mut command = Command::new(program);
     command.arg("--config").arg(&node.file).stdin(Stdio::null()).stdout(Stdio::inherit()).stderr(Stdio::inherit());
+    if !is_first {
+        command.env(NO_BUILD_WARNING, "1");
+    }
     // A separate process group: Ctrl-C then reaches only this process, which ends the nodes itself.
     command.process_group(0);
     mqtt_platform::end_with_parent(&mut command);
