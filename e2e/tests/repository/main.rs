@@ -7,6 +7,7 @@ mod cluster_versions;
 mod config;
 mod demo;
 mod docs;
+mod facade;
 mod ledger;
 mod plugin_files;
 mod release;
