@@ -17,6 +17,7 @@ use mqtt_runtime::{bounded_file, yaml_limits};
 
 pub(crate) use self::credential::Credential;
 pub(crate) use self::error::suggestion;
+pub(crate) use self::file::{OnMissingPosition, OnUnknownError};
 use crate::broker::{Broker, TlsFiles};
 use crate::mapping::{Expression, Selection};
 use crate::postgres::{self, OnConflict, TableName};
@@ -29,6 +30,8 @@ pub(crate) struct Config {
     pub queue: String,
     pub group: String,
     pub selection: Selection,
+    pub on_missing_position: OnMissingPosition,
+    pub on_unknown_error: OnUnknownError,
     pub metrics: Option<SocketAddr>,
 }
 
@@ -55,13 +58,17 @@ impl Config {
     /// Relative paths begin at `folder`.
     fn parse(text: &str, folder: &Path) -> Result<(Config, Destination)> {
         yaml_limits::check(text).map_err(|excess| anyhow!(excess.what))?;
-        let file::File { name, broker, from, condition, each, to, metrics } =
+        let file::File { name, broker, from, condition, each, to, on_missing_position, on_unknown_error, metrics } =
             serde_yaml::from_str(text).map_err(|failure| anyhow!(error::explain(&failure, text)))?;
         let name = name.map(|name| level("name", name)).transpose()?;
         let (name, queue, group, destination) = if from.is_inbound() {
             ensure!(to.is_none(), "to: an inbound bridge publishes to `broker`: remove `to`");
             ensure!(condition.is_none(), "where: only a bridge from a queue has a condition: remove it");
             ensure!(each.is_none(), "each: only a bridge from a queue splits messages: remove it");
+            ensure!(
+                on_unknown_error.is_none(),
+                "onUnknownError: only a bridge from a queue has dead letters: remove it"
+            );
             let name = name.context("missing key `name`; an inbound bridge needs one")?;
             let destination = source(from, &name, folder)?;
             (name, String::new(), String::new(), destination)
@@ -84,10 +91,16 @@ impl Config {
             each.is_none() || destination.takes_elements(),
             "each: it needs a table, Kafka, or the format jsonLines or lineProtocol"
         );
+        ensure!(
+            on_missing_position.is_none() || matches!(destination, Destination::Postgres(_) | Destination::Kafka(_)),
+            "onMissingPosition: only to.postgres and to.kafka store a position: remove it"
+        );
         let config = Config {
             name,
             broker: broker_settings("broker", "broker.password", broker, folder)?,
             selection: Selection { condition: compile("where", condition)?, each: compile("each", each)? },
+            on_missing_position: on_missing_position.unwrap_or_default(),
+            on_unknown_error: on_unknown_error.unwrap_or_default(),
             metrics: metrics.map(|metrics| listen_address(&metrics.listen)).transpose()?,
             queue,
             group,

@@ -10,6 +10,7 @@ use mqtt_pages::Id;
 use tokio::time::Instant;
 
 use crate::batch::Ticket;
+use crate::config::OnUnknownError;
 use crate::limits::{CONFIRMATION_TIME_MIN, CONFIRMATIONS_MIN, EVIDENCE_AGE_MAX, REJECTIONS_IN_A_ROW_MAX};
 
 /// A target's answer to one message that it has not taken.
@@ -25,9 +26,9 @@ pub(crate) struct Refusal {
 pub(crate) enum Cause {
     /// The content is at fault.
     Content,
-    /// The same, unless the target says this to everything.
+    /// The content is at fault, unless the target gives this answer to every message.
     LikelyContent,
-    /// Nothing. This is the code.
+    /// This code names neither the content nor an outage.
     Unknown(String),
     /// The target wants the message to wait.
     Wait,
@@ -38,6 +39,7 @@ pub(crate) enum Cause {
 pub(crate) struct Evidence {
     /// Whether the group has a dead-letter queue; `None` if the broker does not say.
     pub has_dead_letters: Cell<Option<bool>>,
+    on_unknown_error: OnUnknownError,
     /// By partition, offset and history.
     doubts: RefCell<BTreeMap<(u16, u64, u64), Doubt>>,
     /// When the message was stored that the target has taken last, and when it took it.
@@ -73,6 +75,10 @@ impl Refusal {
 }
 
 impl Evidence {
+    pub(crate) fn new(on_unknown_error: OnUnknownError) -> Evidence {
+        Evidence { on_unknown_error, ..Evidence::default() }
+    }
+
     /// The target has taken messages, of which the newest was stored at this time.
     pub(crate) fn accepted(&self, stored_at_ms: u64) {
         let now = Instant::now();
@@ -92,7 +98,7 @@ impl Evidence {
         let needs_evidence = match cause {
             Cause::Content => has_dead_letters == Some(false),
             Cause::LikelyContent => true,
-            Cause::Unknown(_) => has_dead_letters == Some(true),
+            Cause::Unknown(_) => has_dead_letters == Some(true) && self.on_unknown_error == OnUnknownError::Reject,
             Cause::Wait => false,
         };
         if needs_evidence {
@@ -174,8 +180,11 @@ impl Evidence {
     pub(crate) fn explain(&self, ticket: &Ticket<'_>, Refusal { cause, words }: &Refusal) -> String {
         let outlook = match cause {
             Cause::Wait => "it waits; `mqtt-broker ctl queue reject` sets it aside",
+            Cause::Unknown(_) if self.on_unknown_error == OnUnknownError::Wait => {
+                "it waits because of `onUnknownError: wait`; `mqtt-broker ctl queue reject` sets it aside"
+            }
             _ if self.lacks_witness(ticket) => {
-                "every message since is refused, so none is rejected until a later one is accepted; check the set-up"
+                "the target has accepted no later message, so this one waits; check the target and the mapping"
             }
             _ if self.has_witness(ticket) => "it becomes a dead letter if that lasts",
             _ => "it waits, since the group has no dead-letter queue",

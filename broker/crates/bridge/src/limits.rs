@@ -41,9 +41,9 @@ pub(crate) const REJECTIONS_IN_A_ROW_NOTED: usize = 20;
 pub(crate) const DOUBTS_MAX: usize = 50;
 /// How often a target has to refuse a message with an unknown code, after it has taken a later one.
 pub(crate) const CONFIRMATIONS_MIN: u32 = 3;
-/// For how long it has to do that.
+/// How long a target has to keep refusing a message with an unknown code before that message is rejected.
 pub(crate) const CONFIRMATION_TIME_MIN: Duration = Duration::from_secs(2);
-/// The longest pause between those attempts.
+/// The longest pause between two attempts at a message that further refusals would reject.
 pub(crate) const CONFIRMATION_PAUSE_MAX: Duration = Duration::from_secs(1);
 /// For how long an accepted message and a confirmed code are evidence against further messages.
 pub(crate) const EVIDENCE_AGE_MAX: Duration = Duration::from_secs(30);

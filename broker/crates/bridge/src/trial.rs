@@ -10,7 +10,7 @@ use mqtt_runtime::note;
 use mqtt_runtime::terminal::print;
 
 use crate::batch::map_entry;
-use crate::config::Config;
+use crate::config::{Config, OnMissingPosition};
 use crate::limits::DRY_RUN_TIMEOUT;
 use crate::mapping::Message;
 use crate::position::Position;
@@ -68,13 +68,14 @@ async fn check_position<T: Target>(config: &Config, target: &T, index: u16) -> R
     let offer = async |start| Subscription::check(config, index, start).await.map(Subscription::disconnect);
     let positions = read().await?;
     let (own, earlier) = &positions;
-    for position in earlier.iter().filter(|position| own.is_none() && !position.histories.is_empty()) {
+    let needs_proof = own.is_none() && config.on_missing_position == OnMissingPosition::Stop;
+    for position in earlier.iter().filter(|position| needs_proof && !position.histories.is_empty()) {
         if let Ok(disconnect) = offer(Start::IfProven(Some(position))).await {
             disconnect.await;
             return Ok(());
         }
     }
-    match offer(if own.is_some() { Start::After(own.as_ref()) } else { Start::IfProven(None) }).await {
+    match offer(if needs_proof { Start::IfProven(None) } else { Start::After(own.as_ref()) }).await {
         Ok(disconnect) => disconnect.await,
         // A running bridge has moved its position and the group in between.
         Err(error)

@@ -32,9 +32,37 @@ pub(crate) struct File {
     pub each: Option<String>,
     /// Where the bridge writes. An inbound bridge has none: it publishes to `broker`.
     pub to: Option<Destination>,
+    /// What the bridge does if PostgreSQL or Kafka has no position for a group that has committed before.
+    /// Default: `stop`.
+    pub on_missing_position: Option<OnMissingPosition>,
+    /// What becomes of a message that the target refuses with an error that names neither its content nor an outage.
+    /// Default: `reject`.
+    pub on_unknown_error: Option<OnUnknownError>,
     /// An HTTP server for `/metrics` and `/healthz`.
     /// Default: none.
     pub metrics: Option<Metrics>,
+}
+
+/// The key `onMissingPosition`.
+#[derive(Clone, Copy, Default, Deserialize, PartialEq)]
+#[serde(rename_all = "camelCase")]
+pub(crate) enum OnMissingPosition {
+    /// The partition waits for its position or a seek, unless it has a position under an earlier name.
+    #[default]
+    Stop,
+    /// The target counts as empty, and gets the messages from where the group began.
+    Replay,
+}
+
+/// The key `onUnknownError`.
+#[derive(Clone, Copy, Default, Deserialize, PartialEq)]
+#[serde(rename_all = "camelCase")]
+pub(crate) enum OnUnknownError {
+    /// The message becomes a dead letter if the target accepts a later one. Without a dead-letter queue it waits.
+    #[default]
+    Reject,
+    /// The message waits, and its partition with it.
+    Wait,
 }
 
 /// The section `broker`.

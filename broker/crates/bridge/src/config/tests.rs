@@ -42,6 +42,8 @@ fn a_mistake_is_named_and_no_secret_is() {
         ("at: time", "at: tiem", "to.postgres.columns.at: tiem: there is no variable `tiem`; did you mean `time`?"),
         ("at: time", "temp: time", "columns.temp is there twice"),
         ("has(json.temp)", "has(json.temp", "where: "),
+        ("where:", "onMissingPosition: fill\nwhere:", "`stop` or `replay`"),
+        ("where:", "onUnknownError: retry\nwhere:", "`reject` or `wait`"),
         ("postgres://", "mysql://", "to.postgres.url: write postgres://"),
         ("/plant", "/plant?sslmod=require", "sslmod is unknown"),
         ("  postgres:", "  postgresql:", "did you mean `postgres`?"),
@@ -73,6 +75,8 @@ fn a_mistake_about_another_broker_is_named() {
         (&IN.replace("name: down", "name: down\nwhere: retain"), "", "where: only"),
         (&IN.replace("from: {", "from: { queue: q,"), "", "one source"),
         (&IN.replace("filters: [a],", ""), "", "from.mqtt.filters"),
+        (&format!("{IN}\nonUnknownError: wait"), "", "onUnknownError: only"),
+        (&format!("{OUT}\nonMissingPosition: replay"), "", "onMissingPosition: only"),
         (IN, "inFlight: 5", "keys of to.mqtt"),
     ] {
         let error = parse(form, keys).expect_err(expected);

@@ -5,6 +5,7 @@ use bytes::Bytes;
 use mqtt_pages::{Entry, Id, Page};
 
 use super::*;
+use crate::config::OnUnknownError;
 use crate::limits::REJECTIONS_IN_A_ROW_MAX;
 use crate::mapping::Selection;
 
@@ -123,6 +124,18 @@ async fn an_unknown_refusal_waits_if_it_is_of_all_messages_or_there_is_no_dead_l
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_bridge_that_waits_at_unknown_errors_sends_nothing_later_and_still_rejects_for_the_content() {
+    for batch_size in [1, 1000] {
+        let mut partition = Partition { evidence: Evidence::new(OnUnknownError::Wait), ..Partition::new(batch_size) };
+        partition.evidence.has_dead_letters.set(Some(true));
+        assert_eq!(partition.persist(0..6, refusing_as(unknown(), |offset| offset == 2)).await, None);
+        assert_eq!(partition.accepted.take(), [0, 1]);
+        assert_eq!(partition.persist(0..6, refusing(|offset| offset == 4)).await.unwrap(), [4]);
+        assert_eq!(partition.accepted.take(), [2, 3, 5]);
+    }
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_witness_of_another_topic_keeps_the_order_when_the_refusal_ends() {
     let (mut partition, count) = (Partition { other_topic_from: Some(3), ..Partition::new(1) }, Cell::new(0));
     let passing = refusing_as(unknown(), |offset| offset == 0 && count.replace(count.get() + 1) < 3);
@@ -179,7 +192,13 @@ async fn a_server_that_refuses_everything_rejects_nothing() {
         let mut partition = Partition::new(batch_size);
         partition.is_followed = count > 100;
         for _ in 0..20 {
-            assert!(partition.deliver(0..count, refusing(|_| true)).await.unwrap_err().contains("every message"));
+            assert!(
+                partition
+                    .deliver(0..count, refusing(|_| true))
+                    .await
+                    .unwrap_err()
+                    .contains("accepted no later message")
+            );
             assert!(partition.requests.take().len() <= DOUBTS_MAX + 10);
         }
         assert!(partition.deliver(0..count, refusing(|_| false)).await.unwrap().is_empty());

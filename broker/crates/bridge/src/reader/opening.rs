@@ -2,22 +2,17 @@
 //!
 //! A missing position proves nothing: the target may be in the middle of a restore, or have the messages under another name. So the broker
 //! is asked strictly. It accepts a position of other names that is of this partition, and none at all only if the group has no commits.
-
-use std::sync::LazyLock;
+//! With `onMissingPosition: replay`, the user vouches that a target without a position is empty.
 
 use mqtt_client::ReasonCode;
 
 use super::subscription::{Start, Subscription, reason_code};
 use super::{Reader, Setback};
 use crate::batch::Batch;
+use crate::config::OnMissingPosition;
 use crate::outbound::Outbound;
 use crate::position::Position;
 use crate::target::Target;
-
-/// A bug that a test plants in a debug build, to prove that it would find it: a missing position is taken for a first start.
-static GUESSES_FIRST_START: LazyLock<bool> = LazyLock::new(|| {
-    cfg!(debug_assertions) && std::env::var_os("MQTT_BRIDGE_BREAK").is_some_and(|bug| bug == "guess-first-start")
-});
 
 impl<T: Target> Reader<T> {
     pub(super) async fn begin(&mut self) -> Result<(Option<Position>, Subscription), Setback> {
@@ -32,7 +27,9 @@ impl<T: Target> Reader<T> {
         outbound.bridge.health.set_target_up(!self.has_failed_to_write);
         let opened = match position {
             _ if !T::STORES_POSITIONS => (position, self.subscribe(Start::OfGroup).await?),
-            None if !*GUESSES_FIRST_START => self.begin_without_position().await?,
+            None if outbound.bridge.config.on_missing_position == OnMissingPosition::Stop => {
+                self.begin_without_position().await?
+            }
             _ => (position.clone(), self.subscribe(Start::After(position.as_ref())).await?),
         };
         self.has_had_position |= opened.0.is_some();

@@ -11,6 +11,7 @@ use crate::scene::{Bridge, COLUMNS, Scene, TABLE, until};
 
 const SAVE: &str =
     "CREATE TABLE saved_rows AS TABLE readings; CREATE TABLE saved_positions AS TABLE mqtt_bridge_positions";
+const REPLAY: &str = "onMissingPosition: replay";
 
 fn with_a_hundred_rows(bug: &str) -> (Scene, Bridge) {
     let scene = Scene::new("--partitions 2 --keep-seconds 3600");
@@ -45,7 +46,7 @@ fn a_bridge_writes_nothing_while_a_dump_is_loaded_beside_it() {
 
 #[test]
 #[ignore = "e2e/test databases"]
-fn a_lost_position_stops_the_bridge_until_a_seek_and_a_planted_bug_is_found() {
+fn a_lost_position_stops_the_bridge_until_a_seek_unless_it_is_set_to_replay() {
     let (scene, bridge) = with_a_hundred_rows("");
     bridge.stop();
     scene.database.ask("TRUNCATE mqtt_bridge_positions");
@@ -62,8 +63,28 @@ fn a_lost_position_stops_the_bridge_until_a_seek_and_a_planted_bug_is_found() {
     bridge.stop();
 
     scene.database.ask("TRUNCATE mqtt_bridge_positions");
-    let _guessing = Bridge::start(&scene.config(COLUMNS, ""), "guess-first-start");
+    let _replaying = Bridge::start(&scene.config(COLUMNS, REPLAY), "");
     scene.until_answer("SELECT count(*), count(DISTINCT n) FROM readings", "300|200");
+}
+
+#[test]
+#[ignore = "e2e/test databases"]
+fn a_bridge_that_is_set_to_replay_fills_a_new_table_once_and_keeps_its_position_under_another_name() {
+    let (scene, bridge) = with_a_hundred_rows("");
+    bridge.stop();
+    scene.database.ask("CREATE TABLE another (topic text, n integer)");
+    let keys = format!("table: another, {COLUMNS}");
+    assert!(!run("--check", &scene.config(&keys, "")).0);
+    for (name, end) in [("readings.sql", 200), ("readings.sql", 300), ("renamed", 400)] {
+        let config = scene.config(&keys, &format!("{REPLAY}\nname: {name}"));
+        let (is_valid, said) = run("--check", &config);
+        assert!(is_valid, "{said}");
+        scene.publish_numbers(end - 100..end);
+        let bridge = Bridge::start(&config, "");
+        scene.until_answer("SELECT count(*), count(DISTINCT n) FROM another", &format!("{end}|{end}"));
+        scene.until_drained();
+        bridge.stop();
+    }
 }
 
 #[test]
@@ -97,6 +118,9 @@ fn a_position_outlives_other_names_of_the_bridge_and_the_table_without_kept_mess
     // Beside the first table, another has no position.
     let (is_valid, said) = run("--check", &scene.config("table: another", "name: b"));
     assert!(!is_valid && said.contains("queue seek readings --group sql"), "{said}");
+    // The queue has kept nothing for a replay.
+    let _bridge = Bridge::start(&scene.config("table: another", REPLAY), "");
+    scene.until_state("gap");
 }
 
 #[test]

@@ -57,6 +57,23 @@ fn an_unknown_error_rejects_its_message_and_one_that_waits_is_rejected_by_hand()
 
 #[test]
 #[ignore = "e2e/test databases"]
+fn an_unknown_error_rejects_nothing_if_the_bridge_is_set_to_wait() {
+    let scene = Scene::new("--partitions 1");
+    scene.database.ask(&format!("{TABLE}; CREATE SEQUENCE refusals"));
+    // A rollback does not undo `nextval`.
+    refuse(&scene, "(CASE WHEN NEW.n = 1 THEN nextval('refusals') > 0 END)", "ZZ123");
+    scene.publish_numbers(0..3);
+    let bridge = Bridge::start(&scene.config(COLUMNS, "onUnknownError: wait"), "");
+    bridge.until_logged("on plant/1; it waits because of `onUnknownError: wait`");
+    // The default rejects the message after three attempts and two seconds, which is well before so many refusals.
+    scene.until_answer("SELECT last_value > 20 FROM refusals", "t");
+    assert_eq!([scene.database.ask(ROWS), scene.of_group(DEAD_LETTERS_COLUMN)], ["0", "0"]);
+    refuse(&scene, "false", "ZZ123");
+    scene.until_answer(ROWS, "0 1 2");
+}
+
+#[test]
+#[ignore = "e2e/test databases"]
 fn an_internal_error_of_an_extension_rejects_its_message() {
     let scene = Scene::new("--partitions 1");
     scene.database.ask(TABLE);
@@ -105,7 +122,7 @@ fn without_a_dead_letter_queue_nothing_is_discarded_while_every_message_is_refus
     let bridge = Bridge::start(&scene.config(COLUMNS, ""), "");
     scene.until_numbers(2);
     scene.publish_numbers(2..200);
-    bridge.until_logged("on plant/2; every message since is refused");
+    bridge.until_logged("on plant/2; the target has accepted no later message");
     assert_eq!(scene.backlog(), "198");
 
     // Beside others that it takes, the refused ones are discarded.
