@@ -14,7 +14,7 @@
 //! | `FAULTS_LONGEST_MS` | the longest fault, 6000 for a night |
 //! | `FAULTS_REPORT` | a directory for `faults.md` and `faults.svg` |
 //! | `BROKER` | the program, such as the optimised one |
-//! | `FAULTS_RABBITMQ` | what `mqtt-bench peers rabbitmq` has unpacked: RabbitMQ lives each life, too, with quorum queues, and both are in the table. Clients speak MQTT 3.1.1 at QoS 1; violations are counted, not errors |
+//! | `FAULTS_RABBITMQ` | what `mqtt-bench peers rabbitmq` has unpacked: RabbitMQ lives each life, too, with quorum queues, and both are in the table. Clients speak MQTT 3.1.1 at QoS 1; RabbitMQ's violations are only counted, and one of ours fails the run |
 //! | `FAULTS_BROKERS` | `HOST:PORT,…`: the brokers of another kind, whose processes are not this test's. Faults are then what `FAULTS_COMMANDS` says |
 //! | `FAULTS_COMMANDS` | two shell commands separated by `;;`: the one that harms broker `$NODE` (0, 1, …), and the one that ends it |
 
@@ -103,6 +103,31 @@ fn rounds_of_faults_break_no_line_of_the_contract() {
     outcome.unwrap_or_else(|error| panic!("{error:?}"));
 }
 
+#[test]
+fn beside_rabbitmq_a_violation_or_a_failure_to_recover_fails_only_our_broker() {
+    let message = |sequence| history::MessageId { publisher: 1, sequence };
+    for (broker, is_excused) in [(Broker::Ours, false), (Broker::RabbitMq, true)] {
+        let (mut history, mut report) = (History::default(), Report::default());
+        history.published.insert(message(1), history::Published::default());
+        judge_beside(broker, &history, &[], &mut report).unwrap();
+
+        // Nobody has published this message.
+        history.delivered.push(history::Delivered {
+            client: "reader".to_owned(),
+            connection: 1,
+            message: message(2),
+            topic: String::new(),
+            exactly_once: false,
+            dup: false,
+        });
+        assert_eq!(judge_beside(broker, &history, &[], &mut report).is_ok(), is_excused, "{broker:?}");
+        assert!(report.table().contains(&format!("Violations of {}", broker.name())), "{}", report.table());
+
+        let outcome = excuse_rabbitmq(broker, Err(anyhow::anyhow!("no leader")), &mut report);
+        assert_eq!([outcome.is_ok(), report.table().contains("no leader")], [is_excused; 2], "{broker:?}");
+    }
+}
+
 /// What is done to a cluster in its life.
 struct Life<'l> {
     seed: u64,
@@ -188,7 +213,7 @@ fn live_once(life: &Life<'_>, report: &mut Report) -> Result<()> {
     node::unmount(directory.path())
 }
 
-/// The same life for this project's broker and for RabbitMQ. Violations are counted and printed, and are no errors.
+/// The same life for this project's broker and for RabbitMQ.
 fn live_beside(packages: &Path, seed: u64, rounds: u32, kinds: &[Kind], report: &mut Report) -> Result<()> {
     let kinds: Vec<Kind> = kinds.iter().copied().filter(|kind| kind.heals_by_itself()).collect();
     ensure!(!kinds.is_empty(), "RabbitMQ gets over none of these faults by itself");
@@ -202,24 +227,38 @@ fn live_beside(packages: &Path, seed: u64, rounds: u32, kinds: &[Kind], report: 
                 Broker::RabbitMq => clusters::rabbitmq(directory.path(), packages)?,
             };
             let Lived { load, rounds, outcome, .. } = one_life(&mut nodes, &life).await?;
-            if let Err(error) = outcome {
-                report.note(format!("{}, life {seed}, ended early: {error:#}", broker.name()));
-            }
-            let history = load.finish(PATIENCE).await?;
-            let violations = record(broker.name(), &history, &rounds, report);
-            if !violations.is_empty() {
-                println!("{}", describe(&history, &violations));
-            }
-            anyhow::Ok(())
+            excuse_rabbitmq(broker, outcome.with_context(|| format!("life {seed} ended early")), report)?;
+            judge_beside(broker, &load.finish(PATIENCE).await?, &rounds, report)
         });
-        if let Err(error) = lived {
-            report.note(format!("{}, life {seed}, not judged: {error:#}", broker.name()));
-        }
+        excuse_rabbitmq(broker, lived.with_context(|| format!("the life of FAULTS_SEED={seed}")), report)?;
         node::unmount(directory.path())?;
         // What there is so far, for who stops a long run.
         println!("{}", report.table());
     }
     Ok(())
+}
+
+/// Fails for a violation of this project's broker. Those of RabbitMQ, which has not promised the contract, are counted and printed.
+fn judge_beside(broker: Broker, history: &History, rounds: &[Round], report: &mut Report) -> Result<()> {
+    if broker == Broker::Ours {
+        return judge(broker.name(), history, rounds, report);
+    }
+    let violations = record(broker.name(), history, rounds, report);
+    if !violations.is_empty() {
+        println!("{}", describe(history, &violations));
+    }
+    Ok(())
+}
+
+/// Turns a failure of RabbitMQ into a note of the report.
+fn excuse_rabbitmq(broker: Broker, outcome: Result<()>, report: &mut Report) -> Result<()> {
+    match outcome {
+        Err(error) if broker == Broker::RabbitMq => {
+            report.note(format!("{}: {error:#}", broker.name()));
+            Ok(())
+        }
+        outcome => outcome,
+    }
 }
 
 fn run<T>(test: impl Future<Output = Result<T>>) -> Result<T> {
