@@ -550,7 +550,7 @@ mod local {
     fn run(place: &str, blocks: &[&Block]) -> String {
         let folder = tempfile::tempdir().unwrap();
         let inside = |name: &str| folder.path().join(name);
-        for (name, to) in [("target/release/mqtt-broker", program()), ("charts", root().join("charts"))] {
+        for (name, to) in [("target/demo/mqtt-broker", program()), ("charts", root().join("charts"))] {
             fs::create_dir_all(inside(name).parent().unwrap()).unwrap();
             std::os::unix::fs::symlink(to, inside(name)).unwrap();
         }

@@ -38,9 +38,9 @@ fn blocks(page: &str, tag: &str) -> String {
 pub(crate) fn walk(page: &str, variables: &[(&str, &str)]) {
     let (folder, port) = (tempfile::tempdir().unwrap(), free_local_port());
     let inside = |name: &str| folder.path().join(name);
-    fs::create_dir_all(inside("target/release")).unwrap();
-    symlink(mqtt_test_support::broker::program(), inside("target/release/mqtt-broker")).unwrap();
-    symlink(program(), inside("target/release/mqtt-bridge")).unwrap();
+    fs::create_dir_all(inside("target/demo")).unwrap();
+    symlink(mqtt_test_support::broker::program(), inside("target/demo/mqtt-broker")).unwrap();
+    symlink(program(), inside("target/demo/mqtt-bridge")).unwrap();
     let here = |text: String| {
         let ports = [("1883", port), ("1884", port + 1), ("2883", port + 1000)];
         let marked = (0..3).fold(text, |text, index| text.replace(ports[index].0, &format!("<port {index}>")));
