@@ -32,7 +32,7 @@ pub(crate) fn poll_little_unsent(socket: &TcpStream, context: &mut Context<'_>) 
         let mut asked = libc::pollfd { fd: socket.as_raw_fd(), events: libc::POLLOUT, revents: 0 };
         // SAFETY: the socket is open, and the call writes to one structure without waiting.
         let ready = unsafe { libc::poll(&raw mut asked, 1, 0) };
-        // After an error, the write tells more.
+        // A failed `poll` counts as ready: the write that follows reports what is wrong with the socket.
         if ready == 0 { Err(io::ErrorKind::WouldBlock.into()) } else { Ok(()) }
     };
     while socket.try_io(Interest::WRITABLE, ask).is_err() {
