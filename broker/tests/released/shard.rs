@@ -36,7 +36,7 @@ fn message(topic: &str) -> Message {
 }
 
 fn subscribe(filters: &[&str]) -> Command {
-    let options = SubscriptionOptions { qos: QoS::AtLeastOnce, ..SubscriptionOptions::default() };
+    let options = SubscriptionOptions { qos: QoS::AtLeastOnce, retain_handling: 2, ..SubscriptionOptions::default() };
     let subscriptions = filters.iter().map(|filter| Subscription { filter: (*filter).into(), options }).collect();
     Command::Subscribe { client_id: "c".into(), epoch: 1, subscriptions }
 }

@@ -100,5 +100,8 @@ fn read_rules_do_not_apply_to_an_earlier_broadcast_and_their_repetition_changes_
     assert_eq!(repeated, [Some(Outcome::Codes(vec![0x97])), Some(Outcome::Stale)]);
     given.publish("all", "2");
     given.tick_through_broadcasts();
+    // Live messages wait so long for retained ones.
+    given.now_ms += mqtt_model::limits::RETAINED_FIRST_MS;
+    given.say(NODE_A, Command::Tick);
     assert_eq!(given.joined_payloads(&last), "1");
 }

@@ -1,8 +1,10 @@
 //! The golden bytes of a shard's entries.
 
+use mqtt_model::cluster_version::ClusterVersion;
+use mqtt_model::state_machine::StateMachine as _;
 use mqtt_test_support::golden::check_golden_bytes;
 
-use crate::Entry;
+use crate::{Entry, Shard};
 
 #[test]
 fn golden_bytes_of_entries() {
@@ -13,6 +15,10 @@ fn golden_bytes_of_entries() {
 fn golden_bytes_of_version_6() {
     check_golden_bytes::<crate::broadcasts::Broadcasts<usize>>("shard-broadcasts");
     check_golden_bytes::<mqtt_model::read_rules::ReadRules>("shard-read-rules");
-    let shard = super::Given::fleet(0).shard;
-    assert_eq!(mqtt_model::state_machine::StateMachine::snapshot(&shard).to_bytes()[0], 11);
+}
+
+#[test]
+fn golden_format_numbers_of_snapshots() {
+    let format = |version| Shard { version, ..Shard::default() }.snapshot().to_bytes()[0];
+    assert_eq!(ClusterVersion::ALL.map(format), [6, 8, 9, 10, 11, 12]);
 }
