@@ -41,10 +41,10 @@ pub(crate) use self::verdict::Verdict;
 #[cfg(test)]
 pub(crate) use self::{backup::reconcile as reconcile_backup, schedule::reconcile as reconcile_schedule};
 use crate::{
-    api::{MqttBackup, MqttBackupSchedule, SCHEDULE_LABEL},
     broker::names::OPERATOR,
     controller::{Child, Context, Watches, changes_in_cache, reflect},
     kubernetes::{api_error, kind::Kind},
+    resources::{MqttBackup, MqttBackupSchedule, SCHEDULE_LABEL},
 };
 
 /// Time between two looks at a Job that runs.

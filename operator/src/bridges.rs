@@ -31,11 +31,11 @@ use self::{
     tell::{BridgeState, tell},
 };
 use crate::{
-    api::{BridgeResource, MqttBroker},
     broker::{names::Names, observe::Observed, status::Outcome},
     broker_client::{BrokerError, cluster_version},
     controller::Context,
     kubernetes::{readiness::Verdict, watched::fingerprint},
+    resources::{BridgeResource, MqttBroker},
 };
 
 /// Time between two rounds while no resource changes.

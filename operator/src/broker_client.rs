@@ -5,8 +5,10 @@
 //! counts: a suspended or disconnected broker delays nothing. Deliberately absent: retries, which are up to the next
 //! reconcile.
 
+pub(crate) mod convert;
+mod node;
 mod queues;
-mod released;
+mod survives;
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -29,12 +31,14 @@ use serde::de::DeserializeOwned;
 use tokio::io::{AsyncRead, AsyncWrite};
 
 pub use self::{
+    node::{Engine, Node, Overflow, Reload, Space, Storage, StorageState},
     queues::{ClassLimits, QueueLimits, ShardLimits},
-    released::{
-        Declaration, GroupDeclaration, GroupFigures, HeldQueue, KeepDeclaration, LONG_QUEUES_VERSION,
-        cluster::{Cluster, Member, MemberState, Shards, Survives},
-        node::{Engine, Node, Overflow, Reload, Space, Storage, StorageState},
-    },
+    survives::Survives,
+};
+#[cfg(not(test))]
+pub use crate::released::broker_client::{
+    Declaration, GroupDeclaration, GroupFigures, HeldQueue, KeepDeclaration, LONG_QUEUES_VERSION,
+    cluster::{Cluster, Member, MemberState, Shards},
 };
 
 /// How long one request to one broker may take.
@@ -247,6 +251,16 @@ impl BrokerClient {
             }
         }
         None
+    }
+
+    /// The result of a broker's last reload.
+    pub async fn last_reload(&self, broker: IpAddr, token: &str) -> Result<Reload, BrokerError> {
+        self.ask(broker, token, &settings::get_last_reload()).await.map(Reload::from)
+    }
+
+    /// The state of a single broker.
+    pub async fn node(&self, broker: IpAddr, token: &str) -> Result<Node, BrokerError> {
+        self.ask(broker, token, &mqtt_admin_api::node::get_node()).await.map(Node::from)
     }
 
     /// All message queues of the cluster.

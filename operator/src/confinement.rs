@@ -13,9 +13,9 @@ use mqtt_model::cluster_version::ClusterVersion;
 use serde_json::{Value, json};
 
 use crate::{
-    api::{Auth, ConfinedNamespace},
     broker::{build::stores_confinements, observe::Observed},
     broker_client::cluster_version,
+    resources::{Auth, ConfinedNamespace},
     users::Refusal,
 };
 

@@ -19,7 +19,6 @@ pub(crate) use self::{
     brokers::serve_brokers,
 };
 use crate::{
-    api::{BridgeResource, MqttBroker, MqttQueue, MqttUser},
     broker::{
         build::{Applied, BuildInput, Prepared, Resources, build},
         cluster_record::ClusterRecord,
@@ -30,6 +29,7 @@ use crate::{
         validate::{ValidBroker, validate},
     },
     kubernetes::{certificate::Certificate, kind::Kind, pod_monitor::PodMonitor, watched::Watched},
+    resources::{BridgeResource, MqttBroker, MqttQueue, MqttUser},
     settings::{ListenOn, Settings},
     users::Account,
 };

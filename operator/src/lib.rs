@@ -1,16 +1,16 @@
 //! The operator: creates MQTT brokers from `MqttBroker` resources and keeps them in the described state.
 //!
-//! `api` defines the resources, and `controller` watches them. `broker`, `users`, `queues`, `bridges` and `backups` each look after
+//! `resources` defines the resources, and `controller` watches them. `broker`, `users`, `queues`, `bridges` and `backups` each look after
 //! one kind of resource, and `confinement` and `kubernetes` have what they share.
 //!
 //! Deliberately absent: the broker crate. The operator uses only the brokers' admin API (`mqtt_admin_api`), so that both can be upgraded
 //! independently.
 
-#[expect(unreachable_pub, reason = "the derive of KubeSchema repeats each type where nobody can reach it")]
-pub mod api;
 pub mod controller;
 pub mod settings;
 pub mod telemetry;
+
+mod resources;
 
 mod broker;
 
@@ -29,8 +29,12 @@ mod exports;
 mod kubernetes;
 mod mutex;
 
+// The unit tests are compiled without it, so no other module can come to depend on it.
+#[cfg(not(test))]
+mod released;
+
 // Released paths. Code within the crate names a module where it is defined.
-pub use exports::{certificate, cluster_domain, leader, lease, names, pod_monitor, stored, validate};
+pub use exports::{api, certificate, cluster_domain, leader, lease, names, pod_monitor, stored, validate};
 #[doc(hidden)]
 pub use queues::release_queues;
 

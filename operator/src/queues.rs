@@ -31,7 +31,6 @@ use self::{
     tell::{QueueState, tell},
 };
 use crate::{
-    api::{MqttBroker, MqttBrokerStatus, MqttQueue, QueueDeletionPolicy, condition::AVAILABLE},
     bridges::{self, is_of_bridge},
     broker::{
         names::{ADMIN_PORT, Names},
@@ -45,6 +44,7 @@ use crate::{
         readiness::Verdict,
         watched::{Watched, fingerprint},
     },
+    resources::{MqttBroker, MqttBrokerStatus, MqttQueue, QueueDeletionPolicy, condition::AVAILABLE},
 };
 
 /// Time between two rounds while no resource changes.

@@ -19,9 +19,9 @@ use prometheus_client::{
 use tracing_subscriber::EnvFilter;
 
 use crate::{
-    api::{MqttBackupSchedule, REPLICAS_MAX},
     broker::stored::Stored,
     mutex::lock,
+    resources::{MqttBackupSchedule, REPLICAS_MAX},
 };
 
 /// Format of log lines.

@@ -38,10 +38,10 @@ pub(crate) use self::{
     tell::{tell, tell_orphans},
 };
 use crate::{
-    api::MqttUser,
     broker::{build::stored_rules, observe::Observed, reconcile::Error, validate::ValidBroker},
     confinement,
     controller::Context,
+    resources::MqttUser,
     users::password_hash::SaltKey,
 };
 

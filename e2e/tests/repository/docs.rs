@@ -483,7 +483,7 @@ fn commands_that_need_a_cluster_name_what_there_is() {
                 }
                 if let Some(condition) = command.split("--for=condition=").nth(1) {
                     let condition = condition.split_whitespace().next().unwrap();
-                    let known = fs::read_to_string(root().join("operator/src/api/status.rs")).unwrap();
+                    let known = fs::read_to_string(root().join("operator/src/resources/status.rs")).unwrap();
                     assert!(known.contains(&format!("\"{condition}\"")), "{place}: there is no condition {condition}");
                 }
             }

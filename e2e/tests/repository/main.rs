@@ -9,6 +9,7 @@ mod demo;
 mod docs;
 mod facade;
 mod ledger;
+mod operator_facade;
 mod plugin_files;
 mod release;
 mod soak;

@@ -6,9 +6,9 @@ use serde_json::{Value, json};
 
 use super::pod::location;
 use crate::{
-    api::{BEGIN_ANEW_ANNOTATION, MqttBackup, RestoreFrom},
     broker::names::Names,
     kubernetes::api_error,
+    resources::{BEGIN_ANEW_ANNOTATION, MqttBackup, RestoreFrom},
 };
 
 /// After the token in the annotation: the cluster is to begin without a backup although there may be one.

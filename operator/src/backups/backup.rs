@@ -23,10 +23,10 @@ use super::{
     prune, write_status,
 };
 use crate::{
-    api::{BackupPhase, FILE_ANNOTATION, MqttBackup, MqttBackupSpec, MqttBackupStatus, condition},
     broker::{names::Names, status::whole_seconds},
     controller::Context,
     kubernetes::{content_hash, event::Event},
+    resources::{BackupPhase, FILE_ANNOTATION, MqttBackup, MqttBackupSpec, MqttBackupStatus, condition},
 };
 
 /// So much of a resource's name is in that of its file, which file systems limit.

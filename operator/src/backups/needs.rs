@@ -11,9 +11,9 @@ use super::{
     pod::{S3_KEYS, Task},
 };
 use crate::{
-    api::{BackupStorage, CA_KEY, CONSENT_LABEL, IDENTITY_KEY, JobSettings, loads_code},
     controller::{Child, Context},
     kubernetes::api_error,
+    resources::{BackupStorage, CA_KEY, CONSENT_LABEL, IDENTITY_KEY, JobSettings, loads_code},
 };
 
 /// The error says what is lacking, and the remedy.

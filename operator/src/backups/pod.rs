@@ -7,11 +7,11 @@ use k8s_openapi::api::core::v1::{Container, PodSpec};
 use serde_json::{Value, json};
 
 use crate::{
-    api::{
-        Amount, BackupStorage, CA_KEY, IDENTITY_KEY, JobSettings, S3Storage, SecretKey, TOKEN_KEY, literal_variable,
-    },
     broker::names::{ADMIN_PORT, Names},
     kubernetes::quantity,
+    resources::{
+        Amount, BackupStorage, CA_KEY, IDENTITY_KEY, JobSettings, S3Storage, SecretKey, TOKEN_KEY, literal_variable,
+    },
 };
 
 /// Keys of the Secret for S3, and names of their variables.

@@ -6,9 +6,9 @@ use kube::{
 };
 
 use crate::{
-    api::{MqttBackupSchedule, PodTemplate, SCHEDULE_LABEL},
     controller::{Child, Context},
     kubernetes::api_error,
+    resources::{MqttBackupSchedule, PodTemplate, SCHEDULE_LABEL},
 };
 
 /// The settings for the pods of a resource's Jobs. A backup of a schedule has those of the schedule, unless it has its own.

@@ -15,8 +15,8 @@ use super::{
     write_status,
 };
 use crate::{
-    api::{BackupPhase, KeptBackup, MqttBackup, MqttBackupSchedule, MqttBroker, condition},
     controller::Context,
+    resources::{BackupPhase, KeptBackup, MqttBackup, MqttBackupSchedule, MqttBroker, condition},
 };
 
 /// How many old backups are deleted at the same time.

@@ -16,7 +16,6 @@ use super::{
     pod::{Task, Verb, location},
 };
 use crate::{
-    api::{CONSENT_LABEL, MqttBroker, RestoreFrom},
     broker::{
         cluster_record::ClusterRecord,
         names::Names,
@@ -25,6 +24,7 @@ use crate::{
     },
     controller::Context,
     kubernetes::{api_error, event::Event},
+    resources::{CONSENT_LABEL, MqttBroker, RestoreFrom},
 };
 
 /// The reason while a restore goes on.

@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use kube::ResourceExt;
 
 use super::backup::{self, is_verified, phase};
-use crate::api::{BackupPhase, KeptBackup, MqttBackup, PRUNE_ANNOTATION};
+use crate::resources::{BackupPhase, KeptBackup, MqttBackup, PRUNE_ANNOTATION};
 
 /// The cluster of a backup whose file did not tell.
 pub(super) const UNKNOWN_CLUSTER: &str = "unknown";

@@ -24,13 +24,13 @@ use super::{
     write_status,
 };
 use crate::{
-    api::{
-        BackupPhase, JobSettings, MqttBackup, MqttBackupSchedule, MqttBackupScheduleStatus, MqttBackupSpec,
-        SCHEDULE_LABEL, condition,
-    },
     broker::{names::Names, status::whole_seconds},
     controller::Context,
     kubernetes::api_error,
+    resources::{
+        BackupPhase, JobSettings, MqttBackup, MqttBackupSchedule, MqttBackupScheduleStatus, MqttBackupSpec,
+        SCHEDULE_LABEL, condition,
+    },
 };
 
 /// After this time a schedule looks again at the clock, and at what its next Job will need. No watch reports on either.

@@ -11,12 +11,12 @@ use super::{
     rights,
 };
 use crate::{
-    api::{
+    broker::names::{BROKER_CONTAINER, RESTART_HASH_ANNOTATION},
+    kubernetes::{content_hash, quantity},
+    resources::{
         Access, Amount, BRIDGE_CONTAINER, BridgeSpec, MqttBridgeSpec, MqttUser, Permission, Resources, Side,
         literal_variable, loads_code,
     },
-    broker::names::{BROKER_CONTAINER, RESTART_HASH_ANNOTATION},
-    kubernetes::{content_hash, quantity},
 };
 
 const PROGRAM: &str = "/usr/local/bin/mqtt-bridge";

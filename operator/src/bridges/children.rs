@@ -10,13 +10,13 @@ use serde_json::{Value, json};
 
 use super::names::{BRIDGE_LABEL, BridgeNames};
 use crate::{
-    api::BridgeResource,
     broker::{
         apply::is_as_wanted,
         names::{APPLIED_HASH_ANNOTATION, OPERATOR},
     },
     controller::{Child, Context},
     kubernetes::{api_error, content_hash, readiness::Verdict},
+    resources::BridgeResource,
 };
 
 /// The objects of one bridge.

@@ -12,7 +12,7 @@ use super::{
     connection::{Connection, Login},
     names::BridgeNames,
 };
-use crate::api::{BridgeSpec, CA_KEY, CertificateSecret, SecretKey, Side, TOKEN_KEY, URL_KEY};
+use crate::resources::{BridgeSpec, CA_KEY, CertificateSecret, SecretKey, Side, TOKEN_KEY, URL_KEY};
 
 /// Where the configuration and the credentials are mounted.
 pub(super) const FOLDER: &str = "/etc/mqtt-bridge";

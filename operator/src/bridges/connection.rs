@@ -1,9 +1,9 @@
 //! Where and as whom a bridge connects to its broker. Pure.
 
 use crate::{
-    api::{BridgeConnection, ClientCertificates, MqttBroker, Served},
     broker::names::Names,
     kubernetes::readiness::Verdict,
+    resources::{BridgeConnection, ClientCertificates, MqttBroker, Served},
     users,
 };
 
@@ -76,7 +76,7 @@ pub(super) fn choose(broker: &MqttBroker, wanted: &BridgeConnection, domain: &st
         return Err(Verdict::no("ListenerMissing", message));
     };
     let Served { listener, service_port, .. } = served;
-    let (scheme, service) = (listener.type_.scheme(), names.service_of(listener));
+    let (scheme, service) = (listener.type_.scheme(), names.listener_service(listener));
     let tls = listener.tls.as_ref().filter(|_| wanted.ca_secret.is_none());
     Ok(Connection {
         url: format!("{scheme}://{service}.{}.svc.{domain}:{service_port}", names.namespace),

@@ -6,10 +6,10 @@ use kube::ResourceExt;
 
 use super::names::BridgeNames;
 use crate::{
-    api::{BridgeResource, MqttBroker},
     broker::names::Names,
     confinement::shares::{Shares, Shortage, used_up},
     kubernetes::readiness::Verdict,
+    resources::{BridgeResource, MqttBroker},
     settings::Settings,
     users::{self, Refusal},
 };

@@ -7,10 +7,10 @@ use mqtt_admin_api::bridges::STATUS_TOPIC_PREFIX;
 use serde_json::json;
 
 use crate::{
-    api::{BridgeResource, Side},
     broker::names::Names,
     confinement::BRIDGE_PREFIX,
     kubernetes::content_hash,
+    resources::{BridgeResource, Side},
 };
 
 /// Label with the name of an object's `MqttBridge`.

@@ -4,7 +4,7 @@
 
 use std::collections::BTreeSet;
 
-use crate::api::{KafkaSource, Side, Subscription};
+use crate::resources::{KafkaSource, Side, Subscription};
 
 pub(super) fn published(side: Side<'_>) -> BTreeSet<String> {
     let (filters, prefix) = match side {
@@ -65,7 +65,7 @@ mod tests {
     use serde_json::{Value, json};
 
     use super::*;
-    use crate::{api::MqttBridgeSpec, users::is_filter};
+    use crate::{resources::MqttBridgeSpec, users::is_filter};
 
     fn rights(kind: &str, mut source: Value) -> Vec<String> {
         (source["url"], source["brokers"]) = (json!("mqtt://other"), json!(["other:9092"]));

@@ -18,10 +18,10 @@ use super::{
     state,
 };
 use crate::{
-    api::{BRIDGE_CONTAINER, BridgeResource, CA_KEY, MqttBroker, MqttQueue, MqttUser, Side},
     broker::{image, names::Names, observe::Observed},
     controller::Context,
     kubernetes::{readiness::Verdict, watched::named_broker},
+    resources::{BRIDGE_CONTAINER, BridgeResource, CA_KEY, MqttBroker, MqttQueue, MqttUser, Side},
 };
 
 /// A round with brokers that have answered.

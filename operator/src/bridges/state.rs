@@ -13,10 +13,10 @@ use mqtt_admin_api::{
 
 use super::connection::Connection;
 use crate::{
-    api::{BRIDGE_CONTAINER, MqttQueue, MqttUser},
     broker::status::{last_lines, one_line},
     confinement::NARROWED,
     kubernetes::readiness::{self, CONSUMER_REASONS, Verdict},
+    resources::{BRIDGE_CONTAINER, MqttQueue, MqttUser},
 };
 
 /// A pod that takes longer than this to start and connect, or to end, is hindered.

@@ -10,7 +10,6 @@ use mqtt_admin_api::bridges::Bridge;
 
 use super::{CONCURRENCY, names::BridgeNames};
 use crate::{
-    api::{BridgeColumns, BridgeResource, MqttBridgeStatus},
     broker::{
         names::Names,
         status::{one_line, whole_seconds},
@@ -20,6 +19,7 @@ use crate::{
         event::Event,
         readiness::{self, Verdict},
     },
+    resources::{BridgeColumns, BridgeResource, MqttBridgeStatus},
 };
 
 /// The most statuses that one round writes: more than a broker has bridges, but anybody may make resources that name it.

@@ -28,7 +28,6 @@ pub(crate) use self::{
     owners::{Owned, OwnerRefusals},
 };
 use crate::{
-    api::MqttBroker,
     broker::{
         build::{Applied, Prepared, Resources},
         names::{APPLIED_HASH_ANNOTATION, BROKER_LABEL, OPERATOR},
@@ -38,6 +37,7 @@ use crate::{
     },
     kubernetes::{api_error, certificate::Certificate, content_hash},
     mutex::lock,
+    resources::MqttBroker,
     telemetry::Metrics,
 };
 

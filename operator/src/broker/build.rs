@@ -46,9 +46,9 @@ pub(crate) use self::{
     users::{BINDING_TYPE, binding_data},
 };
 use crate::{
-    api::MqttBroker,
     broker::{observe::Observed, peer_pki::Credentials, plan::Plan, validate::ValidBroker},
     kubernetes::{certificate::Certificate, pod_monitor::PodMonitor},
+    resources::MqttBroker,
     settings::Settings,
     users::Account,
 };

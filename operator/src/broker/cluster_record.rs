@@ -8,9 +8,9 @@ use k8s_openapi::{ByteString, api::core::v1::Secret};
 use serde_json::json;
 
 use crate::{
-    api::Storage,
     backups::restore::Stage,
     broker::{legacy::LegacyPods, pod_ids::PodIds},
+    resources::Storage,
 };
 
 /// The record.

@@ -17,7 +17,6 @@ use serde::{Deserialize, Serialize, de::DeserializeOwned};
 use serde_json::json;
 
 use crate::{
-    api::{Auth, MqttBrokerSpec},
     broker::{
         apply::ApplyError,
         build::config_text,
@@ -29,6 +28,7 @@ use crate::{
     },
     controller::Context,
     kubernetes::content_hash,
+    resources::{Auth, MqttBrokerSpec},
 };
 
 /// The pods of such a cluster, as they were found.

@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use kube::{Resource, ResourceExt};
 use serde_json::json;
 
-use crate::{api::Listener, kubernetes::content_hash};
+use crate::{kubernetes::content_hash, resources::Listener};
 
 /// The operator's name as field manager, label value and source of Events.
 pub const OPERATOR: &str = "mqtt-operator";
@@ -134,7 +134,7 @@ impl Names {
     }
 
     /// The Service through which clients reach a listener.
-    pub fn service_of(&self, listener: &Listener) -> String {
+    pub(crate) fn listener_service(&self, listener: &Listener) -> String {
         match &listener.service {
             None => self.client_service(),
             Some(_) => format!("{}-{}", self.broker, listener.name),
@@ -142,7 +142,7 @@ impl Names {
     }
 
     /// The Certificate of a listener whose issuer makes one.
-    pub fn certificate(&self, listener: &Listener) -> String {
+    pub(crate) fn listener_certificate(&self, listener: &Listener) -> String {
         format!("{}-{}", self.broker, listener.name)
     }
 

@@ -30,7 +30,6 @@ use mqtt_admin_api::cluster::Cluster;
 use serde::de::DeserializeOwned;
 
 use crate::{
-    api::{BridgeResource, Listener, MqttBroker, MqttQueue, MqttUser, URL_KEY},
     backups::{Verdict, advice::Newest},
     broker::{
         names::{BROKER_LABEL, Names, USER_FILES_MAX, broker_of},
@@ -39,6 +38,7 @@ use crate::{
     },
     broker_client::{BrokerClient, BrokerError, Node, Reload, StorageState},
     kubernetes::{certificate::Certificate, kind::Kind, pod_monitor::PodMonitor, watched::Watched},
+    resources::{BridgeResource, Listener, MqttBroker, MqttQueue, MqttUser, URL_KEY},
     users::TokenIssuer,
 };
 
@@ -470,7 +470,7 @@ fn missing(broker: &ValidBroker, secret: &str, knows_certificates: bool) -> Stri
     match broker.spec.listeners.iter().find(is_issued) {
         None => format!("Secret {secret} is missing: make it, the resource names it"),
         Some(listener) if knows_certificates => {
-            let certificate = broker.names.certificate(listener);
+            let certificate = broker.names.listener_certificate(listener);
             format!(
                 "Secret {secret} is missing until cert-manager has made it: `kubectl describe certificate {certificate}` says what it waits for"
             )

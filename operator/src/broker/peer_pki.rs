@@ -28,7 +28,7 @@ use x509_parser::{
     pem::Pem,
 };
 
-use crate::{api::REPLICAS_MAX, broker::names::Names, kubernetes::content_hash};
+use crate::{broker::names::Names, kubernetes::content_hash, resources::REPLICAS_MAX};
 
 /// Ends the name of a file with the key of a pod.
 pub(crate) const KEY_SUFFIX: &str = ".key";

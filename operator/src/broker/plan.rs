@@ -33,7 +33,6 @@ use self::{
     scale::{ClaimView, ScaleStep, ScaleView},
 };
 use crate::{
-    api::{MqttBrokerSpec, MqttBrokerStatus},
     broker::{
         cluster_record::ClusterRecord,
         image,
@@ -44,6 +43,7 @@ use crate::{
     },
     broker_client::StorageState,
     kubernetes::content_hash,
+    resources::{MqttBrokerSpec, MqttBrokerStatus},
     settings::Settings,
 };
 

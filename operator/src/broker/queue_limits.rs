@@ -4,11 +4,11 @@
 use kube::Resource;
 
 use crate::{
-    api::{MqttBroker, Queues, UNLIMITED},
     broker::{cluster_record::ClusterRecord, observe::Observed},
     broker_client::{self, QueueLimits},
     controller::Context,
     kubernetes::event::Event,
+    resources::{MqttBroker, Queues, UNLIMITED},
 };
 
 /// Whether limits that the resource leaves unset stand for the disk.
@@ -32,7 +32,7 @@ pub(crate) async fn keep(
     context: &Context,
 ) -> Result<(), String> {
     let Ok(cluster) = observed.known_cluster() else { return Ok(()) };
-    let asked = QueueLimits::of(&broker.spec.queues, record.unlimited_queues);
+    let asked = QueueLimits::new(&broker.spec.queues, record.unlimited_queues);
     let wanted = asked.clone().for_version(cluster.cluster_version);
     let told = context.brokers.keep_queues(&observed.brokers(), token, &wanted).await;
     let is_news = told.map_err(|error| format!("the brokers can't be told what queues may hold: {error}"))?;
@@ -96,7 +96,7 @@ mod tests {
             ("{classes: [{name: a, user: u, bytesMax: 200000000}]}", 3, true, "above those of cluster version 3"),
         ];
         for (queues, version, unlimited, words) in rows {
-            let asked = QueueLimits::of(&serde_yaml::from_str(queues).unwrap(), unlimited);
+            let asked = QueueLimits::new(&serde_yaml::from_str(queues).unwrap(), unlimited);
             let note = advice(asked, version, unlimited).map(|event| event.note).unwrap_or_default();
             assert!(note.contains(words) && note.is_empty() == words.is_empty(), "{queues} at {version}: {note}");
         }

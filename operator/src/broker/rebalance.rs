@@ -9,7 +9,6 @@ use kube::Resource;
 use mqtt_admin_api::rebalance::{self, Balance, RebalanceRun, RebalanceSettings, RunState};
 
 use crate::{
-    api::{MqttBroker, MqttBrokerSpec, MqttBrokerStatus, Rebalance, condition},
     broker::{
         observe::Observed,
         plan::{Step, ready_since},
@@ -18,6 +17,7 @@ use crate::{
     broker_client::BrokerError,
     controller::Context,
     kubernetes::event::Event,
+    resources::{MqttBroker, MqttBrokerSpec, MqttBrokerStatus, Rebalance, condition},
 };
 
 const THRESHOLD_PERCENT_DEFAULT: i64 = 20;

@@ -22,7 +22,6 @@ use tracing::Instrument as _;
 use self::{error::Abort, inputs::Inputs};
 pub(crate) use self::{error::Error, report::tell_unreadable};
 use crate::{
-    api::MqttBroker,
     backups, bridges,
     broker::{
         build::{BuildInput, build, config_sha256, users_sha256},
@@ -39,6 +38,7 @@ use crate::{
     controller::Context,
     kubernetes::event::Event,
     queues,
+    resources::MqttBroker,
     users::{self, Account},
 };
 

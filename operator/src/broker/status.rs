@@ -20,7 +20,6 @@ use mqtt_admin_api::cluster::MemberState;
 use serde_json::json;
 
 use crate::{
-    api::{Binding, ListenerStatus, MqttBroker, MqttBrokerStatus, Served},
     broker::{
         apply::ApplyError,
         build::{Applied, Resources},
@@ -33,6 +32,7 @@ use crate::{
     },
     broker_client::{Engine, StorageState},
     kubernetes::event::Event,
+    resources::{Binding, ListenerStatus, MqttBroker, MqttBrokerStatus, Served},
     settings::Settings,
 };
 
@@ -225,7 +225,7 @@ fn storage_words(broker: &MqttBroker, observed: &Observed) -> Option<String> {
 
 /// Where clients reach a listener: at the load balancer if there is one, otherwise by the name of the Service.
 fn address(names: &Names, served: Served<'_>, services: &[&Service], settings: &Settings) -> String {
-    let service = names.service_of(served.listener);
+    let service = names.listener_service(served.listener);
     let ingress = services.iter().find(|one| one.name_any() == service).and_then(|service| {
         let balancer = service.status.as_ref()?.load_balancer.as_ref()?;
         balancer.ingress.as_ref()?.first()

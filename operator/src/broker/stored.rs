@@ -10,15 +10,15 @@ use k8s_openapi::{
     NamespaceResourceScope,
     apimachinery::pkg::apis::meta::v1::{Condition, ObjectMeta, Time},
 };
-use kube::Resource;
-use serde::{Deserialize, Deserializer};
+use kube::{Resource, core::object::HasSpec};
+use serde::{Deserialize, Deserializer, de::DeserializeOwned};
 use serde_json::{Value, json, value::RawValue};
 
-use crate::api::{MqttBroker, MqttBrokerSpec, deprecated};
+use crate::resources::{MqttBroker, deprecated};
 
 /// A resource that was read, or why it can't be.
 #[derive(Clone, Debug)]
-pub enum Stored {
+pub(crate) enum Stored {
     /// It was read.
     Readable(Arc<MqttBroker>),
     /// It can't be read.
@@ -38,29 +38,30 @@ pub struct Unreadable {
 
 impl<'de> Deserialize<'de> for Stored {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        // The text is only scanned for its end, which takes no recursion.
-        let text = Box::<RawValue>::deserialize(deserializer)?;
-        Ok(Self::read(text.get()))
+        Ok(read::<MqttBroker, D>(deserializer)?.map_or_else(Self::Unreadable, Self::Readable))
     }
 }
 
-impl Stored {
-    fn read(text: &str) -> Self {
-        match serde_json::from_str(text).and_then(translated) {
-            Ok(broker) => Self::Readable(Arc::new(broker)),
-            Err(error) => Self::Unreadable(Arc::new(Unreadable::read(text, &error))),
-        }
-    }
+/// Reads a resource. The outer error is for text that is not JSON.
+pub(crate) fn read<'de, K, D>(deserializer: D) -> Result<Result<Arc<K>, Arc<Unreadable>>, D::Error>
+where
+    K: HasSpec<Spec: DeserializeOwned> + DeserializeOwned,
+    D: Deserializer<'de>,
+{
+    // The text is only scanned for its end, which takes no recursion.
+    let text = Box::<RawValue>::deserialize(deserializer)?;
+    let resource = serde_json::from_str(text.get()).and_then(translated);
+    Ok(resource.map(Arc::new).map_err(|error| Arc::new(Unreadable::read::<K::Spec>(text.get(), &error))))
 }
 
 /// The resource, with its deprecated fields in their current form.
-fn translated(mut resource: Value) -> Result<MqttBroker, serde_json::Error> {
+fn translated<K: DeserializeOwned>(mut resource: Value) -> Result<K, serde_json::Error> {
     resource.get_mut("spec").map_or(Ok(()), deprecated::translate)?;
     serde_json::from_value(resource)
 }
 
 impl Unreadable {
-    fn read(text: &str, error: &serde_json::Error) -> Self {
+    fn read<Spec: DeserializeOwned>(text: &str, error: &serde_json::Error) -> Self {
         let parts: Parts<'_> = serde_json::from_str(text).unwrap_or_default();
         let Identity { name, namespace, uid, resource_version, generation, creation_timestamp, deletion_timestamp } =
             parts.metadata;
@@ -77,7 +78,10 @@ impl Unreadable {
                 ..ObjectMeta::default()
             },
             conditions: conditions.unwrap_or_default().conditions,
-            why: parts.spec.and_then(|spec| fault(spec.get())).unwrap_or_else(|| in_words("the resource", error)),
+            why: parts
+                .spec
+                .and_then(|spec| fault::<Spec>(spec.get()))
+                .unwrap_or_else(|| in_words("the resource", error)),
         }
     }
 }
@@ -113,7 +117,7 @@ struct StatusConditions {
 }
 
 /// The first field of a spec that can't be read, with the reason. Every field has a default, so each can be tried alone.
-fn fault(spec: &str) -> Option<String> {
+fn fault<Spec: DeserializeOwned>(spec: &str) -> Option<String> {
     let fields: std::collections::BTreeMap<Cow<'_, str>, &RawValue> = serde_json::from_str(spec).ok()?;
     fields.iter().find_map(|(name, text)| {
         let field = format!("spec.{name}");
@@ -122,7 +126,7 @@ fn fault(spec: &str) -> Option<String> {
             Err(error) => return Some(in_words(&field, &error)),
         };
         let mut spec = json!({ name.as_ref(): value });
-        let read = deprecated::translate(&mut spec).and_then(|()| serde_json::from_value::<MqttBrokerSpec>(spec));
+        let read = deprecated::translate(&mut spec).and_then(|()| serde_json::from_value::<Spec>(spec));
         read.err().map(|error| in_words(&field, &error))
     })
 }

@@ -21,12 +21,12 @@ use std::{
 use kube::ResourceExt;
 
 use crate::{
-    api::{
+    broker::names::Names,
+    kubernetes::quantity,
+    resources::{
         BEGIN_ANEW_ANNOTATION, MqttBroker, MqttBrokerSpec, NAME_LENGTH_MAX, PAUSED_ANNOTATION, REPLICAS_ACCEPTED_MAX,
         REPLICAS_MAX, RESERVED_CONFIG_KEYS, URL_KEY,
     },
-    broker::names::Names,
-    kubernetes::quantity,
     settings::Settings,
 };
 
@@ -35,7 +35,7 @@ const SHARDS_MAX: i32 = 256;
 
 /// A valid `MqttBroker`.
 #[derive(Clone, Debug)]
-pub struct ValidBroker {
+pub(crate) struct ValidBroker {
     /// The names of its objects.
     pub names: Names,
     /// The uid of the resource; a new resource with the same name has another.
@@ -52,12 +52,12 @@ pub struct ValidBroker {
 
 impl ValidBroker {
     /// Whether the brokers are to have their state in a database.
-    pub fn wants_database(&self) -> bool {
+    pub(crate) fn wants_database(&self) -> bool {
         self.spec.database().is_some() && !self.leaves_database
     }
 
     /// The Secrets that the resource names, with the keys that the brokers need.
-    pub fn named_secrets(&self) -> BTreeMap<String, BTreeSet<String>> {
+    pub(crate) fn named_secrets(&self) -> BTreeMap<String, BTreeSet<String>> {
         let auth = &self.spec.auth;
         let tls = || self.spec.listeners.iter().filter_map(|listener| listener.tls.as_ref());
         let shown = tls().flat_map(|tls| tls.secret_names()).flat_map(|name| [(name, "tls.crt"), (name, "tls.key")]);
@@ -91,7 +91,7 @@ pub struct ValidationError {
 pub struct Invalid(pub Vec<ValidationError>);
 
 /// Validates a resource.
-pub fn validate(broker: &Arc<MqttBroker>) -> Result<ValidBroker, Invalid> {
+pub(crate) fn validate(broker: &Arc<MqttBroker>) -> Result<ValidBroker, Invalid> {
     let spec = &broker.spec;
     let name = broker.name_any();
     let mut errors = bounds::exceeded(spec);
@@ -175,7 +175,7 @@ pub fn validate(broker: &Arc<MqttBroker>) -> Result<ValidBroker, Invalid> {
 
 /// Checks what depends on the operator: what its settings let a resource ask for. Whoever may write an `MqttBroker` shall get no other
 /// right by it.
-pub fn permit(broker: &ValidBroker, settings: &Settings) -> Result<(), Invalid> {
+pub(crate) fn permit(broker: &ValidBroker, settings: &Settings) -> Result<(), Invalid> {
     let mut errors = Vec::new();
     let mut refuse = |field: &str, message: String| errors.push(ValidationError { field: field.to_owned(), message });
     if settings.namespace.as_ref() == Some(&broker.names.namespace) && !settings.serve_own_namespace {

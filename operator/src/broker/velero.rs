@@ -7,8 +7,8 @@ use jiff::{SignedDuration, Timestamp};
 use kube::{Resource, ResourceExt};
 
 use crate::{
-    api::MqttBroker,
     broker::{cluster_record::ClusterRecord, observe::Observed, validate::ValidBroker},
+    resources::MqttBroker,
 };
 
 /// Velero puts this label on every object that it restores.

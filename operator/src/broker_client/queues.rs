@@ -3,7 +3,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::api::{self, UNLIMITED};
+use crate::resources::{self, UNLIMITED};
 
 /// `messages_max` before long queues.
 const FORMER_MESSAGES: Former = Former { default: 100_000, max: 10_000_000 };
@@ -36,7 +36,7 @@ pub struct QueueLimits {
     pub per_shard: ShardLimits,
 }
 
-/// An [`api::QueueClass`].
+/// An element of `spec.queues.classes`.
 #[derive(Clone, Debug, Deserialize, Serialize, PartialEq, Eq)]
 pub struct ClassLimits {
     name: String,
@@ -52,7 +52,7 @@ pub struct ClassLimits {
     bytes_max: Option<i64>,
 }
 
-/// The [`api::ShardLimits`].
+/// The limits of `spec.queues.perShard`.
 #[derive(Clone, Debug, Deserialize, Serialize, PartialEq, Eq)]
 pub struct ShardLimits {
     sessions_max: i64,
@@ -65,7 +65,7 @@ pub struct ShardLimits {
 
 impl QueueLimits {
     /// The limits of a resource. Those that are unset stand for the disk, or else get their former defaults.
-    pub fn of(queues: &api::Queues, unset_is_unlimited: bool) -> Self {
+    pub(crate) fn new(queues: &resources::Queues, unset_is_unlimited: bool) -> Self {
         let mut limits = Self::from(queues);
         if !unset_is_unlimited {
             for (limit, former) in limits.of_all_sessions() {
@@ -118,10 +118,10 @@ impl QueueLimits {
     }
 }
 
-impl From<&api::Queues> for QueueLimits {
-    fn from(queues: &api::Queues) -> Self {
-        let class = |class: &api::QueueClass| {
-            let api::QueueClass { name, user, client_id, overflow, messages_max, bytes_max } = class.clone();
+impl From<&resources::Queues> for QueueLimits {
+    fn from(queues: &resources::Queues) -> Self {
+        let class = |class: &resources::QueueClass| {
+            let resources::QueueClass { name, user, client_id, overflow, messages_max, bytes_max } = class.clone();
             let overflow = overflow.map(|overflow| overflow.of_broker().to_owned());
             ClassLimits { name, user, client_id, overflow, messages_max, bytes_max }
         };

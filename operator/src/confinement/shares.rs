@@ -5,7 +5,7 @@
 
 use std::collections::BTreeMap;
 
-use crate::api::Auth;
+use crate::resources::Auth;
 
 /// A bound, and who uses how much of it.
 pub(crate) struct Shares<'a> {
@@ -73,7 +73,7 @@ pub(crate) fn used_up(namespace: &str, things: &str, broker: &str) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::api::ConfinedNamespace;
+    use crate::resources::ConfinedNamespace;
 
     /// How many of 128 each namespace gets when they take all that they can, in turn.
     fn taken(confined: usize, takers: &[&str]) -> Vec<usize> {

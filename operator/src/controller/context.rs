@@ -12,7 +12,6 @@ use serde_json::json;
 
 use super::Child;
 use crate::{
-    api::MqttBroker,
     broker::{
         apply::{AppliedVersions, OwnerRefusals},
         names::OPERATOR,
@@ -25,6 +24,7 @@ use crate::{
         schedule::Schedule,
     },
     queues::Findings,
+    resources::MqttBroker,
     settings::Settings,
     telemetry::Metrics,
     users::{Connections, Hashes},

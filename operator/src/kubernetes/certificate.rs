@@ -6,7 +6,7 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use kube::CustomResource;
 use serde::{Deserialize, Serialize};
 
-use crate::api::IssuerRef;
+use crate::resources::IssuerRef;
 
 /// The usage of the certificate of an `MqttUser`.
 pub(crate) const CLIENT_USAGE: &str = "client auth";
@@ -16,7 +16,7 @@ pub(crate) const CLIENT_USAGE: &str = "client auth";
 #[kube(group = "cert-manager.io", version = "v1", kind = "Certificate", namespaced, schema = "disabled")]
 #[kube(status = "CertificateStatus")]
 #[serde(rename_all = "camelCase")]
-pub struct CertificateSpec {
+pub(crate) struct CertificateSpec {
     /// The Secret that gets it.
     pub secret_name: String,
     /// The common name of its subject.

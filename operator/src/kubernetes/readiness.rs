@@ -6,7 +6,7 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::{Condition, Time};
 use mqtt_admin_api::monitoring::{BRIDGE_DOWN, CONSUMER_REJECTING, CONSUMER_STALLED, Finding};
 
 use crate::broker::status::one_line;
-use crate::{api::condition::READY, broker::status::whole_seconds};
+use crate::{broker::status::whole_seconds, resources::condition::READY};
 
 /// The time of the oldest message is computed from its age, some time after a broker has told that. Nearer times are the same.
 const TIME_TOLERANCE: SignedDuration = SignedDuration::from_secs(5);

@@ -24,10 +24,10 @@ use kube::{
 use serde::Serialize;
 
 use crate::{
-    api::{BridgeResource, BrokerRef, MqttQueue, MqttUser},
     broker::{names::Names, stored::Stored},
     controller::{Child, changes_in_cache},
     kubernetes::kind::Kind,
+    resources::{BridgeResource, BrokerRef, MqttQueue, MqttUser},
 };
 
 /// A resource that names a broker, and is looked after together with it.
@@ -226,7 +226,7 @@ pub(crate) fn named_broker(resource: &impl Dependent) -> Names {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::{api::MqttUserStatus, fixtures::user};
+    use crate::{fixtures::user, resources::MqttUserStatus};
 
     #[test]
     fn a_number_of_connections_is_no_news() {

@@ -18,12 +18,12 @@ use super::{
     tell::QueueState,
 };
 use crate::{
-    api::{MqttQueue, QueueDeletionPolicy},
     bridges::is_of_bridge,
     broker::observe::Observed,
     broker_client::BrokerError,
     controller::Context,
     kubernetes::readiness::Verdict,
+    resources::{MqttQueue, QueueDeletionPolicy},
 };
 
 /// After this time a round begins no further change: the broker's own next step waits for it.

@@ -4,9 +4,9 @@ use mqtt_admin_api::message_queues::{Declaration, MessageQueue};
 
 use super::judge::{groups, suspension};
 use crate::{
-    api::MqttQueueSpec,
     confinement::{Confinement, NARROWED, OUTSIDE},
     kubernetes::readiness::Verdict,
+    resources::MqttQueueSpec,
 };
 
 /// The most filters that the brokers take for a queue.

@@ -11,12 +11,12 @@ use serde_json::json;
 
 use super::{finalizer, judge::Identity};
 use crate::{
-    api::{MqttQueue, QueueDeletionPolicy},
     broker::{
         cluster_record::ClusterRecord,
         names::{Names, OPERATOR},
     },
     kubernetes::{api_error, readiness::Verdict, watched::named_broker},
+    resources::{MqttQueue, QueueDeletionPolicy},
 };
 
 const ANNOTATION: &str = "mqttbroker.dev/deleted-queues";

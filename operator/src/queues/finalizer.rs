@@ -7,10 +7,10 @@ use kube::{
 use serde_json::{Value, json};
 
 use crate::{
-    api::MqttQueue,
     broker::names::OPERATOR,
     controller::Context,
     kubernetes::{api_error, readiness::Verdict},
+    resources::MqttQueue,
 };
 
 const FINALIZER: &str = "mqttbroker.dev/queue";

@@ -13,13 +13,13 @@ use serde::{Deserialize, Serialize};
 
 use super::{Held, confined};
 use crate::{
-    api::{Auth, Group, Keep, MqttQueue, MqttQueueSpec, OWNER_ANNOTATION, Order, Overflow},
     broker::names::Names,
     confinement::{
         self, Confinement,
         shares::{Shares, Shortage, used_up},
     },
     kubernetes::readiness::Verdict,
+    resources::{Auth, Group, Keep, MqttQueue, MqttQueueSpec, OWNER_ANNOTATION, Order, Overflow},
     users::{self, Refusal},
 };
 

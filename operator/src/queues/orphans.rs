@@ -11,11 +11,11 @@ use super::{
     judge::{Host, stores},
 };
 use crate::{
-    api::{MqttBroker, MqttQueue},
     backups,
     broker::names::Names,
     controller::Context,
     kubernetes::watched::named_broker,
+    resources::{MqttBroker, MqttQueue},
 };
 
 /// The type of the condition, and the reason of its Event.

@@ -10,13 +10,13 @@ use mqtt_admin_api::message_queues::{GroupFigures, MessageQueue};
 
 use super::judge::FULL;
 use crate::{
-    api::{GroupStatus, MqttQueue, MqttQueueStatus, QueueColumns},
     broker_client::backlog_path,
     controller::Context,
     kubernetes::{
         event::Event,
         readiness::{self, CONSUMER_REASONS, Verdict},
     },
+    resources::{GroupStatus, MqttQueue, MqttQueueStatus, QueueColumns},
 };
 
 /// How many statuses are written at the same time.

@@ -8,10 +8,10 @@ use tokio::time::{sleep, timeout};
 
 use super::{deletions, finalizer, is_deleted};
 use crate::{
-    api::{BridgeResource, MqttQueue},
     bridges::is_of_bridge,
     controller::Scope,
     kubernetes::{api_error, lease::Candidate, readiness::Verdict},
+    resources::{BridgeResource, MqttQueue},
 };
 
 /// After this time the uninstall goes on anyway: a resource that still has its finalizer says how to remove it.

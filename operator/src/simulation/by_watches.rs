@@ -16,9 +16,9 @@ use super::{
     world::{RESOURCE, World},
 };
 use crate::{
-    api::PAUSED_ANNOTATION,
     controller::{Dependencies, Scope, run},
     fixtures::{now, settings},
+    resources::PAUSED_ANNOTATION,
     telemetry::Metrics,
 };
 

@@ -12,7 +12,6 @@ use super::{
     world::{CLAIMS, CONFIG_MAP, STATEFUL_SET, World},
 };
 use crate::{
-    api::MqttBroker,
     broker::{
         apply::{AppliedVersions, OwnerRefusals},
         observe::Memory,
@@ -24,6 +23,7 @@ use crate::{
     controller::Context,
     fixtures::{CacheWriters, now, settings},
     kubernetes::event::Recorder,
+    resources::MqttBroker,
     telemetry::Metrics,
     users::{Connections, Hashes},
 };

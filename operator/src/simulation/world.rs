@@ -12,13 +12,13 @@ use serde_json::{Value, json};
 
 use super::brokers::{Shared, address, admin_api, is_part, part};
 use crate::{
-    api::{BEGIN_ANEW_ANNOTATION, MqttBroker},
     broker::{
         names::{OPERATOR, RESTART_HASH_ANNOTATION},
         plan::VOLUMES_LOST,
     },
     broker_client::BrokerClient,
     fixtures::{ApiServer, End, Fate, Fault, broker, serve_brokers},
+    resources::{BEGIN_ANEW_ANNOTATION, MqttBroker},
 };
 
 const PODS: &str = "/api/v1/namespaces/ns/pods";

@@ -7,10 +7,10 @@ use super::{
     children::{self, Owner},
 };
 use crate::{
-    api::{IssuerRef, MqttUser},
     broker::validate::ValidBroker,
     controller::Context,
     kubernetes::certificate::{CLIENT_USAGE, Certificate, CertificateSpec},
+    resources::{IssuerRef, MqttUser},
 };
 
 /// Has cert-manager keep a certificate for the user in the Secret that is called like it.

@@ -8,13 +8,13 @@ use kube::{
 use serde::Serialize;
 
 use crate::{
-    api::MqttUser,
     broker::{
         apply::{ApplyError, Owned},
         names::{BROKER_LABEL, OPERATOR},
         validate::ValidBroker,
     },
     controller::{Child, Context},
+    resources::MqttUser,
 };
 
 /// Whose an object is that is called like a user.

@@ -4,9 +4,9 @@ use kube::ResourceExt;
 
 use super::{Account, Refusal, judge::rules};
 use crate::{
-    api::{Access, MqttUser, MqttUserSpec, Permission},
     bridges::is_of_bridge,
     confinement::{Confinement, OUTSIDE},
+    resources::{Access, MqttUser, MqttUserSpec, Permission},
 };
 
 /// The account with the rules that are inside. The brokers confine a user by its name, so a name is inside exactly if its resource is.

@@ -17,12 +17,12 @@ use tokio::{
 
 use super::Verdicts;
 use crate::{
-    api::MqttUser,
     broker::{names::OPERATOR, observe::Observed, validate::ValidBroker},
     broker_client::UserConnections,
     controller::Context,
     kubernetes::api_error,
     mutex::lock,
+    resources::MqttUser,
 };
 
 /// The users of a broker are counted at most so often.
@@ -147,7 +147,7 @@ pub(crate) async fn write(context: &Context) {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::{api::MqttUserStatus, fixtures::user};
+    use crate::{fixtures::user, resources::MqttUserStatus};
 
     #[tokio::test(start_paused = true)]
     async fn each_user_has_its_turn_with_its_latest_number() {

@@ -10,7 +10,6 @@ use super::{
     children::{self, Owner},
 };
 use crate::{
-    api::MqttUser,
     broker::{
         build::{BINDING_TYPE, binding_data},
         observe::Observed,
@@ -20,6 +19,7 @@ use crate::{
         velero,
     },
     controller::Context,
+    resources::MqttUser,
     users::password_hash::Password,
 };
 

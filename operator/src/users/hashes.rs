@@ -22,7 +22,6 @@ use super::{
     wakeups::{Wakeup, Wakeups},
 };
 use crate::{
-    api::{MqttUser, PasswordSecret},
     broker::{
         build::{StoredUser, stored_users},
         names::Names,
@@ -32,6 +31,7 @@ use crate::{
     broker_client::cluster_version,
     controller::Context,
     mutex::lock,
+    resources::{MqttUser, PasswordSecret},
     users::password_hash::{Password, Salt, SaltKey, is_imported},
 };
 

@@ -9,9 +9,9 @@ use kube::ResourceExt;
 use mqtt_model::cluster_version::ClusterVersion;
 
 use crate::{
-    api::{Auth, MqttUser, MqttUserSpec, UserFrom},
     broker::{apply::ApplyError, names::Names, validate::ValidBroker},
     confinement::Confinement,
+    resources::{Auth, MqttUser, MqttUserSpec, UserFrom},
     users::{Verdicts, confined::confine, room},
 };
 

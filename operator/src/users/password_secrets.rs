@@ -20,9 +20,9 @@ use tokio::{sync::Notify, time::sleep};
 
 use super::{Task, wakeups::Wakeup};
 use crate::{
-    api::PasswordSecret,
     kubernetes::api_error,
     mutex::lock,
+    resources::PasswordSecret,
     users::password_hash::{Password, given_hash},
 };
 

@@ -12,9 +12,9 @@ use super::{
     tell::{has_stored_hash, is_unedited},
 };
 use crate::{
-    api::{MqttUser, PasswordSecret},
     broker::{build::USERS_BYTES_MAX, validate::ValidBroker},
     confinement::shares::{self, Shares, Shortage},
+    resources::{MqttUser, PasswordSecret},
 };
 
 /// The reason of a user that does not fit, or whose edit does not.

@@ -13,7 +13,6 @@ use serde_json::json;
 
 use super::{Account, CONCURRENCY, Refusal, Verdicts, WRITES_MAX, certificates, room::TOO_MANY_USERS};
 use crate::{
-    api::{Binding, MqttBroker, MqttUser, MqttUserStatus, condition},
     broker::{
         names::{Names, OPERATOR},
         observe::Observed,
@@ -23,6 +22,7 @@ use crate::{
     confinement::NARROWED,
     controller::Context,
     kubernetes::api_error,
+    resources::{Binding, MqttBroker, MqttUser, MqttUserStatus, condition},
 };
 
 /// For so long a broker must be unavailable before its users stop being ready.

@@ -8,10 +8,9 @@
 mod chart;
 mod many_users;
 mod process;
-mod released;
-mod rules;
 mod server;
 mod survival;
+mod version;
 mod waiting;
 mod workload;
 
@@ -46,7 +45,7 @@ fn is_upgraded(name: &str) {
     let map = objects(&release, "full.yaml").into_iter().find(|object| object["kind"] == "ConfigMap").unwrap();
     assert_eq!(config(&server, "ns"), map["data"]["config.yaml"]);
     a_list_of_listeners_is_explained_and_checked(&server);
-    for resource in released::resources(name) {
+    for resource in mqtt_test_support::resources::of_release(name) {
         server.apply("--dry-run=server", &resource).unwrap();
     }
 }

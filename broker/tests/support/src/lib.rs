@@ -28,6 +28,7 @@ pub mod pooler;
 pub mod ports;
 pub mod process;
 pub mod releases;
+pub mod resources;
 pub mod rules;
 pub mod seeds;
 pub mod servers;

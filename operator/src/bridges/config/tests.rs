@@ -1,7 +1,7 @@
 use std::{collections::BTreeSet, path::Path};
 
 use super::*;
-use crate::{api::BridgeResource, broker::names::Names, fixtures};
+use crate::{broker::names::Names, fixtures, resources::BridgeResource};
 
 fn specs() -> BTreeMap<String, Value> {
     serde_yaml::from_str(include_str!("../snapshots/specs.yaml")).unwrap()

@@ -9,7 +9,7 @@ use super::{
     user_files::{ACLS_KEY, PASSWORDS_KEY},
 };
 use crate::{
-    api::{AclMode, CA_KEY, JWKS_KEY, Jwt, LoginFormat, LoginServer, SecretKey, TOKEN_KEY, WithoutAnswer},
+    resources::{AclMode, CA_KEY, JWKS_KEY, Jwt, LoginFormat, LoginServer, SecretKey, TOKEN_KEY, WithoutAnswer},
     users::KEYS_KEY,
 };
 

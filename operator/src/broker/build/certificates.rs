@@ -2,8 +2,8 @@
 
 use super::{BuildInput, metadata};
 use crate::{
-    api::{ListenerTls, Served},
     kubernetes::certificate::{Certificate, CertificateSpec},
+    resources::{ListenerTls, Served},
 };
 
 pub(super) fn build(input: &BuildInput<'_>) -> Vec<Certificate> {
@@ -16,7 +16,7 @@ pub(super) fn build(input: &BuildInput<'_>) -> Vec<Certificate> {
 
 fn certificate(input: &BuildInput<'_>, served: Served<'_>, tls: &ListenerTls) -> Option<Certificate> {
     let names = &input.broker.names;
-    let service = names.service_of(served.listener);
+    let service = names.listener_service(served.listener);
     let inside = || {
         let full = format!("{service}.{}.svc", names.namespace);
         vec![
@@ -34,7 +34,7 @@ fn certificate(input: &BuildInput<'_>, served: Served<'_>, tls: &ListenerTls) ->
         issuer_ref: tls.issuer_ref.clone()?,
         further: Default::default(),
     };
-    let name = names.certificate(served.listener);
+    let name = names.listener_certificate(served.listener);
     let mut certificate = Certificate::new(&name, spec);
     certificate.metadata = metadata(input, name);
     Some(certificate)

@@ -15,10 +15,6 @@ use super::{
     auth_section::{path, set},
     devices, metadata,
 };
-use crate::api::{
-    CA_KEY, ClientCertificates, Database, ListenerTls, LogFormat, MqttBrokerSpec, Presence, Served, TlsVersion,
-    UserFrom,
-};
 use crate::backups::restore::Stage;
 use crate::broker::cluster_record::ClusterRecord;
 use crate::broker::names::{ADMIN_PORT, Names, PEER_PORT, PROBE_PORT, READ_TOKEN_KEY};
@@ -26,6 +22,10 @@ use crate::broker::peer_pki::CERTIFICATE_SUFFIX;
 use crate::broker_client::QueueLimits;
 use crate::confinement::{self, Confinement};
 use crate::kubernetes::quantity;
+use crate::resources::{
+    CA_KEY, ClientCertificates, Database, ListenerTls, LogFormat, MqttBrokerSpec, Presence, Served, TlsVersion,
+    UserFrom,
+};
 use crate::settings::ListenOn;
 
 /// Name of the configuration file.
@@ -194,7 +194,7 @@ fn behaviour(spec: &MqttBrokerSpec, record: &ClusterRecord) -> [(&'static str, M
     });
     let strategy = spec.shared_subscriptions.strategy.map(|strategy| json!(strategy.of_broker()));
     let QueueLimits { overflow, messages_max, bytes_max, classes, per_shard } =
-        QueueLimits::of(&spec.queues, record.unlimited_queues).for_file();
+        QueueLimits::new(&spec.queues, record.unlimited_queues).for_file();
     let queues = [
         ("overflow", Some(json!(overflow))),
         ("messages_max", messages_max.map(|max| json!(max))),

@@ -5,7 +5,7 @@ use k8s_openapi::api::core::v1::{KeyToPath, ProjectedVolumeSource, SecretProject
 use serde_json::{Value, json};
 
 use super::{auth_section::set, volumes::SECRET_MODE};
-use crate::api::{Devices, SecretFolder};
+use crate::resources::{Devices, SecretFolder};
 
 pub(super) fn section(devices: &Devices) -> Value {
     let Devices { allow, deny, user_prefixes, passwords: _ } = devices;

@@ -6,7 +6,7 @@ use k8s_openapi::{api::core::v1::ResourceRequirements, apimachinery::pkg::api::r
 use serde_json::json;
 
 use super::BuildInput;
-use crate::{api::Amount, kubernetes::quantity};
+use crate::{kubernetes::quantity, resources::Amount};
 
 /// What a cluster gets whose resource says nothing. Without requests its pods would be the first to be evicted, and without a limit
 /// a broker would take the memory of the whole node for its own.

@@ -6,11 +6,11 @@ use k8s_openapi::{ByteString, api::core::v1::Secret, apimachinery::pkg::apis::me
 
 use super::{BuildInput, annotation, metadata};
 use crate::{
-    api::DeletionPolicy,
     broker::{
         names::{NOT_AFTER_ANNOTATION, READ_TOKEN_KEY},
         peer_pki::{ByPod, CERTIFICATE_SUFFIX, KEY_SUFFIX},
     },
+    resources::DeletionPolicy,
 };
 
 const TLS_TYPE: &str = "kubernetes.io/tls";

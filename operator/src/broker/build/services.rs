@@ -9,8 +9,8 @@ use serde::Serialize;
 
 use super::{BuildInput, metadata};
 use crate::{
-    api::{ClientService, ListenerType, Served},
     broker::names::{ADMIN_PORT, PEER_PORT},
+    resources::{ClientService, ListenerType, Served},
 };
 
 /// Publishes pods that are not ready too, since brokers must find each other to become ready.
@@ -37,7 +37,7 @@ pub(super) fn clients(input: &BuildInput<'_>) -> Vec<Service> {
     let shared = (!shared.is_empty()).then(|| for_clients(input, names.client_service(), &spec.service, &shared));
     let own = own.iter().filter_map(|one| {
         let wanted = one.listener.service.as_ref()?;
-        Some(for_clients(input, names.service_of(one.listener), wanted, std::slice::from_ref(one)))
+        Some(for_clients(input, names.listener_service(one.listener), wanted, std::slice::from_ref(one)))
     });
     shared.into_iter().chain(own).chain(spec.monitoring.has_api_readers().then(|| admin(input))).collect()
 }

@@ -6,7 +6,7 @@ use k8s_openapi::{
 };
 
 use super::BuildInput;
-use crate::{api::Spreading, broker::names::ZONE_LABEL};
+use crate::{broker::names::ZONE_LABEL, resources::Spreading};
 
 const NODE_LABEL: &str = "kubernetes.io/hostname";
 /// With fewer zones, one of them has a majority. The scheduler counts only zones that have a node, so without this number it would be

@@ -24,7 +24,6 @@ use super::{
     metadata, pod_patch, resources, spread, volumes,
 };
 use crate::{
-    api::URL_KEY,
     broker::{
         image,
         names::{
@@ -33,6 +32,7 @@ use crate::{
         },
         pod_ids::PodIds,
     },
+    resources::URL_KEY,
 };
 
 /// User and group id in the image.

@@ -39,7 +39,7 @@ pub(crate) fn binding_data(
 ) -> BTreeMap<String, ByteString> {
     let names = &broker.names;
     let listener = broker.spec.served_to_programs();
-    let service = listener.map_or_else(|| names.client_service(), |one| names.service_of(one.listener));
+    let service = listener.map_or_else(|| names.client_service(), |one| names.listener_service(one.listener));
     let host = format!("{service}.{}.svc.{}", names.namespace, settings.cluster_domain);
     let mut content = vec![
         ("type", "mqtt".to_owned()),

@@ -24,12 +24,12 @@ use super::{
     user_files::{ACLS_KEY, PASSWORDS_KEY},
 };
 use crate::{
-    api::MqttBrokerSpec,
     broker::{
         names::{DATA_VOLUME, LINEAGE_ANNOTATION, USER_FILES_MAX, ZONE_ANNOTATION, ZONE_VOLUME},
         peer_pki::KEY_SUFFIX,
         plan::storage,
     },
+    resources::MqttBrokerSpec,
     users::KEYS_KEY,
 };
 

@@ -8,8 +8,8 @@ use kube::{Resource, ResourceExt};
 use serde_json::{Value, json};
 
 use crate::{
-    api::{DeletionPolicy, MqttBroker},
     broker::{names::CLUSTER_ID_ANNOTATION, validate::ValidBroker},
+    resources::{DeletionPolicy, MqttBroker},
 };
 
 /// A change of a volume claim's metadata.

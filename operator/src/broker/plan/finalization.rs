@@ -6,8 +6,8 @@ use jiff::{SignedDuration, Timestamp};
 
 use super::{Plan, Step};
 use crate::{
-    api::{Finalize, Upgrade},
     broker::observe::Observed,
+    resources::{Finalize, Upgrade},
 };
 
 /// Time in which a fault of the new release can show and the user can still go back.

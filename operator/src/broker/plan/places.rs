@@ -13,7 +13,6 @@ use k8s_openapi::api::{
 use kube::ResourceExt;
 
 use crate::{
-    api::REPLICAS_MAX,
     broker::{
         cluster_record::ClusterRecord,
         names::{CLUSTER_ID_ANNOTATION, DATA_VOLUME},
@@ -21,6 +20,7 @@ use crate::{
         validate::{Invalid, ValidBroker, ValidationError},
     },
     broker_client::Engine,
+    resources::REPLICAS_MAX,
 };
 
 /// Where the brokers have their state.
@@ -138,7 +138,7 @@ pub(crate) fn with_the_one_they_leave<'a>(
 ) -> Result<Cow<'a, ValidBroker>, Invalid> {
     let Some(left) = record.and_then(|record| record.database.as_ref()) else { return Ok(Cow::Borrowed(broker)) };
     if let Some(wanted) = &broker.spec.storage {
-        let names = |storage: &crate::api::Storage| {
+        let names = |storage: &crate::resources::Storage| {
             storage.database().map(|(database, engine)| (engine, database.schema.clone()))
         };
         let is_used = observed.nodes.values().any(|node| matches!(node.engine, Engine::Postgres | Engine::Redis));

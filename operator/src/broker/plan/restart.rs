@@ -10,8 +10,8 @@ use std::collections::BTreeSet;
 use serde_json::json;
 
 use crate::{
-    api::{Auth, Listener, ListenerTls, MqttBrokerSpec, Storage},
     kubernetes::content_hash,
+    resources::{Auth, Listener, ListenerTls, MqttBrokerSpec, Storage},
 };
 
 /// Computes the hash; `asked_at` is when a person asked for a restart. `peer_keys` stands for the keys of the brokers and `database` for

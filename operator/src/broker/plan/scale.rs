@@ -7,7 +7,7 @@
 
 use mqtt_admin_api::cluster::{Cluster, MemberState};
 
-use crate::{api::REPLICAS_MAX, broker::names::Names};
+use crate::{broker::names::Names, resources::REPLICAS_MAX};
 
 /// The input for the decision.
 #[derive(Clone, Debug)]

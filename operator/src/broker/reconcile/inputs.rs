@@ -5,7 +5,6 @@ use kube::ResourceExt;
 
 use super::{Abort, Error};
 use crate::{
-    api::MqttBroker,
     backups::{self, advice::Advice},
     broker::{
         cluster_record::ClusterRecord,
@@ -25,6 +24,7 @@ use crate::{
     },
     controller::Context,
     kubernetes::api_error,
+    resources::MqttBroker,
     users::{self, Verdicts},
 };
 

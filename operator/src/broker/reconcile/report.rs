@@ -6,7 +6,6 @@ use kube::{Resource, ResourceExt, runtime::controller::Action};
 
 use super::Error;
 use crate::{
-    api::{MqttBroker, MqttBrokerStatus},
     bridges,
     broker::{
         names::Names,
@@ -19,6 +18,7 @@ use crate::{
     controller::Context,
     kubernetes::event::Event,
     queues,
+    resources::{MqttBroker, MqttBrokerStatus},
 };
 
 /// Writes the status if it has changed, and an Event for each change that matters.

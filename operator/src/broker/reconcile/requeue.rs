@@ -3,12 +3,12 @@
 use std::time::Duration;
 
 use crate::{
-    api::{MqttBroker, MqttBrokerStatus, condition},
     broker::{
         observe::Observed,
         plan::Step,
         status::{self, Outcome},
     },
+    resources::{MqttBroker, MqttBrokerStatus, condition},
 };
 
 /// Wait until the next reconcile while waiting for something that no watch reports.

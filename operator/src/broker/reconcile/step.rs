@@ -13,7 +13,6 @@ use kube::{
 use serde_json::json;
 
 use crate::{
-    api::MqttBroker,
     broker::{
         build::{names_in_database, nodes_in_database},
         cluster_record::ClusterRecord,
@@ -26,6 +25,7 @@ use crate::{
     broker_client::{Engine, Node},
     controller::Context,
     kubernetes::{api_error, event::Event},
+    resources::MqttBroker,
 };
 
 /// Takes the step of the plan, sets the limits of sessions' queues, and finalizes an upgrade that is due. Returns why one of the first

@@ -74,7 +74,7 @@ impl Stage {
         let reload = Arc::new(Mutex::new(Value::Null));
         let connected = Arc::new(Mutex::new(Value::Null));
         let catalog = Arc::<Mutex<message_queues::Catalog>>::default();
-        let limits = Arc::new(Mutex::new(json!(QueueLimits::of(&crate::api::Queues::default(), false))));
+        let limits = Arc::new(Mutex::new(json!(QueueLimits::new(&crate::resources::Queues::default(), false))));
         let admin_api = admin_api(cluster.clone(), node.clone(), reload.clone(), connected.clone(), limits.clone());
         let balance = Arc::<Mutex<rebalance::Balance>>::default();
         let admin_api = admin_api.merge(rebalance::admin_api(balance.clone()));
@@ -427,7 +427,7 @@ async fn a_user_whose_secret_cannot_be_made_stops_no_other() {
 async fn a_paused_resource_gets_nothing_but_a_status() {
     let mut stage = Stage::new("{image: i, replicas: 3}").await;
     let mut paused = (*stage.broker).clone();
-    paused.annotations_mut().insert(crate::api::PAUSED_ANNOTATION.to_owned(), "true".to_owned());
+    paused.annotations_mut().insert(crate::resources::PAUSED_ANNOTATION.to_owned(), "true".to_owned());
     stage.broker = Arc::new(paused);
     stage.reconcile().await.unwrap();
     assert_eq!(stage.server.take_writes(), ["mqttbrokers/mqtt/status"]);

@@ -13,7 +13,6 @@ use super::{
     faults, outage, refusal, space, survival,
 };
 use crate::{
-    api::{Listener, MqttBroker, MqttBrokerStatus, PAUSED_ANNOTATION, REPLICAS_MAX, ServiceType, condition},
     backups::restore::{self, Stage},
     broker::{
         names::{Names, RESTART_HASH_ANNOTATION},
@@ -23,6 +22,7 @@ use crate::{
     },
     broker_client::{Node, Reload},
     kubernetes::event::Event,
+    resources::{Listener, MqttBroker, MqttBrokerStatus, PAUSED_ANNOTATION, REPLICAS_MAX, ServiceType, condition},
 };
 
 /// The reason while brokers have not read their new configuration file yet, although no pod has to be replaced.

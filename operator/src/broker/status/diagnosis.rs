@@ -11,12 +11,12 @@ use k8s_openapi::{
 use kube::ResourceExt;
 
 use crate::{
-    api::MqttBroker,
     broker::{
         names::ADMIN_PORT,
         observe::{Observed, is_ready, waits_for_containers},
     },
     broker_client::{Engine, Node, StorageState},
+    resources::MqttBroker,
 };
 
 /// Reasons for waiting that are a normal part of a start.

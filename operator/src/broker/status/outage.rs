@@ -4,12 +4,12 @@ use kube::ResourceExt;
 
 use super::diagnosis::{Diagnosis, is_in_database, one_line};
 use crate::{
-    api::MqttBroker,
     backups::advice::Advice,
     broker::{
         build::{CONFIG_DIR, CONFIG_FILE},
         observe::Observed,
     },
+    resources::MqttBroker,
 };
 
 /// The brokers whose writes wait, if there are more of them than `spare`.

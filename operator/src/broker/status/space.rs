@@ -3,10 +3,10 @@
 use mqtt_admin_api::node::{FillCause, HolderKind, LargeHolder, Outlook};
 
 use crate::{
-    api::{MqttBroker, MqttBrokerStatus, StoreStatus, condition},
     broker::{names::Names, observe::Observed},
     broker_client::Space,
     kubernetes::event::Event,
+    resources::{MqttBroker, MqttBrokerStatus, StoreStatus, condition},
 };
 
 use super::diagnosis::{Diagnosis, one_line};

@@ -9,13 +9,13 @@ use mqtt_admin_api::cluster::{Cluster, Survives};
 
 use super::*;
 use crate::{
-    api::condition,
     broker::{
         observe::Memory,
         plan::{VOLUMES_LOST, Waiting},
     },
     broker_client::{Node, Reload, Storage, StorageState},
     fixtures::{Draft, broker, healthy_cluster, nothing, now, pod, settings},
+    resources::condition,
 };
 
 /// The configurations that the brokers should have read.

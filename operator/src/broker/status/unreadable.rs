@@ -11,11 +11,11 @@ use serde_json::json;
 
 use super::conditions::whole_seconds;
 use crate::{
-    api::condition,
     broker::{
         names::OPERATOR,
         stored::{Stored, Unreadable},
     },
+    resources::condition,
 };
 
 /// The reason of every condition.

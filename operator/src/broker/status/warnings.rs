@@ -1,9 +1,9 @@
 //! Warning Events about a resource that is accepted and applied, but has an effect that the user may not expect.
 
 use crate::{
-    api::{MqttBroker, REPLICAS_MAX},
     broker::{legacy::is_legacy, observe::Observed, plan::Plan},
     kubernetes::event::Event,
+    resources::{MqttBroker, REPLICAS_MAX},
     settings::Settings,
 };
 

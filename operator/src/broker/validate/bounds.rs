@@ -3,7 +3,7 @@
 use serde_json::{Map, Value};
 
 use super::ValidationError;
-use crate::api::MqttBrokerSpec;
+use crate::resources::MqttBrokerSpec;
 
 /// Bytes of `config` as JSON. Brokers check a configuration file of up to twice as many.
 const CONFIG_BYTES_MAX: usize = 32 << 10;

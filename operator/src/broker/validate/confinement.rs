@@ -3,9 +3,9 @@
 use std::collections::BTreeSet;
 
 use crate::{
-    api::{Auth, ConfinedNamespace},
     broker::names::Names,
     confinement::{BRIDGE_PREFIX, Confinement},
+    resources::{Auth, ConfinedNamespace},
 };
 
 const FIELD: &str = "spec.auth.confinedNamespaces";

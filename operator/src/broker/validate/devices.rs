@@ -1,7 +1,7 @@
 //! The rules of `auth.devices`, and of lists in several Secrets.
 
 use crate::{
-    api::{MqttBrokerSpec, SECRET_PARTS_MAX, SecretParts},
+    resources::{MqttBrokerSpec, SECRET_PARTS_MAX, SecretParts},
     users::{is_filter, is_secret_name},
 };
 

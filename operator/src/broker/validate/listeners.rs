@@ -1,6 +1,6 @@
 //! The rules of the listeners and their Services. Deliberately absent: what the API server checks when it gets a Service.
 
-use crate::api::{
+use crate::resources::{
     ClientService, LISTENER_NAME_MAX, LISTENERS_MAX, Listener, ListenerTls, MqttBrokerSpec, RESERVED_LISTENER_NAMES,
     ServiceType, UserFrom,
 };

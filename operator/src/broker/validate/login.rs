@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use crate::api::Auth;
+use crate::resources::Auth;
 
 pub(super) fn check(auth: &Auth, report: &mut impl FnMut(&str, String)) {
     let mut issuers = BTreeSet::new();

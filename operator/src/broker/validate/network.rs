@@ -2,7 +2,7 @@
 
 use k8s_openapi::api::networking::v1::NetworkPolicyPeer;
 
-use crate::api::MqttBrokerSpec;
+use crate::resources::MqttBrokerSpec;
 
 pub(super) fn check(spec: &MqttBrokerSpec, report: &mut impl FnMut(&str, String)) {
     for (index, listener) in spec.listeners.iter().enumerate() {

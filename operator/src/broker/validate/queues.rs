@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use crate::api::Queues;
+use crate::resources::Queues;
 
 pub(super) fn check(queues: &Queues, report: &mut impl FnMut(&str, String)) {
     let is_plain = |letter: char| letter.is_ascii_alphanumeric() || "-_".contains(letter);

@@ -1,6 +1,6 @@
 //! The rules of the database that keeps the state of the brokers.
 
-use crate::api::{MqttBrokerSpec, Persistence};
+use crate::resources::{MqttBrokerSpec, Persistence};
 
 /// The smallest store that a broker works with.
 const BROKER_BYTES_MIN: i128 = 16 << 20;

@@ -6,9 +6,9 @@ mod taking;
 
 use super::*;
 use crate::{
-    api::{MqttBackup, MqttBackupSchedule},
     backups::{reconcile_backup, reconcile_schedule},
     broker::build::config_text,
+    resources::{MqttBackup, MqttBackupSchedule},
 };
 
 const BACKUPS: &str = "/apis/mqttbroker.dev/v1alpha1/namespaces/ns/mqttbackups";

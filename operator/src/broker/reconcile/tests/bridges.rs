@@ -438,7 +438,7 @@ async fn nothing_is_made_for_a_stranger_for_older_brokers_or_while_they_are_paus
     stage.cluster.lock().unwrap()["cluster_version"] = json!(5);
     Arc::make_mut(&mut stage.broker)
         .annotations_mut()
-        .insert(crate::api::PAUSED_ANNOTATION.to_owned(), "true".to_owned());
+        .insert(crate::resources::PAUSED_ANNOTATION.to_owned(), "true".to_owned());
     stage.rounds().await;
     stage.bridge_says("ns/readings", "False", "BrokerPaused", "resume it");
     assert!(stage.server.paths().iter().all(|path| !path.contains("/mqttqueues/")));

@@ -96,7 +96,7 @@ impl Stage {
         stage
     }
 
-    pub(super) fn spec(&mut self) -> &mut crate::api::MqttBrokerSpec {
+    pub(super) fn spec(&mut self) -> &mut crate::resources::MqttBrokerSpec {
         &mut Arc::make_mut(&mut self.broker).spec
     }
 
@@ -333,7 +333,7 @@ async fn no_queue_is_declared_without_its_finalizer_nor_while_the_broker_is_paus
     stage.queue("ns/other", JOBS);
     Arc::make_mut(&mut stage.broker)
         .annotations_mut()
-        .insert(crate::api::PAUSED_ANNOTATION.to_owned(), "true".to_owned());
+        .insert(crate::resources::PAUSED_ANNOTATION.to_owned(), "true".to_owned());
     assert_eq!(stage.round().await, [""; 0]);
     stage.says("ns/other", "False", "BrokerPaused", "resume it");
 }

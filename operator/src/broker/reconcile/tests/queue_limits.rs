@@ -1,7 +1,7 @@
 //! The limits of the queues of sessions, in new clusters and in those of earlier releases.
 
 use super::*;
-use crate::{api::UNLIMITED, broker::build::config_text};
+use crate::{broker::build::config_text, resources::UNLIMITED};
 
 const FORMER_DEFAULTS: &str = "{messagesMax: 100000, bytesMax: 67108864, perShard: {queueBytesMax: 268435456}}";
 const FORMER: [i64; 3] = [100_000, 64 << 20, 256 << 20];

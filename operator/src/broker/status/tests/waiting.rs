@@ -49,7 +49,7 @@ fn argo_cd_waits_until_a_resource_is_ready() {
 
     let rest = Situation::at_rest;
     let mut paused = rest().outcome(Outcome::Paused);
-    paused.broker.annotations_mut().insert(crate::api::PAUSED_ANNOTATION.to_owned(), "true".to_owned());
+    paused.broker.annotations_mut().insert(crate::resources::PAUSED_ANNOTATION.to_owned(), "true".to_owned());
     for (what, situation, generation, expected) in [
         ("at rest", rest(), 1, "Healthy"),
         ("changed", rest(), 2, "Progressing"),

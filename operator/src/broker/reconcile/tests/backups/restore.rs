@@ -1,7 +1,7 @@
 //! From a loss to the last backup. The tests play the StatefulSet, and brokers that read their configuration only at their start.
 
 use super::*;
-use crate::api::BEGIN_ANEW_ANNOTATION;
+use crate::resources::BEGIN_ANEW_ANNOTATION;
 
 const CORE: &str = "/api/v1/namespaces/ns";
 const ON_VOLUMES: &str = "{image: i, replicas: 3}";

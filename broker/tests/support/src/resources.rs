@@ -1,0 +1,31 @@
+//! The Kubernetes resources that `e2e/releases/record` has kept of each release.
+
+use std::fs;
+
+use serde::Deserialize as _;
+use serde_json::{Value, json};
+
+const FOLDER: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../../operator/tests/api_server/resources");
+
+/// The kept resources of a release, in the namespace `new`.
+pub fn of_release(release: &str) -> Vec<Value> {
+    let text = fs::read_to_string(format!("{FOLDER}/{release}.yaml"));
+    let text = text.unwrap_or_else(|error| panic!("{error}: run e2e/releases/record {release}"));
+    let mut resources: Vec<Value> =
+        serde_yaml::Deserializer::from_str(&text).map(|resource| Value::deserialize(resource).unwrap()).collect();
+    resources.iter_mut().for_each(|resource| resource["metadata"]["namespace"] = json!("new"));
+    resources
+}
+
+/// Panics unless `kept` has every value of `given`. It may have further fields, such as defaults.
+pub fn assert_is_kept(given: &Value, kept: &Value, path: &str) {
+    match given {
+        Value::Object(fields) => {
+            fields.iter().for_each(|(name, field)| assert_is_kept(field, &kept[name], &format!("{path}.{name}")));
+        }
+        Value::Array(items) => {
+            items.iter().enumerate().for_each(|(at, item)| assert_is_kept(item, &kept[at], &format!("{path}[{at}]")));
+        }
+        _ => assert_eq!(given, kept, "{path}"),
+    }
+}

@@ -1,0 +1,150 @@
+//! Authentication and authorization of clients. The resource only names Secrets; their
+//! content comes from people or other programs, except where the operator makes the users.
+
+use kube::KubeSchema;
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+use super::{ConfinedNamespace, Devices, Jwt, LoginServer};
+
+/// Authentication and authorization of clients.
+#[derive(Serialize, Deserialize, KubeSchema, Clone, Debug, Default, PartialEq)]
+#[serde(rename_all = "camelCase")]
+#[x_kube(
+    validation = Rule::new("!has(self.serviceAccounts) || !(has(self.passwords) || has(self.acls) || (has(self.allowAnonymous) && self.allowAnonymous))")
+        .message("auth.serviceAccounts needs MqttUsers: remove auth.passwords, auth.acls and auth.allowAnonymous"),
+    validation = Rule::new("!has(self.devices) || !(has(self.allowAnonymous) && self.allowAnonymous)")
+        .message("auth.devices is for clients that log in: set allowAnonymous at a listener, not in auth")
+)]
+pub(crate) struct Auth {
+    /// Accept clients without credentials. Without `passwords`, everybody who reaches the Service may then use every topic that
+    /// `acls` does not deny.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub allow_anonymous: Option<bool>,
+
+    /// Secret with the users and their password hashes, in the format of the broker's password file. Without it, and unless
+    /// `allowAnonymous` is set, the operator makes a user and puts its password into the Secret that `status.binding` names.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub passwords: Option<PasswordsSecret>,
+
+    /// Secret with the access control list, in the format of Mosquitto. Without it, users of `passwords` may use every topic.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub acls: Option<AclsSecret>,
+
+    /// Rules and passwords of a fleet, beside `MqttUser`s. A device is each user that neither an `MqttUser` nor `acls` names, however it has
+    /// logged in. With this field, whatever no rule allows is denied.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub devices: Option<Devices>,
+
+    /// How access rules apply.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub acl_mode: Option<AclMode>,
+
+    /// Further namespaces whose `MqttUser`s and `MqttQueue`s this broker takes. It always takes those of its own.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(length(max = 1000))]
+    pub allowed_namespaces: Vec<String>,
+
+    /// Namespaces whose users, queues and bridges this broker takes only within prefixes, whether or not `allowedNamespaces` lists them.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(length(max = 100))]
+    #[x_kube(merge_strategy = ListMerge::Map(vec!["name".to_owned()]))]
+    pub confined_namespaces: Vec<ConfinedNamespace>,
+
+    /// Accept tokens of ServiceAccounts as passwords. Each account needs an `MqttUser` with `serviceAccountRef`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub service_accounts: Option<ServiceAccounts>,
+
+    /// Issuers of signed tokens that clients may send as their password.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(length(max = 16))]
+    #[x_kube(merge_strategy = ListMerge::Map(vec!["issuer".to_owned()]))]
+    pub jwt: Vec<Jwt>,
+
+    /// HTTP server that decides about logins that neither a password of the broker nor a token decides.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub http: Option<LoginServer>,
+}
+
+/// How the rules of `acls`, `MqttUser`s, tokens and `http` apply. With `Mosquitto`, the default, a subscription is granted if the
+/// client may read some of its topics, and gets only those, and the rules of a user decide before `pattern deny`. With `Strict`, the
+/// client must be allowed to read all of them, and every `deny` takes precedence.
+#[derive(Serialize, Deserialize, JsonSchema, Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum AclMode {
+    /// Each message of a subscription is checked.
+    Mosquitto,
+    /// A subscription is checked as a whole.
+    Strict,
+}
+
+/// Tokens of ServiceAccounts as passwords.
+#[derive(Serialize, Deserialize, KubeSchema, Clone, Debug, Default, PartialEq)]
+#[serde(rename_all = "camelCase")]
+pub(crate) struct ServiceAccounts {
+    /// The audience that tokens must have, so that a token for something else is useless here, and one for this broker elsewhere.
+    /// Defaults to `NAME.NAMESPACE.svc`, the address of the broker.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(min = 1, max = 253))]
+    pub audience: Option<String>,
+}
+
+/// Secret with a password file.
+#[derive(Serialize, Deserialize, KubeSchema, Clone, Debug, PartialEq)]
+#[serde(rename_all = "camelCase")]
+pub(crate) struct PasswordsSecret {
+    /// Name of the Secret.
+    #[schemars(length(min = 1, max = 253))]
+    pub secret_name: String,
+    /// Key of the password file in the Secret.
+    #[serde(default = "default_passwords_key")]
+    #[schemars(length(min = 1, max = 253))]
+    pub key: String,
+}
+
+/// Secret with an access control list.
+#[derive(Serialize, Deserialize, KubeSchema, Clone, Debug, PartialEq)]
+#[serde(rename_all = "camelCase")]
+pub(crate) struct AclsSecret {
+    /// Name of the Secret.
+    #[schemars(length(min = 1, max = 253))]
+    pub secret_name: String,
+    /// Key of the access control list in the Secret.
+    #[serde(default = "default_acls_key")]
+    #[schemars(length(min = 1, max = 253))]
+    pub key: String,
+}
+
+impl Auth {
+    /// Whether no field is set.
+    pub(crate) fn is_empty(&self) -> bool {
+        *self == Self::default()
+    }
+
+    /// Whether clients without credentials are accepted.
+    pub(crate) fn anonymous(&self) -> bool {
+        self.allow_anonymous == Some(true)
+    }
+
+    /// Whether somebody may log in without a password of the broker.
+    pub(crate) fn has_other_logins(&self) -> bool {
+        !self.jwt.is_empty() || self.http.is_some()
+    }
+
+    /// Whether `confinedNamespaces` has this one.
+    pub(crate) fn confines(&self, namespace: &str) -> bool {
+        self.confined_namespaces.iter().any(|confined| confined.name == namespace)
+    }
+
+    /// Whether the operator makes the users.
+    pub(crate) fn makes_users(&self) -> bool {
+        self.passwords.is_none() && !self.anonymous()
+    }
+}
+
+fn default_passwords_key() -> String {
+    "passwords".to_owned()
+}
+
+fn default_acls_key() -> String {
+    "acls".to_owned()
+}

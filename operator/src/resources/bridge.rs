@@ -1,0 +1,312 @@
+//! The `MqttBridge` resource: carries messages between a broker and another system. Its fields are those of the configuration of
+//! `mqtt-bridge`, with Secrets in place of files. Deliberately absent: what becomes of it (`bridges`).
+
+mod http;
+mod kafka;
+mod mqtt;
+mod postgres;
+mod resource;
+mod schema;
+
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::{Condition, Time};
+use kube::{CustomResource, KubeSchema};
+use serde::{Deserialize, Serialize};
+
+pub(crate) use self::{
+    http::*,
+    kafka::*,
+    mqtt::*,
+    postgres::*,
+    resource::*,
+    schema::{CertificateSecret, TlsSecrets},
+};
+use super::{
+    BrokerRef, Resources, SecretKey,
+    status::{conditions, time},
+};
+
+/// A bridge between an MQTT broker and another system.
+#[derive(CustomResource, KubeSchema, Serialize, Deserialize, Clone, Debug, PartialEq)]
+#[kube(
+    group = "mqttbroker.dev",
+    version = "v1alpha1",
+    kind = "MqttBridge",
+    plural = "mqttbridges",
+    category = "mqtt",
+    namespaced,
+    doc = "A bridge between an MQTT broker and another system",
+    status = "MqttBridgeStatus",
+    derive = "PartialEq",
+    validation = Rule::new("self.spec.brokerRef == oldSelf.spec.brokerRef")
+        .message("brokerRef can't change: make a new MqttBridge for another broker"),
+    validation = Rule::new("size(self.metadata.name) <= 50 && !self.metadata.name.contains('.')")
+        .message("metadata.name must have at most 50 characters and no dot: choose another name"),
+    printcolumn(name = "Broker", type_ = "string", json_path = ".spec.brokerRef.name"),
+    printcolumn(name = "Target", type_ = "string", json_path = ".status.columns.target"),
+    printcolumn(name = "Backlog", type_ = "string", json_path = ".status.columns.backlog"),
+    printcolumn(
+        name = "Oldest",
+        type_ = "date",
+        description = "age of the oldest message",
+        json_path = ".status.oldestMessageTime"
+    ),
+    printcolumn(name = "Ready", type_ = "string", json_path = ".status.conditions[?(@.type==\"Ready\")].status"),
+    printcolumn(name = "Age", type_ = "date", json_path = ".metadata.creationTimestamp"),
+    printcolumn(
+        name = "Message",
+        type_ = "string",
+        priority = 1,
+        json_path = ".status.conditions[?(@.type==\"Ready\")].message"
+    )
+)]
+#[x_kube(
+    validation = Rule::new("has(self.to) || has(self.from.mqtt) || has(self.from.kafka)")
+        .message("a bridge that reads a queue needs a target: set to"),
+    validation = Rule::new("!has(self.to) || !(has(self.from.mqtt) || has(self.from.kafka))")
+        .message("from.mqtt and from.kafka publish to the broker: remove to, or use to.mqtt.inbound for both directions"),
+    validation = Rule::new("!has(self.where) || !(has(self.from.mqtt) || has(self.from.kafka))")
+        .message("where selects the messages of a queue: remove it from a bridge with from.mqtt or from.kafka"),
+    validation = Rule::new("has(self.to) == has(oldSelf.to)").message("the direction can't change: make a new MqttBridge")
+)]
+#[serde(rename_all = "camelCase")]
+pub(crate) struct MqttBridgeSpec {
+    /// The broker whose messages the bridge reads, or to which it publishes.
+    pub broker_ref: BrokerRef,
+
+    /// How the bridge connects to that broker. Unset: the operator chooses a listener and makes a user.
+    #[serde(default, skip_serializing_if = "super::is_default")]
+    pub broker: BridgeConnection,
+
+    /// What the bridge reads: from the broker `filters`, or `queue` and `group`; into the broker `mqtt` or `kafka`.
+    pub from: BridgeSource,
+
+    /// A CEL expression, such as `has(json.temp)`. Messages for which it is false are acknowledged and not written. Unset: all are written.
+    #[serde(default, rename = "where", skip_serializing_if = "Option::is_none")]
+    #[schemars(length(min = 1, max = 4096))]
+    pub condition: Option<String>,
+
+    /// Where the bridge writes what it reads from the broker. Unset with `from.mqtt` and `from.kafka`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub to: Option<BridgeTarget>,
+
+    /// Tells the bridge, at the other side, from bridges of the same name that other brokers have. It becomes part of `status.remoteId` and
+    /// of the bridge's name. With MQTT and Kafka, it defaults to a hash of the id of the broker's cluster.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(min = 1, max = 32))]
+    #[x_kube(validation = Rule::new("self.matches('^[a-z0-9-]+$')").message("idSuffix may have only small letters, digits and '-'"))]
+    pub id_suffix: Option<String>,
+
+    /// CPU and memory of the bridge. Unless they are set here, it requests 50m CPU and 48Mi, and is limited to 128Mi of memory, or to
+    /// 256Mi with Kafka.
+    #[serde(default, skip_serializing_if = "Resources::is_empty")]
+    pub resources: Resources,
+}
+
+/// How a bridge connects to its broker.
+#[derive(Serialize, Deserialize, KubeSchema, Clone, Debug, Default, PartialEq)]
+#[x_kube(
+    validation = Rule::new("has(self.user) || !has(self.passwordSecret)").message("broker.passwordSecret needs broker.user: set it")
+)]
+#[serde(rename_all = "camelCase")]
+pub(crate) struct BridgeConnection {
+    /// `mqtt://HOST:PORT` or `mqtts://HOST:PORT`, as for a certificate that does not name the Service. Defaults to the Service of a
+    /// listener.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(min = 1, max = 512))]
+    #[x_kube(
+        validation = Rule::new("self.matches('^mqtts?://[^@/]+$')")
+            .message("broker.url must be mqtt://HOST:PORT or mqtts://HOST:PORT, without credentials")
+    )]
+    pub url: Option<String>,
+
+    /// A user that the broker has already. It must be allowed to read the queue's filters, and to publish to the bridge's
+    /// `status.statusTopic`, to `rejected` below that, and to the topics of inbound messages. The operator then makes no `MqttUser`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(min = 1, max = 128))]
+    pub user: Option<String>,
+
+    /// Secret with the password of `user`. `key` defaults to `password`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub password_secret: Option<SecretKey>,
+
+    /// Secret with the certificate authority of the broker (PEM). `key` defaults to `ca.crt`. Unset: without `url`, the `ca.crt` beside
+    /// the listener's certificate; otherwise those that the system trusts.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub ca_secret: Option<SecretKey>,
+
+    /// Secret with the bridge's certificate and private key, for a listener with `tls.clientCA`. The operator then makes no
+    /// `MqttUser`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub certificate_secret: Option<CertificateSecret>,
+}
+
+/// What a bridge reads.
+#[derive(Serialize, Deserialize, KubeSchema, Clone, Debug, PartialEq)]
+#[x_kube(
+    validation = Rule::new(
+        "[has(self.filters) && size(self.filters) > 0, has(self.queue), has(self.mqtt), has(self.kafka)].exists_one(set, set)"
+    )
+    .message("from needs exactly one of filters, queue, mqtt and kafka"),
+    validation = Rule::new("has(self.queue) == has(self.group)").message("from.queue and from.group belong together: set both or neither"),
+    validation = Rule::new(
+        "has(self.queue) == has(oldSelf.queue) && (!has(self.queue) || self.queue == oldSelf.queue && self.group == oldSelf.group)"
+    )
+    .message("from.queue and from.group can't change, come or go: make a new MqttBridge")
+)]
+pub(crate) struct BridgeSource {
+    /// Up to 16 topic filters. The operator makes an `MqttQueue` for them that is called like the bridge, and one for its dead letters,
+    /// `NAME-dead`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(schema_with = "super::queue::filters")]
+    pub filters: Vec<String>,
+
+    /// Name of an `MqttQueue` in the same namespace and of the same broker.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(min = 1, max = 253))]
+    pub queue: Option<String>,
+
+    /// A group of that queue, which only this bridge reads.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(min = 1, max = 64))]
+    pub group: Option<String>,
+
+    /// Another MQTT broker, whose messages the bridge publishes to this one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub mqtt: Option<MqttSource>,
+
+    /// Topics of Kafka, whose records the bridge publishes to the broker.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub kafka: Option<KafkaSource>,
+}
+
+/// Where a bridge writes.
+#[derive(Serialize, Deserialize, KubeSchema, Clone, Debug, PartialEq)]
+#[x_kube(
+    validation = Rule::new("[has(self.postgres), has(self.mqtt), has(self.http), has(self.kafka)].exists_one(set, set)")
+        .message("to needs exactly one of postgres, mqtt, http and kafka")
+)]
+pub(crate) struct BridgeTarget {
+    /// A table of PostgreSQL.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub postgres: Option<PostgresTarget>,
+
+    /// Another MQTT broker.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub mqtt: Option<MqttTarget>,
+
+    /// An HTTP server.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub http: Option<HttpTarget>,
+
+    /// A topic of Kafka.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub kafka: Option<KafkaTarget>,
+}
+
+/// The system at the other end of a bridge.
+#[derive(Clone, Copy)]
+pub(crate) enum Side<'a> {
+    ToPostgres(&'a PostgresTarget),
+    ToMqtt(&'a MqttTarget),
+    ToHttp(&'a HttpTarget),
+    ToKafka(&'a KafkaTarget),
+    FromMqtt(&'a MqttSource),
+    FromKafka(&'a KafkaSource),
+}
+
+/// Observed state of a bridge.
+#[derive(Serialize, Deserialize, KubeSchema, Clone, Debug, Default, PartialEq)]
+#[serde(rename_all = "camelCase")]
+pub(crate) struct MqttBridgeStatus {
+    /// The condition `Ready`: the bridge reaches the broker and the other side, and its queue, if it has one, stores every matching message.
+    #[serde(default)]
+    #[schemars(schema_with = "conditions")]
+    pub conditions: Vec<Condition>,
+
+    /// Generation of the resource that this status describes; -1 until an operator has seen it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub observed_generation: Option<i64>,
+
+    /// Where the bridge reports its state: `$bridges/NAME`, or `$bridges/NAMESPACE.NAME` outside of the broker's namespace. With `to.kafka`
+    /// or `idSuffix`, `_SUFFIX` follows. Its last level is the bridge's name in the admin API and in metrics.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub status_topic: Option<String>,
+
+    /// `bridge-NAME_SUFFIX`: the default of the client id at another MQTT broker and of the consumer group in Kafka, and the beginning of
+    /// the transactional ids. The suffix stays until `idSuffix` names another.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub remote_id: Option<String>,
+
+    /// The other side, in the bridge's own words and without credentials. That of an inbound bridge begins with `from`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub target: Option<String>,
+
+    /// Messages that are not written yet. It is unset while unknown and for an inbound bridge, and about ten seconds old at most.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub backlog: Option<i64>,
+
+    /// When the oldest of them was stored. Unset also where there is none.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(schema_with = "time")]
+    pub oldest_message_time: Option<Time>,
+
+    /// The bridge's last error, which may have passed.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub last_error: Option<String>,
+
+    /// When that occurred.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(schema_with = "time")]
+    pub last_error_time: Option<Time>,
+
+    /// Figures as `kubectl get` shows them.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub columns: Option<BridgeColumns>,
+}
+
+/// Figures as text: an empty cell could be taken for zero.
+#[derive(Serialize, Deserialize, KubeSchema, Clone, Debug, Default, PartialEq)]
+pub(crate) struct BridgeColumns {
+    /// The target, or `unknown`.
+    pub target: String,
+    /// A number, `unknown`, or `n/a` for an inbound bridge, whose messages wait at the other side.
+    pub backlog: String,
+}
+
+impl MqttBridgeSpec {
+    /// Its other side. None unless it names exactly one, with the queue that this needs.
+    pub(crate) fn side(&self) -> Option<Side<'_>> {
+        let BridgeSource { filters, queue, mqtt, kafka, .. } = &self.from;
+        let targets = self.to.iter().flat_map(|BridgeTarget { postgres, mqtt, http, kafka }| {
+            [
+                postgres.as_ref().map(Side::ToPostgres),
+                mqtt.as_ref().map(Side::ToMqtt),
+                http.as_ref().map(Side::ToHttp),
+                kafka.as_ref().map(Side::ToKafka),
+            ]
+        });
+        let mut sides =
+            targets.chain([mqtt.as_ref().map(Side::FromMqtt), kafka.as_ref().map(Side::FromKafka)]).flatten();
+        let has_queue = !filters.is_empty() || queue.is_some();
+        sides.next().filter(|side| sides.next().is_none() && side.is_inbound() != has_queue)
+    }
+
+    /// Whether it reads from the other side, and so has no queue.
+    pub(crate) fn is_inbound(&self) -> bool {
+        self.side().is_some_and(Side::is_inbound)
+    }
+}
+
+impl Side<'_> {
+    /// Whether it is in `from`.
+    pub(crate) fn is_inbound(self) -> bool {
+        matches!(self, Self::FromMqtt(_) | Self::FromKafka(_))
+    }
+
+    pub(crate) fn is_kafka(self) -> bool {
+        matches!(self, Self::ToKafka(_) | Self::FromKafka(_))
+    }
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,42 @@
+//! References to keys of Secrets in the namespace of the resource, and which of them brokers have to mount.
+
+use kube::KubeSchema;
+use serde::{Deserialize, Serialize};
+
+use super::MqttBrokerSpec;
+
+/// Key of a certificate authority, unless the resource names another.
+pub const CA_KEY: &str = "ca.crt";
+/// The same of the public keys of an issuer.
+pub const JWKS_KEY: &str = "jwks.json";
+/// The same of a token.
+pub const TOKEN_KEY: &str = "token";
+
+/// A key of a Secret.
+#[derive(Serialize, Deserialize, KubeSchema, Clone, Debug, PartialEq)]
+pub(crate) struct SecretKey {
+    /// Name of the Secret.
+    #[schemars(length(min = 1, max = 253))]
+    pub name: String,
+    /// Key in the Secret.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(min = 1, max = 253))]
+    pub key: Option<String>,
+}
+
+impl SecretKey {
+    /// The name of the Secret, and the key, which is `default` if none is named.
+    pub(crate) fn or<'a>(&'a self, default: &'a str) -> (&'a str, &'a str) {
+        (&self.name, self.key.as_deref().unwrap_or(default))
+    }
+}
+
+impl MqttBrokerSpec {
+    /// The Secrets that brokers read files from for logins and for their database, with the key of each file.
+    pub(crate) fn mounted_secrets(&self) -> impl Iterator<Item = (&str, &str)> {
+        let jwt = self.auth.jwt.iter().flat_map(|one| [(&one.jwks_secret, JWKS_KEY), (&one.ca_secret, CA_KEY)]);
+        let http = self.auth.http.iter().flat_map(|one| [(&one.ca_secret, CA_KEY), (&one.token_secret, TOKEN_KEY)]);
+        let database = self.database().map(|(database, _)| (&database.ca_secret, CA_KEY));
+        jwt.chain(http).chain(database).filter_map(|(secret, key)| Some(secret.as_ref()?.or(key)))
+    }
+}

@@ -1,0 +1,28 @@
+//! Finalization of an upgrade: the step after which brokers of the previous release can't run any more.
+
+use kube::KubeSchema;
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+/// How an upgrade of the brokers is finalized. Until then, the previous image can be set again.
+#[derive(Serialize, Deserialize, KubeSchema, Clone, Debug, Default, PartialEq)]
+#[serde(rename_all = "camelCase")]
+pub(crate) struct Upgrade {
+    /// Who raises the cluster version. Defaults to `Automatic`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub finalize: Option<Finalize>,
+
+    /// Time for which all brokers must have run the new image and been healthy before the operator finalizes. Defaults to 300.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(range(min = 0, max = 2_592_000))]
+    pub settle_seconds: Option<i64>,
+}
+
+/// Who raises the cluster version: the operator (`Automatic`, the default), or the user with `mqtt-broker ctl finalize` (`Manual`).
+#[derive(Serialize, Deserialize, JsonSchema, Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Finalize {
+    /// The operator.
+    Automatic,
+    /// The user.
+    Manual,
+}
