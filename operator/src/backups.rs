@@ -11,7 +11,6 @@ mod job;
 mod job_state;
 mod needs;
 mod pod;
-mod pod_template;
 mod prune;
 pub(crate) mod restore;
 mod retention;
@@ -63,16 +62,26 @@ pub(crate) async fn run(
 ) {
     let watch_backups = |config| Kind::optional("MqttBackup").watch(watches.api::<MqttBackup>(), config);
     let (backups, backup_changes) = reflect(watch_backups(watcher::Config::default()));
-    let watch_schedules = Kind::optional("MqttBackupSchedule");
+    let schedule_kind = Kind::optional("MqttBackupSchedule");
     let (schedules, schedule_changes) =
-        reflect(watch_schedules.watch(watches.api::<MqttBackupSchedule>(), watcher::Config::default()));
+        reflect(schedule_kind.clone().watch(watches.api::<MqttBackupSchedule>(), watcher::Config::default()));
     context.metrics.export_schedules(schedules.clone());
     filled.await;
 
     let config = controller::Config::default().concurrency(CONCURRENCY);
+    let cached_schedules = schedules.clone();
+    let take = move |one: Arc<MqttBackup>, context: Arc<Context>| {
+        let (kind, schedules) = (schedule_kind.clone(), cached_schedules.clone());
+        async move {
+            // Until then, the cache has no schedule.
+            kind.looked_for().await;
+            let schedule = schedule_of(&one).and_then(|schedule| schedules.get(&schedule));
+            backup::reconcile(&one, schedule.as_deref(), &context).await
+        }
+    };
     let of_backups = Controller::for_stream(backup_changes, backups)
         .with_config(config.clone())
-        .run(|one, context| async move { backup::reconcile(&one, &context).await }, error_policy, context.clone())
+        .run(take, error_policy, context.clone())
         .for_each(|_| ready(()));
     let watched = watched.to_vec();
     let look_after = move |one: Arc<MqttBackupSchedule>, context: Arc<Context>| {
@@ -81,12 +90,15 @@ pub(crate) async fn run(
     };
     let of_schedules = Controller::for_stream(schedule_changes, schedules)
         .with_config(config)
-        .watches_stream(changes_in_cache(watch_backups(watcher::Config::default())), |backup: MqttBackup| {
-            Some(ObjectRef::new(backup.labels().get(SCHEDULE_LABEL)?).within(&backup.namespace()?))
-        })
+        .watches_stream(changes_in_cache(watch_backups(watcher::Config::default())), |backup| schedule_of(&backup))
         .run(look_after, error_policy, context)
         .for_each(|_| ready(()));
     join(of_backups, of_schedules).await;
+}
+
+/// The schedule that has made a backup.
+fn schedule_of(backup: &MqttBackup) -> Option<ObjectRef<MqttBackupSchedule>> {
+    Some(ObjectRef::new(backup.labels().get(SCHEDULE_LABEL)?).within(&backup.namespace()?))
 }
 
 fn error_policy<K: Child>(resource: Arc<K>, error: &kube::Error, context: Arc<Context>) -> Action {

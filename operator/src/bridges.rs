@@ -35,7 +35,7 @@ use crate::{
     broker_client::{BrokerError, cluster_version},
     controller::Context,
     kubernetes::{readiness::Verdict, watched::fingerprint},
-    resources::{BridgeResource, MqttBroker},
+    resources::{MqttBridge, MqttBroker},
 };
 
 /// Time between two rounds while no resource changes.
@@ -121,7 +121,7 @@ async fn tell_all(broker: &Names, verdict: &Verdict, context: &Context) {
 /// The namespace, the `MqttQueue` and the group that each outbound bridge of a broker reads.
 pub(crate) fn groups(broker: &Names, context: &Context) -> BTreeSet<[String; 3]> {
     let outbound = context.caches.mqtt_bridges.naming(broker).filter(|bridge| !bridge.spec.is_inbound());
-    let group = |bridge: Arc<BridgeResource>| {
+    let group = |bridge: Arc<MqttBridge>| {
         let BridgeNames { queue, group, .. } = BridgeNames::of(&bridge, broker, None);
         [bridge.namespace().unwrap_or_default(), queue, group]
     };
@@ -129,7 +129,7 @@ pub(crate) fn groups(broker: &Names, context: &Context) -> BTreeSet<[String; 3]>
 }
 
 /// The resources of a broker, the oldest first.
-fn resources(broker: &Names, context: &Context) -> Vec<Arc<BridgeResource>> {
+fn resources(broker: &Names, context: &Context) -> Vec<Arc<MqttBridge>> {
     let mut bridges = context.caches.mqtt_bridges.of_broker(broker);
     bridges.sort_by_cached_key(|bridge| (bridge.creation_timestamp().map(|time| time.0), bridge.uid()));
     bridges
@@ -137,7 +137,7 @@ fn resources(broker: &Names, context: &Context) -> Vec<Arc<BridgeResource>> {
 
 /// Returns whether nothing is left of deleted bridges. A failure is only logged: the next round tries again.
 async fn sweep(
-    judged: &[(Arc<BridgeResource>, Result<(), Verdict>)],
+    judged: &[(Arc<MqttBridge>, Result<(), Verdict>)],
     is_complete: bool,
     broker: &Names,
     observed: &Observed,
@@ -146,7 +146,7 @@ async fn sweep(
     let (Some((address, token)), Ok(cluster)) = (observed.serving_broker(), observed.known_cluster()) else {
         return false;
     };
-    let name = |bridge: &BridgeResource| BridgeNames::of(bridge, broker, Some(&cluster.cluster_id)).in_broker;
+    let name = |bridge: &MqttBridge| BridgeNames::of(bridge, broker, Some(&cluster.cluster_id)).in_broker;
     let resources = leftovers::Resources {
         admitted: judged.iter().filter(|(_, verdict)| verdict.is_ok()).map(|(bridge, _)| name(bridge)).collect(),
         existing: is_complete.then(|| context.caches.mqtt_bridges.naming(broker).map(|bridge| name(&bridge)).collect()),

@@ -350,8 +350,8 @@ impl Failures {
 
 /// The watches in one scope.
 pub(crate) struct Watches {
-    client: Client,
-    namespace: Option<String>,
+    pub client: Client,
+    pub namespace: Option<String>,
 }
 
 impl Watches {

@@ -29,7 +29,7 @@ use crate::{
         validate::{ValidBroker, validate},
     },
     kubernetes::{certificate::Certificate, kind::Kind, pod_monitor::PodMonitor, watched::Watched},
-    resources::{BridgeResource, MqttBroker, MqttQueue, MqttUser},
+    resources::{MqttBridge, MqttBroker, MqttQueue, MqttUser},
     settings::{ListenOn, Settings},
     users::Account,
 };
@@ -244,7 +244,7 @@ pub(crate) struct CacheWriters {
     pub(crate) certificates: Writer<Certificate>,
     pub(crate) mqtt_users: Writer<MqttUser>,
     pub(crate) mqtt_queues: Writer<MqttQueue>,
-    pub(crate) mqtt_bridges: Writer<BridgeResource>,
+    pub(crate) mqtt_bridges: Writer<MqttBridge>,
     pub(crate) pods: Writer<Pod>,
     pub(crate) claims: Writer<k8s_openapi::api::core::v1::PersistentVolumeClaim>,
 }

@@ -19,14 +19,17 @@ use serde_json::json;
 use super::{
     JOB_INTERVAL, RETRY_INTERVAL, Verdict, beside, count_write,
     job::{self, State},
-    pod::{Task, Verb, location},
+    pod::{Task, Verb, location, template_in},
     prune, write_status,
 };
 use crate::{
     broker::{names::Names, status::whole_seconds},
     controller::Context,
     kubernetes::{content_hash, event::Event},
-    resources::{BackupPhase, FILE_ANNOTATION, MqttBackup, MqttBackupSpec, MqttBackupStatus, condition},
+    resources::{
+        BackupPhase, FILE_ANNOTATION, MqttBackup, MqttBackupSchedule, MqttBackupSpec, MqttBackupStatus, PodTemplate,
+        condition,
+    },
 };
 
 /// So much of a resource's name is in that of its file, which file systems limit.
@@ -59,7 +62,12 @@ impl Progress {
     }
 }
 
-pub(crate) async fn reconcile(cached: &MqttBackup, context: &Context) -> Result<Action, kube::Error> {
+/// `schedule` is the one that has made the backup, if it still exists.
+pub(crate) async fn reconcile(
+    cached: &MqttBackup,
+    schedule: Option<&MqttBackupSchedule>,
+    context: &Context,
+) -> Result<Action, kube::Error> {
     let is_over = |backup: &MqttBackup| phase(backup).is_final() || backup.metadata.deletion_timestamp.is_some();
     if prune::has_begun(cached) {
         return prune::finish(cached, context).await;
@@ -71,7 +79,7 @@ pub(crate) async fn reconcile(cached: &MqttBackup, context: &Context) -> Result<
     let present = beside::<MqttBackup>(cached, context).get_opt(&cached.name_any()).await?;
     let Some(mut backup) = present.filter(|backup| !is_over(backup)) else { return Ok(Action::await_change()) };
     let job = job::find(&backup, Verb::Backup, context).await?;
-    let progress = advance(&mut backup, job.as_ref(), context).await?;
+    let progress = advance(&mut backup, schedule, job.as_ref(), context).await?;
     let has_new_job = job.is_none() && progress.phase == BackupPhase::Running;
     let status = status(&backup, &progress, jobs(&backup) + i32::from(has_new_job), (context.now)());
     if backup.status.as_ref() != Some(&status) {
@@ -123,7 +131,12 @@ pub(super) fn broker(backup: &MqttBackup) -> Names {
     Names { broker: backup.spec.broker_ref.name.clone(), namespace: backup.namespace().unwrap_or_default() }
 }
 
-pub(super) fn task<'a>(spec: &'a MqttBackupSpec, broker: &'a Names, file: &'a str) -> Task<'a> {
+pub(super) fn task<'a>(
+    spec: &'a MqttBackupSpec,
+    schedule: Option<&'a MqttBackupSchedule>,
+    broker: &'a Names,
+    file: &'a str,
+) -> Task<'a> {
     let encryption = spec.encryption.as_ref();
     Task {
         verb: Verb::Backup,
@@ -133,7 +146,16 @@ pub(super) fn task<'a>(spec: &'a MqttBackupSpec, broker: &'a Names, file: &'a st
         recipients: encryption.map(|encryption| encryption.recipients.as_slice()).unwrap_or_default(),
         identity: encryption.and_then(|encryption| encryption.identity.as_ref()),
         job: spec.job.as_ref(),
+        pod_template: pod_template(spec, schedule),
     }
+}
+
+/// The Jobs of a backup have the template of its schedule, unless the backup has its own.
+pub(super) fn pod_template<'a>(
+    spec: &'a MqttBackupSpec,
+    schedule: Option<&'a MqttBackupSchedule>,
+) -> Option<&'a PodTemplate> {
+    template_in(spec.job.as_ref()).or_else(|| template_in(schedule?.spec.job.as_ref()))
 }
 
 /// Deletes the resource, and with it its Jobs, if it is as it was read.
@@ -148,7 +170,12 @@ fn jobs(backup: &MqttBackup) -> i32 {
     backup.status.as_ref().and_then(|status| status.jobs).unwrap_or(0)
 }
 
-async fn advance(backup: &mut MqttBackup, job: Option<&Job>, context: &Context) -> Result<Progress, kube::Error> {
+async fn advance(
+    backup: &mut MqttBackup,
+    schedule: Option<&MqttBackupSchedule>,
+    job: Option<&Job>,
+    context: &Context,
+) -> Result<Progress, kube::Error> {
     if backup.annotations().get(FILE_ANNOTATION).is_some_and(|named| *named != file(backup)) {
         let message = format!(
             "this is a copy of a resource that had begun, so it takes no backup, and no schedule deletes its file: to take one, make it \
@@ -163,7 +190,7 @@ async fn advance(backup: &mut MqttBackup, job: Option<&Job>, context: &Context) 
             );
             return Ok(Progress::new(BackupPhase::Failed, "JobLost", message));
         }
-        return begin(backup, context).await;
+        return begin(backup, schedule, context).await;
     };
     let failures = job.status.as_ref().and_then(|status| status.failed).unwrap_or(0);
     Ok(match job::state(job, context).await? {
@@ -194,10 +221,14 @@ async fn advance(backup: &mut MqttBackup, job: Option<&Job>, context: &Context) 
     })
 }
 
-async fn begin(backup: &mut MqttBackup, context: &Context) -> Result<Progress, kube::Error> {
+async fn begin(
+    backup: &mut MqttBackup,
+    schedule: Option<&MqttBackupSchedule>,
+    context: &Context,
+) -> Result<Progress, kube::Error> {
     let waiting = |message: String| Progress::new(BackupPhase::Pending, "Waiting", message);
     let (broker, file) = (broker(backup), file(backup));
-    let task = task(&backup.spec, &broker, &file);
+    let task = task(&backup.spec, schedule, &broker, &file);
     if backup.spec.encryption.is_some() && task.recipients.is_empty() && task.identity.is_none() {
         return Ok(waiting("spec.encryption names no key: set recipients or identity".to_owned()));
     }

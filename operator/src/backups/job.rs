@@ -18,6 +18,7 @@ use crate::{
     broker::names::{ADMIN_PORT, BROKER_CONTAINER, Names},
     controller::{Child, Context},
     kubernetes::{api_error, content_hash},
+    resources::JobSettings,
 };
 
 /// On a Job: the hash of its storage, file and settings.
@@ -59,8 +60,10 @@ pub(super) fn is_for(job: &Job, task: Task<'_>) -> bool {
 }
 
 fn task_hash(task: Task<'_>) -> String {
+    // Other labels or another placement are no reason to end a restore.
+    let settings = task.job.map(JobSettings::without_pod_template);
     // Unset fields leave no trace, so that an upgrade of the operator ends no Job.
-    let parts = [json!(task.storage), json!(task.file), json!(task.identity), json!(task.job)];
+    let parts = [json!(task.storage), json!(task.file), json!(task.identity), json!(settings)];
     content_hash::of(&Value::Array(parts.into_iter().filter(|part| !part.is_null()).collect()))
 }
 
@@ -87,7 +90,9 @@ pub(super) async fn prepare(
     }
     needs::check(owner, task, context).await?;
     let mut template = pod::template(task, brokers, container, &context.settings.cluster_domain);
-    super::pod_template::of(owner, context).await?.apply(&mut template)?;
+    if let Some(written) = task.pod_template {
+        written.apply(&mut template)?;
+    }
     // The Job of a backup stays until its result is in the status.
     let (retries, timeout_seconds, repeat_seconds) = match task.verb {
         Verb::Backup => (BACKUP_RETRIES, timeout_seconds, None),

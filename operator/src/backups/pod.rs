@@ -10,7 +10,8 @@ use crate::{
     broker::names::{ADMIN_PORT, Names},
     kubernetes::quantity,
     resources::{
-        Amount, BackupStorage, CA_KEY, IDENTITY_KEY, JobSettings, S3Storage, SecretKey, TOKEN_KEY, literal_variable,
+        Amount, BackupStorage, CA_KEY, IDENTITY_KEY, JobSettings, PodTemplate, S3Storage, SecretKey, TOKEN_KEY,
+        literal_variable,
     },
 };
 
@@ -55,6 +56,13 @@ pub(super) struct Task<'a> {
     pub recipients: &'a [String],
     pub identity: Option<&'a SecretKey>,
     pub job: Option<&'a JobSettings>,
+    /// That of `job`, or of the schedule that has made the backup.
+    pub pod_template: Option<&'a PodTemplate>,
+}
+
+/// The `podTemplate` in the settings of a Job.
+pub(super) fn template_in(job: Option<&JobSettings>) -> Option<&PodTemplate> {
+    job?.pod_template.as_ref()
 }
 
 /// Where a file is, for people.

@@ -154,8 +154,17 @@ async fn run(
     let (broker, file, storage) = (backup::broker(old), backup::file(old), &old.spec.destination);
     // The way to a place, such as a proxy, may have changed since the backup was taken.
     let settings = if *storage == schedule.spec.destination { &schedule.spec.job } else { &old.spec.job };
-    let task =
-        Task { verb, broker: &broker, storage, file: &file, recipients: &[], identity: None, job: settings.as_ref() };
+    let pod_template = backup::pod_template(&old.spec, Some(schedule));
+    let task = Task {
+        verb,
+        broker: &broker,
+        storage,
+        file: &file,
+        recipients: &[],
+        identity: None,
+        job: settings.as_ref(),
+        pod_template,
+    };
     let job = match job::prepare(old, task, None, context).await {
         Ok(job) => job,
         Err(why) => return Ok(Err(why)),

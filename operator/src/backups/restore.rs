@@ -13,7 +13,7 @@ use super::{
     advice::{Advice, starting_over},
     beside,
     job::{self, State},
-    pod::{Task, Verb, location},
+    pod::{Task, Verb, location, template_in},
 };
 use crate::{
     broker::{
@@ -148,7 +148,16 @@ async fn send(
     let names = Names::of(broker);
     let RestoreFrom { source, file, identity, job } = from;
     let (identity, job) = (identity.as_ref(), job.as_ref());
-    let task = Task { verb: Verb::Restore, broker: &names, storage: source, file, recipients: &[], identity, job };
+    let task = Task {
+        verb: Verb::Restore,
+        broker: &names,
+        storage: source,
+        file,
+        recipients: &[],
+        identity,
+        job,
+        pod_template: template_in(job),
+    };
     let in_words = |error| api_error::in_words(&error);
     let Some(job) = job::find(broker, Verb::Restore, context).await.map_err(in_words)? else {
         if !is_awaited(observed) {

@@ -138,7 +138,8 @@ fn backup_spec(schedule: &MqttBackupSchedule) -> MqttBackupSpec {
         destination: spec.destination.clone(),
         timeout_seconds: spec.timeout_seconds,
         encryption: spec.encryption.clone(),
-        job: spec.job.clone(),
+        // Each Job gets the template that the schedule has by then.
+        job: spec.job.as_ref().map(JobSettings::without_pod_template),
     }
 }
 
@@ -224,7 +225,7 @@ fn failure(newest_first: &[MqttBackup]) -> Option<Verdict> {
 async fn lack(schedule: &MqttBackupSchedule, context: &Context) -> Option<Verdict> {
     let spec = backup_spec(schedule);
     let broker = Names { broker: spec.broker_ref.name.clone(), namespace: schedule.namespace().unwrap_or_default() };
-    let why = job::prepare(schedule, backup::task(&spec, &broker, ""), None, context).await.err()?;
+    let why = job::prepare(schedule, backup::task(&spec, Some(schedule), &broker, ""), None, context).await.err()?;
     Some(Verdict::no("BackupWaits", format!("the next backup can't begin: {why}")))
 }
 

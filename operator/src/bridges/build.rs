@@ -14,8 +14,8 @@ use crate::{
     broker::names::{BROKER_CONTAINER, RESTART_HASH_ANNOTATION},
     kubernetes::{content_hash, quantity},
     resources::{
-        Access, Amount, BRIDGE_CONTAINER, BridgeSpec, MqttBridgeSpec, MqttUser, Permission, Resources, Side,
-        literal_variable, loads_code,
+        Access, Amount, BRIDGE_CONTAINER, MqttBridgeSpec, MqttUser, Permission, Resources, Side, literal_variable,
+        loads_code,
     },
 };
 
@@ -40,7 +40,7 @@ const DEAD_NODE_SECONDS: i64 = 5;
 
 /// What the program of a bridge is given.
 pub(super) struct Program<'a> {
-    pub spec: &'a BridgeSpec,
+    pub spec: &'a MqttBridgeSpec,
     pub names: &'a BridgeNames,
     pub config: Config,
     /// The authority of the listener's certificate, if it is known.

@@ -16,12 +16,12 @@ use crate::{
     },
     controller::{Child, Context},
     kubernetes::{api_error, content_hash, readiness::Verdict},
-    resources::BridgeResource,
+    resources::MqttBridge,
 };
 
 /// The objects of one bridge.
 pub(super) struct Children<'a> {
-    pub bridge: &'a BridgeResource,
+    pub bridge: &'a MqttBridge,
     pub names: &'a BridgeNames,
     /// Why nothing may change.
     pub frozen: Option<&'a Verdict>,
@@ -94,7 +94,7 @@ impl Children<'_> {
     /// Adds the metadata and the defaults of the type. The hash tells when a field is no longer set.
     fn complete<K: Child + Serialize>(&self, name: &str, mut object: Value) -> Result<Value, serde_json::Error> {
         let owner = json!({
-            "apiVersion": BridgeResource::api_version(&()), "kind": BridgeResource::kind(&()),
+            "apiVersion": MqttBridge::api_version(&()), "kind": MqttBridge::kind(&()),
             "name": self.names.resource, "uid": self.bridge.uid(), "controller": true,
         });
         object["metadata"] = json!({

@@ -12,7 +12,7 @@ use super::{
     connection::{Connection, Login},
     names::BridgeNames,
 };
-use crate::resources::{BridgeSpec, CA_KEY, CertificateSecret, SecretKey, Side, TOKEN_KEY, URL_KEY};
+use crate::resources::{CA_KEY, CertificateSecret, MqttBridgeSpec, SecretKey, Side, TOKEN_KEY, URL_KEY};
 
 /// Where the configuration and the credentials are mounted.
 pub(super) const FOLDER: &str = "/etc/mqtt-bridge";
@@ -21,7 +21,7 @@ const PASSWORD_KEY: &str = "password";
 
 /// What a configuration is made of.
 pub(super) struct Input<'a> {
-    pub spec: &'a BridgeSpec,
+    pub spec: &'a MqttBridgeSpec,
     pub side: Side<'a>,
     pub names: &'a BridgeNames,
     pub connection: &'a Connection,

@@ -9,7 +9,7 @@ use crate::{
     broker::names::Names,
     confinement::shares::{Shares, Shortage, used_up},
     kubernetes::readiness::Verdict,
-    resources::{BridgeResource, MqttBroker},
+    resources::{MqttBridge, MqttBroker},
     settings::Settings,
     users::{self, Refusal},
 };
@@ -20,17 +20,17 @@ const BRIDGES_MAX: usize = 128;
 /// Decides about each bridge. They come oldest first, and of two that name one group, the older one reads it.
 pub(super) fn judge(
     broker: &MqttBroker,
-    bridges: &[Arc<BridgeResource>],
+    bridges: &[Arc<MqttBridge>],
     settings: &Settings,
-) -> Vec<(Arc<BridgeResource>, Result<(), Verdict>)> {
+) -> Vec<(Arc<MqttBridge>, Result<(), Verdict>)> {
     let host = Names::of(broker);
     let (mut readers, mut shares) = (BTreeMap::new(), Shares::new(BRIDGES_MAX, &broker.spec.auth));
     // One that has reported keeps its place, whatever the shares are now.
-    let has_run = |bridge: &BridgeResource| bridge.status.as_ref().is_some_and(|status| status.target.is_some());
+    let has_run = |bridge: &MqttBridge| bridge.status.as_ref().is_some_and(|status| status.target.is_some());
     for bridge in bridges.iter().filter(|bridge| has_run(bridge)) {
         shares.add(&bridge.namespace().unwrap_or_default(), 1);
     }
-    let mut verdict = |bridge: &BridgeResource| {
+    let mut verdict = |bridge: &MqttBridge| {
         let namespace = bridge.namespace().unwrap_or_default();
         admit(broker, &namespace, settings)?;
         let BridgeNames { resource, queue, group, .. } = BridgeNames::of(bridge, &host, None);
@@ -80,13 +80,13 @@ mod tests {
     use super::*;
     use crate::fixtures::{broker, settings};
 
-    fn bridge(namespace: &str, name: &str) -> Arc<BridgeResource> {
+    fn bridge(namespace: &str, name: &str) -> Arc<MqttBridge> {
         let spec = json!({"brokerRef": {"name": "mqtt"}, "from": {"filters": ["a"]}, "to": {}});
         let metadata = json!({"name": name, "namespace": namespace});
         Arc::new(serde_json::from_value(json!({"metadata": metadata, "spec": spec})).unwrap())
     }
 
-    fn refusals(bridges: &[Arc<BridgeResource>], settings: &Settings) -> Vec<&'static str> {
+    fn refusals(bridges: &[Arc<MqttBridge>], settings: &Settings) -> Vec<&'static str> {
         let judged = judge(&broker("{auth: {allowedNamespaces: [operator]}}"), bridges, settings);
         judged.into_iter().filter_map(|(_, verdict)| Some(verdict.err()?.reason)).collect()
     }

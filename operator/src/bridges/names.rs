@@ -10,7 +10,7 @@ use crate::{
     broker::names::Names,
     confinement::BRIDGE_PREFIX,
     kubernetes::content_hash,
-    resources::{BridgeResource, Side},
+    resources::{MqttBridge, Side},
 };
 
 /// Label with the name of an object's `MqttBridge`.
@@ -39,7 +39,7 @@ pub(super) struct BridgeNames {
 
 impl BridgeNames {
     /// `cluster_id` is that of the broker's cluster, if it is known.
-    pub(super) fn of(bridge: &BridgeResource, broker: &Names, cluster_id: Option<&str>) -> Self {
+    pub(super) fn of(bridge: &MqttBridge, broker: &Names, cluster_id: Option<&str>) -> Self {
         let (resource, namespace, spec) = (bridge.name_any(), bridge.namespace().unwrap_or_default(), &bridge.spec);
         let qualified =
             if namespace == broker.namespace { resource.clone() } else { format!("{namespace}.{resource}") };
@@ -84,12 +84,12 @@ impl BridgeNames {
 
 /// Whether an object belongs to a bridge, which may be gone.
 pub(crate) fn is_of_bridge(object: &impl Resource) -> bool {
-    object.owner_references().iter().any(|owner| owner.kind == BridgeResource::kind(&()))
+    object.owner_references().iter().any(|owner| owner.kind == MqttBridge::kind(&()))
 }
 
 /// What tells a bridge from those of the same name that other brokers have, also in other Kubernetes clusters. The status keeps it, so that
 /// sessions, offsets and positions at the other side outlast a broker that is restored or founded anew.
-fn suffix(bridge: &BridgeResource, cluster_id: Option<&str>) -> Option<String> {
+fn suffix(bridge: &MqttBridge, cluster_id: Option<&str>) -> Option<String> {
     let kept = || Some(bridge.status.as_ref()?.remote_id.as_ref()?.rsplit_once('_')?.1.to_owned());
     let needs_one = !matches!(bridge.spec.side(), None | Some(Side::ToPostgres(_) | Side::ToHttp(_)));
     let hashed = || Some(format!("{:.SUFFIX_DIGITS$}", content_hash::of(&json!(cluster_id.filter(|_| needs_one)?))));

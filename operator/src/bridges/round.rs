@@ -21,7 +21,7 @@ use crate::{
     broker::{image, names::Names, observe::Observed},
     controller::Context,
     kubernetes::{readiness::Verdict, watched::named_broker},
-    resources::{BRIDGE_CONTAINER, BridgeResource, CA_KEY, MqttBroker, MqttQueue, MqttUser, Side},
+    resources::{BRIDGE_CONTAINER, CA_KEY, MqttBridge, MqttBroker, MqttQueue, MqttUser, Side},
 };
 
 /// A round with brokers that have answered.
@@ -36,11 +36,7 @@ pub(super) struct Round<'a> {
 
 impl Round<'_> {
     /// Makes the objects of a bridge as far as they can be made, and says how it is. `report` is what it has told the brokers.
-    pub(super) async fn look_after(
-        &self,
-        bridge: &BridgeResource,
-        report: Option<&Bridge>,
-    ) -> Result<Verdict, Verdict> {
+    pub(super) async fn look_after(&self, bridge: &MqttBridge, report: Option<&Bridge>) -> Result<Verdict, Verdict> {
         let (spec, settings, host) = (&bridge.spec, &self.context.settings, Names::of(self.broker));
         let side = side_of(bridge)?;
         let names = &BridgeNames::of(bridge, &host, self.cluster_id);
@@ -172,7 +168,7 @@ impl Round<'_> {
 }
 
 /// The other side of a bridge. This repeats the rules of the definition on which the pod's safety rests.
-fn side_of(bridge: &BridgeResource) -> Result<Side<'_>, Verdict> {
+fn side_of(bridge: &MqttBridge) -> Result<Side<'_>, Verdict> {
     let invalid = |message: &str| Verdict::no("Invalid", message);
     let side = bridge.spec.side();
     let side =

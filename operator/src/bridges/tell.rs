@@ -19,7 +19,7 @@ use crate::{
         event::Event,
         readiness::{self, Verdict},
     },
-    resources::{BridgeColumns, BridgeResource, MqttBridgeStatus},
+    resources::{BridgeColumns, MqttBridge, MqttBridgeStatus},
 };
 
 /// The most statuses that one round writes: more than a broker has bridges, but anybody may make resources that name it.
@@ -27,7 +27,7 @@ const WRITES_MAX: usize = 500;
 
 /// What is to be said of a resource.
 pub(super) struct BridgeState {
-    pub bridge: Arc<BridgeResource>,
+    pub bridge: Arc<MqttBridge>,
     pub verdict: Verdict,
     /// What it has told the brokers, if that is known.
     pub report: Option<Bridge>,
@@ -81,7 +81,7 @@ fn status(
     }
 }
 
-fn said(bridge: &BridgeResource) -> Option<&Condition> {
+fn said(bridge: &MqttBridge) -> Option<&Condition> {
     readiness::ready(&bridge.status.as_ref()?.conditions)
 }
 

@@ -38,7 +38,7 @@ use crate::{
     },
     broker_client::{BrokerClient, BrokerError, Node, Reload, StorageState},
     kubernetes::{certificate::Certificate, kind::Kind, pod_monitor::PodMonitor, watched::Watched},
-    resources::{BridgeResource, Listener, MqttBroker, MqttQueue, MqttUser, URL_KEY},
+    resources::{Listener, MqttBridge, MqttBroker, MqttQueue, MqttUser, URL_KEY},
     users::TokenIssuer,
 };
 
@@ -77,7 +77,7 @@ pub(crate) struct Caches {
     /// All message queues.
     pub mqtt_queues: Watched<MqttQueue>,
     /// The same of bridges.
-    pub mqtt_bridges: Watched<BridgeResource>,
+    pub mqtt_bridges: Watched<MqttBridge>,
     /// Pods with our label.
     pub pods: Store<Pod>,
     /// Volume claims with our label.

@@ -27,7 +27,7 @@ use crate::{
     broker::{names::Names, stored::Stored},
     controller::{Child, changes_in_cache},
     kubernetes::kind::Kind,
-    resources::{BridgeResource, BrokerRef, MqttQueue, MqttUser},
+    resources::{BrokerRef, MqttBridge, MqttQueue, MqttUser},
 };
 
 /// A resource that names a broker, and is looked after together with it.
@@ -70,7 +70,7 @@ impl Dependent for MqttQueue {
     }
 }
 
-impl Dependent for BridgeResource {
+impl Dependent for MqttBridge {
     /// `helm upgrade` installs no new definition.
     fn watched_kind() -> Kind {
         Kind::optional("MqttBridge")

@@ -11,7 +11,7 @@ use crate::{
     bridges::is_of_bridge,
     controller::Scope,
     kubernetes::{api_error, lease::Candidate, readiness::Verdict},
-    resources::{BridgeResource, MqttQueue},
+    resources::{MqttBridge, MqttQueue},
 };
 
 /// After this time the uninstall goes on anyway: a resource that still has its finalizer says how to remove it.
@@ -77,10 +77,10 @@ async fn goes_with_bridge(queue: &MqttQueue, client: &Client, helm_release: &str
     if !is_of_bridge(queue) {
         return Ok(false);
     }
-    let api = Api::<BridgeResource>::namespaced(client.clone(), &queue.namespace().unwrap_or_default());
+    let api = Api::<MqttBridge>::namespaced(client.clone(), &queue.namespace().unwrap_or_default());
     let bridges = api.list(&ListParams::default()).await;
     let bridges = bridges.map_err(|error| Verdict::not_yet("Pending", api_error::in_words(&error)))?;
-    let owns = |bridge: &&BridgeResource| {
+    let owns = |bridge: &&MqttBridge| {
         queue.owner_references().iter().any(|owner| Some(&owner.uid) == bridge.metadata.uid.as_ref())
     };
     Ok(bridges.iter().find(owns).is_none_or(|bridge| goes_with(bridge, helm_release)))

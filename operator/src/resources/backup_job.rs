@@ -3,7 +3,7 @@
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::Resources;
+use super::{PodTemplate, Resources};
 
 /// Variables and resources of a Job.
 #[derive(Serialize, Deserialize, JsonSchema, Clone, Debug, Default, PartialEq)]
@@ -22,6 +22,17 @@ pub(crate) struct JobSettings {
     /// CPU and memory. Where nothing is set, a Job requests 100m CPU and 256Mi, and has the limits of a broker.
     #[serde(default, skip_serializing_if = "Resources::is_empty")]
     pub resources: Resources,
+
+    /// Labels and placement of the pod, as in a pod template of Kubernetes.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(schema_with = "PodTemplate::job_schema")]
+    pub pod_template: Option<PodTemplate>,
+}
+
+impl JobSettings {
+    pub(crate) fn without_pod_template(&self) -> Self {
+        Self { pod_template: None, ..self.clone() }
+    }
 }
 
 /// An environment variable.

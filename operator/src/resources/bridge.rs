@@ -5,7 +5,6 @@ mod http;
 mod kafka;
 mod mqtt;
 mod postgres;
-mod resource;
 mod schema;
 
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{Condition, Time};
@@ -17,13 +16,15 @@ pub(crate) use self::{
     kafka::*,
     mqtt::*,
     postgres::*,
-    resource::*,
     schema::{CertificateSecret, TlsSecrets},
 };
 use super::{
-    BrokerRef, Resources, SecretKey,
+    BrokerRef, PodTemplate, Resources, SecretKey,
     status::{conditions, time},
 };
+
+/// The container of a bridge's pod.
+pub(crate) const BRIDGE_CONTAINER: &str = "mqtt-bridge";
 
 /// A bridge between an MQTT broker and another system.
 #[derive(CustomResource, KubeSchema, Serialize, Deserialize, Clone, Debug, PartialEq)]
@@ -66,7 +67,12 @@ use super::{
         .message("from.mqtt and from.kafka publish to the broker: remove to, or use to.mqtt.inbound for both directions"),
     validation = Rule::new("!has(self.where) || !(has(self.from.mqtt) || has(self.from.kafka))")
         .message("where selects the messages of a queue: remove it from a bridge with from.mqtt or from.kafka"),
-    validation = Rule::new("has(self.to) == has(oldSelf.to)").message("the direction can't change: make a new MqttBridge")
+    validation = Rule::new("has(self.to) == has(oldSelf.to)").message("the direction can't change: make a new MqttBridge"),
+    validation = Rule::new(
+        "!has(self.each) || has(self.to) && (has(self.to.postgres) || has(self.to.kafka) || has(self.to.http) && \
+         has(self.to.http.format) && self.to.http.format != 'single')"
+    )
+    .message("each needs to.postgres, to.kafka, or to.http with the format jsonLines or lineProtocol")
 )]
 #[serde(rename_all = "camelCase")]
 pub(crate) struct MqttBridgeSpec {
@@ -85,6 +91,11 @@ pub(crate) struct MqttBridgeSpec {
     #[schemars(length(min = 1, max = 4096))]
     pub condition: Option<String>,
 
+    /// A CEL expression that gives a list, such as `json.readings`. Each element becomes a row, a record or a line, and is the variable `item`. Unset: each message becomes one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(schema_with = "schema::expression")]
+    pub each: Option<String>,
+
     /// Where the bridge writes what it reads from the broker. Unset with `from.mqtt` and `from.kafka`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub to: Option<BridgeTarget>,
@@ -100,6 +111,11 @@ pub(crate) struct MqttBridgeSpec {
     /// 256Mi with Kafka.
     #[serde(default, skip_serializing_if = "Resources::is_empty")]
     pub resources: Resources,
+
+    /// Labels and placement of the pod, as in a pod template of Kubernetes.
+    #[serde(default, skip_serializing_if = "super::is_default")]
+    #[schemars(schema_with = "PodTemplate::bridge_schema")]
+    pub pod_template: PodTemplate,
 }
 
 /// How a bridge connects to its broker.

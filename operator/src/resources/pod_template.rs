@@ -3,10 +3,11 @@
 use std::collections::BTreeMap;
 
 use k8s_openapi::api::core::v1::{Affinity, Toleration};
+use schemars::{Schema, SchemaGenerator, json_schema};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
-use super::Variable;
+use super::{BRIDGE_CONTAINER, Variable, is_default};
 
 /// Selectors tell the pods of brokers, bridges and Jobs apart by labels that begin so.
 const OWN_LABELS: [&str; 3] = ["mqttbroker.dev/", "app.kubernetes.io/name", "app.kubernetes.io/managed-by"];
@@ -14,30 +15,41 @@ const OWN_LABELS: [&str; 3] = ["mqttbroker.dev/", "app.kubernetes.io/name", "app
 #[derive(Serialize, Deserialize, Clone, Debug, Default, PartialEq)]
 #[serde(default)]
 pub(crate) struct PodTemplate {
+    #[serde(skip_serializing_if = "is_default")]
     metadata: Metadata,
+    #[serde(skip_serializing_if = "is_default")]
     spec: Spec,
 }
 
 #[derive(Serialize, Deserialize, Clone, Debug, Default, PartialEq)]
 #[serde(default)]
 struct Metadata {
+    #[serde(skip_serializing_if = "is_default")]
     labels: BTreeMap<String, String>,
+    #[serde(skip_serializing_if = "is_default")]
     annotations: BTreeMap<String, String>,
 }
 
 #[derive(Serialize, Deserialize, Clone, Debug, Default, PartialEq)]
 #[serde(default, rename_all = "camelCase")]
 struct Spec {
+    #[serde(skip_serializing_if = "is_default")]
     node_selector: Option<BTreeMap<String, String>>,
+    #[serde(skip_serializing_if = "is_default")]
     affinity: Option<Affinity>,
+    #[serde(skip_serializing_if = "is_default")]
     tolerations: Vec<Toleration>,
+    #[serde(skip_serializing_if = "is_default")]
     priority_class_name: Option<String>,
+    #[serde(skip_serializing_if = "is_default")]
     containers: Vec<Container>,
 }
 
 #[derive(Serialize, Deserialize, Clone, Debug, Default, PartialEq)]
 #[serde(default)]
 struct Container {
+    name: String,
+    #[serde(skip_serializing_if = "is_default")]
     env: Vec<Variable>,
 }
 
@@ -81,8 +93,16 @@ impl PodTemplate {
         self.spec.containers.iter().flat_map(|container| &container.env)
     }
 
-    /// Its schema. With the name of a `container`, it takes variables.
-    pub(super) fn schema(container: Option<&str>) -> Value {
+    pub(super) fn job_schema(_: &mut SchemaGenerator) -> Schema {
+        Self::schema(None)
+    }
+
+    pub(super) fn bridge_schema(_: &mut SchemaGenerator) -> Schema {
+        Self::schema(Some(BRIDGE_CONTAINER))
+    }
+
+    /// With the name of a `container`, the template takes variables.
+    fn schema(container: Option<&str>) -> Schema {
         let text = json!({ "type": "string", "maxLength": 317 });
         let texts = json!({ "type": "object", "maxProperties": 64, "additionalProperties": { "type": "string", "maxLength": 4096 } });
         let list = |items: Value| json!({ "type": "array", "maxItems": 64, "items": items });
@@ -122,7 +142,7 @@ impl PodTemplate {
             "metadata": described("Labels and annotations of the pod.", object(metadata, &[])),
             "spec": described("Settings of the pod.", object(spec, &[])),
         });
-        described("Labels and placement of the pod, as in a pod template of Kubernetes.", object(template, &[]))
+        json_schema!({ "type": "object", "properties": template })
     }
 }
 

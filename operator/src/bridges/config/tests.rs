@@ -1,7 +1,9 @@
 use std::{collections::BTreeSet, path::Path};
 
+use kube::CustomResourceExt;
+
 use super::*;
-use crate::{broker::names::Names, fixtures, resources::BridgeResource};
+use crate::{broker::names::Names, fixtures, resources::MqttBridge};
 
 fn specs() -> BTreeMap<String, Value> {
     serde_yaml::from_str(include_str!("../snapshots/specs.yaml")).unwrap()
@@ -11,7 +13,7 @@ fn config(spec: &Value) -> Config {
     let mut spec = spec.clone();
     spec["brokerRef"] = json!({"name": "mqtt"});
     let resource = json!({"metadata": {"name": "plant", "namespace": "ns"}, "spec": spec});
-    let (bridge, broker): (BridgeResource, _) = (serde_json::from_value(resource).unwrap(), fixtures::broker("{}"));
+    let (bridge, broker): (MqttBridge, _) = (serde_json::from_value(resource).unwrap(), fixtures::broker("{}"));
     let names = &BridgeNames::of(&bridge, &Names::of(&*broker), Some("c1"));
     Config::of(&Input {
         spec: &bridge.spec,
@@ -54,7 +56,7 @@ fn the_specs_have_every_field() {
             }
         }
     }
-    let (crd, mut missing) = (BridgeResource::crd(), BTreeSet::new());
+    let (crd, mut missing) = (json!(MqttBridge::crd()), BTreeSet::new());
     let schema = &crd["spec"]["versions"][0]["schema"]["openAPIV3Schema"]["properties"]["spec"];
     collect_missing(schema, "", &Vec::from_iter(specs().into_values()), &mut missing);
     assert_eq!(Vec::from_iter(missing), ["/brokerRef", "/podTemplate", "/resources"], "add these fields to specs.yaml");
@@ -62,7 +64,7 @@ fn the_specs_have_every_field() {
 
 #[test]
 fn the_specs_have_every_option_of_kafka() {
-    let (specs, crd) = (specs(), BridgeResource::crd());
+    let (specs, crd) = (specs(), json!(MqttBridge::crd()));
     let spec = &crd["spec"]["versions"][0]["schema"]["openAPIV3Schema"]["properties"]["spec"]["properties"];
     for way in ["to", "from"] {
         let rule = &spec[way]["properties"]["kafka"]["properties"]["options"]["x-kubernetes-validations"][0]["rule"];

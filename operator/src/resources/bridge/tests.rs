@@ -1,6 +1,6 @@
 use std::collections::BTreeMap;
 
-use kube::core::cel::Validator;
+use kube::{CustomResourceExt, core::cel::Validator};
 use serde_json::{Map, Value, json};
 
 use super::*;
@@ -9,7 +9,7 @@ use super::*;
 const ANNOTATIONS_BYTES_MAX: usize = 256 << 10;
 
 fn schema() -> Value {
-    BridgeResource::crd()["spec"]["versions"][0]["schema"]["openAPIV3Schema"].take()
+    json!(MqttBridge::crd())["spec"]["versions"][0]["schema"]["openAPIV3Schema"].take()
 }
 
 /// A bridge whose spec differs from a plain one by these keys.
@@ -17,7 +17,7 @@ fn resource(name: &str, keys: &str) -> Value {
     let mut spec = json!({"brokerRef": {"name": "mqtt"}, "from": {"filters": ["a"]}});
     spec["to"] = json!({"postgres": {"urlSecret": {"name": "db"}}});
     spec.as_object_mut().unwrap().extend(serde_yaml::from_str::<Map<String, Value>>(keys).unwrap());
-    json!({"metadata": {"name": name}, "spec": serde_json::from_value::<BridgeSpec>(spec).unwrap()})
+    json!({"metadata": {"name": name}, "spec": serde_json::from_value::<MqttBridgeSpec>(spec).unwrap()})
 }
 
 /// What the API server's rules say of it.
@@ -144,11 +144,7 @@ fn the_examples_of_the_tests_and_of_the_manual_are_taken_as_they_are() {
     assert!(of_manual.len() >= 6, "the page has an example of each side");
     for mut spec in specs.into_values().chain(of_manual) {
         spec["brokerRef"] = json!({"name": "mqtt"});
-        let mut read = json!(serde_json::from_value::<BridgeSpec>(spec.clone()).unwrap());
-        // It is written with its unset fields.
-        if let Some(template) = spec.get("podTemplate") {
-            read["podTemplate"] = template.clone();
-        }
+        let read = json!(serde_json::from_value::<MqttBridgeSpec>(spec.clone()).unwrap());
         let said = refusal(&json!({"metadata": {"name": "readings"}, "spec": spec}), None);
         assert_eq!((read, said), (spec, String::new()));
     }
@@ -156,5 +152,5 @@ fn the_examples_of_the_tests_and_of_the_manual_are_taken_as_they_are() {
 
 #[test]
 fn the_definition_is_small_enough_for_kubectl_apply() {
-    assert!(BridgeResource::crd().to_string().len() < ANNOTATIONS_BYTES_MAX / 2);
+    assert!(json!(MqttBridge::crd()).to_string().len() < ANNOTATIONS_BYTES_MAX / 2);
 }

@@ -8,7 +8,7 @@ use super::*;
 use crate::{
     backups::{reconcile_backup, reconcile_schedule},
     broker::build::config_text,
-    resources::{MqttBackup, MqttBackupSchedule},
+    resources::{MqttBackup, MqttBackupSchedule, SCHEDULE_LABEL},
 };
 
 const BACKUPS: &str = "/apis/mqttbroker.dev/v1alpha1/namespaces/ns/mqttbackups";
@@ -56,7 +56,10 @@ impl Stage {
     /// Reconciles a backup, and returns its status.
     async fn backup(&self, name: &str) -> Value {
         let stored = || self.server.get(&format!("{BACKUPS}/{name}")).unwrap_or_default();
-        reconcile_backup(&serde_json::from_value::<MqttBackup>(stored()).unwrap(), &self.context).await.unwrap();
+        let backup: MqttBackup = serde_json::from_value(stored()).unwrap();
+        let schedule = self.server.get(SCHEDULE).filter(|_| backup.labels().contains_key(SCHEDULE_LABEL));
+        let schedule = schedule.map(|schedule| serde_json::from_value(schedule).unwrap());
+        reconcile_backup(&backup, schedule.as_ref(), &self.context).await.unwrap();
         stored()["status"].take()
     }
 
@@ -137,7 +140,7 @@ async fn a_backup_is_taken_once_whatever_is_deleted_or_applied_again() {
     let done = stage.backup("once").await;
     let shown = json!([done["phase"], done["time"], done["size"], done["verified"]]);
     assert_eq!(shown, json!(["Completed", "2026-03-01T03:00:01Z", "1.5Mi", true]));
-    reconcile_backup(&outdated, &stage.context).await.unwrap();
+    reconcile_backup(&outdated, None, &stage.context).await.unwrap();
     assert_eq!((stage.backup("once").await, stage.all(JOBS)), (done, Vec::new()));
 
     let mut saved = stage.server.get(&path).unwrap();

@@ -1,6 +1,9 @@
 //! A backup is taken despite mishaps, as its resource asks, and a schedule is Ready only if that works.
 
+use futures_util::FutureExt;
+
 use super::*;
+use crate::controller::Watches;
 
 /// The backup that a schedule takes at the time of the tests, outside of its own times.
 const AT_ONCE: &str = "nightly-20260301-120000";
@@ -207,4 +210,32 @@ async fn a_job_has_the_pod_template_of_its_backup_or_its_schedule() {
         assert_eq!(stage.all(JOBS)[0]["spec"]["template"]["metadata"]["labels"]["team"], "a");
         assert_eq!(stage.pod_of_job()["nodeSelector"], json!({"pool": "b"}));
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_new_operator_has_the_pod_template_of_a_schedule_from_its_cache() {
+    let stage = Stage::with_new_schedule().await;
+    let job = json!({"podTemplate": {"spec": {"nodeSelector": {"pool": "b"}}}});
+    stage.server.change(SCHEDULE, |schedule| schedule["spec"]["job"] = job);
+    stage.remove_jobs();
+
+    let watches = Watches { client: stage.context.client.clone(), namespace: Some("ns".to_owned()) };
+    let controllers = crate::backups::run(&watches, &[], async { true }.boxed().shared(), stage.context.clone());
+    // The clock is paused, so the time is over only when the controllers have nothing left to do.
+    tokio::time::timeout(std::time::Duration::from_secs(30), controllers).await.unwrap_err();
+    assert_eq!(stage.pod_of_job()["nodeSelector"], json!({"pool": "b"}));
+}
+
+#[tokio::test]
+async fn a_pod_template_takes_no_request_and_is_not_in_the_hash_of_a_job() {
+    let mut hashes = Vec::new();
+    for job in [json!({}), json!({"podTemplate": {"spec": {"priorityClassName": "low"}}})] {
+        let stage = Stage::with_backup_that_has("job", job).await;
+        stage.server.take_requests();
+        stage.backup("once").await;
+        let requests = stage.server.take_requests();
+        assert!(requests.iter().all(|(_, path)| path.split('?').next() != Some(BACKUPS)), "{requests:?}");
+        hashes.push(stage.all(JOBS)[0]["metadata"]["annotations"]["mqttbroker.dev/task"].as_str().unwrap().to_owned());
+    }
+    assert_eq!(hashes[0], hashes[1]);
 }
