@@ -21,9 +21,9 @@ spec:
   validations:
   - expression: variables.isList || type(variables.listeners) == map && variables.listeners.all(key, key in ["mqtt","mqtts","ws","wss","service"])
     message: 'listeners must be a list, such as [{name: mqtt, type: mqtt}]'
-  - expression: '!variables.isList || size(variables.listeners.map(one, one.filter(key, !(key in ["allowAnonymous","bytesPerSecond","connectionsMax","connectionsPerSecond","from","messagesPerSecond","name","nodePort","origins","port","proxyProtocol","service","tls","type"]))).filter(keys, size(keys) > 0)) == 0'
+  - expression: '!variables.isList || size(variables.listeners.map(one, one.filter(key, !(key in ["allowAnonymous","bytesPerSecond","connectionsMax","connectionsPerSecond","from","messagesPerSecond","name","nodePort","origins","port","proxyProtocol","service","tls","trustedProxies","type"]))).filter(keys, size(keys) > 0)) == 0'
     message: 'listeners: one has an unknown field, correct its name or place'
-    messageExpression: '''listeners: unknown field '' + string(variables.listeners.map(one, one.filter(key, !(key in ["allowAnonymous","bytesPerSecond","connectionsMax","connectionsPerSecond","from","messagesPerSecond","name","nodePort","origins","port","proxyProtocol","service","tls","type"]))).filter(keys, size(keys) > 0)[0][0]) + '', correct its name or place'''
+    messageExpression: '''listeners: unknown field '' + string(variables.listeners.map(one, one.filter(key, !(key in ["allowAnonymous","bytesPerSecond","connectionsMax","connectionsPerSecond","from","messagesPerSecond","name","nodePort","origins","port","proxyProtocol","service","tls","trustedProxies","type"]))).filter(keys, size(keys) > 0)[0][0]) + '', correct its name or place'''
   - expression: '!variables.isList || variables.listeners.all(a, variables.listeners.exists_one(b, b.name == a.name))'
     message: 'listeners: two of them have the same name, give each a name of its own'
   - expression: '!variables.isList || [variables.listeners].all(self, self.all(a, has(a.service) || self.exists_one(b, !has(b.service) && (has(b.port) ? b.port : b.type == ''mqtt'' ? 1883 : b.type == ''mqtts'' ? 8883 : b.type == ''ws'' ? 8083 : 8084) == (has(a.port) ? a.port : a.type == ''mqtt'' ? 1883 : a.type == ''mqtts'' ? 8883 : a.type == ''ws'' ? 8083 : 8084))))'
@@ -32,6 +32,8 @@ spec:
     message: 'listeners: those of type mqtts and wss need tls.secretName, a Secret of type kubernetes.io/tls, and others take no tls'
   - expression: '!variables.isList || [variables.listeners].all(self, self.all(self, !has(self.origins) || self.type in [''ws'', ''wss'']))'
     message: 'listeners: only those of type ws and wss have origins, remove them'
+  - expression: '!variables.isList || [variables.listeners].all(self, self.all(self, !has(self.trustedProxies) || self.type in [''ws'', ''wss'']))'
+    message: 'listeners: only those of type ws and wss have trustedProxies, set proxyProtocol instead'
   - expression: '!variables.isList || [variables.listeners].all(self, self.all(self, !(self.name in [''admin'', ''peers'', ''probes''])))'
     message: 'listeners: the names admin, peers and probes are taken by other ports of the pods, choose another'
   - expression: '!variables.isList || [variables.listeners].all(self, self.all(self, (has(self.name) ? [self.name] : []).all(self, self.matches(''^[a-z]([a-z0-9]|-[a-z0-9])*$''))))'

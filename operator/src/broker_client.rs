@@ -37,9 +37,12 @@ pub use self::{
 };
 #[cfg(not(test))]
 pub use crate::released::broker_client::{
-    Declaration, GroupDeclaration, GroupFigures, HeldQueue, KeepDeclaration, LONG_QUEUES_VERSION,
+    Declaration, GroupDeclaration, GroupFigures, HeldQueue, KeepDeclaration,
     cluster::{Cluster, Member, MemberState, Shards},
 };
+
+/// The cluster version from which queues may be as large as the disk, and message queues exist.
+pub const LONG_QUEUES_VERSION: u32 = 4;
 
 /// How long one request to one broker may take.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(2);

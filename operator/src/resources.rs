@@ -10,6 +10,7 @@ mod backup;
 mod backup_job;
 mod behaviour;
 mod bridge;
+mod config;
 mod confinement;
 mod definitions;
 pub(crate) mod deprecated;
@@ -32,14 +33,15 @@ mod upgrade;
 mod user;
 
 pub(crate) use self::{
-    access::*, availability::*, backup::*, backup_job::*, behaviour::*, bridge::*, confinement::*, devices::*,
-    issuer::*, listeners::*, login::*, monitoring::*, network::*, pod_template::*, queue::*, rebalance::*,
+    access::*, availability::*, backup::*, backup_job::*, behaviour::*, bridge::*, config::*, confinement::*,
+    devices::*, issuer::*, listeners::*, login::*, monitoring::*, network::*, pod_template::*, queue::*, rebalance::*,
     secret_key::*, spread::*, status::*, storage::*, upgrade::*, user::*,
 };
 
 // These have public paths.
 pub use backup::{CONSENT_LABEL, FILE_ANNOTATION, SCHEDULE_LABEL};
 pub use behaviour::UNLIMITED;
+pub use config::RESERVED_CONFIG_KEYS;
 pub use definitions::{crds, listener_policy};
 pub use listeners::{LISTENER_NAME_MAX, LISTENERS_MAX, RESERVED_LISTENER_NAMES};
 pub use queue::OWNER_ANNOTATION;
@@ -52,7 +54,6 @@ use std::collections::BTreeMap;
 use kube::{CustomResource, KubeSchema};
 use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use serde::{Deserialize, Serialize};
-use serde_json::json;
 
 /// Longest name of a resource: the StatefulSet's revision label adds eleven characters and is limited to 63.
 pub const NAME_LENGTH_MAX: usize = 52;
@@ -276,9 +277,11 @@ pub(crate) struct MqttBrokerSpec {
 
     /// Settings of the broker's configuration file that have no field here, with the names that they have there, such as
     /// `sys_interval_seconds`. Its sections with fields here are refused, except `log`, `presence`, `sessions` and `shared_subscriptions`, where the
-    /// fields take precedence. At most 32 KiB as JSON, 16 levels, and 1,000 elements in a list.
+    /// fields take precedence. `consumer_stall_seconds` and `drop_floor_percent` are accepted at the top or in `queues`, and
+    /// `tcp_keepalive_seconds` and `wait_for_slow_subscribers` at the top or in `limits`; they must agree with their fields.
+    /// At most 32 KiB as JSON, 16 levels, and 1,000 elements in a list.
     #[serde(default, skip_serializing_if = "serde_json::Map::is_empty")]
-    #[schemars(schema_with = "further_config")]
+    #[schemars(schema_with = "config::schema")]
     pub config: serde_json::Map<String, serde_json::Value>,
 
     /// Merge patch for the pod template (`metadata` and `spec`), for settings without a field of their own. Lists of
@@ -301,10 +304,6 @@ pub(crate) struct MqttBrokerSpec {
     #[serde(default)]
     pub monitoring: Monitoring,
 }
-
-/// Sections of the broker's configuration file that only the operator sets.
-pub const RESERVED_CONFIG_KEYS: [&str; 10] =
-    ["node", "data_dir", "storage", "listeners", "auth", "admin", "cluster", "replication", "limits", "queues"];
 
 impl MqttBrokerSpec {
     /// The database that keeps the state, and what it is called; none where each broker has a volume.
@@ -442,35 +441,6 @@ fn default_shards() -> i32 {
 
 fn any_object(_: &mut SchemaGenerator) -> Schema {
     json_schema!({ "type": "object", "x-kubernetes-preserve-unknown-fields": true })
-}
-
-/// The schema of `config`. It declares the reserved keys so that a CEL rule can refuse them.
-fn further_config(_: &mut SchemaGenerator) -> Schema {
-    let reserved: serde_json::Map<String, serde_json::Value> = RESERVED_CONFIG_KEYS
-        .iter()
-        .map(|key| {
-            let schema = match *key {
-                "data_dir" => json!({ "type": "string" }),
-                "listeners" => {
-                    json!({ "type": "array", "items": { "type": "object", "x-kubernetes-preserve-unknown-fields": true } })
-                }
-                _ => json!({ "type": "object", "x-kubernetes-preserve-unknown-fields": true }),
-            };
-            ((*key).to_owned(), schema)
-        })
-        .collect();
-    let rule = RESERVED_CONFIG_KEYS.map(|key| format!("!has(self.{key})")).join(" && ");
-    json_schema!({
-        "type": "object",
-        "x-kubernetes-preserve-unknown-fields": true,
-        "properties": reserved,
-        "x-kubernetes-validations": [{
-            "rule": rule,
-            "message": format!(
-                "config can't set {}: the operator does, use the fields of spec", RESERVED_CONFIG_KEYS.join(", ")
-            ),
-        }],
-    })
 }
 
 fn amounts(_: &mut SchemaGenerator) -> Schema {

@@ -161,7 +161,7 @@ fn settings_are_given_in_the_terms_of_the_brokers() {
     let names = [spec.image_pull_policy.as_str(), Overflow::DropNewest.of_broker(), Strategy::HashTopic.of_broker()];
     assert_eq!(names, ["IfNotPresent", "drop_newest", "hash_topic"]);
     assert_eq!([BackupPhase::Running, BackupPhase::Failed].map(BackupPhase::is_final), [false, true]);
-    assert!(yaml::<PasswordSecret>("{name: a, hashed: true}").is_hashed());
+    assert!(yaml::<PasswordSecret>("{secretName: a, hashed: true}").is_hashed());
 }
 
 #[test]

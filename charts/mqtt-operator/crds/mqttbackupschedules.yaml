@@ -357,8 +357,8 @@ spec:
                                           minimum: 1.0
                                           type: integer
                                       required:
-                                      - weight
                                       - preference
+                                      - weight
                                       type: object
                                     maxItems: 64
                                     type: array

@@ -591,8 +591,8 @@ spec:
                                       minimum: 1.0
                                       type: integer
                                   required:
-                                  - weight
                                   - preference
+                                  - weight
                                   type: object
                                 maxItems: 64
                                 type: array
@@ -676,8 +676,8 @@ spec:
                                             maxLength: 317
                                             type: string
                                         required:
-                                        - name
                                         - key
+                                        - name
                                         type: object
                                       secretKeyRef:
                                         properties:
@@ -688,8 +688,8 @@ spec:
                                             maxLength: 317
                                             type: string
                                         required:
-                                        - name
                                         - key
+                                        - name
                                         type: object
                                     type: object
                                 required:

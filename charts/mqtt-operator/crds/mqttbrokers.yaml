@@ -499,7 +499,9 @@ spec:
                 description: |-
                   Settings of the broker's configuration file that have no field here, with the names that they have there, such as
                   `sys_interval_seconds`. Its sections with fields here are refused, except `log`, `presence`, `sessions` and `shared_subscriptions`, where the
-                  fields take precedence. At most 32 KiB as JSON, 16 levels, and 1,000 elements in a list.
+                  fields take precedence. `consumer_stall_seconds` and `drop_floor_percent` are accepted at the top or in `queues`, and
+                  `tcp_keepalive_seconds` and `wait_for_slow_subscribers` at the top or in `limits`; they must agree with their fields.
+                  At most 32 KiB as JSON, 16 levels, and 1,000 elements in a list.
                 properties:
                   admin:
                     type: object
@@ -513,6 +515,11 @@ spec:
                   data_dir:
                     type: string
                   limits:
+                    properties:
+                      tcp_keepalive_seconds:
+                        type: integer
+                      wait_for_slow_subscribers:
+                        type: boolean
                     type: object
                     x-kubernetes-preserve-unknown-fields: true
                   listeners:
@@ -524,6 +531,11 @@ spec:
                     type: object
                     x-kubernetes-preserve-unknown-fields: true
                   queues:
+                    properties:
+                      consumer_stall_seconds:
+                        type: integer
+                      drop_floor_percent:
+                        type: number
                     type: object
                     x-kubernetes-preserve-unknown-fields: true
                   replication:
@@ -536,7 +548,7 @@ spec:
                 x-kubernetes-preserve-unknown-fields: true
                 x-kubernetes-validations:
                 - message: 'config can''t set node, data_dir, storage, listeners, auth, admin, cluster, replication, limits, queues: the operator does, use the fields of spec'
-                  rule: '!has(self.node) && !has(self.data_dir) && !has(self.storage) && !has(self.listeners) && !has(self.auth) && !has(self.admin) && !has(self.cluster) && !has(self.replication) && !has(self.limits) && !has(self.queues)'
+                  rule: '!has(self.node) && !has(self.data_dir) && !has(self.storage) && !has(self.listeners) && !has(self.auth) && !has(self.admin) && !has(self.cluster) && !has(self.replication) && ((!has(self.limits) || has(self.limits.tcp_keepalive_seconds)) || has(self.limits.wait_for_slow_subscribers)) && ((!has(self.queues) || has(self.queues.consumer_stall_seconds)) || has(self.queues.drop_floor_percent))'
               image:
                 description: |-
                   Container image of the brokers. Defaults to the operator's own broker image; upgrading the operator does not
@@ -762,6 +774,17 @@ spec:
                     description: 'Deprecated: use `subscriptionsMax`.'
                     format: int64
                     type: integer
+                  tcpKeepaliveSeconds:
+                    description: |-
+                      Silence after which the broker sends TCP keepalive probes to a client that has a Keep Alive of 0. If the client's system answers
+                      nothing for half as long again, and at least 5 seconds, the connection ends and its will is published. Clients with a Keep Alive get
+                      no probes. 0 turns the probes off. A change applies to new connections. Defaults to `keepAliveSecondsMax` if that is set, otherwise
+                      to 300.
+                    format: int64
+                    maximum: 32767.0
+                    minimum: 0.0
+                    nullable: true
+                    type: integer
                   topicAliasesMax:
                     description: |-
                       Topic aliases of one connection in each direction. A 5.0 client is told this as Topic Alias Maximum; a higher alias ends the
@@ -775,6 +798,12 @@ spec:
                     description: 'Deprecated: use `topicAliasesMax`.'
                     format: int64
                     type: integer
+                  waitForSlowSubscribers:
+                    description: |-
+                      Slow QoS 1 and 2 publishers down for every subscriber that lags, even while other receivers of their messages keep up, and
+                      leave a member of a shared subscription its turns. One slow subscriber then holds up all others. Defaults to `false`.
+                    nullable: true
+                    type: boolean
                   waitingBytesMax:
                     description: |-
                       Size of those messages together. While memory is free and the client reads, QoS 0 may take 16 times as much, from a reserve of
@@ -1195,6 +1224,17 @@ spec:
                       required:
                       - secretName
                       type: object
+                    trustedProxies:
+                      description: |-
+                        HTTP proxies whose header `X-Forwarded-For` is believed by `ws` and `wss`: addresses, or networks such as `10.0.0.0/8`. The client's
+                        address is the last one in the header that is not in this list. Defaults to `config.trusted_proxies`, or to none.
+                      items:
+                        maxLength: 64
+                        minLength: 1
+                        type: string
+                      maxItems: 64
+                      nullable: true
+                      type: array
                     type:
                       description: |-
                         Protocol: `mqtt` over TCP, `mqtts` over TLS, `ws` over WebSocket, `wss` over WebSocket and TLS. The path of a WebSocket is
@@ -1711,6 +1751,24 @@ spec:
                     x-kubernetes-validations:
                     - message: 'queues.classes: two of them have the same name, give each a name of its own'
                       rule: self.all(a, self.exists_one(b, b.name == a.name))
+                  consumerStallSeconds:
+                    description: |-
+                      How long the oldest message of a group, a bridge or a connected client may stay unfinished before health reports a stall. Raise it
+                      for groups whose workers run only now and then. 0 reports no stalls. Defaults to 60.
+                    format: int64
+                    maximum: 4294967295.0
+                    minimum: 0.0
+                    nullable: true
+                    type: integer
+                  dropFloorPercent:
+                    description: |-
+                      The percentage of a store's room, or of a quota, below which no queue loses a message when that is full. Lower it to have the
+                      largest queues drop their oldest messages for longer before new ones are refused. Defaults to 12.5.
+                    format: double
+                    maximum: 12.5
+                    minimum: 0.0
+                    nullable: true
+                    type: number
                   memoryBytes:
                     description: |-
                       Memory of each broker for queued messages; beyond it, the oldest are in files of its volume. Defaults to a quarter of
@@ -2103,8 +2161,8 @@ spec:
                                               minimum: 1.0
                                               type: integer
                                           required:
-                                          - weight
                                           - preference
+                                          - weight
                                           type: object
                                         maxItems: 64
                                         type: array

@@ -4,6 +4,7 @@
 //! cannot express. Deliberately absent: rules about changes, since only the API server sees both versions.
 
 mod bounds;
+mod config;
 mod confinement;
 mod devices;
 mod listeners;
@@ -25,7 +26,7 @@ use crate::{
     kubernetes::quantity,
     resources::{
         BEGIN_ANEW_ANNOTATION, MqttBroker, MqttBrokerSpec, NAME_LENGTH_MAX, PAUSED_ANNOTATION, REPLICAS_ACCEPTED_MAX,
-        REPLICAS_MAX, RESERVED_CONFIG_KEYS, URL_KEY,
+        REPLICAS_MAX, URL_KEY,
     },
     settings::Settings,
 };
@@ -142,15 +143,7 @@ pub(crate) fn validate(broker: &Arc<MqttBroker>) -> Result<ValidBroker, Invalid>
         report("spec.auth.serviceAccounts", message.to_owned());
     }
     check_monitoring(spec, &mut report);
-    for key in RESERVED_CONFIG_KEYS {
-        if spec.config.contains_key(key) {
-            report(
-                &format!("spec.config.{key}"),
-                "is set by the operator: remove it and use the fields of spec".to_owned(),
-            );
-        }
-    }
-
+    config::check(spec, &mut report);
     check_amounts(spec, &mut report);
     check_rebalance(spec, &mut report);
     errors.extend(pod_template::unknown(&spec.pod_template));

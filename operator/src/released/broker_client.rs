@@ -12,9 +12,6 @@ use self::cluster::Cluster;
 use super::resources::{Queues, Released};
 use crate::broker_client::{BrokerClient, BrokerError, QueueLimits, backlog_path};
 
-/// The cluster version from which queues may be as large as the disk, and message queues exist.
-pub const LONG_QUEUES_VERSION: u32 = 4;
-
 /// A queue as it is declared. The fields mean what those of [`crate::api::MqttQueueSpec`] do.
 #[derive(Clone, Debug, Deserialize, Serialize, PartialEq)]
 #[serde(transparent)]

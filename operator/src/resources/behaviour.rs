@@ -17,10 +17,15 @@ macro_rules! limits {
             #[serde(default, skip_serializing_if = "Option::is_none")]
             #[schemars(range(min = $min, max = $max))]
             pub $name: Option<i64>,)*
+
+            /// Slow QoS 1 and 2 publishers down for every subscriber that lags, even while other receivers of their messages keep up, and
+            /// leave a member of a shared subscription its turns. One slow subscriber then holds up all others. Defaults to `false`.
+            #[serde(default, skip_serializing_if = "Option::is_none")]
+            pub wait_for_slow_subscribers: Option<bool>,
         }
 
         impl Limits {
-            /// Those that are set, with their names in the configuration file.
+            /// The numbers that are set, with their names in the configuration file.
             pub(crate) fn set(&self) -> impl Iterator<Item = (&'static str, i64)> {
                 [$((stringify!($name), self.$name)),*].into_iter().filter_map(|(name, value)| Some((name, value?)))
             }
@@ -73,6 +78,11 @@ limits! {
     /// Longest keep-alive. A 5.0 client that asks for more, or for none, is told this as Server Keep Alive. 0 means no limit.
     /// Defaults to 0.
     keep_alive_seconds_max: 0..=65_535;
+    /// Silence after which the broker sends TCP keepalive probes to a client that has a Keep Alive of 0. If the client's system answers
+    /// nothing for half as long again, and at least 5 seconds, the connection ends and its will is published. Clients with a Keep Alive get
+    /// no probes. 0 turns the probes off. A change applies to new connections. Defaults to `keepAliveSecondsMax` if that is set, otherwise
+    /// to 300.
+    tcp_keepalive_seconds: 0..=32_767;
     /// Connections of one worker. Further ones are closed at once. Defaults to 500000.
     connections_max: 1..=10_000_000;
     /// Time from accepting a connection to its CONNACK: PROXY header, WebSocket, CONNECT and AUTH together. Later than that, the
@@ -135,6 +145,18 @@ pub(crate) struct Queues {
     /// Limits of each shard. One user gets about half of the sessions and of the retained messages.
     #[serde(default)]
     pub per_shard: ShardLimits,
+
+    /// How long the oldest message of a group, a bridge or a connected client may stay unfinished before health reports a stall. Raise it
+    /// for groups whose workers run only now and then. 0 reports no stalls. Defaults to 60.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(range(min = 0, max = 4_294_967_295_i64))]
+    pub consumer_stall_seconds: Option<i64>,
+
+    /// The percentage of a store's room, or of a quota, below which no queue loses a message when that is full. Lower it to have the
+    /// largest queues drop their oldest messages for longer before new ones are refused. Defaults to 12.5.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(range(min = 0, max = 12.5))]
+    pub drop_floor_percent: Option<f64>,
 }
 
 /// Sessions whose queues have limits of their own.

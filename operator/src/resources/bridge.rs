@@ -11,13 +11,7 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::{Condition, Time};
 use kube::{CustomResource, KubeSchema};
 use serde::{Deserialize, Serialize};
 
-pub(crate) use self::{
-    http::*,
-    kafka::*,
-    mqtt::*,
-    postgres::*,
-    schema::{CertificateSecret, TlsSecrets},
-};
+pub(crate) use self::{http::*, kafka::*, mqtt::*, postgres::*, schema::*};
 use super::{
     BrokerRef, PodTemplate, Resources, SecretKey,
     status::{conditions, time},

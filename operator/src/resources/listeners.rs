@@ -28,6 +28,8 @@ const POD_PORT_STEP: i32 = 10;
         .message("listeners: those of type mqtts and wss need tls.secretName, a Secret of type kubernetes.io/tls, and others take no tls"),
     validation = Rule::new("!has(self.origins) || self.type in ['ws', 'wss']")
         .message("listeners: only those of type ws and wss have origins, remove them"),
+    validation = Rule::new("!has(self.trustedProxies) || self.type in ['ws', 'wss']")
+        .message("listeners: only those of type ws and wss have trustedProxies, set proxyProtocol instead"),
     validation = Rule::new("!(self.name in ['admin', 'peers', 'probes'])")
         .message("listeners: the names admin, peers and probes are taken by other ports of the pods, choose another")
 )]
@@ -78,6 +80,12 @@ pub(crate) struct Listener {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 64), inner(length(max = 512)))]
     pub origins: Option<Vec<String>>,
+
+    /// HTTP proxies whose header `X-Forwarded-For` is believed by `ws` and `wss`: addresses, or networks such as `10.0.0.0/8`. The client's
+    /// address is the last one in the header that is not in this list. Defaults to `config.trusted_proxies`, or to none.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(max = 64), inner(length(min = 1, max = 64)))]
+    pub trusted_proxies: Option<Vec<String>>,
 
     /// Number of connections that each broker accepts here at the same time. Further ones are closed. Defaults to no limit.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -438,6 +446,7 @@ pub(super) fn default_listeners() -> Vec<Listener> {
         from: None,
         proxy_protocol: None,
         origins: None,
+        trusted_proxies: None,
         connections_max: None,
         connections_per_second: None,
         messages_per_second: None,

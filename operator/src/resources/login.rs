@@ -83,7 +83,6 @@ pub(crate) struct Jwt {
 
 /// An algorithm of signatures.
 #[derive(Serialize, Deserialize, JsonSchema, Clone, Copy, Debug, PartialEq, Eq)]
-#[expect(missing_docs, reason = "they are called as in RFC 7518 and RFC 8037")]
 pub(crate) enum Algorithm {
     RS256,
     RS384,

@@ -7,6 +7,7 @@
 //! - The [`ledger`] of what clients did and saw, against processes and in the simulation.
 //! - The [`golden`] bytes of stored and sent formats, and the [`memory`] that work takes.
 //! - [`seeds`] of simulations, [`changes`] of subscriptions, and the [`rules`] of the resource with their examples.
+//! - The Kubernetes [`resources`] of each release.
 
 #![allow(missing_docs, reason = "only tests use it, and most names say enough")]
 #![allow(clippy::unwrap_used, reason = "a test fails by panicking")]

@@ -100,6 +100,10 @@
   accepts: { spec: { replicas: 3, listeners: [{ name: a, type: ws, origins: ["https://example.com"] }] } }
   rejects: { spec: { replicas: 3, listeners: [{ name: a, type: mqtt, origins: ["https://example.com"] }] } }
   says: "listeners: only those of type ws and wss have origins"
+- rule: only WebSockets have HTTP proxies
+  accepts: { spec: { replicas: 3, listeners: [{ name: a, type: ws, trustedProxies: [10.0.0.5] }] } }
+  rejects: { spec: { replicas: 3, listeners: [{ name: a, type: mqtt, trustedProxies: [10.0.0.5] }] } }
+  says: "listeners: only those of type ws and wss have trustedProxies"
 - rule: the name of a listener is that of a port
   accepts: { spec: { replicas: 3, listeners: [{ name: a-1, type: mqtt }] } }
   rejects: { spec: { replicas: 3, listeners: [{ name: a--1, type: mqtt }] } }
@@ -143,6 +147,10 @@
 - rule: config sets nothing that the operator does
   accepts: { spec: { replicas: 3, config: {} } }
   rejects: { spec: { replicas: 3, config: { cluster: {} } } }
+  says: config can't set node, data_dir
+- rule: config has only the moved keys of limits and queues
+  accepts: { spec: { replicas: 3, config: { limits: { tcp_keepalive_seconds: 0 }, queues: { drop_floor_percent: 5 } } } }
+  rejects: { spec: { replicas: 3, config: { limits: { connections_max: 1 } } } }
   says: config can't set node, data_dir
 - rule: auth.serviceAccounts needs MqttUsers
   accepts: { spec: { image: i, replicas: 3, auth: { serviceAccounts: {}, allowAnonymous: false } } }

@@ -23,8 +23,8 @@ use crate::broker_client::QueueLimits;
 use crate::confinement::{self, Confinement};
 use crate::kubernetes::quantity;
 use crate::resources::{
-    CA_KEY, ClientCertificates, Database, ListenerTls, LogFormat, MqttBrokerSpec, Presence, Served, TlsVersion,
-    UserFrom,
+    CA_KEY, ClientCertificates, Database, ListenerTls, LogFormat, MOVED_KEYS, MqttBrokerSpec, Presence, Served,
+    TlsVersion, UserFrom,
 };
 use crate::settings::ListenOn;
 
@@ -164,7 +164,23 @@ fn content(input: &BuildInput<'_>) -> BTreeMap<String, Value> {
             content.insert(section.to_owned(), Value::Object(merged));
         }
     }
+    write_moved_keys(spec, &mut content);
     content
+}
+
+/// Writes each moved key only at the top, where brokers of release 0.5 read it too.
+fn write_moved_keys(spec: &MqttBrokerSpec, content: &mut BTreeMap<String, Value>) {
+    for moved in MOVED_KEYS {
+        if let Some(Value::Object(section)) = content.get_mut(moved.section) {
+            section.retain(|key, _| key != moved.key);
+            if section.is_empty() {
+                content.remove(moved.section);
+            }
+        }
+        if let Some((_, value)) = moved.settings(spec).pop() {
+            content.insert(moved.key.to_owned(), value);
+        }
+    }
 }
 
 /// The quotas in `spec.config`, and those of the confined namespaces.
@@ -240,6 +256,7 @@ fn listeners(spec: &MqttBrokerSpec, listen_on: ListenOn) -> Value {
             ("proxy_protocol", proxy.map(|_| json!(true))),
             ("proxy_protocol_from", proxy.map(|proxy| json!(proxy.from))),
             ("origins", listener.origins.as_ref().map(|origins| json!(origins))),
+            ("trusted_proxies", listener.trusted_proxies.as_ref().map(|proxies| json!(proxies))),
             ("connections_max", listener.connections_max.map(|max| json!(max))),
             ("connections_per_second", listener.connections_per_second.map(|max| json!(max))),
             ("messages_per_second", listener.messages_per_second.map(|max| json!(max))),

@@ -145,12 +145,14 @@ auth:
 replication: {factor: 5, shards: 32, repairAfterSeconds: 60, commitDelayMs: 2}
 persistence: {size: 10Gi, storageClassName: fast, deletionPolicy: Delete}
 resources: {requests: {cpu: 2, memory: 1Gi}, limits: {memory: 2Gi}}
-limits: {connectionsMax: 1000, memoryBytes: 1000000000}
+limits: {connectionsMax: 1000, memoryBytes: 1000000000, tcpKeepaliveSeconds: 600, waitForSlowSubscribers: true}
 queues:
   overflow: Refuse
   messagesMax: 1000
   classes: [{name: meters, user: plant, clientId: 'meter-*', overflow: DropOldest, messagesMax: 10, bytesMax: 4096}]
   perShard: {sessionsMax: 4000000}
+  consumerStallSeconds: 300
+  dropFloorPercent: 2.5
 sharedSubscriptions: {strategy: HashTopic}
 log: {format: Json, filter: debug}
 config: {sys_interval_seconds: 60}
@@ -188,6 +190,35 @@ fn metrics_are_open_to_all_namespaces_only_on_request_and_with_a_warning() {
         assert_eq!(policy.contains("namespaceSelector: {}"), is_open, "{policy}");
         assert_eq!(draft.settings.warnings().len(), usize::from(is_open));
     }
+}
+
+#[test]
+fn a_moved_key_is_written_at_the_top_wherever_the_resource_has_it() {
+    let config = |spec: &str| -> serde_json::Map<_, _> {
+        serde_yaml::from_str(config_text(&Draft::of(spec).build().config_map).unwrap()).unwrap()
+    };
+    let limits = "tcp_keepalive_seconds: 0, wait_for_slow_subscribers: false";
+    let queues = "consumer_stall_seconds: 9, drop_floor_percent: 2.5";
+    let mut expected = config("{}");
+    expected.append(&mut serde_yaml::from_str(&format!("{{{limits}, {queues}}}")).unwrap());
+    for spec in [
+        "{limits: {tcpKeepaliveSeconds: 0, waitForSlowSubscribers: false}, queues: {consumerStallSeconds: 9, dropFloorPercent: 2.5}}",
+        &format!("config: {{limits: {{{limits}}}, queues: {{{queues}}}}}"),
+        &format!("config: {{{limits}, {queues}}}"),
+    ] {
+        assert_eq!(config(spec), expected, "{spec}");
+    }
+}
+
+#[test]
+fn a_listener_has_its_own_proxies_beside_the_default_ones() {
+    let spec = "{listeners: [{name: a, type: ws, trustedProxies: [10.0.0.5]}], config: {trusted_proxies: [10.0.0.6]}}";
+    let built = Draft::of(spec).build();
+    let config: serde_json::Value = serde_yaml::from_str(config_text(&built.config_map).unwrap()).unwrap();
+    assert_eq!(
+        [&config["listeners"][0]["trusted_proxies"][0], &config["trusted_proxies"][0]],
+        ["10.0.0.5", "10.0.0.6"]
+    );
 }
 
 #[test]

@@ -107,6 +107,11 @@ mod tests {
     }
 
     #[test]
+    fn other_proxies_need_a_restart() {
+        assert_ne!(of("listeners: [{name: a, type: ws, trustedProxies: []}]"), of("listeners: [{name: a, type: ws}]"));
+    }
+
+    #[test]
     fn new_keys_need_a_restart() {
         let spec: MqttBrokerSpec = serde_yaml::from_str("{image: i}").unwrap();
         assert_ne!(hash(&spec, "i", "new", None, None), hash(&spec, "i", "old", None, None));
@@ -128,6 +133,8 @@ mod tests {
             "{image: i, auth: {jwt: [{issuer: a, audience: [b], jwksUrl: c}], http: {url: d}}}",
             "{image: i, queues: {classes: [{name: a, user: u}], perShard: {sessionsMax: 100}}}",
             "{image: i, limits: {connectionsMax: 1}, log: {filter: debug}, queues: {messagesMax: 1}, sharedSubscriptions: {strategy: Random}}",
+            "{image: i, limits: {tcpKeepaliveSeconds: 0, waitForSlowSubscribers: true}}",
+            "{image: i, queues: {consumerStallSeconds: 0, dropFloorPercent: 0}}",
             "{image: i, presence: {enabled: true}}",
             "{image: i, podDisruptionBudget: {enabled: false}, monitoring: {enabled: false}}",
         ] {

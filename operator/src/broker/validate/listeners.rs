@@ -36,6 +36,10 @@ pub(super) fn check(broker: &str, spec: &MqttBrokerSpec, report: &mut impl FnMut
         if listener.origins.is_some() && !listener.type_.is_web_socket() {
             report(&format!("{field}.origins"), "is for listeners of type ws and wss alone: remove it".to_owned());
         }
+        if listener.trusted_proxies.is_some() && !listener.type_.is_web_socket() {
+            let message = "is for listeners of type ws and wss alone: set proxyProtocol instead";
+            report(&format!("{field}.trustedProxies"), message.to_owned());
+        }
         let has_users = spec.auth.makes_users() || spec.auth.passwords.is_some() || spec.auth.has_other_logins();
         let certified =
             listener.tls.as_ref().is_some_and(|tls| tls.user_from.is_some_and(|from| from != UserFrom::None));

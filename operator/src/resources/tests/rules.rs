@@ -21,8 +21,11 @@ fn name(example: &Example) -> &str {
 }
 
 fn schema() -> Value {
-    let crd = MqttBroker::crd();
-    serde_json::to_value(crd.spec.versions[0].schema.as_ref().unwrap().open_api_v3_schema.as_ref().unwrap()).unwrap()
+    let mut schema = json!(MqttBroker::crd())["spec"]["versions"][0]["schema"]["openAPIV3Schema"].take();
+    // Unlike the API server, the validator of `kube` doubles each underscore in the name of a field.
+    let rule = &mut schema["properties"]["spec"]["properties"]["config"]["x-kubernetes-validations"][0]["rule"];
+    *rule = rule.as_str().unwrap().replace('_', "__").into();
+    schema
 }
 
 /// The verdict of the schema on an example. Like in the API server, defaults are set before the rules are evaluated.

@@ -175,7 +175,9 @@ data:
         ca_file: /etc/mqtt-broker/peer-tls/ca.crt
         cert_file: /etc/mqtt-broker/peer-tls/%n.crt
         key_file: /etc/mqtt-broker/peer.key
+    consumer_stall_seconds: 300
     data_dir: /var/lib/mqtt-broker
+    drop_floor_percent: 2.5
     limits:
       connections_max: 1000
       memory_bytes: 1000000000
@@ -248,6 +250,8 @@ data:
     shared_subscriptions:
       strategy: hash_topic
     sys_interval_seconds: 60
+    tcp_keepalive_seconds: 600
+    wait_for_slow_subscribers: true
   storage-size: |
     10737418240
 metadata:
