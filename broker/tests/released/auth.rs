@@ -22,6 +22,7 @@ fn passwords(user: &str) -> Arc<Passwords> {
     Arc::new(Passwords::parse(&hash_password(user, b"secret", false).unwrap()).unwrap())
 }
 
+#[allow(clippy::disallowed_methods, reason = "the threads that check passwords live in real time")]
 fn log_in(policy: Policy, password: &str) -> Verdict {
     let mut auth = AuthHandle::new(watch::channel(Arc::new(policy)).1, Arc::new(PasswordChecker::start(1).unwrap()));
     let claim = Claim {
