@@ -3,6 +3,8 @@
 //! Each type has the schema of its working type, so that `crd()` defines all that the controller reads and writes. Deliberately
 //! absent: later fields, which reading skips.
 
+#![allow(clippy::duplicated_attributes, reason = "several printer columns have the same type")]
+
 /// Ties each released type to the working type of the same name.
 macro_rules! released {
     ($($name:ident),+) => {$(

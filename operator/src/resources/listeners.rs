@@ -367,6 +367,7 @@ pub(crate) enum IpFamily {
 
 /// Whether the Service has addresses of IPv4 and IPv6. Defaults to `SingleStack`.
 #[derive(Serialize, Deserialize, JsonSchema, Clone, Copy, Debug, PartialEq, Eq)]
+#[allow(clippy::enum_variant_names, reason = "they are called as in Kubernetes")]
 pub(crate) enum IpFamilyPolicy {
     /// One kind.
     SingleStack,
@@ -379,6 +380,7 @@ pub(crate) enum IpFamilyPolicy {
 /// Which brokers clients inside the Kubernetes cluster are led to: those of the same zone (`PreferClose`, or `PreferSameZone` from
 /// Kubernetes 1.34 on) or of the same node (`PreferSameNode`), while there are any. Defaults to all.
 #[derive(Serialize, Deserialize, JsonSchema, Clone, Copy, Debug, PartialEq, Eq)]
+#[allow(clippy::enum_variant_names, reason = "they are called as in Kubernetes")]
 pub(crate) enum TrafficDistribution {
     /// Those of the same zone.
     PreferClose,
