@@ -509,6 +509,25 @@ spec:
                 x-kubernetes-validations:
                 - message: idSuffix may have only small letters, digits and '-'
                   rule: self.matches('^[a-z0-9-]+$')
+              onMissingPosition:
+                description: |-
+                  What the bridge does if PostgreSQL or Kafka has no position for a group that has committed before, as with a new table. `stop`
+                  waits for the position or a seek. `replay` writes the messages from where the group began, even if the target has them. Defaults to
+                  `stop`. Needs an image of 0.6.0 or later.
+                enum:
+                - stop
+                - replay
+                nullable: true
+                type: string
+              onUnknownError:
+                description: |-
+                  What becomes of a message that the target refuses with an unknown error, such as HTTP 500. `reject` makes it a dead letter if the
+                  target accepts a later one. With `wait`, it holds up its partition. Defaults to `reject`. Needs an image of 0.6.0 or later.
+                enum:
+                - reject
+                - wait
+                nullable: true
+                type: string
               podTemplate:
                 description: Labels and placement of the pod, as in a pod template of Kubernetes.
                 properties:
@@ -1485,6 +1504,10 @@ spec:
               rule: has(self.to) == has(oldSelf.to)
             - message: each needs to.postgres, to.kafka, or to.http with the format jsonLines or lineProtocol
               rule: '!has(self.each) || has(self.to) && (has(self.to.postgres) || has(self.to.kafka) || has(self.to.http) && has(self.to.http.format) && self.to.http.format != ''single'')'
+            - message: 'onMissingPosition needs to.postgres or to.kafka, which store a position: remove it'
+              rule: '!has(self.onMissingPosition) || has(self.to) && (has(self.to.postgres) || has(self.to.kafka))'
+            - message: 'onUnknownError is about the target: remove it from a bridge with from.mqtt or from.kafka'
+              rule: '!has(self.onUnknownError) || has(self.to)'
           status:
             default:
               observedGeneration: -1

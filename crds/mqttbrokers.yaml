@@ -315,6 +315,18 @@ spec:
                     required:
                     - url
                     type: object
+                  ignoredRuleFields:
+                    description: |-
+                      Fields that are ignored in the rules of `http` with the format `Emqx`, beside `id`, `comment` and `description`. Any other unknown
+                      field in a rule that allows fails the login. Do not list a condition such as `ipaddr`: its rule would always apply. Needs brokers of
+                      0.6.0 or later.
+                    items:
+                      maxLength: 128
+                      minLength: 1
+                      type: string
+                    maxItems: 64
+                    nullable: true
+                    type: array
                   jwt:
                     description: Issuers of signed tokens that clients may send as their password.
                     items:

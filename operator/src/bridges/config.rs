@@ -67,9 +67,14 @@ impl Config {
             content["from"] = json!({ "queue": queue, "group": names.group });
             content["to"] = json!({ kind: section });
         }
-        for (key, expression) in [("where", &spec.condition), ("each", &spec.each)] {
-            if let Some(expression) = expression {
-                content[key] = json!(expression);
+        for (key, value) in [
+            ("where", &spec.condition),
+            ("each", &spec.each),
+            ("onMissingPosition", &spec.on_missing_position),
+            ("onUnknownError", &spec.on_unknown_error),
+        ] {
+            if let Some(value) = value {
+                content[key] = json!(value);
             }
         }
         Self { content, secret_files: mounts.0 }

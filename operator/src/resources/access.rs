@@ -64,6 +64,13 @@ pub(crate) struct Auth {
     /// HTTP server that decides about logins that neither a password of the broker nor a token decides.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub http: Option<LoginServer>,
+
+    /// Fields that are ignored in the rules of `http` with the format `Emqx`, beside `id`, `comment` and `description`. Any other unknown
+    /// field in a rule that allows fails the login. Do not list a condition such as `ipaddr`: its rule would always apply. Needs brokers of
+    /// 0.6.0 or later.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(max = 64), inner(length(min = 1, max = 128)))]
+    pub ignored_rule_fields: Option<Vec<String>>,
 }
 
 /// How the rules of `acls`, `MqttUser`s, tokens and `http` apply. With `Mosquitto`, the default, a subscription is granted if the

@@ -66,7 +66,11 @@ pub(crate) const BRIDGE_CONTAINER: &str = "mqtt-bridge";
         "!has(self.each) || has(self.to) && (has(self.to.postgres) || has(self.to.kafka) || has(self.to.http) && \
          has(self.to.http.format) && self.to.http.format != 'single')"
     )
-    .message("each needs to.postgres, to.kafka, or to.http with the format jsonLines or lineProtocol")
+    .message("each needs to.postgres, to.kafka, or to.http with the format jsonLines or lineProtocol"),
+    validation = Rule::new("!has(self.onMissingPosition) || has(self.to) && (has(self.to.postgres) || has(self.to.kafka))")
+        .message("onMissingPosition needs to.postgres or to.kafka, which store a position: remove it"),
+    validation = Rule::new("!has(self.onUnknownError) || has(self.to)")
+        .message("onUnknownError is about the target: remove it from a bridge with from.mqtt or from.kafka")
 )]
 #[serde(rename_all = "camelCase")]
 pub(crate) struct MqttBridgeSpec {
@@ -93,6 +97,19 @@ pub(crate) struct MqttBridgeSpec {
     /// Where the bridge writes what it reads from the broker. Unset with `from.mqtt` and `from.kafka`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub to: Option<BridgeTarget>,
+
+    /// What the bridge does if PostgreSQL or Kafka has no position for a group that has committed before, as with a new table. `stop`
+    /// waits for the position or a seek. `replay` writes the messages from where the group began, even if the target has them. Defaults to
+    /// `stop`. Needs an image of 0.6.0 or later.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(extend("enum" = ["stop", "replay"]))]
+    pub on_missing_position: Option<String>,
+
+    /// What becomes of a message that the target refuses with an unknown error, such as HTTP 500. `reject` makes it a dead letter if the
+    /// target accepts a later one. With `wait`, it holds up its partition. Defaults to `reject`. Needs an image of 0.6.0 or later.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(extend("enum" = ["reject", "wait"]))]
+    pub on_unknown_error: Option<String>,
 
     /// Tells the bridge, at the other side, from bridges of the same name that other brokers have. It becomes part of `status.remoteId` and
     /// of the bridge's name. With MQTT and Kafka, it defaults to a hash of the id of the broker's cluster.

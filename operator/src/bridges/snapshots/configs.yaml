@@ -225,6 +225,8 @@ postgres-full:
   metrics:
     listen: 0.0.0.0:9090
   name: plant_site-7
+  onMissingPosition: replay
+  onUnknownError: wait
   to:
     postgres:
       caFile: /etc/mqtt-bridge/postgres-ca.crt

@@ -10,6 +10,8 @@ postgres-full:
   from: { queue: plant, group: sql }
   where: has(json.temp)
   each: json.readings
+  onMissingPosition: replay
+  onUnknownError: wait
   idSuffix: site-7
   to:
     postgres:

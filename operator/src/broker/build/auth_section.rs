@@ -31,6 +31,7 @@ pub(super) fn build(input: &BuildInput<'_>) -> Option<Value> {
         ("devices", given.devices.as_ref().map(devices::section)),
         ("jwt", (!issuers.is_empty()).then_some(issuers).map(Value::from)),
         ("http", given.http.as_ref().map(server)),
+        ("ignored_rule_fields", given.ignored_rule_fields.as_ref().map(|fields| json!(fields))),
     ]);
     (!auth.is_empty()).then_some(Value::Object(auth))
 }
@@ -122,7 +123,7 @@ mod tests {
     #[test]
     fn tokens_and_a_login_server_reach_the_brokers_beside_the_users_with_passwords() {
         let spec = "{auth: {
-            aclMode: Strict,
+            aclMode: Strict, ignoredRuleFields: [created_at],
             jwt: [{issuer: 'https://a/', audience: [mqtt], jwksSecret: {name: keys}, algorithms: [EdDSA], rulesClaim: mqtt,
                    audienceClaim: azp},
                   {issuer: b, audience: [mqtt], jwksUrl: 'https://b/keys', caSecret: {name: b, key: root}, refreshSeconds: 60}],
@@ -132,7 +133,7 @@ mod tests {
         let config: Value = serde_yaml::from_str(config_text(&built.config_map).unwrap()).unwrap();
         let expected = json!({
             "password_file": "/etc/mqtt-broker/users/passwords", "acl_file": "/etc/mqtt-broker/users/acls",
-            "acl_mode": "strict",
+            "acl_mode": "strict", "ignored_rule_fields": ["created_at"],
             "jwt": [
                 {"issuer": "https://a/", "audience": ["mqtt"], "jwks_file": "/etc/mqtt-broker/secrets/keys/jwks.json",
                  "algorithms": ["EdDSA"], "rules_claim": "mqtt", "audience_claim": "azp"},
