@@ -1,65 +1,26 @@
 //! The recorded interface, `interface.txt`, may only grow. `UPDATE_INTERFACE=1` adds new entries and never removes one.
 
+mod plugin;
 mod programs;
 mod running;
 mod schemas;
 
 use std::collections::BTreeSet;
 use std::io::Write as _;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::process::Command;
 
+use mqtt_test_support::interface::{Interface, RECORD, in_repository, is_of_bridge, read};
 use mqtt_test_support::releases::{Release, check_version};
-
-const RECORD: &str = "broker/tests/compatibility/interface.txt";
-
-/// What this tree offers.
-#[derive(Default)]
-struct Interface {
-    entries: BTreeSet<String>,
-}
-
-impl Interface {
-    fn add(&mut self, entry: String) {
-        self.entries.insert(entry);
-    }
-
-    /// Whether an entry is declared, or the nearest declared field above it is open: `FIELD.*` takes undeclared fields.
-    fn has(&self, entry: &str) -> bool {
-        let mut above = entry.rmatch_indices(['.', '[', '=']).map(|(at, _)| &entry[..at]);
-        let nearest = above.find(|above| self.entries.contains(*above));
-        self.entries.contains(entry) || nearest.is_some_and(|nearest| self.entries.contains(&format!("{nearest}.*")))
-    }
-}
-
-fn in_repository(path: &str) -> PathBuf {
-    Path::new(env!("CARGO_MANIFEST_DIR")).join("..").join(path)
-}
-
-fn read(path: &str) -> String {
-    std::fs::read_to_string(in_repository(path)).unwrap_or_else(|error| panic!("{path}: {error}"))
-}
 
 #[test]
 fn the_recorded_interface_only_grows() {
     let mut interface = Interface::default();
     programs::add(&mut interface);
+    plugin::add(&mut interface);
     schemas::add(&mut interface);
     running::add(&mut interface);
-
-    let record = read(RECORD);
-    let (comments, entries): (Vec<&str>, Vec<&str>) = record.lines().partition(|line| line.starts_with('#'));
-    let recorded: BTreeSet<&str> = entries.into_iter().collect();
-    let mut new: Vec<&str> =
-        interface.entries.iter().map(String::as_str).filter(|entry| !recorded.contains(entry)).collect();
-    if std::env::var_os("UPDATE_INTERFACE").is_some() {
-        let all: BTreeSet<&str> = recorded.iter().copied().chain(new.drain(..)).collect();
-        let text: String = comments.into_iter().chain(all).map(|line| format!("{line}\n")).collect();
-        std::fs::write(in_repository(RECORD), text).unwrap();
-    }
-    let gone: Vec<&str> = recorded.into_iter().filter(|entry| !interface.has(entry)).collect();
-    assert!(gone.is_empty(), "users rely on these entries of {RECORD}; restore them:\n{}", gone.join("\n"));
-    assert!(new.is_empty(), "{RECORD} lacks these entries; run this test with UPDATE_INTERFACE=1:\n{}", new.join("\n"));
+    interface.check(|entry| !is_of_bridge(entry));
 }
 
 /// The test above would not notice an entry that is removed from both the product and the record.
@@ -89,8 +50,10 @@ fn the_version_names_the_release_and_the_commit() {
 
 #[test]
 fn an_undeclared_field_counts_only_directly_below_an_open_one() {
-    let entries = ["spec", "spec.open", "spec.open.*", "spec.open.closed"].map(str::to_owned).into();
-    let interface = Interface { entries };
+    let mut interface = Interface::default();
+    for entry in ["spec", "spec.open", "spec.open.*", "spec.open.closed"] {
+        interface.add(entry.to_owned());
+    }
     for (entry, is_there) in [
         ("spec.open.closed", true),
         ("spec.open.any.thing", true),

@@ -1,37 +1,18 @@
-//! Commands, flags and variables of both programs, and the metrics of the operator. The broker's tests cannot link the operator,
+//! Commands, flags and variables of broker and operator, and the metrics of the operator. The broker's tests cannot link the operator,
 //! so its source is read.
 
-use clap::{Command, CommandFactory as _};
+use mqtt_test_support::broker::program;
 
-use super::{Interface, read};
+use super::{Interface, in_repository, read};
 
 pub(super) fn add(interface: &mut Interface) {
-    add_command(interface, "mqtt-broker", &mqtt_broker::cli::Cli::command());
-    for variable in quoted_after(&read("broker/src/main.rs"), "env::var(") {
-        interface.add(format!("variable mqtt-broker {variable}"));
+    interface.add_help(&program(), "mqtt-broker");
+    let crates = in_repository("broker/crates").read_dir().unwrap().map(|entry| entry.unwrap().path());
+    for folder in crates.filter(|folder| !folder.ends_with("bridge")).chain([in_repository("broker/src")]) {
+        interface.add_variables("mqtt-broker", &folder);
     }
     add_operator_command(interface);
-    add_operator_metrics(interface);
-}
-
-fn add_command(interface: &mut Interface, path: &str, command: &Command) {
-    interface.add(format!("command {path}"));
-    for argument in command.get_arguments() {
-        for long in argument.get_long().into_iter().chain(argument.get_all_aliases().unwrap_or_default()) {
-            interface.add(format!("flag {path} --{long}"));
-        }
-        if let Some(short) = argument.get_short() {
-            interface.add(format!("flag {path} -{short}"));
-        }
-        if let Some(variable) = argument.get_env() {
-            interface.add(format!("variable {path} {}", variable.display()));
-        }
-    }
-    for subcommand in command.get_subcommands() {
-        for name in subcommand.get_all_aliases().chain([subcommand.get_name()]) {
-            add_command(interface, &format!("{path} {name}"), subcommand);
-        }
-    }
+    add_operator_telemetry(interface);
 }
 
 /// The first string literal after each occurrence of `mark`.
@@ -68,9 +49,12 @@ fn add_operator_command(interface: &mut Interface) {
     }
 }
 
-fn add_operator_metrics(interface: &mut Interface) {
+fn add_operator_telemetry(interface: &mut Interface) {
     let source = read("operator/src/telemetry.rs");
     let (prefix, fields) = (between(&source, "with_prefix(\"", "\""), between(&source, "struct Metrics {", "}"));
+    if source.contains("env::var(EnvFilter::DEFAULT_ENV)") {
+        interface.add("variable mqtt-operator RUST_LOG".to_owned());
+    }
     for call in source.split(".register(").skip(1) {
         let (name, (before_field, _)) = (between(call, "\"", "\""), call.split_once(".clone()").unwrap());
         let field = before_field.rsplit(char::is_whitespace).next().unwrap();

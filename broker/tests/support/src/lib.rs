@@ -5,7 +5,7 @@
 //!   [`token`]; a [`cluster`] of them; [`numbered`] messages for a long queue.
 //! - Database [`servers`], and a [`pooler`] in front of one.
 //! - The [`ledger`] of what clients did and saw, against processes and in the simulation.
-//! - The [`golden`] bytes of stored and sent formats, and the [`memory`] that work takes.
+//! - The [`golden`] bytes of stored and sent formats, the recorded [`interface`], and the [`memory`] that work takes.
 //! - [`seeds`] of simulations, [`changes`] of subscriptions, and the [`rules`] of the resource with their examples.
 //! - The Kubernetes [`resources`] of each release.
 
@@ -21,6 +21,7 @@ pub mod client;
 pub mod cluster;
 pub mod golden;
 pub mod http;
+pub mod interface;
 pub mod ledger;
 pub mod memory;
 pub mod mosquitto;

@@ -12,6 +12,7 @@ mod backlogs;
 mod commands;
 mod database_connections;
 mod http;
+mod interface;
 mod kafka;
 mod manual;
 mod mqtt;
