@@ -9,7 +9,7 @@ use mqtt_test_support::wire::{Connect, V5};
 
 use crate::upgrades::nodes::{Alone, FILES};
 use crate::upgrades::state::{QOS_1, RETAIN};
-use crate::upgrades::{long_queues, presence_and_pages, releases, reopening, state};
+use crate::upgrades::{long_queues, presence_and_pages, read_rules, rejections_and_terms, releases, reopening, state};
 
 /// In a small store, a broker soon makes snapshots.
 const SMALL_STORE: &str = "storage: { size_bytes: 67108864 }";
@@ -24,10 +24,16 @@ fn record_a_data_directory() {
     let release = release();
     let program = releases::broker(release.name).unwrap();
     let store = if release.has_long_queues() { SMALL_STORE } else { "" };
-    let alone = Alone::new(&format!("{FILES}\n{store}\n{}", presence_and_pages::settings(release)));
+    let alone = Alone::new(&format!("{FILES}\n{store}\n{}", reopening::settings(release)));
     let broker = alone.start(&program, tempfile::tempdir().unwrap());
-    let store_presence = |name| release.has_presence().then(|| presence_and_pages::store(&broker, alone.address, name));
-    let _online = store_presence("snapshot");
+    let store_named = |name| {
+        if release.has_read_rules() {
+            read_rules::store(&broker, alone.address, name);
+            rejections_and_terms::store(&broker, alone.address, name);
+        }
+        release.has_presence().then(|| presence_and_pages::store(&broker, alone.address, name))
+    };
+    let _online = store_named("snapshot");
     if release.has_long_queues() {
         long_queues::store_history(&broker, alone.address);
         write_until_snapshots(&broker, alone.address);
@@ -35,7 +41,7 @@ fn record_a_data_directory() {
         long_queues::store_backlog(&broker, alone.address);
     }
     state::store(&broker, alone.address);
-    let _online = store_presence("log");
+    let _online = store_named("log");
     if release.has_long_queues() {
         let mut backup = Command::new(program);
         backup.args(["ctl", "--admin", &broker.admin.to_string(), "backup"]).arg(releases::kept(release.name, "zst"));

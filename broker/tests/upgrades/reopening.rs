@@ -6,9 +6,9 @@ use std::rc::Rc;
 use aws_lc_rs::digest::{SHA256, digest};
 use mqtt_broker::identity::NodeId;
 use mqtt_broker::replication::{StateMachine, foresee};
-use mqtt_broker::shard::Shard;
 use mqtt_broker::storage::{Disk, GroupLog, Log, Options, Place, Store};
 use mqtt_cluster::control::state::Control;
+use mqtt_shard::Shard;
 use mqtt_test_support::broker::program;
 use mqtt_test_support::golden::hexadecimal;
 use mqtt_test_support::releases::Release;
@@ -16,7 +16,7 @@ use mqtt_test_support::servers::{Postgres, Redis, Server};
 use mqtt_test_support::wire::V5;
 
 use crate::upgrades::nodes::{Alone, FILES};
-use crate::upgrades::{long_queues, presence_and_pages, releases, state};
+use crate::upgrades::{long_queues, presence_and_pages, read_rules, rejections_and_terms, releases, state};
 
 #[test]
 #[ignore = "e2e/test upgrade"]
@@ -53,11 +53,15 @@ fn older_releases_are_killed_and_their_stores_open() {
 /// Nothing is finalized, so the data also goes back once.
 fn is_killed_and_reopened(release: Release, place: &str) {
     let Some(previous) = releases::broker(release.name) else { return };
-    let alone = Alone::new(&format!("{place}\n{}", presence_and_pages::settings(release)));
+    let alone = Alone::new(&format!("{place}\n{}", settings(release)));
     let mut broker = alone.start(&previous, tempfile::tempdir().unwrap());
     state::store(&broker, alone.address);
     if release.has_long_queues() {
         long_queues::store(&broker, alone.address);
+    }
+    if release.has_read_rules() {
+        read_rules::store(&broker, alone.address, "log");
+        rejections_and_terms::store(&broker, alone.address, "log");
     }
     let _online = release.has_presence().then(|| presence_and_pages::store(&broker, alone.address, "log"));
     for program in [program(), previous, program()] {
@@ -69,6 +73,10 @@ fn is_killed_and_reopened(release: Release, place: &str) {
     }
     if release.has_presence() {
         presence_and_pages::check(&broker, alone.address, "log", "node_lost");
+    }
+    if release.has_read_rules() {
+        read_rules::check(&broker, alone.address, "log");
+        rejections_and_terms::check(&broker, alone.address, "log");
     }
 }
 
@@ -102,7 +110,7 @@ fn keeps_its_node(release: Release) {
 #[test]
 fn the_kept_data_directory_of_each_release_opens() {
     for release in recorded() {
-        let alone = Alone::new(&format!("{FILES}\n{}", presence_and_pages::settings(release)));
+        let alone = Alone::new(&format!("{FILES}\n{}", settings(release)));
         let broker = alone.start(&program(), releases::unpack(release.name));
         state::check(alone.address);
         if release.has_long_queues() {
@@ -111,6 +119,10 @@ fn the_kept_data_directory_of_each_release_opens() {
         if release.has_presence() {
             for name in ["snapshot", "log"] {
                 presence_and_pages::check(&broker, alone.address, name, "node_lost");
+                if release.has_read_rules() {
+                    read_rules::check(&broker, alone.address, name);
+                    rejections_and_terms::check(&broker, alone.address, name);
+                }
             }
         }
     }
@@ -119,7 +131,7 @@ fn the_kept_data_directory_of_each_release_opens() {
 #[test]
 fn the_kept_backup_of_each_release_is_restored() {
     for release in recorded().filter(|release| release.has_long_queues()) {
-        let (settings, backup) = (presence_and_pages::settings(release), releases::kept(release.name, "zst"));
+        let (settings, backup) = (settings(release), releases::kept(release.name, "zst"));
         let alone = Alone::new(&format!("{FILES}\n{settings}\nrestore_from: {}", backup.display()));
         let broker = alone.start(&program(), tempfile::tempdir().unwrap());
         state::check_messages(alone.address, &mut state::connect(alone.address, &state::session(V5, "sender"), true));
@@ -127,6 +139,10 @@ fn the_kept_backup_of_each_release_is_restored() {
         if release.has_presence() {
             for name in ["snapshot", "log"] {
                 presence_and_pages::check(&broker, alone.address, name, "restored");
+                if release.has_read_rules() {
+                    read_rules::check_restored(&broker, alone.address, name);
+                    rejections_and_terms::check_restored(&broker, alone.address, name);
+                }
             }
         }
     }
@@ -139,6 +155,11 @@ fn the_log_of_each_release_gives_the_recorded_state() {
         let record = std::fs::read_to_string(releases::kept(release.name, "txt")).unwrap();
         assert_eq!(hashes_of_kept_states(release), record, "the log of {}", release.name);
     }
+}
+
+/// The lines of the configuration that the stored state of a release needs.
+pub(crate) fn settings(release: Release) -> String {
+    [presence_and_pages::settings(release), read_rules::settings(release)].join("\n")
 }
 
 /// Each numbered release must have been recorded, and other builds may have been.

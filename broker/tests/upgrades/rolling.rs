@@ -19,7 +19,7 @@ use tokio::net::TcpStream;
 use tokio::sync::watch;
 
 use crate::upgrades::nodes::{Alone, FILES, Nodes, files, log, ready};
-use crate::upgrades::{long_queues, releases, state};
+use crate::upgrades::{long_queues, read_rules, rejections_and_terms, releases, state};
 
 const NODES: usize = 3;
 const SHAPE: Shape = Shape { publishers: 2, persistent: 4, passing: 0, contended: 0, pace: Duration::from_millis(20) };
@@ -57,6 +57,10 @@ fn is_upgraded(release: Release) {
     if release.has_long_queues() {
         long_queues::store(&cluster.brokers[0], clients[0]);
     }
+    if release.has_read_rules() {
+        read_rules::store(&cluster.brokers[0], clients[0], "log");
+        rejections_and_terms::store(&cluster.brokers[0], clients[0], "log");
+    }
     let mut long = Numbered::subscribe(clients[0], "long", 32 << 10);
     long.publish(clients[1], 0..QUEUE_LIMIT + 10);
 
@@ -78,6 +82,10 @@ fn is_upgraded(release: Release) {
     state::check(clients[1]);
     if release.has_long_queues() {
         long_queues::check(&cluster.brokers[1], clients[1]);
+    }
+    if release.has_read_rules() {
+        read_rules::check(&cluster.brokers[1], clients[1], "log");
+        rejections_and_terms::check(&cluster.brokers[1], clients[1], "log");
     }
     cluster.outgrows_its_limits(long);
 }
@@ -183,7 +191,10 @@ impl Cluster {
 
     fn spawn(&self, number: usize, program: &Path, folder: tempfile::TempDir) -> Broker {
         let class = format!("{{ name: long, client_id: long, messages_max: {QUEUE_LIMIT} }}");
-        let settings = format!("replication: {{ shards: 4 }}\nqueues: {{ classes: [{class}] }}");
+        let settings = format!(
+            "replication: {{ shards: 4 }}\nqueues: {{ classes: [{class}] }}\n{}",
+            read_rules::settings(self.release)
+        );
         self.nodes.spawn(number, program, folder, NODES, &settings)
     }
 

@@ -6,9 +6,12 @@ use mqtt_broker::identity::{ConnectionId, Incarnation, NodeId, NodeIncarnation, 
 use mqtt_broker::message::{Message, MessageFields, QoS, Subscription, SubscriptionOptions};
 use mqtt_broker::replication::StateMachine as _;
 use mqtt_model::cluster_version::ClusterVersion;
+use mqtt_model::read_rules::{ReadRules, RuleList};
+use mqtt_pages::Resume;
+use mqtt_shard::message_queue::pages::{Reader, ReaderCommand, Terms};
 use mqtt_shard::message_queue::{
-    Catalog, Declaration, GroupDeclaration, MemberCommand, Membership, PartitionAddress, PartitionId, QueueCommand,
-    Verdict,
+    Catalog, Change, Declaration, GroupDeclaration, MemberCommand, Membership, PartitionAddress, PartitionId,
+    QueueCommand, Verdict,
 };
 use mqtt_shard::presence::{Peer, PresenceCommand};
 use mqtt_shard::*;
@@ -21,18 +24,19 @@ const GROUP: &str = "$share/g/t";
 #[test]
 fn golden_bytes_of_shard_snapshots() {
     for version in ClusterVersion::ALL {
-        let mut shard = Shard::default();
-        if version > ClusterVersion::OLDEST {
-            apply(&mut shard, NODE_A, Command::SetVersion(version));
-        }
+        let mut shard = at_version(version);
         fill(&mut shard);
         let snapshot = shard.snapshot().to_bytes().to_vec();
         let mut samples = vec![("Shard".to_owned(), snapshot.clone())];
-        if version >= ClusterVersion::V4 {
+        if version.has_long_queues() {
             samples.push(("Backlogs".to_owned(), with_backlogs(version).snapshot().to_bytes().to_vec()));
         }
         if version.has_presence() {
-            samples.push(("Presence".to_owned(), with_presence().snapshot().to_bytes().to_vec()));
+            samples.push(("Presence".to_owned(), with_presence(version).snapshot().to_bytes().to_vec()));
+        }
+        if version.has_read_rules() {
+            samples.push(("ReadRules".to_owned(), with_read_rules(version).snapshot().to_bytes().to_vec()));
+            samples.push(("Rejections".to_owned(), with_rejections(version).snapshot().to_bytes().to_vec()));
         }
         golden::check_lines(&format!("shard-snapshot-{}", snapshot[0]), samples.clone(), |bytes| {
             anyhow::ensure!(samples.iter().any(|(_, sample)| sample == bytes), "the same commands give another state");
@@ -87,9 +91,9 @@ fn fill(shard: &mut Shard) {
 /// A session and a partition with a run and a tail each, and a group with a member, a lease and a failure. The snapshot has the checksums
 /// of the queue segments, so their layout is golden too.
 fn with_backlogs(version: ClusterVersion) -> Shard {
-    let mut shard = Shard::default();
+    let mut shard = at_version(version);
     let policy = QueuePolicy { messages_max: 2, ..QueuePolicy::unlimited() };
-    for command in [Command::SetVersion(version), Command::SetQueues(policy), Command::SetQueueBudget(1 << 30)] {
+    for command in [Command::SetQueues(policy), Command::SetQueueBudget(1 << 30)] {
         apply(&mut shard, NODE_A, command);
     }
     let (client_id, epoch) = ("away".into(), open(&mut shard, NODE_A, "away", 5).unwrap());
@@ -129,8 +133,10 @@ fn with_backlogs(version: ClusterVersion) -> Shard {
 }
 
 /// Clients that are online, within their delay and waiting for their CONNACK, and the events that are due.
-fn with_presence() -> Shard {
-    let (mut shard, user, address) = (Shard::default(), Some("ann".into()), Some("192.0.2.7:4711".into()));
+fn with_presence(version: ClusterVersion) -> Shard {
+    // The sample of version 5 was recorded without `SetVersion`.
+    let mut shard = if version.has_presence_shares() { at_version(version) } else { Shard::default() };
+    let (user, address) = (Some("ann".into()), Some("192.0.2.7:4711".into()));
     let peer = Peer { user, address, offline_delay_seconds: 30, offline_expiry_seconds: 60 };
     for (slot, client_id) in (0..).zip(["online", "taken", "taken"]) {
         let open = Open {
@@ -144,6 +150,61 @@ fn with_presence() -> Shard {
             user: None,
         };
         apply(&mut shard, NODE_A, PresenceCommand::Open(open, peer.clone()).into());
+    }
+    shard
+}
+
+/// A session with read rules of both kinds, which have kept one message of three out of its queue.
+fn with_read_rules(version: ClusterVersion) -> Shard {
+    let mut shard = at_version(version);
+    let epoch = open(&mut shard, NODE_A, "guest", 5).unwrap();
+    let of_acl = RuleList::of([(false, "a/private"), (true, "a/#")].into_iter()).unwrap();
+    let rules = ReadRules { of_acl, of_login: RuleList::of([(true, "b")].into_iter()).unwrap() };
+    apply(&mut shard, NODE_A, Command::SetReadRules { client_id: "guest".into(), epoch, rules: Some(rules) });
+    let options = SubscriptionOptions { qos: QoS::AtLeastOnce, ..Default::default() };
+    let subscriptions = vec![Subscription { filter: "#".into(), options }];
+    apply(&mut shard, NODE_A, Command::Subscribe { client_id: "guest".into(), epoch, subscriptions });
+    for topic in ["a/private", "a/public", "b"] {
+        apply(&mut shard, NODE_B, Command::Publish(message(topic, "ruled").into()));
+    }
+    assert_eq!(shard.totals().queued_items, 2);
+    shard
+}
+
+/// A group with a strict reader, a rejection and a deferred one, and a group with a transient reader.
+fn with_rejections(version: ClusterVersion) -> Shard {
+    let (mut shard, mut catalog) = (at_version(version), Catalog::default());
+    catalog.declare(Declaration { dead_letters: true, partitions: 1, ..Declaration::named("dead") }, 7, 0).unwrap();
+    let sql = GroupDeclaration { dead_letter_queue: Some("dead".into()), ..GroupDeclaration::named("sql") };
+    let groups = vec![sql, GroupDeclaration::named("console")];
+    let declaration = Declaration { filters: vec!["t".into()], partitions: 1, groups, ..Declaration::named("paged") };
+    catalog.declare(declaration, 7, 0).unwrap();
+    let partition = PartitionId { queue: catalog.queues["paged"].id, index: 0 };
+    apply(&mut shard, NODE_A, Command::MessageQueues(QueueCommand::Declare { catalog, shard: ShardId(0), shards: 1 }));
+    for payload in ["first", "second", "third"] {
+        let address = PartitionAddress { partition, group: None };
+        apply(&mut shard, NODE_B, Command::Publish(message("t", payload).with_recipient(address.text()).into()));
+    }
+    for (number, group, terms) in [
+        (2, "sql", Terms { resume: Some(Resume::Empty), is_strict: true, ..Terms::default() }),
+        (3, "console", Terms { is_transient: true, ..Terms::default() }),
+    ] {
+        let reader = Reader { partition, group: group.into(), membership: Membership { worker: 1, number } };
+        let open = QueueCommand::Reader(Box::new((reader, ReaderCommand::Open(terms))));
+        apply(&mut shard, NODE_B, Command::MessageQueues(open));
+    }
+    for (offset, is_deferred) in [(1, false), (2, true)] {
+        let change = Change::Reject { group: "sql".into(), offset, is_deferred };
+        let effects = apply(&mut shard, NODE_A, Command::MessageQueues(QueueCommand::Change(partition, change)));
+        assert!(effects.iter().any(|effect| matches!(effect, Effect::Reply { outcome: Outcome::Stored(1), .. })));
+    }
+    shard
+}
+
+fn at_version(version: ClusterVersion) -> Shard {
+    let mut shard = Shard::default();
+    if version > ClusterVersion::OLDEST {
+        apply(&mut shard, NODE_A, Command::SetVersion(version));
     }
     shard
 }

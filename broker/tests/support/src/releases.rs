@@ -66,6 +66,11 @@ impl Release {
     pub fn has_presence(self) -> bool {
         self.cluster_version >= 5
     }
+
+    /// Read rules came together with remembered rejections and the terms of readers.
+    pub fn has_read_rules(self) -> bool {
+        self.cluster_version >= 6
+    }
 }
 
 /// Checks that `--version` of a program that Cargo has built with the running test gives its name, this release and the commit.

@@ -130,9 +130,19 @@ mod tests {
         assert_eq!(Stored::decode(VALUE.as_bytes(), &ids("r", "p")).unwrap().unwrap().position(), Some(position));
     }
 
+    /// An empty reason marks a dead letter that the target has got through a redrive.
+    #[test]
+    fn a_position_of_release_0_5_keeps_its_redriven_messages() {
+        const VALUE: &str = r#"{"position":{"sought_at_ms":3,"next":9,"histories":[["00000000000000ab",8]],"rejected":{"":{"00000000000000ab":[4]},"key: no":{"00000000000000ab":[7]}}},"topic_ids":{"records":"r","positions":"p"}}"#;
+        let position = Stored::decode(VALUE.as_bytes(), &ids("r", "p")).unwrap().unwrap().position().unwrap();
+        let reasons = [4, 7].map(|offset| position.rejection(mqtt_pages::Id { history: 0xab, partition: 0, offset }));
+        assert_eq!(reasons, [None, Some("key: no")]);
+        assert_eq!(Stored::of(&position).encode(&ids("r", "p")), VALUE.as_bytes());
+    }
+
     /// With another key a bridge would find no position, and with another id it would not fence its predecessor.
     #[test]
-    fn key_and_transactional_id_are_those_of_release_0_4() {
+    fn key_and_transactional_id_are_those_of_releases_0_4_and_0_5() {
         let names = Names::new("positions".to_owned(), "plant", "readings", "sql");
         assert_eq!([names.key(3), names.transactional_id(3)], ["plant/readings/sql/3", "bridge-plant-3"]);
         let keys = [names.of_bridge("other").key(3), "plant/readings/web/3".to_owned()];
