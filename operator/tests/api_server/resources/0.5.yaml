@@ -411,3 +411,52 @@ spec:
   partitions: 1
   messagesMax: 1
   deletionPolicy: Discard
+---
+# The rest has the new fields of this release, of which the manual has no complete example.
+apiVersion: mqttbroker.dev/v1alpha1
+kind: MqttBridge
+metadata: { name: latest }
+spec:
+  brokerRef: { name: mqtt }
+  from: { filters: ["plant/+/temp"] }
+  each: json.readings
+  to:
+    postgres:
+      urlSecret: { name: plant-db }
+      table: latest
+      columns: { device: "levels[1]", at: time }
+      onConflict: update
+      conflictKey: [device]
+      latestBy: at
+  podTemplate:
+    metadata: { labels: { team: plant } }
+    spec:
+      nodeSelector: { pool: edge }
+      tolerations: [{ key: dedicated, value: edge, effect: NoSchedule }]
+      containers: [{ name: mqtt-bridge, env: [{ name: HTTPS_PROXY, value: "http://proxy:3128" }] }]
+---
+apiVersion: mqttbroker.dev/v1alpha1
+kind: MqttBackup
+metadata: { name: placed }
+spec:
+  brokerRef: { name: mqtt }
+  destination: { volume: { claimName: backups } }
+  job: { podTemplate: { metadata: { labels: { team: platform } }, spec: { priorityClassName: low } } }
+---
+apiVersion: mqttbroker.dev/v1alpha1
+kind: MqttBackupSchedule
+metadata: { name: placed }
+spec:
+  brokerRef: { name: mqtt }
+  schedule: "0 3 * * *"
+  destination: { volume: { claimName: backups } }
+  job: { podTemplate: { metadata: { annotations: { team: platform } }, spec: { nodeSelector: { pool: batch } } } }
+---
+apiVersion: mqttbroker.dev/v1alpha1
+kind: MqttBroker
+metadata: { name: restored }
+spec:
+  restoreFrom:
+    source: { volume: { claimName: backups } }
+    file: day.backup
+    job: { podTemplate: { spec: { tolerations: [{ key: dedicated, operator: Exists }] } } }
