@@ -6385,7 +6385,7 @@ metadata:
     app.kubernetes.io/instance: mqtt-operator
     app.kubernetes.io/managed-by: kubectl
     app.kubernetes.io/name: mqtt-operator
-    app.kubernetes.io/version: 0.5.0
+    app.kubernetes.io/version: 0.6.0
 automountServiceAccountToken: false
 ---
 apiVersion: rbac.authorization.k8s.io/v1
@@ -6396,7 +6396,7 @@ metadata:
     app.kubernetes.io/instance: mqtt-operator
     app.kubernetes.io/managed-by: kubectl
     app.kubernetes.io/name: mqtt-operator
-    app.kubernetes.io/version: 0.5.0
+    app.kubernetes.io/version: 0.6.0
 rules:
   # The resources themselves: read, and followed.
   - apiGroups: ["mqttbroker.dev"]
@@ -6512,7 +6512,7 @@ metadata:
     app.kubernetes.io/instance: mqtt-operator
     app.kubernetes.io/managed-by: kubectl
     app.kubernetes.io/name: mqtt-operator
-    app.kubernetes.io/version: 0.5.0
+    app.kubernetes.io/version: 0.6.0
     rbac.authorization.k8s.io/aggregate-to-admin: "true"
     rbac.authorization.k8s.io/aggregate-to-edit: "true"
     rbac.authorization.k8s.io/aggregate-to-view: "true"
@@ -6536,7 +6536,7 @@ metadata:
     app.kubernetes.io/instance: mqtt-operator
     app.kubernetes.io/managed-by: kubectl
     app.kubernetes.io/name: mqtt-operator
-    app.kubernetes.io/version: 0.5.0
+    app.kubernetes.io/version: 0.6.0
     rbac.authorization.k8s.io/aggregate-to-admin: "true"
     rbac.authorization.k8s.io/aggregate-to-edit: "true"
 rules:
@@ -6562,7 +6562,7 @@ metadata:
     app.kubernetes.io/instance: mqtt-operator
     app.kubernetes.io/managed-by: kubectl
     app.kubernetes.io/name: mqtt-operator
-    app.kubernetes.io/version: 0.5.0
+    app.kubernetes.io/version: 0.6.0
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: ClusterRole
@@ -6582,7 +6582,7 @@ metadata:
     app.kubernetes.io/instance: mqtt-operator
     app.kubernetes.io/managed-by: kubectl
     app.kubernetes.io/name: mqtt-operator
-    app.kubernetes.io/version: 0.5.0
+    app.kubernetes.io/version: 0.6.0
 rules:
   # A name can't be demanded of what does not exist yet.
   - apiGroups: ["coordination.k8s.io"]
@@ -6602,7 +6602,7 @@ metadata:
     app.kubernetes.io/instance: mqtt-operator
     app.kubernetes.io/managed-by: kubectl
     app.kubernetes.io/name: mqtt-operator
-    app.kubernetes.io/version: 0.5.0
+    app.kubernetes.io/version: 0.6.0
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: Role
@@ -6621,7 +6621,7 @@ metadata:
     app.kubernetes.io/instance: mqtt-operator
     app.kubernetes.io/managed-by: kubectl
     app.kubernetes.io/name: mqtt-operator
-    app.kubernetes.io/version: 0.5.0
+    app.kubernetes.io/version: 0.6.0
 spec:
   replicas: 1
   selector:
@@ -6634,7 +6634,7 @@ spec:
         app.kubernetes.io/instance: mqtt-operator
         app.kubernetes.io/managed-by: kubectl
         app.kubernetes.io/name: mqtt-operator
-        app.kubernetes.io/version: 0.5.0
+        app.kubernetes.io/version: 0.6.0
     spec:
       serviceAccountName: mqtt-operator
       automountServiceAccountToken: true
