@@ -62,7 +62,7 @@ use tokio::time::{Instant, MissedTickBehavior, interval_at, sleep_until};
 use self::api::{ClusterConfig, ClusterWorld};
 pub use self::identity::check_identity;
 use self::routes::Wait;
-use crate::control::status::{DamagedReplica, Stage, Status};
+use crate::control::status::{DamagedReplica, Stage};
 use crate::host::ports::{BuildShards, ShardHostDeps, Shards};
 use crate::links::dialer::{LinkEvents, Links};
 use crate::links::frames::{Frame, Hello, PROTOCOL, PROTOCOL_MIN, Peer, RouteSource};

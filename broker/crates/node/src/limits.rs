@@ -10,7 +10,6 @@ pub(crate) use mqtt_cluster::limits::{ANY_PEER_NAME, LARGEST_PACKET_BYTES};
 use mqtt_frontend::limits::SLOW_READER_RECEIPTS_BYTES_MAX;
 use mqtt_replication::limits::ENTRIES_WORK_MAX;
 pub(crate) use mqtt_runtime::limits::{CONFIG_BYTES_MAX, VALUE_FILE_BYTES_MAX};
-pub(crate) use mqtt_shard::limits::UNLIMITED;
 use mqtt_shard::limits::{APPLY_WORK_MAX, MEMBER_LEASES_ITEMS_MAX};
 pub(crate) use mqtt_storage::limits::QUEUE_MEMORY_BYTES_MAX;
 

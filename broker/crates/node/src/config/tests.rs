@@ -440,7 +440,7 @@ fn only_the_disk_limits_a_queue_unless_a_key_is_set() {
     assert_eq!(load("").unwrap().queues, QueuePolicy::unlimited());
     let queues = load("queues: {messages_max: 7, per_shard: {sessions_max: 100}}").unwrap().queues;
     let limits = (queues.messages_max, queues.bytes_max, queues.per_shard.queue_bytes_max);
-    assert_eq!(limits, (7, limits::UNLIMITED, limits::UNLIMITED));
+    assert_eq!(limits, (7, mqtt_shard::limits::UNLIMITED, mqtt_shard::limits::UNLIMITED));
 }
 
 #[test]
