@@ -54,7 +54,7 @@ impl ClusterNode {
         let name = member.name.clone();
         match self.links.peers().into_iter().find(|peer| peer.origin == member.origin && !member.unreachable) {
             None => Err(FinalizeError::Unreachable { name }),
-            Some(peer) if peer.link_version() < version => Err(FinalizeError::Older { name, version: version }),
+            Some(peer) if peer.link_version() < version => Err(FinalizeError::Older { name, version }),
             Some(_) => Ok(()),
         }
     }
