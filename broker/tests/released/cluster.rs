@@ -17,7 +17,8 @@ use mqtt_broker::faults::{self, Bug};
 use mqtt_broker::identity::{Incarnation, NodeId, NodeIncarnation};
 use mqtt_broker::listener::Accepted;
 use mqtt_broker::replication::StateMachine;
-use mqtt_broker::shard::ban::BanKind;
+use mqtt_broker::shard::ban::{BanError, BanKind};
+use mqtt_broker::shard::message_queue::QueueId;
 use mqtt_broker::storage::{Log, MemoryDisk, Options};
 use mqtt_broker::worker::{self, WorkerConfig};
 use mqtt_model::encoding::encoded;
@@ -55,7 +56,7 @@ fn config(initial_version: ClusterVersion) -> ClusterConfig {
     }
 }
 
-/// Runs `test` once the broker serves. Then it ends the node, which must end the worker and close the handle.
+/// Runs `test` once the broker serves. Then it ends the worker, which must end the node and close the handle.
 async fn with_broker(version: ClusterVersion, test: impl AsyncFnOnce(&mut ClusterHandle, &mpsc::Sender<Accepted>)) {
     let run = async {
         let (to_cluster, from_workers) = mpsc::unbounded_channel();
@@ -94,9 +95,10 @@ async fn with_broker(version: ClusterVersion, test: impl AsyncFnOnce(&mut Cluste
 
         test(&mut cluster, &handle.accepted).await;
 
-        node.abort();
+        drop(to_cluster);
+        worker.abort();
         cluster.requests.closed().await;
-        worker.await.unwrap();
+        node.await.unwrap().unwrap();
     };
     tokio::time::timeout(Duration::from_secs(60), LocalSet::new().run_until(run)).await.unwrap();
 }
@@ -123,9 +125,10 @@ async fn a_persistent_session_gets_its_message_through_the_released_channels() {
             client.write_all(b"\xe0\0").await.unwrap();
             client.read_to_end(&mut Vec::new()).await.unwrap();
         };
-        let publish = b"\x32\x06\0\x01t\0\x01x";
+        // The first message of a session's queue is delivered with packet id 2.
+        let publish = b"\x32\x06\0\x01t\0\x02x";
         connect(b's', 0, &[(b"\x82\x06\0\x01\0\x01t\x01", b"\x90\x03\0\x01\x01")]).await;
-        connect(b'p', 0, &[(publish, b"\x40\x02\0\x01")]).await;
+        connect(b'p', 0, &[(publish, b"\x40\x02\0\x02")]).await;
         connect(b's', 1, &[(b"", publish)]).await;
     })
     .await;
@@ -134,16 +137,16 @@ async fn a_persistent_session_gets_its_message_through_the_released_channels() {
 #[tokio::test]
 async fn answers_and_the_status_name_a_released_version() {
     with_broker(ClusterVersion::V3, async |cluster, _| {
-        let catalog = |answer| ClusterRequest::MessageQueues(QueueRequest::Catalog(answer));
+        let delete = |answer| ClusterRequest::MessageQueues(QueueRequest::Delete(QueueId(1), answer));
         let lift = |answer| ClusterRequest::Bans(BanRequest::Remove(BanKind::User, "u".into(), answer));
-        assert_eq!(ask(cluster, catalog).await, Err(QueueError::Version(ClusterVersion::V3)));
+        assert_eq!(ask(cluster, delete).await, Err(QueueError::Version(ClusterVersion::V3)));
         let refusal = ask(cluster, lift).await.unwrap_err();
         assert_eq!(refusal, BanFailure::Version(ClusterVersion::V3));
         assert!(refusal.to_string().starts_with("bans need cluster version 4, and this cluster has 3"), "{refusal}");
 
         assert_eq!(ask(cluster, ClusterRequest::Finalize).await, Ok(ClusterVersion::V5));
         cluster.status.wait_for(|status| status.cluster_version == ClusterVersion::V5).await.unwrap();
-        assert!(ask(cluster, catalog).await.is_ok());
+        assert_eq!(ask(cluster, lift).await, Err(BanFailure::Refused(BanError::Unknown)));
     })
     .await;
 }
