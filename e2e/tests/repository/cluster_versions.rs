@@ -8,7 +8,7 @@ use mqtt_e2e::installation::root;
 /// The Rust files of broker and operator, without those of tests and the definition of the versions.
 fn sources() -> Vec<PathBuf> {
     let (mut paths, mut files) =
-        (["broker/crates", "operator/src"].map(|folder| root().join(folder)).to_vec(), Vec::new());
+        (["broker/src", "broker/crates", "operator/src"].map(|folder| root().join(folder)).to_vec(), Vec::new());
     while let Some(path) = paths.pop() {
         if path.ends_with("tests") || path.ends_with("tests.rs") || path.ends_with("model/src/cluster_version.rs") {
             continue;
@@ -19,7 +19,9 @@ fn sources() -> Vec<PathBuf> {
             files.push(path);
         }
     }
-    files.retain(|file| !file.ends_with("cluster_version/capabilities.rs"));
+    files.retain(|file| {
+        !file.ends_with("cluster_version/capabilities.rs") && !file.ends_with("released/cluster_version.rs")
+    });
     files
 }
 

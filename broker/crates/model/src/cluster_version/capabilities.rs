@@ -114,6 +114,9 @@ capabilities! {
 }
 
 impl ClusterVersion {
+    /// The newest version that a shard gets by a numbered command. Later ones follow an entry of its log.
+    pub const NEWEST_NUMBERED: ClusterVersion = V5;
+
     /// The oldest version that has a capability, such as `ClusterVersion::has_bans`.
     pub fn first_with(capability: impl Fn(ClusterVersion) -> bool) -> ClusterVersion {
         Self::ALL.into_iter().find(|version| capability(*version)).unwrap_or(Self::NEWEST)

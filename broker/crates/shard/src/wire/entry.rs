@@ -22,7 +22,7 @@ pub(super) enum Trailing {
 
 /// The version that a leader names in a numbered [`Command::SetVersion`]. Release 0.5 reads none after 5 there.
 pub fn numbered_version(cluster_version: ClusterVersion) -> ClusterVersion {
-    cluster_version.min(ClusterVersion::V5)
+    cluster_version.min(ClusterVersion::NEWEST_NUMBERED)
 }
 
 /// The bytes of an entry for the log of `shard`. Once that has its [numbered version](numbered_version), each entry sets a later
