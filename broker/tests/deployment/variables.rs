@@ -106,6 +106,7 @@ fn the_tokens_of_the_variable_and_of_the_file_both_work() {
     shell.run(&format!("echo first >token; echo 'admin: {{listen: {admin}, token_file: token}}' >broker.yaml"));
     shell.start(&format!("MQTT_BROKER_ADMIN_TOKEN=variable mqtt-broker --config broker.yaml --listen mqtt://{mqtt}"));
     shell.until("mqtt-broker ctl --config broker.yaml status");
+    shell.run("MQTT_BROKER_ADMIN_TOKEN=unrelated mqtt-broker ctl --config broker.yaml status");
     let reload = |token| {
         shell.run(&format!(
             "curl -s -o answer -w '%{{http_code}}' -X POST -H 'Authorization: Bearer {token}' {admin}/api/v1/reload"

@@ -1,5 +1,6 @@
 //! Where the brokers are: at the addresses of the flags, or else where the configuration of this machine's broker says.
 
+use std::fs::File;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr, ToSocketAddrs as _};
 use std::path::{Path, PathBuf};
 
@@ -52,7 +53,9 @@ impl Locator {
         }
         addresses.sort();
         addresses.dedup();
-        let configured = local.token.map(Token::Variable).or(local.token_file.map(Token::File));
+        // A broker always accepts the token of its file, and that of the variable only if it has the variable too.
+        let is_usable = |path: &PathBuf| local.token.is_none() || File::open(path).is_ok();
+        let configured = local.token_file.filter(is_usable).map(Token::File).or(local.token.map(Token::Variable));
         let token = self.access.token_file.clone().map(Token::File).or(configured);
         let client = |address| AdminClient::new(reachable(address), token.clone());
         Ok(addresses.into_iter().map(client).collect())
