@@ -8,7 +8,7 @@ use crate::control::fitness::{Defect, Standing};
 use crate::control::state::{Control, Member};
 use crate::node::ClusterNode;
 
-/// What the status of a node has no room for.
+/// The links of a node, and the members that are unfit.
 #[derive(Clone, Debug, Default)]
 pub struct NetworkStatus {
     /// One for each other member.
