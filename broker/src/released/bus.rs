@@ -380,8 +380,6 @@ impl From<ToCluster> for inner::ToCluster {
     fn from(message: ToCluster) -> Self {
         variants!(message: ToCluster => inner::ToCluster {
             Open(a), Close(a), Unsubscribe { connection, token, client_id, epoch, filters },
-            Publish { connection, token, epoch, message, targets, recipients },
-            PublishOnce { connection, token, client_id, epoch, packet_id, message, targets, recipients },
             HeardRefusal { connection, token }, EndExchange { connection, client_id, epoch, packet_id },
             Acknowledge { connection, client_id, epoch, acks }, Route { worker, filter, wanted },
             Settle { connection, token }, AwaitArrivals { connection, token }, Echoed { token },
@@ -393,6 +391,14 @@ impl From<ToCluster> for inner::ToCluster {
             RequestCredit { worker, flow, bytes }, Connections { worker, connections },
             CountOlder { connection, client_id }, Presence(a),
             FoundReceivers { token, receivers };
+            ToCluster::Publish { connection, token, epoch, message, targets, recipients } => {
+                Self::Publish { connection, token, epoch, message, targets, recipients, has_ephemeral_receiver: false }
+            }
+            ToCluster::PublishOnce { connection, token, client_id, epoch, packet_id, message, targets, recipients } => {
+                Self::PublishOnce {
+                    connection, token, client_id, epoch, packet_id, message, targets, recipients, has_ephemeral_receiver: false
+                }
+            }
             ToCluster::Subscribe { connection, client_id, epoch, subscriptions, .. } if has_read_rules(&subscriptions) => {
                 Self::SetReadRules { connection, client_id, epoch, rules: decode_read_rules(&subscriptions) }
             }
@@ -453,9 +459,11 @@ impl From<ToWorker> for inner::ToWorker {
     }
 }
 
-impl From<inner::ToWorker> for ToWorker {
-    fn from(message: inner::ToWorker) -> Self {
-        variants!(message: inner::ToWorker => ToWorker {
+impl TryFrom<inner::ToWorker> for ToWorker {
+    type Error = ();
+
+    fn try_from(message: inner::ToWorker) -> Result<Self, ()> {
+        Ok(variants!(message: inner::ToWorker => ToWorker {
             Opened { connection, outcome }, Subscribed { connection, token, outcome },
             Published { connection, token, outcome }, AwaitReaders { connection, token }, AwaitWills { connection },
             WillsArrived { connection }, ExchangeEnded { connection, packet_id, outcome },
@@ -468,7 +476,8 @@ impl From<inner::ToWorker> for ToWorker {
             Choose { token, wanted }, Routes { number, changes }, Evict { connection, client_id, epoch, why },
             Bans { number, bans }, Serving(a), Fenced, Drain { rate }, CountedOlder { connection, count }, Revoked(a),
             CutOffAfter { ms }, Reader { connection, number, answer }, ClusterVersion(a),
-            FindReceivers { token, messages },
-        })
+            FindReceivers { token, messages };
+            inner::ToWorker::SpaceShort(_) => return Err(()),
+        }))
     }
 }

@@ -2,15 +2,15 @@
 
 use tokio::sync::{mpsc, oneshot, watch};
 
-/// Converts each batch of `from`, and sends it to `to`.
+/// Converts each batch of `from`, and sends it to `to` without what `B` cannot express.
 pub(super) fn batches<A, B>(mut from: mpsc::UnboundedReceiver<Vec<A>>, to: mpsc::UnboundedSender<Vec<B>>)
 where
-    A: Into<B> + Send + 'static,
+    A: TryInto<B> + Send + 'static,
     B: Send + 'static,
 {
     tokio::spawn(async move {
         while let Some(Some(batch)) = unless(to.closed(), from.recv()).await {
-            _ = to.send(batch.into_iter().map(A::into).collect());
+            _ = to.send(batch.into_iter().filter_map(|item| item.try_into().ok()).collect());
         }
     });
 }

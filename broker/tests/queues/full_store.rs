@@ -9,7 +9,7 @@ use super::*;
 
 const QUOTA_EXCEEDED: u8 = 0x97;
 /// Its room is about 1,000 messages.
-const SMALL_STORE: &str = "storage: { size_bytes: 33554432 }";
+pub(super) const SMALL_STORE: &str = "storage: { size_bytes: 33554432 }";
 
 fn leave_subscribed(address: SocketAddr, client_id: &str) {
     let (mut client, _) = connected(address, &Connect::kept(V5, client_id));

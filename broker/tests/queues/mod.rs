@@ -6,9 +6,11 @@
 //! - [`health`]: what each surface says of a broken consumer. [`flow`]: where a message has gone.
 //! - [`presence`]: its events in both kinds of queues, through a kill and a restore.
 //! - [`quotas`]: both kinds of queues, and retained messages, within the quota of a team. [`full_store`]: who is refused, and how.
+//! - [`absent_sessions`]: a store that they have filled, and who is served all the same.
 //! - [`backup`]: all of it in a backup, and restored. [`backup_s3`]: in S3. [`backup_sent`]: restored by `ctl`. These two run
 //!   [`backup_ctl`] through a [`relay`]. [`backup_faults`] and [`backup_files`] also use the [`s3_model`].
 
+mod absent_sessions;
 mod administration;
 mod backup;
 mod backup_ctl;

@@ -59,6 +59,7 @@ pub(crate) struct Brokers {
     pub store_bytes: Cell<Option<u64>>,
     pub queues: RefCell<QueuePolicy>,
     pub presence: RefCell<Option<mqtt_model::presence::Settings>>,
+    pub space: watch::Sender<api::SpaceSettings>,
     /// For the brokers that start from now on.
     pub slowness: Cell<Slowness>,
     spoil: Spoil,
@@ -93,6 +94,7 @@ impl Brokers {
             store_bytes: Cell::new(None),
             queues: RefCell::new(QueuePolicy::unlimited()),
             presence: RefCell::default(),
+            space: watch::Sender::default(),
             slowness: Cell::default(),
             spoil,
             damaged: Cell::new(0),
@@ -358,7 +360,7 @@ async fn run(place: Place, brokers: &Rc<Brokers>) -> anyhow::Result<()> {
         commit_delay: Duration::ZERO,
         pause_max: mqtt_cluster::limits::PAUSE_MAX_DEFAULT,
         quotas: watch::Sender::default().subscribe(),
-        drop_floor: watch::Sender::default().subscribe(),
+        space: brokers.space.subscribe(),
         acl: Box::new(|| None),
         take_over: None,
         settings: Settings {

@@ -15,7 +15,7 @@ use crate::{chaos, clocks, groups, k1, k3, k6, k10, k14, k16, k19, links, pauses
 const SEEDS: u64 = 200;
 
 /// Histories that are made for one bug: chaos seldom gets there. Each panics if something is wrong.
-const STAGED: [(Bug, fn(u64)); 23] = [
+const STAGED: [(Bug, fn(u64)); 27] = [
     (Bug::ForgetVote, groups::votes_of_a_node_that_dies),
     (Bug::VoteFromEmptyReplica, groups::vote_of_a_node_without_its_disk),
     (Bug::ForgetLeases, k1::deaths_of_borrowers),
@@ -39,6 +39,10 @@ const STAGED: [(Bug, fn(u64)); 23] = [
     (Bug::DropFromSmaller, space::holders_that_cannot_shrink),
     (Bug::OverfillDeadLetters, space::dead_letters_beyond_the_store),
     (Bug::RefuseReplacements, space::holders_that_cannot_shrink),
+    (Bug::HideCopies, space::live_clients_beside_absent_ones),
+    (Bug::SpareForgotten, space::live_clients_beside_absent_ones),
+    (Bug::IgnoreOtherReceivers, space::live_clients_beside_absent_ones),
+    (Bug::ForgiveLoans, space::live_clients_beside_absent_ones),
 ];
 
 fn chaos(seed: u64) {

@@ -1,4 +1,4 @@
-//! K14: a full store refuses new data, and only its largest holder loses messages.
+//! K14: a full store refuses new data, only forgotten sessions and its largest holder lose messages, and live clients go on.
 //!
 //! A run is a list of [`Step`]s on three nodes with small stores. The `driver` takes them with the `clients` of the `queues`, and shows
 //! the `judge` what every queue has after each burst of messages. In the end all queues are read.
@@ -21,6 +21,8 @@ use crate::world::simulate;
 
 /// Steps of a random run.
 const STEPS: usize = 12;
+/// Those that follow once its store is full.
+const STEPS_WHEN_FULL: usize = 3;
 
 /// The sizes of a run.
 #[derive(Clone, Copy, Debug)]
@@ -46,6 +48,12 @@ enum Step {
     Expire(Queue, usize),
     /// The same messages for all devices.
     Broadcast(usize),
+    /// A device of MQTT 3.1.1 publishes to all devices, and to a reader that is connected, with a persistent session or not.
+    Telemetry(usize, bool),
+    /// Apps with ever new ids each leave a message unacknowledged, a retained one that is then deleted or not. In the end they are pruned.
+    Vanish(usize, bool),
+    /// From now on, a session is forgotten as soon as its client has left.
+    Forget,
     /// Messages for each device in turn.
     Firmware(usize),
     /// Jobs for a worker that is connected, and rejects them all.
@@ -121,6 +129,18 @@ fn draw_steps(rng: &mut StdRng) -> Vec<Step> {
     }
     // Whatever has been counted wrongly shows once the store is full.
     steps.extend([Step::Fill(BACK_END, 65), Step::Commands]);
+    for _ in 0..STEPS_WHEN_FULL {
+        let percent = rng.random_range(2..12);
+        steps.push(match rng.random_range(0..7) {
+            0 => Step::Firmware(4 * percent),
+            1 => Step::Vanish(percent, false),
+            2 => Step::Read(LASTING[rng.random_range(0..LASTING.len())]),
+            3 => Step::FleetReturns,
+            4 => Step::Forget,
+            _ => Step::Telemetry(percent, rng.random()),
+        });
+    }
+    steps.push(Step::Telemetry(2, rng.random()));
     steps
 }
 
@@ -200,6 +220,27 @@ pub(crate) fn holders_that_cannot_shrink(seed: u64) {
 fn what_cannot_be_dropped_is_refused_and_costs_nobody_a_message() {
     let test = "space::what_cannot_be_dropped_is_refused_and_costs_nobody_a_message";
     try_all(test, 1, holders_that_cannot_shrink);
+}
+
+/// Devices that are away fill the store, and then become forgotten.
+pub(crate) fn live_clients_beside_absent_ones(seed: u64) {
+    let steps = [
+        Step::Vanish(10, true),
+        Step::Firmware(65),
+        Step::Telemetry(4, false),
+        Step::Telemetry(4, true),
+        Step::Vanish(18, false),
+        Step::Forget,
+        Step::Fill(JOBS, 30),
+        Step::Firmware(10),
+    ];
+    run(seed, &steps);
+}
+
+#[test]
+#[ignore = "e2e/test simulation"]
+fn absent_sessions_stop_no_live_client() {
+    try_all("space::absent_sessions_stop_no_live_client", 1, live_clients_beside_absent_ones);
 }
 
 /// A worker rejects more than a store can hold.

@@ -293,6 +293,17 @@ pub(crate) struct Sessions {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 0, max = 4_294_967_295_i64))]
     pub absence_seconds_max: Option<i64>,
+
+    /// A session that drops its oldest messages is forgotten when its client has been away for this long, and loses its messages first
+    /// when space is short. Defaults to 86400, a day. 0: never.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(range(min = 0, max = 4_294_967_295_i64))]
+    pub forgotten_after_seconds: Option<i64>,
+
+    /// When space is short, a session whose policy is to drop loses messages of its own instead of failing a message that others
+    /// receive at QoS 1 or 2. Defaults to `true`. With `false`, the publisher is refused.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub drop_for_other_receivers: Option<bool>,
 }
 
 /// The retained state of each client on `$SYS/presence/CLIENT_ID`. A change reaches the brokers while they run.

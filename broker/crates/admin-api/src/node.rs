@@ -210,10 +210,26 @@ pub struct Contents {
     pub history_bytes: u64,
     /// The presence states of offline clients. They give way too.
     pub offline_state_bytes: u64,
-    /// The sessions themselves, and messages on their way to members of shared subscriptions.
+    /// The sessions themselves, and messages on their way to other shards or to members of shared subscriptions.
     pub other_bytes: u64,
     /// Up to five, the largest first. Sessions and users are among them once the store is a quarter full.
     pub largest_holders: Vec<LargeHolder>,
+    /// Left out if there are none, and until the store is a quarter full.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(with = "ForgottenSessions")]
+    pub forgotten_sessions: Option<ForgottenSessions>,
+}
+
+/// The sessions whose clients have been away for longer than `sessions.forgotten_after_seconds`. They lose their messages first.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[serde(default)]
+pub struct ForgottenSessions {
+    /// The number of those that have messages.
+    pub count: u64,
+    /// The space that they take.
+    pub bytes: u64,
+    /// Up to five, the longest absent first.
+    pub client_ids: Vec<String>,
 }
 
 /// One of the largest holders of a store.
@@ -226,6 +242,11 @@ pub struct LargeHolder {
     pub name: String,
     /// Its size.
     pub bytes: u64,
+    /// What happens to its messages when it has no more room. "dropped or refused" is dropped for a message that others receive at
+    /// QoS 1 or 2, and otherwise refused.
+    #[serde(skip_serializing_if = "String::is_empty")]
+    #[schemars(extend("enum" = ["dropped", "refused", "dropped or refused"]))]
+    pub when_full: String,
 }
 
 enumeration! {
@@ -249,7 +270,7 @@ impl Outlook {
     pub fn largest_holders(&self) -> Vec<LargeHolder> {
         let holder = |queue: &LargeQueue| {
             let kind = if queue.kind == QueueKind::Session { HolderKind::Session } else { HolderKind::MessageQueue };
-            LargeHolder { kind, name: queue.name.clone(), bytes: queue.bytes }
+            LargeHolder { kind, name: queue.name.clone(), bytes: queue.bytes, when_full: String::new() }
         };
         self.contents
             .as_ref()

@@ -42,6 +42,7 @@ use mqtt_shard::message_queue::pages::ReaderAnswer;
 use mqtt_shard::message_queue::{Change, PartitionId, PartitionStatus, Query, QueryAnswer, QueueCommand};
 use mqtt_shard::presence::PresenceCommand;
 use mqtt_shard::space::Outlook;
+use mqtt_shard::space::holders::HolderUsage;
 use mqtt_shard::space::quota::QuotaOutlook;
 use mqtt_shard::{
     Command, Destination, Fanout, Outcome, Page, PublishOnce, SessionList, SharedGroups, StoredSession, Subscribed,
@@ -55,14 +56,15 @@ use self::captures::Captures;
 use self::frames::ShardFrame;
 use self::io::{Io, Mail};
 use self::leaders::Leaders;
-use self::origin::{Origin, OriginPort, Publisher, ReplyTo};
+use self::origin::{Origin, OriginPort, Publisher, Receivers, ReplyTo};
 use self::ports::{LocalFuture, ShardHostDeps, Shards};
 use self::receiver::{PageRequest, Reader, Receiver};
 use self::replicas::Replicas;
 use self::session_queues::SessionRequest;
 use self::space::ScopeReport;
+pub use self::space::SpaceSettings;
 use self::space::quotas::QuotaReport;
-pub use self::space::rule::{Contents, DropFloor, Holder};
+pub use self::space::rule::{Contents, DropFloor, Fate, ForgottenSessions, Holder};
 use crate::control::replica::Replica;
 use crate::control::status::Overflows;
 
@@ -211,6 +213,22 @@ impl ShardHost {
             ShardFrame::HolderUsage { shard, report, holders } => {
                 leaders.reported(from, shard, report.with_holders(holders))
             }
+            ShardFrame::PayerUsage { shard, report, holders, payers } => {
+                leaders.reported(from, shard, report.with_holders(HolderUsage { payers: Some(*payers), ..holders }))
+            }
+            ShardFrame::NominalRoom { bytes } => {
+                leaders.shared().stores.announced_room(from.node, bytes);
+                io.end_of_turn.ask();
+            }
+            // Without an answer the other leader asks again.
+            ShardFrame::AskMembers { shard, asker, token, client_ids } => {
+                if let Some(busy) = leaders.with(shard, |led| led.busy_members(client_ids)) {
+                    io.send_to(from, ShardFrame::BusyMembers { shard: asker, of: shard, token, client_ids: busy });
+                }
+            }
+            ShardFrame::BusyMembers { shard, of, token, client_ids } => {
+                leaders.with(shard, |led| led.members_answered(of, token, &client_ids));
+            }
 
             // To an origin.
             ShardFrame::Replies { shard, replies } => {
@@ -279,13 +297,25 @@ impl Shards for ShardHost {
         let shard_of = |client_id: &str| self.io.shard_of_client(client_id);
         let request = |shard, command, reply_to| self.origin().request(shard, command, reply_to);
         match message {
-            ToCluster::Publish { connection, token, epoch, message, targets, recipients } => {
+            ToCluster::Publish { connection, token, epoch, message, targets, recipients, has_ephemeral_receiver } => {
                 let publisher = (message.qos > QoS::AtMostOnce).then_some(Publisher { connection, token });
-                self.origin().publish(publisher, epoch, message, &targets, recipients);
+                let receivers = Receivers { targets, members: recipients, has_ephemeral_receiver };
+                self.origin().publish(publisher, epoch, message, receivers);
             }
-            ToCluster::PublishOnce { connection, token, client_id, epoch, packet_id, message, targets, recipients } => {
+            ToCluster::PublishOnce {
+                connection,
+                token,
+                client_id,
+                epoch,
+                packet_id,
+                message,
+                targets,
+                recipients,
+                has_ephemeral_receiver,
+            } => {
                 let publish = PublishOnce { client_id, epoch, packet_id, message, fanout: Fanout::default() };
-                self.origin().publish_once(Publisher { connection, token }, publish, &targets, recipients);
+                let receivers = Receivers { targets, members: recipients, has_ephemeral_receiver };
+                self.origin().publish_once(Publisher { connection, token }, publish, receivers);
             }
             ToCluster::HeardRefusal { connection, token } => {
                 self.origin().heard_refusal(Publisher { connection, token })

@@ -130,6 +130,15 @@ pub const STREAM_BYTES_MAX: usize = 64 << 20;
 
 /// Messages of shared subscriptions that are redistributed at a time.
 pub const REDISTRIBUTED_MAX: usize = 256;
+/// Their bytes are one part in so many of the store's limit, within the following bounds. A member with as many in its queue, and an outbox
+/// with as many, gets no more for now.
+pub(crate) const REDISTRIBUTED_STORE_PARTS: u64 = 1_024;
+pub(crate) const REDISTRIBUTED_BYTES_MIN: u64 = 64 << 10;
+pub(crate) const REDISTRIBUTED_BYTES_MAX: u64 = 1 << 20;
+/// Nor does a member with so many messages.
+pub(crate) const BUSY_MEMBER_ITEMS: usize = 1_024;
+/// The first pause while all members are that busy. It doubles up to a tick.
+pub(crate) const REDISTRIBUTION_PAUSE_MIN: Duration = Duration::from_millis(10);
 
 /// Unfinished handshakes on the peer port from one address. At the limit, a new one replaces its oldest.
 pub const PEER_HANDSHAKES_PER_ADDRESS_MAX: usize = 64;

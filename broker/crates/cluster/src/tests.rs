@@ -156,7 +156,7 @@ impl Cluster {
             commit_delay: Duration::ZERO,
             pause_max: crate::limits::PAUSE_MAX_DEFAULT,
             quotas: tokio::sync::watch::Sender::default().subscribe(),
-            drop_floor: tokio::sync::watch::Sender::default().subscribe(),
+            space: tokio::sync::watch::Sender::default().subscribe(),
             acl: Box::new(|| None),
             take_over: self.database.as_ref().map(|database| database.take_over(name)),
             settings: Settings::default(),

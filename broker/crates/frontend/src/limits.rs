@@ -148,6 +148,8 @@ pub(crate) const QOS0_RESERVE_BYTES: usize = 32 << 20;
 pub const PAUSED_SHARE_BYTES_MAX: usize = 3 * RECEIPTS_BYTES_MAX;
 /// Subscriptions of lagging subscribers that a worker looks at in one tick, to tell the others. Further ones count as keeping up.
 pub(crate) const LAG_SUBSCRIPTIONS_MAX: usize = 4_096;
+/// Filters and members of a worker among which it marks its ephemeral receivers while space is short. With more, all count as such.
+pub(crate) const RECEIVER_MARKS_MAX: usize = 4_096;
 /// The same for one session.
 pub(crate) const LAG_SUBSCRIPTIONS_PER_SESSION_MAX: usize = 256;
 /// Milliseconds for which publishers have waited for a lagging subscriber when that becomes a finding.

@@ -20,7 +20,7 @@ pub use message_queues::Partition;
 use message_queues::{QueueRoutes, group_name};
 use mqtt_model::identity::ShardId;
 use mqtt_model::message::QoS;
-use mqtt_model::shared_subscription::Member;
+use mqtt_model::shared_subscription::{Member, shared_filter};
 use mqtt_model::trie::{Trie, ValueId};
 use mqtt_shard::bus::{Interest, RouteChange, RouteOwner};
 use mqtt_shard::message_queue::QueueRoute;
@@ -36,6 +36,7 @@ pub struct Router {
     routes: RouteTable,
     lagging: LaggingRoutes,
     shares: Shares,
+    receivers: LaggingRoutes,
     queues: QueueRoutes,
     cache: TopicCache,
     /// The trie's count of moved filters for which `cache` is valid.
@@ -162,6 +163,7 @@ impl Router {
             }
         } else if let Some(mark) = LagMark::parse(&change.filter) {
             match (mark, change.owner) {
+                (LagMark::Receiver(filter), _) => self.receivers.apply(&filter, change),
                 (LagMark::Member(hash), _) => self.shares.lagging.apply(hash, change),
                 (LagMark::Worker(filter), RouteOwner::Worker(_)) | (LagMark::Node(filter), RouteOwner::Node(_)) => {
                     self.lagging.apply(&filter, change);
@@ -185,6 +187,38 @@ impl Router {
     /// Whether every other worker that has subscribers of exactly this filter has marked them as lagging.
     pub(crate) fn lags_on_other_workers(&self, filter: &str) -> bool {
         self.routes.workers_of(filter).all(|owner| self.lagging.contains(filter, owner))
+    }
+
+    /// Whether a connected subscriber may get a message of `topic` without a shard, and an ephemeral receiver of it is marked.
+    #[cold]
+    pub(crate) fn has_marked_receiver(&mut self, topic: &str) -> bool {
+        self.receivers.count_matching(topic) > 0 && {
+            let (found, qos) = (self.find(topic), QoS::AtLeastOnce);
+            found.local().flatten().any(|subscriber| subscriber.is_served_by_worker(qos))
+                || found.targets(qos).iter().any(|owner| !matches!(owner, RouteOwner::Shard(_)))
+                || found.shared().next().is_some()
+        }
+    }
+
+    /// The number of this worker's filters and members of shared subscriptions.
+    pub(crate) fn filter_count(&self) -> usize {
+        self.subscribers.len() + self.shares.own.len()
+    }
+
+    /// The topic filters of this worker that have such a subscriber or member; `None` if it has more than `count_max` in all.
+    pub(crate) fn filters_with(&self, is_wanted: fn(&Subscriber) -> bool, count_max: usize) -> Option<Vec<Arc<str>>> {
+        if self.filter_count() > count_max {
+            return None;
+        }
+        let members = self.members().filter(|(_, subscriber)| is_wanted(subscriber));
+        let mut filters = Vec::from_iter(
+            members.filter_map(|(text, _)| shared_filter(Member::parse(text)?.subscription).map(Arc::from)),
+        );
+        self.subscribers
+            .for_each(|filter, of| filters.extend(of.as_slice().iter().any(is_wanted).then(|| filter.into())));
+        // The order of a map differs between runs, and a simulation must not.
+        filters.sort_unstable();
+        Some(filters)
     }
 
     /// The members of shared subscriptions that lag.

@@ -110,6 +110,14 @@ bugs! {
     OverfillDeadLetters = "overfill-dead-letters",
     /// A store that retained messages have filled refuses their deletion and replacement (K14).
     RefuseReplacements = "refuse-replacements",
+    /// The copies of retained messages that only sessions still have count for no holder (K14).
+    HideCopies = "hide-copies",
+    /// Forgotten sessions keep their messages while others lose theirs or are refused (K14).
+    SpareForgotten = "spare-forgotten",
+    /// A full session in one shard fails a message that a reader in another receives (K14).
+    IgnoreOtherReceivers = "ignore-other-receivers",
+    /// Clients that have gone keep what they have borrowed from the reserve of readers (K14).
+    ForgiveLoans = "forgive-loans",
 }
 
 thread_local! {

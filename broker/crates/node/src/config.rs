@@ -29,7 +29,7 @@ pub use devices::Devices;
 pub use error::ConfigError;
 use mqtt_auth::limits::ConsumerStall;
 use mqtt_auth::{AclMode, ClientIdRule, IssuerSettings, LoginServerSettings, Policy};
-use mqtt_cluster::node::api::DropFloor;
+use mqtt_cluster::node::api::{DropFloor, SpaceSettings};
 pub use mqtt_frontend::listener::settings::{
     CertificateFiles, ClientCertificates, Listen, ListenTls, Network, TlsVersion, UserFrom,
 };
@@ -38,6 +38,7 @@ use mqtt_model::shared_subscription::Strategy;
 use mqtt_runtime::credential_variables::{ADMIN_TOKEN, Secret};
 use mqtt_runtime::{spans, yaml_limits};
 use mqtt_shard::QueuePolicy;
+use mqtt_shard::space::forgotten::DropSettings;
 use mqtt_shard::space::quota::Quotas;
 use mqtt_storage::Place;
 use rustls_pki_types::ServerName;
@@ -158,8 +159,8 @@ pub struct Config {
     pub queues: QueuePolicy,
     /// When a consumer counts as stalled.
     pub consumer_stall: ConsumerStall,
-    /// The part of a store or a quota below which no queue loses a message.
-    pub drop_floor: DropFloor,
+    /// Who loses messages when space is short.
+    pub space: SpaceSettings,
     /// Limits on what teams store.
     #[doc(hidden)]
     pub quotas: Quotas,
@@ -341,6 +342,7 @@ impl Config {
 
     fn new(file: file::File, run: &Run, credentials: &Credentials, otel: &Variables) -> Result<Config, ConfigError> {
         let queues = file.queues.unwrap_or_default();
+        let sessions = file.sessions.unwrap_or_default();
         let node = file.node.unwrap_or_default();
         let replication = file.replication.unwrap_or_default();
         let limits = file.limits.unwrap_or_default();
@@ -414,7 +416,10 @@ impl Config {
                 Some(shards) => within("replication.shards", shards, SHARDS_MAX)?,
             },
             consumer_stall: queues.consumer_stall_seconds.map(|seconds| ConsumerStall { seconds }).unwrap_or_default(),
-            drop_floor: queues.drop_floor_percent.map(drop_floor).transpose()?.unwrap_or_default(),
+            space: SpaceSettings {
+                floor: queues.drop_floor_percent.map(drop_floor).transpose()?.unwrap_or_default(),
+                sessions: drop_settings(&sessions)?,
+            },
             queues: queue_policy(queues)?,
             quotas: Quotas::new(file.quotas.unwrap_or_default())
                 .map_err(|error| ConfigError::value(&error.key, &error.value, &error.remedy))?,
@@ -437,7 +442,7 @@ impl Config {
             excessive_packet_bytes_max: limits.excessive_packet_bytes_max(),
             edge_packet_bytes_max: limits.edge_packet_bytes_max(),
             limits: limits.resolve()?,
-            absence_seconds_max: absence_seconds_max(file.sessions.unwrap_or_default())?,
+            absence_seconds_max: absence_seconds_max(&sessions)?,
             presence: presence::settings(file.presence.unwrap_or_default())?,
             shared_subscriptions: strategy(file.shared_subscriptions.and_then(|shared| shared.strategy))?,
         };
@@ -513,7 +518,18 @@ fn queue_policy(file: file::Queues) -> Result<QueuePolicy, ConfigError> {
     Ok(policy)
 }
 
-fn absence_seconds_max(file: file::Sessions) -> Result<u32, ConfigError> {
+fn drop_settings(file: &file::Sessions) -> Result<DropSettings, ConfigError> {
+    let default = DropSettings::default();
+    let seconds = file.forgotten_after_seconds.unwrap_or(default.forgotten_after_seconds.into());
+    let forgotten_after_seconds = u32::try_from(seconds).map_err(|_| {
+        let remedy = format!("choose from 1 to {}, or 0 for never", u32::MAX);
+        ConfigError::value("sessions.forgotten_after_seconds", seconds, &remedy)
+    })?;
+    let drops_for_other_receivers = file.drop_for_other_receivers.unwrap_or(default.drops_for_other_receivers);
+    Ok(DropSettings { forgotten_after_seconds, drops_for_other_receivers })
+}
+
+fn absence_seconds_max(file: &file::Sessions) -> Result<u32, ConfigError> {
     let seconds = file.absence_seconds_max.unwrap_or(0);
     u32::try_from(seconds).map_err(|_| {
         let remedy = format!("choose from 1 to {}, or 0 for no limit", u32::MAX);

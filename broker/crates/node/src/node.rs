@@ -116,7 +116,7 @@ pub async fn start(config: Config, run: Run, set_log_filter: Option<SetLogFilter
     });
     let (cluster_channels, cluster) = api::channels();
     let quotas = watch::Sender::new(config.quotas.clone());
-    let drop_floor = watch::Sender::new(config.drop_floor);
+    let space = watch::Sender::new(config.space);
     let span_counts = Arc::<SpanCounts>::default();
     let (spans, sending) = match &config.telemetry {
         None => (None, None),
@@ -149,7 +149,7 @@ pub async fn start(config: Config, run: Run, set_log_filter: Option<SetLogFilter
         spans,
         policy: policy.subscribe(),
         quotas: quotas.subscribe(),
-        drop_floor: drop_floor.subscribe(),
+        space: space.subscribe(),
     };
     let ended = spawn_cluster(&config, store, shared, clock.clone(), from_workers, commands, cluster_channels)?;
     let restore_failed = restore::spawn(&config, &cluster).context("cannot start the thread that restores")?;
@@ -191,7 +191,7 @@ pub async fn start(config: Config, run: Run, set_log_filter: Option<SetLogFilter
     tokio::spawn(reloader.run(requests, move |report, Reloader { config, .. }| {
         told.reloaded(report);
         quotas.send_replace(config.quotas.clone());
-        drop_floor.send_replace(config.drop_floor);
+        space.send_replace(config.space);
         absence.store(config.absence_seconds_max, Ordering::Relaxed);
     }));
     let probe = Arc::new(Probe::default());
@@ -354,7 +354,7 @@ struct Shared {
     spans: Option<Spans>,
     policy: watch::Receiver<Arc<Policy>>,
     quotas: watch::Receiver<Quotas>,
-    drop_floor: watch::Receiver<api::DropFloor>,
+    space: watch::Receiver<api::SpaceSettings>,
 }
 
 fn spawn_cluster(
@@ -462,7 +462,7 @@ fn tell_recovery(recovered: &Recovered) {
 
 #[expect(clippy::disallowed_methods, reason = "what is random in a process begins here")]
 fn cluster_config(config: &Config, store: Store, shared: Shared) -> ClusterConfig {
-    let Shared { memory, auth, spans, policy, quotas, drop_floor } = shared;
+    let Shared { memory, auth, spans, policy, quotas, space } = shared;
     let peers = config.cluster.as_ref();
     let marker = peers.and_then(|peers| peers.bootstrap_marker.clone());
     let named = peers.is_some_and(|peers| peers.bootstrap.as_deref() == Some(&config.node_name));
@@ -514,7 +514,7 @@ fn cluster_config(config: &Config, store: Store, shared: Shared) -> ClusterConfi
         settings: settings(config),
         pause_max: Duration::from_millis(config.pause_max_ms),
         quotas,
-        drop_floor,
+        space,
         acl: Box::new(move || Some(policy.borrow().acl.clone()?)),
         spans,
         seed: rand::random::<u64>(),

@@ -14,6 +14,7 @@ use crate::limits;
 use crate::message_queue::QueueCommand;
 use crate::presence::Reason;
 use crate::publish::Publisher;
+use crate::refusals::{Flow, Path};
 use crate::session::connections::{held, opened};
 use crate::session::subscriptions::{QUOTA_EXCEEDED, Request, SESSION_WORK, SUCCESS, filter_work};
 use crate::snapshot::{self, Draft};
@@ -107,7 +108,9 @@ impl Shard {
 
     /// Takes a batch, which [`Shard::apply_some`] applies.
     pub(crate) fn begin_entry(&mut self, entry: Entry) {
+        self.note_gap(entry.now_ms);
         self.now_ms = self.now_ms.max(entry.now_ms);
+        self.refusals.expire(self.now_ms);
         self.unapplied = entry.commands.into_iter();
         self.applying = true;
     }
@@ -231,17 +234,27 @@ impl Shard {
                 return self.unsubscribe(request, filters.into_iter(), effects);
             }
             Command::Publish(message) => {
-                self.publish(message, Publisher::Command((origin, seq)), effects);
+                self.publish(message, Publisher::Command((origin, seq)), None, effects);
                 return None;
+            }
+            Command::PublishBeside(message, other) => {
+                self.publish(message, Publisher::Command((origin, seq)), Some(&other), effects);
+                return None;
+            }
+            Command::HeardRefusal(flow, number) => {
+                self.refusals.remove(Path::FromNode(origin), flow, number);
+                Outcome::Done
             }
             Command::Acknowledge { client_id, epoch, acks } => {
                 let Some(session) = held(&mut self.sessions, &client_id, epoch) else { return Some(Outcome::Stale) };
                 self.work += acks.len();
+                let bytes_before = self.queued.bytes;
                 for ack in acks {
                     if let Some(queued) = session.durable.queue.acknowledge(ack) {
                         self.queued.subtract(session.account(), &queued);
                     }
                 }
+                self.space.reserves.repay(&client_id, (bytes_before - self.queued.bytes) as u64, self.now_ms);
                 self.backlogs.check(session);
                 // More messages may be sent now.
                 if session.durable.queue.has_items() {
@@ -272,8 +285,17 @@ impl Shard {
                 self.defer(Rest::ContinueBroadcast(limits::BROADCAST_BATCH));
                 Outcome::Done
             }
-            Command::Retain { message, publisher_epoch: 0 } => self.retain(message, 0),
-            Command::Retain { message, publisher_epoch } => self.keep(message, publisher_epoch),
+            Command::Retain { message, .. } if self.follows_refusal(origin, || Flow::to_retained(&message)) => {
+                Outcome::Refused(Refusal::Quota)
+            }
+            Command::Retain { message, publisher_epoch } => {
+                let outcome = match publisher_epoch {
+                    0 => self.retain(message.clone(), 0),
+                    epoch => self.keep(message.clone(), epoch),
+                };
+                self.note_outcome((origin, seq), &outcome, || Flow::to_retained(&message));
+                outcome
+            }
             Command::Enqueue { client_id, epoch, filter, messages, next } => {
                 let page = self.store_page((origin, seq), &messages);
                 self.enqueue(&client_id, epoch, &filter, Some(page), next, effects)
@@ -285,17 +307,18 @@ impl Shard {
                 self.released(&client_id, epoch, effects);
                 Outcome::Done
             }
-            Command::PublishOnce(publish) => return self.publish_once((origin, seq), publish, effects),
+            Command::PublishOnce(publish) => return self.publish_once((origin, seq), publish, None, effects),
+            Command::PublishOnceBeside(beside) => {
+                return self.publish_once((origin, seq), beside.0, Some(beside.1), effects);
+            }
             Command::EndExchange { client_id, epoch, packet_id } => {
                 self.end_exchange(&client_id, epoch, packet_id, effects)
             }
             Command::Relay { from, number, message } => {
-                let early = || self.message_queues.is_early(&message).then_some(Outcome::Refused(Refusal::Unavailable));
-                let answer = self.out_of_order((from, false), number).or_else(early);
-                if answer.is_none() {
-                    self.publish(message.into(), Publisher::Relay((origin, seq), (from, false), number), effects);
-                }
-                return answer;
+                return self.relay_in((origin, seq), (from, number), message, None, effects);
+            }
+            Command::RelayAs { from, number, message, kind } => {
+                return self.relay_in((origin, seq), (from, number), message, Some(kind), effects);
             }
             Command::RetainRelayed { from, number, message, sender } => {
                 self.out_of_order((from, true), number).unwrap_or_else(|| {
@@ -355,6 +378,10 @@ impl Shard {
                 self.space_command(command);
                 Outcome::Done
             }
+            Command::SetDropSettings(_) | Command::SetReserves(..) | Command::Collect(_) => {
+                self.payer_command(command);
+                Outcome::Done
+            }
             Command::MessageQueues(command) => return self.queue_command((origin, seq), command, effects),
             Command::Restore(batch) => Outcome::Restored(self.restore_batch(batch, effects)),
         })
@@ -409,8 +436,10 @@ impl Shard {
             {
                 Outcome::Stale
             }
-            Command::PublishOnce(publish) => return self.once_again((origin, seq), publish),
-            Command::Relay { from, number, .. } => self.relayed_before((*from, false), *number),
+            command if let Some(publish) = command.as_publish_once() => return self.once_again((origin, seq), publish),
+            Command::Relay { from, number, .. } | Command::RelayAs { from, number, .. } => {
+                self.relayed_before((*from, false), *number)
+            }
             Command::RetainRelayed { from, number, .. } => self.relayed_before((*from, true), *number),
             Command::DeleteAbsent { client_id, .. } if self.sessions.contains_key(client_id) => Outcome::NotFound,
             Command::DropQueued { removal, .. } => self.removed_before((origin, seq), *removal),
@@ -458,13 +487,18 @@ impl Shard {
 /// The size of the message that a command stores itself. The copies of an exchange or a will make room one by one.
 fn bytes_to_store(command: &Command) -> Option<usize> {
     match command {
-        Command::Publish(message) => Some(message.bytes().len()),
-        Command::Relay { message, .. } | Command::LeaseOut { message, .. } => Some(message.size()),
+        Command::Publish(message) | Command::PublishBeside(message, _) => Some(message.bytes().len()),
+        Command::Relay { message, .. } | Command::RelayAs { message, .. } | Command::LeaseOut { message, .. } => {
+            Some(message.size())
+        }
         _ => None,
     }
 }
 
 /// Whether a command publishes one message directly.
 fn is_publish(command: &Command) -> bool {
-    matches!(command, Command::Publish(_) | Command::Retain { .. } | Command::LeaseOut { .. })
+    matches!(
+        command,
+        Command::Publish(_) | Command::PublishBeside(..) | Command::Retain { .. } | Command::LeaseOut { .. }
+    )
 }

@@ -15,6 +15,7 @@ use crate::command::{Command, Effect};
 use crate::limits::{BROADCAST_BATCH, BROADCASTS_PENDING_MAX};
 use crate::queue::stored::Stored;
 use crate::receivers::{Match, Receivers};
+use crate::space::Assurance;
 use crate::state_machine::Shard;
 use crate::steps::Rest;
 
@@ -153,7 +154,7 @@ impl Shard {
         retained_topic: Option<&str>,
         effects: &mut Vec<Effect>,
     ) {
-        let _ = self.queue_for(receiver, message, retained_topic, true, effects);
+        let _ = self.queue_for(receiver, message, retained_topic, Assurance::Promised, effects);
     }
 }
 

@@ -18,8 +18,13 @@ use crate::policy_record;
 use crate::presence::PresenceCommand;
 use crate::queue::removal::Removal;
 use crate::queue_policy::QueuePolicy;
+use crate::refusals::Flow;
 use crate::space::SpaceCommand;
+use crate::space::forgotten::DropSettings;
 use crate::space::holders::{HolderLimits, Scope};
+use crate::space::payers::Collect;
+use crate::space::prospect::OtherReceiver;
+use crate::space::reserve::Reserves;
 
 /// One entry of a shard's log: a batch of commands.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
@@ -271,9 +276,76 @@ pub enum Command {
         /// `None` removes all its read rules.
         rules: Option<RuleList>,
     },
+    /// Sets what sessions that may drop lose when space is short. From version 7 on, as are the next.
+    SetDropSettings(DropSettings),
+    /// Sets the reserves of the store or of a quota.
+    SetReserves(Scope, Box<Reserves>),
+    /// Takes space back from forgotten sessions, or from those that owe to the reserve of readers.
+    Collect(Box<Collect>),
+    /// [`Command::Publish`] of a message that another receiver takes, so that no queue which may drop has it refused.
+    PublishBeside(EncodedMessage, Box<OtherReceiver>),
+    /// [`Command::PublishOnce`] of such a message.
+    PublishOnceBeside(Box<(PublishOnce, OtherReceiver)>),
+    /// [`Command::Relay`] of a message that is moved, or for which a publisher waits.
+    RelayAs {
+        /// The shard with the outbox.
+        from: ShardId,
+        /// Number of the message in the outbox.
+        number: u64,
+        /// The message.
+        message: Message,
+        /// Why it is relayed.
+        kind: RelayKind,
+    },
+    /// The origin has the answer to its command with this number, and stops the later messages of that flow itself (K5).
+    HeardRefusal(Flow, u64),
+}
+
+/// Why a message is relayed to another shard.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub enum RelayKind {
+    /// It goes to another member of a shared subscription. That is no new data, so no lack of space refuses it.
+    Move,
+    /// Its publisher waits for the end of a QoS 2 exchange.
+    Exchange {
+        /// It is refused if an earlier message of its flow was, whose number is not below this.
+        unconfirmed_from: u64,
+        /// See [`Command::PublishBeside`].
+        other_receiver: Option<Box<OtherReceiver>>,
+    },
 }
 
 impl Command {
+    /// Publishes a message, beside another receiver or not.
+    pub fn publish(message: EncodedMessage, other_receiver: Option<&OtherReceiver>) -> Command {
+        match other_receiver {
+            Some(other) => Command::PublishBeside(message, Box::new(other.clone())),
+            None => Command::Publish(message),
+        }
+    }
+
+    /// Begins a QoS 2 exchange, beside another receiver or not.
+    pub fn publish_once(publish: PublishOnce, other_receiver: Option<OtherReceiver>) -> Command {
+        match other_receiver {
+            Some(other) => Command::PublishOnceBeside(Box::new((publish, other))),
+            None => Command::PublishOnce(publish),
+        }
+    }
+
+    /// The message of a command of [`Command::publish`].
+    pub fn as_publish(&self) -> Option<&EncodedMessage> {
+        if let Command::Publish(message) | Command::PublishBeside(message, _) = self { Some(message) } else { None }
+    }
+
+    /// The PUBLISH of a command of [`Command::publish_once`].
+    pub fn as_publish_once(&self) -> Option<&PublishOnce> {
+        match self {
+            Command::PublishOnce(publish) => Some(publish),
+            Command::PublishOnceBeside(beside) => Some(&beside.0),
+            _ => None,
+        }
+    }
+
     /// The CONNECT of a command, with or without presence.
     #[doc(hidden)]
     pub fn as_open(&self) -> Option<&Open> {

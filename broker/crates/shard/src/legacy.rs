@@ -4,5 +4,6 @@
 
 pub(crate) mod disk_budget;
 mod equal_share;
+pub(crate) mod scaled_reserves;
 pub(crate) mod short_queues;
 pub(crate) mod sweep;

@@ -27,6 +27,7 @@ mod receivers;
 mod recovery;
 #[doc(hidden)]
 pub mod refusal_cause;
+mod refusals;
 mod retained;
 mod session;
 mod shares;
@@ -46,18 +47,20 @@ mod tests;
 pub use broadcasts::{is_broadcast, pending_broadcasts};
 pub use command::{
     Ack, ClientEpoch, Close, CloseCause, Command, Delivery, Destination, Effect, Entry, Evicted, Fanout, Holder,
-    NewOwner, Numbered, Open, Outcome, Owner, PublishOnce, Redistribute, Refusal, Relayed, RetainedPosition, Sender,
-    Will,
+    NewOwner, Numbered, Open, Outcome, Owner, PublishOnce, Redistribute, Refusal, RelayKind, Relayed, RetainedPosition,
+    Sender, Will,
 };
 pub use inspection::{
     SessionList, SharedGroup, SharedGroups, StoredSession, Subscribed, Subscribers, Subscriptions, SubscriptionsOf,
     find_absent_subscribers, find_shared_groups,
 };
 pub use legacy::disk_budget::QueueUsage;
+pub use legacy::scaled_reserves::RESERVE_FACTOR;
 pub use queue::long_queues::LongQueue;
 pub use queue::peek::{PeekedMessage, QueuePlace, QueueRead, QueuedId};
 pub use queue::removal::Removal;
 pub use queue_policy::{Overflow, PolicyError, QueueClass, QueueLimits, QueuePolicy, ShardLimits};
+pub use refusals::Flow;
 pub use retained::Page;
 pub use retained::inspection::{PROBE_TOPIC, RetainedLevel};
 pub use retained::newer_topics::NewerTopics;

@@ -206,6 +206,25 @@ pub(crate) const WASTEFUL_TAIL_CHECK_MS: u64 = 400;
 /// A will up to this size is never refused for a full store, like the session itself.
 pub(crate) const SMALL_WILL_BYTES_MAX: usize = 1 << 10;
 
+/// A leader writes so many entries at least in the time after which a session is forgotten: one in five minutes by default.
+pub(crate) const HEARTBEATS_UNTIL_FORGOTTEN: u64 = 288;
+/// The shortest interval between those entries.
+pub(crate) const HEARTBEAT_MS_MIN: u64 = 1_000;
+/// An entry that is later than that by so much ends an outage.
+pub(crate) const HEARTBEAT_DELAY_MS_MAX: u64 = 2_000;
+/// Outages that a shard tells apart.
+pub(crate) const OUTAGES_MAX: usize = 64;
+
+/// A connected client that has repaid nothing of its loan for so long counts as gone.
+pub(crate) const LOAN_TIMEOUT_MS: u64 = 30_000;
+/// The publishers of a connected client wait before its queue has one part in so many of what it may borrow.
+pub(crate) const UNPACED_LOAN_PARTS: u64 = 16;
+
+/// A shard remembers a refusal for at least so long, unless it hears that the publisher knows.
+pub(crate) const REFUSAL_MEMORY_MS: u64 = 30_000;
+/// It remembers at least so many, and at most twice as many. At the limit, a message can overtake the oldest.
+pub(crate) const REFUSED_FLOWS_MAX: usize = 8_192;
+
 /// A run ends with the message that makes it so large.
 pub const RUN_BYTES_MAX: usize = 256 << 10;
 

@@ -48,6 +48,7 @@ use crate::outbox::Requester;
 use crate::queue::stored::{Outline, Stored};
 use crate::queue::{QueueTotals, Queued};
 use crate::queue_policy::Overflow;
+use crate::space::Assurance;
 use crate::space::reserve::may_use_reserve;
 use crate::state_machine::Shard;
 
@@ -201,9 +202,15 @@ impl Shard {
         Some(Outcome::Done)
     }
 
-    /// Stores a message in a partition. One that `is_moved` from another queue has no publisher that could be refused: its source holds
-    /// it back while this queue is full. Only a dead-letter queue that may drop applies its limits to it.
-    pub(crate) fn append(&mut self, id: PartitionId, message: EncodedMessage, is_moved: bool) -> Outcome {
+    /// Stores a message from another queue in a partition. It has no publisher that could be refused: its source holds it back while this
+    /// queue is full. Only a dead-letter queue that may drop applies its limits to it.
+    pub(crate) fn append_moved(&mut self, id: PartitionId, message: EncodedMessage) -> Outcome {
+        self.append(id, message, None)
+    }
+
+    /// Stores a message in a partition. Without an `assurance` for its publisher, it is [moved](Shard::append_moved).
+    pub(crate) fn append(&mut self, id: PartitionId, message: EncodedMessage, assurance: Option<Assurance>) -> Outcome {
+        let is_moved = assurance.is_none();
         let (free, recoveries, outline) = (self.unprotected_bytes(), self.recoveries(), Outline::of(&message.view()));
         let (quota, of_quota) = self.quota_overflow(id, message.bytes().len()).unzip();
         let is_reserved = || {
@@ -213,6 +220,9 @@ impl Shard {
         };
         let shortage = of_quota.or_else(|| self.store_overflow(id, message.bytes().len()));
         let shortage = shortage.filter(|overflow| *overflow != Overflow::Refuse || !is_reserved());
+        let drops_for_others = shortage == Some(Overflow::Refuse)
+            && assurance == Some(Assurance::OthersReceive)
+            && self.message_queues.declaration_of(id).is_some_and(|declared| self.drops_for_others(declared.overflow));
         let MessageQueues { partitions, totals, candidates, .. } = &mut self.message_queues;
         let Some(partition) = partitions.get_mut(&id) else { return Outcome::Stored(0) };
         let message = Stored::of_encoded(&self.spill_buffer, message, outline, self.now_ms);
@@ -223,6 +233,13 @@ impl Shard {
         let must_store = is_moved && (!declared.dead_letters || declared.overflow == Overflow::Refuse);
         let admission = match shortage {
             _ if must_store => Admission::Store,
+            _ if drops_for_others => {
+                let dropped_before = partition.state.dropped;
+                let admission = partition.drop_for(bytes, self.version, totals);
+                let dropped = partition.state.dropped - dropped_before;
+                quota.into_iter().for_each(|number| self.space.quotas.count(number, Overflow::DropOldest, dropped));
+                admission
+            }
             Some(overflow) if !is_moved || overflow != Overflow::Refuse => {
                 if let Some(number) = quota {
                     self.space.quotas.count(number, overflow, 1);

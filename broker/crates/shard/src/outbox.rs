@@ -18,6 +18,7 @@ use serde::{Deserialize, Serialize};
 use crate::command::{Destination, Fanout, Outcome, Refusal};
 use crate::queue::stored::Stored;
 use crate::recovery::before_first;
+use crate::space::prospect::OtherReceiver;
 use crate::streams::Stream;
 
 /// The source of messages for this shard: a shard, and whether the outbox holds messages to be retained.
@@ -42,6 +43,9 @@ pub(crate) struct Exchange {
     /// The receivers that have refused the message, from version 6 on. Snapshots hold them in a section of their own.
     #[serde(skip)]
     pub refused: Option<Box<Fanout>>,
+    /// A receiver that takes the message while space is short, from version 7 on. Snapshots hold it in a section of its own.
+    #[serde(skip)]
+    pub other_receiver: Option<Box<OtherReceiver>>,
 }
 
 /// A copy of a message that its receiver has refused.

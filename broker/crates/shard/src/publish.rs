@@ -2,20 +2,23 @@
 
 use std::sync::Arc;
 
+use mqtt_model::identity::{ClientId, ShardId};
 use mqtt_model::message::{EncodedMessage, MessageView, QoS};
 use mqtt_model::shared_subscription::Member;
 
 use crate::command::{Effect, Outcome, Refusal};
 use crate::limits::QUEUE_ENTRY_BYTES;
 use crate::message_queue::PartitionAddress;
-use crate::outbox::{OnBehalfOf, RefusedCopy, Requester, Source};
+use crate::outbox::{OnBehalfOf, RefusedCopy, Requester};
 use crate::queue::Queued;
 use crate::queue::stored::{Outline, Stored};
 use crate::queue_policy::Overflow;
 use crate::receivers::{Match, Receivers};
+use crate::refusals::{Flow, Path};
 use crate::session::subscriptions::filter_work;
-use crate::space::NoRoom;
+use crate::space::prospect::{OtherReceiver, Prospect};
 use crate::space::reserve::may_use_reserve;
+use crate::space::{Assurance, NoRoom, Shortage};
 use crate::state_machine::Shard;
 use crate::steps::Rest;
 
@@ -24,7 +27,7 @@ pub(crate) enum Publisher {
     /// A command of a node.
     Command(Requester),
     /// A command that brings the message with this number from the outbox of another shard.
-    Relay(Requester, Source, u64),
+    Relay { requester: Requester, from: ShardId, number: u64, is_awaited: bool },
     /// An exchange or a will of this shard: one of its copies is for this recipient here, or else for all sessions here.
     Copy(OnBehalfOf, Option<Arc<str>>),
 }
@@ -49,10 +52,21 @@ pub(crate) struct Broadcast {
 enum SpaceCheck {
     /// Each before it gets the message.
     Each,
-    /// All before any gets it; these are left. A message of QoS 2 that is refused comes again, and must then be in no queue.
-    First(Box<Receivers>),
+    /// All before any gets it. Whether a queue drops for the message depends on the others, and one of QoS 2 that is refused comes
+    /// again, so it must be in no queue.
+    First(Box<Check>),
     /// The message can no longer be refused.
     Passed,
+}
+
+/// Such a check while it is made.
+struct Check {
+    unchecked: Receivers,
+    prospect: Prospect,
+    /// The message is of QoS 2, and has several receivers.
+    is_all_or_none: bool,
+    /// The first queue without room that would have the publisher refused, and why.
+    shortage: Option<(ClientId, Shortage)>,
 }
 
 /// What has become of a message so far. A later variant overrides an earlier one.
@@ -89,32 +103,32 @@ impl Fate {
 impl Shard {
     /// Queues a message for every session that matches it. The outcome is certain once one queue has it. If there are very many
     /// sessions, most get it in the next steps or entries (`broadcasts`); the entry is committed, so no failure can prevent that.
-    pub(crate) fn publish(&mut self, encoded: EncodedMessage, publisher: Publisher, effects: &mut Vec<Effect>) {
+    pub(crate) fn publish(
+        &mut self,
+        encoded: EncodedMessage,
+        publisher: Publisher,
+        other_receiver: Option<&OtherReceiver>,
+        effects: &mut Vec<Effect>,
+    ) {
         self.space.publishes += 1;
-        let (message, version) = (encoded.view(), self.version);
-        if let Some(address) = message.recipient.and_then(PartitionAddress::parse) {
-            let (partition, is_moved) = (address.partition, address.group.is_some());
-            let outcome = self.append(partition, encoded, is_moved);
-            return self.published(publisher, outcome, effects);
+        let message = encoded.view();
+        if let Publisher::Command(requester) = publisher
+            && self.follows_refusal(requester.0, || Flow::to_queues(&message))
+        {
+            return self.answer_publish(requester, Outcome::Refused(Refusal::Quota), effects);
         }
+        let others_receive = other_receiver.is_some_and(|other| self.has_room_elsewhere(other));
         if let Some(recipient) = message.recipient {
-            let (member, bytes) = (Member::parse(recipient), message.size() + QUEUE_ENTRY_BYTES);
-            let space = member.map_or(Ok(()), |member| {
-                self.check_space(member.client_id, bytes, false, || may_use_reserve(version, &message), effects)
-            });
-            let outcome = match space {
-                Ok(()) if self.has_room_for(message.size()) => self.dispatch(encoded.decode(), effects),
-                Ok(()) => Outcome::Refused(Refusal::Quota),
-                no_room => Fate::of(no_room).outcome(1),
-            };
-            return self.published(publisher, outcome, effects);
+            let assurance = if others_receive { Assurance::OthersReceive } else { Assurance::None };
+            let outcome = self.store_for(recipient, &encoded, &message, assurance, effects);
+            return self.published(publisher, outcome, || encoded, effects);
         }
         let (receivers, matches) = Receivers::of(&message, &self.matching, &mut self.work);
         if receivers.is_empty() {
-            return self.published(publisher, Outcome::Stored(0), effects);
+            return self.published(publisher, Outcome::Stored(0), || encoded, effects);
         }
         let may_be_pending = self.may_leave_pending(&message, matches);
-        let space = self.plan_space_check(&message, matches, may_be_pending);
+        let space = self.plan_space_check(&message, matches, may_be_pending, others_receive);
         let (outline, retained_topic) = (Outline::of(&message), message.retain.then(|| message.topic.into()));
         let message = Stored::of_encoded(&self.spill_buffer, encoded, outline, self.now_ms);
         let (matches, publisher) = (matches as u32, Some(publisher));
@@ -125,35 +139,91 @@ impl Shard {
         );
     }
 
-    fn plan_space_check(&mut self, message: &MessageView<'_>, matches: usize, may_be_pending: bool) -> SpaceCheck {
-        let is_all_or_none = matches > 1 && message.qos == QoS::ExactlyOnce && self.version.has_refused_copies();
-        let may_refuse =
-            || if may_be_pending { self.may_store_refuse() } else { self.may_refuse() || self.queued.has_protected() };
-        // A will does not come again, so one full queue must not keep it from the others.
-        match is_all_or_none && may_refuse() && !may_use_reserve(self.version, message) {
-            true => SpaceCheck::First(Receivers::of(message, &self.matching, &mut self.work).0.into()),
-            false => SpaceCheck::Each,
+    /// Stores a message for a partition, or for a member of a shared subscription.
+    fn store_for(
+        &mut self,
+        recipient: &str,
+        encoded: &EncodedMessage,
+        message: &MessageView<'_>,
+        assurance: Assurance,
+        effects: &mut Vec<Effect>,
+    ) -> Outcome {
+        match PartitionAddress::parse(recipient) {
+            Some(address) if address.group.is_some() => return self.append_moved(address.partition, encoded.clone()),
+            Some(address) => return self.append(address.partition, encoded.clone(), Some(assurance)),
+            None => {}
+        }
+        let (bytes, version) = (message.size() + QUEUE_ENTRY_BYTES, self.version);
+        let space = Member::parse(recipient).map_or(Ok(()), |member| {
+            self.check_space(member.client_id, bytes, assurance, || may_use_reserve(version, message), effects)
+        });
+        match space {
+            Ok(()) if self.has_room_for(message.size()) => self.dispatch(encoded.decode(), effects),
+            Ok(()) => Outcome::Refused(Refusal::Quota),
+            no_room => Fate::of(no_room).outcome(1),
         }
     }
 
-    /// Checks further queues until the step is over. Returns the broadcast once all have room for it.
+    fn plan_space_check(
+        &mut self,
+        message: &MessageView<'_>,
+        matches: usize,
+        may_be_pending: bool,
+        others_receive: bool,
+    ) -> SpaceCheck {
+        if matches <= 1 && !others_receive {
+            return SpaceCheck::Each;
+        }
+        let is_all_or_none = matches > 1 && message.qos == QoS::ExactlyOnce && self.version.has_refused_copies();
+        let may_refuse = match may_be_pending {
+            true => self.may_store_refuse(),
+            false => self.may_refuse() || (is_all_or_none && self.queued.has_protected()),
+        };
+        let is_needed = may_refuse && (is_all_or_none || self.drops_for_others(Overflow::DropOldest));
+        // A will does not come again, so one full queue must not keep it from the others.
+        if !is_needed || may_use_reserve(self.version, message) {
+            return SpaceCheck::Each;
+        }
+        let unchecked = match self.version.has_other_receivers() {
+            // The check mostly ends at the first receiver.
+            true => Receivers::after(None, message, &self.matching, &mut self.work),
+            false => Receivers::of(message, &self.matching, &mut self.work).0,
+        };
+        let prospect = if others_receive { Prospect::received() } else { Prospect::default() };
+        SpaceCheck::First(Box::new(Check { unchecked, prospect, is_all_or_none, shortage: None }))
+    }
+
+    /// Checks further queues until the step is over. Returns the broadcast once it is known who gets the message.
     fn check_space_first(&mut self, mut broadcast: Broadcast, effects: &mut Vec<Effect>) -> Option<Broadcast> {
-        let SpaceCheck::First(unchecked) = &mut broadcast.space else { return Some(broadcast) };
-        while let Some(Match { client_id, .. }) = unchecked.next(&self.matching, &mut self.work) {
-            if let Err(shortage @ (NoRoom::Refused, _)) =
-                self.find_room(&client_id, broadcast.message.size() + QUEUE_ENTRY_BYTES)
-                && self.read_rules.allow(&client_id, &broadcast.message)
-            {
-                self.turn_away(&client_id, shortage, effects);
-                self.published(broadcast.publisher?, Outcome::Refused(Refusal::Quota), effects);
-                return None;
+        let SpaceCheck::First(check) = &mut broadcast.space else { return Some(broadcast) };
+        let (bytes, may_be_refused) = (broadcast.message.size() + QUEUE_ENTRY_BYTES, self.has_refusing_sessions());
+        while !check.prospect.is_refused
+            && (may_be_refused || !check.prospect.is_received())
+            && let Some(Match { client_id, .. }) = check.unchecked.next(&self.matching, &mut self.work)
+        {
+            if self.read_rules.allow(&client_id, &broadcast.message) {
+                let of_session = self.prospect_of_session(&client_id, bytes);
+                if of_session.is_refused || (of_session.is_short && check.shortage.is_none()) {
+                    check.shortage = self.find_room(&client_id, bytes).err().map(|shortage| (client_id, shortage));
+                }
+                check.prospect.add(of_session);
             }
-            if self.is_step_over() {
+            if self.is_step_over() && !check.prospect.is_refused {
                 self.defer(Rest::Broadcast(broadcast));
                 return None;
             }
         }
-        Some(Broadcast { space: SpaceCheck::Passed, ..broadcast })
+        let space = match check.shortage.take().filter(|_| !check.prospect.is_received()) {
+            None => SpaceCheck::Passed,
+            Some(_) if !check.is_all_or_none => SpaceCheck::Each,
+            Some((client_id, shortage)) => {
+                self.turn_away(&client_id, shortage, effects);
+                let Broadcast { message, publisher, .. } = broadcast;
+                self.published(publisher?, Outcome::Refused(Refusal::Quota), || message.encoded(), effects);
+                return None;
+            }
+        };
+        Some(Broadcast { space, ..broadcast })
     }
 
     /// Queues a message for further sessions until the step is over.
@@ -169,15 +239,16 @@ impl Shard {
             let may_be_pending = broadcast.may_be_pending && (is_promised || !self.may_store_refuse());
             let last = may_be_pending.then(|| receiver.client_id.clone());
             let retained_topic = broadcast.retained_topic.as_deref();
-            let queued = self.queue_for(receiver, &broadcast.message, retained_topic, is_promised, effects);
+            let assurance = if is_promised { Assurance::Promised } else { Assurance::None };
+            let queued = self.queue_for(receiver, &broadcast.message, retained_topic, assurance, effects);
             broadcast.fate = broadcast.fate.max(Fate::of(queued));
             if let Some(last) = last.filter(|_| broadcast.fate == Fate::Stored) {
-                self.leave_pending(broadcast.message, last);
+                self.leave_pending(broadcast.message.clone(), last);
                 break;
             }
             let is_certain = |_: &mut Publisher| broadcast.fate == Fate::Stored && !self.may_refuse();
             if let Some(publisher) = broadcast.publisher.take_if(is_certain) {
-                self.published(publisher, Outcome::Stored(broadcast.matches), effects);
+                self.published(publisher, Outcome::Stored(broadcast.matches), || broadcast.message.encoded(), effects);
                 if self.version.has_holder_rule() {
                     broadcast.space = SpaceCheck::Passed;
                 }
@@ -187,17 +258,22 @@ impl Shard {
             }
         }
         if let Some(publisher) = broadcast.publisher {
-            self.published(publisher, broadcast.fate.outcome(broadcast.matches), effects);
+            self.published(
+                publisher,
+                broadcast.fate.outcome(broadcast.matches),
+                || broadcast.message.encoded(),
+                effects,
+            );
         }
     }
 
-    /// Queues a message for a session, if it may read it and there is space for it. One that `is_promised` to its publisher is not refused.
+    /// Queues a message for a session, if it may read it and there is space for it.
     pub(crate) fn queue_for(
         &mut self,
         receiver: Match,
         message: &Stored,
         retained_topic: Option<&str>,
-        is_promised: bool,
+        assurance: Assurance,
         effects: &mut Vec<Effect>,
     ) -> Result<(), NoRoom> {
         let Match { client_id, qos, retain, mut identifiers } = receiver;
@@ -221,7 +297,7 @@ impl Shard {
         self.check_space(
             &client_id,
             queued.size(),
-            is_promised,
+            assurance,
             || may_use_reserve(version, &message.encoded().view()),
             effects,
         )?;
@@ -232,17 +308,31 @@ impl Shard {
         Ok(())
     }
 
-    /// Records the outcome of a message, and tells it to its publisher.
-    fn published(&mut self, publisher: Publisher, outcome: Outcome, effects: &mut Vec<Effect>) {
+    /// Records the outcome of a message, and tells it to its publisher. The message is needed only after a refusal.
+    #[inline]
+    fn published(
+        &mut self,
+        publisher: Publisher,
+        outcome: Outcome,
+        message: impl FnOnce() -> EncodedMessage,
+        effects: &mut Vec<Effect>,
+    ) {
         match publisher {
-            Publisher::Command(requester) => self.answer_publish(requester, outcome, effects),
-            Publisher::Relay((origin, seq), from, number) => {
-                self.relayed_in(from, number, &outcome);
+            Publisher::Command(requester) => {
+                self.note_outcome(requester, &outcome, || Flow::to_queues(&message().view()));
+                self.answer_publish(requester, outcome, effects);
+            }
+            Publisher::Relay { requester: (origin, seq), from, number, is_awaited } => {
+                if is_awaited && matches!(outcome, Outcome::Refused(_)) {
+                    self.remember_refusal(Path::FromShard(from), Flow::to_queues(&message().view()), number);
+                }
+                self.relayed_in((from, false), number, &outcome);
                 self.reply(origin, seq, outcome, effects);
             }
             Publisher::Copy(behalf, recipient) => match outcome {
                 Outcome::Stored(stored) => self.arrived(behalf, stored, None, effects),
                 Outcome::Refused(why) => {
+                    self.stop_exchanges(&behalf, &message().view());
                     self.arrived(behalf, 0, Some(RefusedCopy { why, to: None, recipient }), effects)
                 }
                 _ => self.arrived(behalf, 0, None, effects),

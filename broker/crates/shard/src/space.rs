@@ -2,8 +2,12 @@
 //!
 //! Deliberately absent: the rule itself, which needs all shards of a store.
 
+mod admission;
+pub mod forgotten;
 pub mod holders;
 pub(crate) mod orders;
+pub mod payers;
+pub mod prospect;
 pub mod quota;
 pub mod reserve;
 mod usage;
@@ -11,15 +15,16 @@ mod usage;
 use std::collections::BTreeMap;
 
 use mqtt_model::faults::{self, Bug};
-use mqtt_model::identity::ClientId;
 use mqtt_model::message::Message;
 use serde::{Deserialize, Serialize};
 
+pub(crate) use self::admission::{Admitted, Assurance};
+use self::forgotten::Absences;
 use self::holders::HolderLimits;
 pub use self::orders::SpaceCommand;
 use self::quota::QuotaState;
+use self::reserve::ReserveState;
 pub use self::usage::{Histogram, LargeQueue, Outlook, PartitionUsage, QueueName, SessionSizes, Usage};
-use crate::command::Effect;
 use crate::limits;
 use crate::message_queue::QueueId;
 use crate::queue_policy::{Overflow, QueuePolicy};
@@ -56,14 +61,17 @@ pub(crate) struct Space {
     /// The time of the last tick. It only paces the leader, and is in no snapshot either.
     pub ticked_ms: u64,
     pub quotas: QuotaState,
+    /// From cluster version 7 on, as is the next.
+    pub reserves: ReserveState,
+    pub absences: Absences,
 }
 
 /// Why a session does not get a message.
-#[derive(Clone, Copy, PartialEq)]
+#[derive(Clone, Copy, Debug, PartialEq)]
 pub(crate) enum NoRoom {
     /// Its queue meets this policy.
     Overflow(Overflow),
-    /// The store or the quota is short of space, and the queue must lose nothing. The publisher is refused, whoever else gets the message.
+    /// The store or the quota is short of space, and the queue may not grow.
     Refused,
 }
 
@@ -153,61 +161,12 @@ impl Shard {
         })
     }
 
-    /// Whether its quota and the store have room for a new message of this size in the queue of a session.
-    pub(crate) fn find_room(&self, client_id: &str, bytes: usize) -> Result<(), Shortage> {
-        self.find_room_in_quota(client_id, bytes)?;
-        let is_limiting = |limits: &&Limits| limits.droppable_bytes_max.is_some() || self.queued.has_protected();
-        let Some(of_store) = self.space.limits().filter(is_limiting) else { return Ok(()) };
-        let Some(session) = self.sessions.get(client_id) else { return Ok(()) };
-        let overflow = self.queue_policy.limits(session.class).overflow;
-        of_store.admit(self.space.holder_limits.as_ref(), session, overflow, bytes).map_err(|no_room| (no_room, None))
-    }
-
-    /// The same, and counts the message if not. One that `is_promised` to its publisher is not refused any more, and nor is one that may
-    /// use the reserve, while that lasts.
-    pub(crate) fn check_space(
-        &mut self,
-        client_id: &str,
-        bytes: usize,
-        is_promised: bool,
-        may_use_reserve: impl FnOnce() -> bool,
-        effects: &mut Vec<Effect>,
-    ) -> Result<(), NoRoom> {
-        match self.find_room(client_id, bytes) {
-            Ok(()) => Ok(()),
-            Err((NoRoom::Refused, _)) if is_promised => Ok(()),
-            Err((NoRoom::Refused, _)) if may_use_reserve() && self.session_has_reserve(client_id, bytes) => Ok(()),
-            Err(shortage) => Err(self.turn_away(client_id, shortage, effects)),
-        }
-    }
-
-    /// Counts a message that a session does not get, and returns the reason.
-    pub(crate) fn turn_away(
-        &mut self,
-        client_id: &str,
-        (no_room, quota): Shortage,
-        effects: &mut Vec<Effect>,
-    ) -> NoRoom {
-        if let Some(number) = quota {
-            let fate = if let NoRoom::Overflow(overflow) = no_room { overflow } else { Overflow::Refuse };
-            self.space.quotas.count(number, fate, 1);
-        }
-        if let Some(session) = self.sessions.get_mut(client_id) {
-            self.dropped_queue_full += 1;
-            effects.push(Effect::Overflowed(ClientId::clone(&session.client_id)));
-            if no_room != NoRoom::Refused {
-                session.durable.dropped += 1;
-            }
-        }
-        no_room
-    }
-
     /// Whether the store has no room for this retained message. The broker's own are few, or replace each other.
     pub(crate) fn exceeds_store(&self, message: &Message) -> bool {
         let limits = self.space.holder_limits.as_ref().filter(|_| self.space.applies);
         limits.is_some_and(|limits| self.retained.lasting_bytes() as u64 >= limits.retained_bytes_max)
             && !message.topic.starts_with("$SYS/")
-            && !self.may_replace_from_reserve(message, limits)
+            && !self.may_replace_from_reserve(message, None)
             && (self.retained.grows_by(message) || faults::has(Bug::RefuseReplacements))
     }
 

@@ -23,6 +23,7 @@ use crate::queue::QueueTotals;
 use crate::queue::refill::SessionBacklogs;
 use crate::queue::sweep::Sweeps;
 use crate::queue_policy::QueuePolicy;
+use crate::refusals::Refusals;
 use crate::retained::publisher_epochs::PublisherEpochs;
 use crate::retained::recent_pages::RecentPages;
 use crate::retained::{Page, Retained};
@@ -45,6 +46,7 @@ pub struct Shard {
     /// The shard's clock, which never goes back.
     pub(crate) now_ms: u64,
     pub(crate) streams: Streams,
+    pub(crate) refusals: Refusals,
     pub(crate) epochs: u64,
     pub(crate) sessions: Sessions,
     pub(crate) wills: Wills,
@@ -263,6 +265,7 @@ impl Shard {
             (!self.broadcasts.is_empty()).then_some(0),
             // Not at once, or a busy group would have its tail sealed without a pause.
             self.wasteful_tails().next().map(|_| self.space.ticked_ms + limits::WASTEFUL_TAIL_CHECK_MS),
+            self.heartbeat_interval_ms().map(|interval_ms| self.now_ms + interval_ms),
             self.wills.next_due_ms(),
             self.evictions.next_due_ms(),
             self.presence.next_due_ms(),

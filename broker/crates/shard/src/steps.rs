@@ -99,7 +99,11 @@ impl Shard {
             Rest::Publish(message, publisher) if self.needs_relief(message.bytes().len()) => {
                 return self.begin_relief(Some(Rest::Publish(message, publisher)));
             }
-            Rest::Publish(message, publisher) => return self.publish(message, publisher, effects),
+            Rest::Publish(message, publisher) => {
+                let other =
+                    if let Publisher::Copy(behalf, _) = &publisher { self.other_receiver_of(behalf) } else { None };
+                return self.publish(message, publisher, other.as_deref(), effects);
+            }
             Rest::Broadcast(broadcast) => return self.broadcast(broadcast, effects),
             Rest::ContinueBroadcast(count) => return self.continue_broadcast(count, effects),
             Rest::Forget(left) => return self.forget(left, effects),

@@ -13,6 +13,7 @@ mod memory;
 mod message_queues;
 mod model;
 mod overflow;
+mod payers;
 mod postponement;
 mod presence;
 mod queue_policy;
@@ -170,8 +171,12 @@ impl Given {
 
 /// Brings a shard from cluster version 5 to the newest.
 fn upgrade(shard: &mut Shard) {
+    upgrade_to(shard, mqtt_model::cluster_version::ClusterVersion::NEWEST);
+}
+
+fn upgrade_to(shard: &mut Shard, version: mqtt_model::cluster_version::ClusterVersion) {
     let entry = Entry { now_ms: 0, commands: Vec::new() };
-    let entry = wire::encode_entry(shard, &entry, mqtt_model::cluster_version::ClusterVersion::NEWEST, Vec::new());
+    let entry = wire::encode_entry(shard, &entry, version, Vec::new());
     shard.apply(1, &entry, &mut Vec::new()).unwrap();
     while shard.is_applying() {
         shard.go_on(&mut Vec::new());

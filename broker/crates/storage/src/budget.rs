@@ -120,6 +120,8 @@ pub struct Budget {
     /// Whether there is room for a further copy of queued messages.
     pub(super) may_spill: bool,
     pub(super) queue_room: QueueRoom,
+    /// The room that the size of the store gives, whatever is in it.
+    pub(super) nominal_room_bytes: u64,
     /// Whether some consumed segments count as live data.
     counts_consumed: bool,
 }
@@ -166,6 +168,8 @@ impl Budget {
             writable_bytes: share + space.reserve_bytes,
             may_spill: share.min(free_bytes) > demand.largest_bytes + room / 4,
             queue_room: QueueRoom::of(space, size_bytes, capacity, demand),
+            nominal_room_bytes: QueueRoom::of(space, size_bytes, capacity, Demand { largest_bytes: 0, ..demand })
+                .alone_bytes,
             counts_consumed: queues.consumed > capacity / CONSUMED_PARTS,
         }
     }

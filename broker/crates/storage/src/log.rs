@@ -377,6 +377,11 @@ pub fn queue_room_beside(log: &Log, largest_bytes: u64) -> Option<QueueRoom> {
     Some(QueueRoom { now_bytes: now_bytes.saturating_sub(growth), alone_bytes: alone_bytes.saturating_sub(growth) })
 }
 
+/// [`Log::queue_room`] of an empty store of the same size.
+pub fn nominal_queue_room(log: &Log) -> Option<u64> {
+    log.queue_room().and(log.hold.shared.account.budget()).map(|budget| budget.nominal_room_bytes)
+}
+
 /// Reads all segments and truncates a torn end.
 async fn replay(
     disk: &Rc<dyn Disk>,

@@ -145,7 +145,7 @@ pub async fn run_with_pause_max(
         commit_delay, take_over, settings, spans, seed;
         pause_max,
         quotas: channels.quotas,
-        drop_floor: watch::Sender::default().subscribe(),
+        space: watch::Sender::default().subscribe(),
         acl: Box::new(|| None),
     });
     let (to_cluster, from_workers) = mpsc::unbounded_channel();

@@ -5,7 +5,7 @@ use std::sync::LazyLock;
 use std::time::Duration;
 
 use mqtt_broker::message::QoS;
-use mqtt_broker::protocol::ReasonCode;
+use mqtt_broker::protocol::{ReasonCode, Version};
 use rand::rngs::StdRng;
 use rand::{RngCore as _, SeedableRng as _};
 use tokio::time::{Instant, sleep, timeout};
@@ -13,7 +13,7 @@ use tokio::time::{Instant, sleep, timeout};
 use super::Shape;
 use super::judge::Message;
 use super::queues::{FLEET, Queue, STRAY_ORDER};
-use crate::client::{self, Dial, Event, Receiver, Sender};
+use crate::client::{self, Dial, Event, Identity, Receiver, Sender};
 use crate::{SETTLE_TIMEOUT, identity};
 
 /// The life of a message that expires.
@@ -27,6 +27,7 @@ pub(super) const VISITOR: &str = "visitor-";
 pub(super) const VISITOR_ID_BYTES: usize = 1_000;
 /// The client id and the topic of a reader that keeps up, and the topic of a retained message that is replaced.
 const BYSTANDER: &str = "bystander";
+const LIVE_READER: &str = "live reader";
 
 /// Payloads are cut from this, so that segments do not compress.
 static NOISE: LazyLock<Vec<u8>> = LazyLock::new(|| {
@@ -110,6 +111,71 @@ pub(super) async fn check_bystander(dial: &Dial, payload_bytes: usize) {
     publisher.retain(&format!("{BYSTANDER}/state"), b"on").await;
 }
 
+/// A device of MQTT 3.1.1 and a connected reader of what it publishes to all devices.
+pub(super) struct Telemetry {
+    device: Publisher,
+    reader: (Sender, Receiver),
+}
+
+impl Telemetry {
+    pub(super) async fn connect(of_device: &Dial, of_reader: &Dial, is_persistent: bool) -> Telemetry {
+        let mut reader = connect(of_reader, LIVE_READER, is_persistent).await;
+        reader.0.subscribe(1, QoS::AtLeastOnce, &[FLEET]).await.expect("subscribed");
+        assert!(reader.1.next().await.is_ok_and(|answer| answer.grants()));
+        let identity = Identity { version: Version::V3_1_1, ..identity("live device", false) };
+        let (sender, receiver) = connect_as(of_device, &identity).await;
+        Telemetry { device: Publisher(sender, receiver), reader }
+    }
+
+    /// Panics unless each message is acknowledged at the first attempt, and reaches the reader once and in order.
+    pub(super) async fn publish(&mut self, messages: &[Message], shape: Shape) {
+        let (sender, receiver) = &mut self.reader;
+        let read = async {
+            for Message { number, .. } in messages {
+                match timeout(SETTLE_TIMEOUT, receiver.next()).await {
+                    Ok(Ok(Event::Publish { packet_id, payload, .. })) if payload.starts_with(&number.to_be_bytes()) => {
+                        sender.acknowledge(packet_id).await.expect("acknowledged");
+                    }
+                    _ => panic!("the live reader did not get message {number} next"),
+                }
+            }
+        };
+        let (accepted, ()) = tokio::join!(self.device.publish(messages, shape), read);
+        assert_eq!(accepted, vec![true; messages.len()], "the messages of a live device");
+    }
+
+    pub(super) async fn end(self, dial: &Dial) {
+        self.reader.0.disconnect().await.expect("disconnected");
+        prune(dial, LIVE_READER).await;
+    }
+}
+
+/// A new persistent session gets one message, and its client vanishes. A retained message is deleted then.
+pub(super) async fn vanish(dial: &Dial, publisher: &mut Publisher, app: &str, payload_bytes: usize, is_retained: bool) {
+    let (mut sender, mut receiver) = connect(dial, app, true).await;
+    if is_retained {
+        publisher.retain(app, &payload(0, payload_bytes)).await;
+    }
+    sender.subscribe(1, QoS::AtLeastOnce, &[app]).await.expect("subscribed");
+    assert!(receiver.next().await.is_ok_and(|answer| answer.grants()));
+    if !is_retained {
+        publisher.0.publish(QoS::AtLeastOnce, false, 1, app, &payload(0, payload_bytes)).await.expect("published");
+        assert_eq!(publisher.is_accepted(1).await, Some(true), "the first message for the connected {app}");
+    }
+    assert!(
+        matches!(timeout(SETTLE_TIMEOUT, receiver.next()).await, Ok(Ok(Event::Publish { .. }))),
+        "{app} got nothing"
+    );
+    if is_retained {
+        publisher.retain(app, b"").await;
+    }
+}
+
+/// Ends a session by a clean start.
+pub(super) async fn prune(dial: &Dial, client_id: &str) {
+    connect(dial, client_id, false).await.0.disconnect().await.expect("disconnected");
+}
+
 /// A client with presence comes and goes.
 pub(super) async fn pass_by(dial: &Dial, number: u64) {
     let (sender, _receiver) = connect(dial, &format!("{VISITOR}{number:0VISITOR_ID_BYTES$}"), false).await;
@@ -177,11 +243,15 @@ async fn subscribe(sender: &mut Sender, queue: Queue) {
     sender.subscribe(1, QoS::AtLeastOnce, &filters).await.expect("subscribed");
 }
 
-/// Tries again while the client's shard has no leader.
 async fn connect(dial: &Dial, client_id: &str, persistent: bool) -> (Sender, Receiver) {
+    connect_as(dial, &identity(client_id, persistent)).await
+}
+
+/// Tries again while the client's shard has no leader.
+async fn connect_as(dial: &Dial, identity @ Identity { client_id, .. }: &Identity) -> (Sender, Receiver) {
     let deadline = Instant::now() + SETTLE_TIMEOUT;
     loop {
-        match client::connect(dial, &identity(client_id, persistent)).await {
+        match client::connect(dial, identity).await {
             Ok((sender, receiver, _)) => return (sender, receiver),
             Err(error) => assert!(Instant::now() < deadline, "{client_id} cannot connect: {error:#}"),
         }

@@ -6,7 +6,7 @@ use futures_util::future::join_all;
 use tokio::time::{Instant, sleep};
 
 use super::Step;
-use super::clients::{self, EXPIRY, Publisher, VISITOR_ID_BYTES};
+use super::clients::{self, EXPIRY, Publisher, Telemetry, VISITOR_ID_BYTES};
 use super::judge::{Judge, Message};
 use super::nodes::{Backup, Nodes};
 use super::queues::{Queue, SMALL_BACK_END};
@@ -19,6 +19,8 @@ const BURST_PERCENT: usize = 2;
 const REST: Duration = Duration::from_secs(2);
 /// The pause of a paced publisher after each burst.
 const PACE: Duration = Duration::from_millis(300);
+/// The messages that a live device has in flight.
+const TELEMETRY_WINDOW: usize = 20;
 /// Visitors that connect at the same time.
 const VISITORS_AT_ONCE: usize = 50;
 /// Devices that return only at the end.
@@ -58,6 +60,14 @@ impl<'d> Driver<'d> {
                 return self
                     .publish(shape.messages(percent), |index| (Some(Queue::Device(index % shape.devices)), false))
                     .await;
+            }
+            Step::Telemetry(percent, is_persistent) => {
+                self.send_telemetry(shape.messages(percent), is_persistent).await
+            }
+            Step::Vanish(percent, is_retained) => self.let_vanish(shape.messages(percent), is_retained).await,
+            Step::Forget => {
+                self.nodes.forget_sessions();
+                self.judge.forgets = true;
             }
             Step::Reject(percent) => {
                 let dial = self.nodes.dial();
@@ -154,6 +164,43 @@ impl<'d> Driver<'d> {
         }
         self.rest(true).await;
         self.judge.check_warning(losses_before);
+    }
+
+    async fn send_telemetry(&mut self, count: usize, is_persistent: bool) {
+        self.nodes.remove_foreign_files().await;
+        let (messages, shape) =
+            (Vec::from_iter((0..count).map(|_| self.judge.new_message(None, false))), self.judge.shape);
+        let mut telemetry = Telemetry::connect(&self.nodes.dial(), &self.nodes.dial(), is_persistent).await;
+        for burst in messages.chunks(TELEMETRY_WINDOW) {
+            telemetry.publish(burst, shape).await;
+            burst.iter().for_each(|message| self.judge.published(*message, Some(true)));
+            sleep(PACE).await;
+            self.judge.check(self.nodes.look().await, true);
+        }
+        telemetry.end(&self.nodes.dial()).await;
+        self.rest(true).await;
+    }
+
+    async fn let_vanish(&mut self, count: usize, is_retained: bool) {
+        self.nodes.remove_foreign_files().await;
+        let (apps, shape) = (Vec::from_iter((0..count).map(|number| format!("app-{number}"))), self.judge.shape);
+        let mut publisher = Publisher::connect(&self.nodes.dial()).await;
+        for some in apps.chunks(shape.messages(BURST_PERCENT)) {
+            for app in some {
+                clients::vanish(&self.nodes.dial(), &mut publisher, app, shape.payload_bytes, is_retained).await;
+            }
+            self.judge.stray_bytes += some.len() * shape.payload_bytes;
+            sleep(PACE).await;
+            self.judge.check(self.nodes.look().await, true);
+        }
+        self.rest(true).await;
+        if is_retained {
+            self.judge.check_holders();
+        }
+        for app in &apps {
+            clients::prune(&self.nodes.dial(), app).await;
+        }
+        self.judge.stray_bytes = 0;
     }
 
     async fn read(&mut self, queues: Vec<Queue>, delay: Duration) {

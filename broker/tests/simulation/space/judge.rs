@@ -2,8 +2,8 @@
 //! did the warning come first? The `driver` sees to it that a connected reader is served.
 //!
 //! The judge keeps its own account of what each queue owes its reader. A queue that reports fewer messages has dropped some, and one that
-//! reports too many is found out when it is read. Sizes are payloads. The only figures are the manual's eighth and its 80 %; a holder is
-//! *far larger* than another if it has twice as much.
+//! reports too many is found out when it is read. Sizes are payloads. The only figures are the manual's room, its eighth and its
+//! 80 %; a holder is *far larger* than another if it has twice as much.
 
 use std::collections::{BTreeSet, VecDeque};
 
@@ -14,6 +14,10 @@ use super::queues::Queue;
 
 /// No queue loses a message below one part in so many of the room.
 const FLOOR_PARTS: usize = 8;
+/// The room is two thirds of a store, less this.
+const ROOM_DEDUCTION_BYTES: usize = 4 << 20;
+/// A store that has taken space back is at least so full.
+const RELIEVED_PERCENT: usize = 75;
 /// The fill level at which a node warns.
 const WARNING_PERCENT: u64 = 80;
 
@@ -30,7 +34,8 @@ pub(super) struct Message {
 pub(super) struct Look {
     /// In the order of [`Queue::all`].
     pub reports: Vec<Report>,
-    pub room_bytes: usize,
+    /// The sum of all holders.
+    pub held_bytes: usize,
     pub fill_percent: u64,
     pub offline_state_bytes: usize,
 }
@@ -51,6 +56,10 @@ pub(super) struct Judge {
     last: Look,
     /// Something was published to all devices since then.
     has_broadcast: bool,
+    /// Absent sessions that drop their oldest messages are forgotten.
+    pub forgets: bool,
+    /// At most so much is in sessions that are no queue of the run.
+    pub stray_bytes: usize,
     pub drops: usize,
     pub refusals: usize,
 }
@@ -63,6 +72,8 @@ struct Account {
     sent: BTreeSet<u64>,
     /// Refusals since the last look.
     refused: usize,
+    /// Messages since then that others may have received too.
+    shared: usize,
 }
 
 /// A queue between two looks. Sizes are bytes.
@@ -70,6 +81,9 @@ struct Change {
     queue: Queue,
     dropped: usize,
     is_counted: bool,
+    is_forgotten: bool,
+    /// It has dropped only to make room for messages that others may have received.
+    drops_for_others: bool,
     refused: usize,
     /// With all that was published for it.
     offered: usize,
@@ -81,10 +95,20 @@ struct Change {
 
 impl Judge {
     pub(super) fn new(shape: Shape) -> Judge {
-        let account = |queue| Account { queue, owed: VecDeque::new(), sent: BTreeSet::new(), refused: 0 };
+        let account = |queue| Account { queue, owed: VecDeque::new(), sent: BTreeSet::new(), refused: 0, shared: 0 };
         let accounts = Vec::from_iter(Queue::all(shape).map(account));
         let last = Look { reports: vec![Report::default(); accounts.len()], ..Look::default() };
-        Judge { shape, accounts, messages: 0, last, has_broadcast: false, drops: 0, refusals: 0 }
+        Judge {
+            shape,
+            accounts,
+            messages: 0,
+            last,
+            has_broadcast: false,
+            forgets: false,
+            stray_bytes: 0,
+            drops: 0,
+            refusals: 0,
+        }
     }
 
     pub(super) fn new_message(&mut self, to: Option<Queue>, expires: bool) -> Message {
@@ -98,6 +122,7 @@ impl Judge {
         let is_for = |queue| message.to.map_or(matches!(queue, Queue::Device(_)), |to| to == queue);
         for account in self.accounts.iter_mut().filter(|account| is_for(account.queue)) {
             account.sent.insert(message.number);
+            account.shared += usize::from(message.to.is_none());
             match is_accepted {
                 Some(true) => account.owed.push_back(message),
                 Some(false) => account.refused += 1,
@@ -126,15 +151,14 @@ impl Judge {
             self.accounts.iter().zip(&mut look.reports).filter(|(account, _)| account.queue == Queue::Retained);
         retained.for_each(|(account, report)| report.unread = account.owed.len());
         let reports = self.last.reports.iter().zip(&look.reports);
-        let changes = Vec::from_iter(
-            self.accounts.iter().zip(reports).map(|(of, (before, now))| of.change(before, now, self.shape)),
-        );
+        let changes =
+            Vec::from_iter(self.accounts.iter().zip(reports).map(|(of, (before, now))| of.change(before, now, self)));
         let mut violations = Vec::new();
         for change @ Change { queue, dropped, refused, size, .. } in &changes {
             let against_drop = self.against_drop(change, &changes, &look, has_new_data).filter(|_| *dropped > 0);
             violations
                 .extend(against_drop.map(|why| format!("{queue:?} dropped {dropped} at {size} bytes, but {why}")));
-            let against_refusal = self.against_refusal(&changes, &look).filter(|_| *refused > 0);
+            let against_refusal = self.against_refusal(change, &changes).filter(|_| *refused > 0);
             violations
                 .extend(against_refusal.map(|why| format!("{queue:?} refused {refused} at {size} bytes, but {why}")));
         }
@@ -143,6 +167,7 @@ impl Judge {
         for (account, change) in self.accounts.iter_mut().zip(changes) {
             account.owed.drain(..change.dropped);
             self.drops += change.dropped;
+            account.shared = 0;
             self.refusals += std::mem::take(&mut account.refused);
         }
     }
@@ -160,50 +185,80 @@ impl Judge {
         );
     }
 
+    /// Panics unless the holders together have all that is stored. Only sessions that have lost nothing may be stray.
+    pub(super) fn check_holders(&self) {
+        let (held, stored) = (self.last.held_bytes, self.live_bytes());
+        assert!(held >= stored, "the holders have {held} of {stored} bytes");
+    }
+
     /// The store and its queues in one line, in messages.
     pub(super) fn describe(&self) -> String {
-        let Look { reports, room_bytes, fill_percent, .. } = &self.last;
+        let Look { reports, fill_percent, .. } = &self.last;
         let queues = self.accounts.iter().zip(reports).filter(|(_, report)| report.unread > 1);
         let queues: Vec<_> = queues.map(|(account, report)| format!("{:?} {}", account.queue, report.unread)).collect();
-        let [live, unneeded, room] = [self.live_bytes(), self.unneeded_bytes(&self.last), *room_bytes]
+        let [live, unneeded, room] = [self.live_bytes(), self.unneeded_bytes(&self.last), self.room_bytes()]
             .map(|bytes| bytes / self.shape.payload_bytes);
         format!("{fill_percent} %, {live} live and {unneeded} unneeded in a room of {room}: {}", queues.join(", "))
     }
 
     fn against_drop(&self, change: &Change, all: &[Change], look: &Look, has_new_data: bool) -> Option<&'static str> {
-        let floor = self.room_bytes(look) / FLOOR_PARTS;
+        let floor = self.room_bytes() / FLOOR_PARTS;
+        let pays_as_largest = !change.is_forgotten && !change.drops_for_others;
+        let dropped: usize = all.iter().map(|other| other.dropped * other.queue.payload_bytes(self.shape)).sum();
+        let left = (self.taken_bytes() + 2 * self.unneeded_bytes(look)).saturating_sub(dropped);
+        let is_excessive = left < self.room_bytes() / 100 * RELIEVED_PERCENT && !self.has_shared_messages();
         let objection = first_of([
             (!has_new_data, "nothing was published"),
             (change.queue.overflow() == Overflow::Refuse, "its policy is to refuse"),
             (!change.is_counted, "did not count them"),
-            (change.size < floor, "it is below an eighth of the room"),
-            (all.iter().any(|other| other.steady > 2 * change.offered), "a far larger holder has kept its messages"),
+            (pays_as_largest && change.size < floor, "it is below an eighth of the room"),
+            (
+                pays_as_largest && all.iter().any(|other| other.steady > 2 * change.offered),
+                "a far larger holder has kept its messages",
+            ),
+            (!change.is_forgotten && forgotten_bytes(all) > floor, "forgotten sessions have kept their messages"),
             (self.unneeded_bytes(look) > floor && change.can_shrink(), "data that nobody needs is kept"),
+            (is_excessive && change.can_shrink() && !change.drops_for_others, "fewer would have made room"),
         ]);
-        objection.or_else(|| self.against_loss(look))
+        objection.or_else(|| self.against_loss(0))
     }
 
-    fn against_refusal(&self, all: &[Change], look: &Look) -> Option<&'static str> {
+    fn against_refusal(&self, change: &Change, all: &[Change]) -> Option<&'static str> {
         let refused = all.iter().filter(|other| other.refused > 0 || !other.can_shrink());
         let next_largest =
-            refused.map(|other| other.offered).chain([self.room_bytes(look) / FLOOR_PARTS]).max().unwrap_or(0);
+            refused.map(|other| other.offered).chain([self.room_bytes() / FLOOR_PARTS]).max().unwrap_or(0);
         // Each shard stores a broadcast, so a burst of them can outrun a queue that is making room.
         let is_outrun = |other: &Change| self.has_broadcast && other.dropped > 0;
         let could_give_way =
             all.iter().any(|other| other.can_shrink() && other.private > 2 * next_largest && !is_outrun(other));
-        first_of([(could_give_way, "a far larger queue could have made room")]).or_else(|| self.against_loss(look))
+        first_of([
+            (change.is_forgotten, "it is forgotten"),
+            (could_give_way, "a far larger queue could have made room"),
+        ])
+        .or_else(|| self.against_loss(forgotten_bytes(all)))
     }
 
-    fn against_loss(&self, look: &Look) -> Option<&'static str> {
+    /// `spare_bytes` could have been taken back first.
+    fn against_loss(&self, spare_bytes: usize) -> Option<&'static str> {
         first_of([
-            (self.room_bytes(look) > 2 * self.live_bytes(), "the room is far larger than all queues"),
+            (self.room_bytes() > 2 * (self.taken_bytes() - spare_bytes), "the room is far larger than all queues"),
             (self.shape.is_paced && self.last.fill_percent < WARNING_PERCENT, "no warning came first"),
         ])
     }
 
-    /// The room falls when snapshots grow.
-    fn room_bytes(&self, look: &Look) -> usize {
-        look.room_bytes.min(self.last.room_bytes)
+    fn room_bytes(&self) -> usize {
+        self.shape.store_bytes / 3 * 2 - ROOM_DEDUCTION_BYTES
+    }
+
+    /// What the live data takes of the room. Retained messages need room for a second snapshot.
+    fn taken_bytes(&self) -> usize {
+        let retained = self.accounts.iter().filter(|account| account.queue == Queue::Retained);
+        self.live_bytes() + retained.map(|account| account.owed.len() * self.shape.payload_bytes).sum::<usize>()
+    }
+
+    /// A message that several queues have frees nothing until the last has dropped it.
+    fn has_shared_messages(&self) -> bool {
+        self.accounts.iter().any(|account| account.broadcasts() > 0 && account.owed.len() > self.shape.messages(5))
     }
 
     /// What a store must hold. A broadcast counts once in each shard.
@@ -213,7 +268,7 @@ impl Judge {
         let own =
             |account: &Account| (account.owed.len() - account.broadcasts()) * account.queue.payload_bytes(self.shape);
         let copies: usize = broadcasts.iter().rev().take(self.shape.shards.into()).sum();
-        self.accounts.iter().map(own).sum::<usize>() + copies * self.shape.payload_bytes
+        self.accounts.iter().map(own).sum::<usize>() + copies * self.shape.payload_bytes + self.stray_bytes
     }
 
     fn unneeded_bytes(&self, look: &Look) -> usize {
@@ -223,14 +278,16 @@ impl Judge {
 }
 
 impl Account {
-    fn change(&self, before: &Report, now: &Report, shape: Shape) -> Change {
+    fn change(&self, before: &Report, now: &Report, judge: &Judge) -> Change {
         // A dead letter on its way is in neither queue, so losses show only when both are read.
         let dropped = if self.queue == Queue::Rejected { 0 } else { self.owed.len().saturating_sub(now.unread) };
-        let (bytes, steady) = (self.queue.payload_bytes(shape), before.unread.min(now.unread));
+        let (bytes, steady) = (self.queue.payload_bytes(judge.shape), before.unread.min(now.unread));
         Change {
             queue: self.queue,
             dropped,
             is_counted: now.dropped >= before.dropped + dropped as u64,
+            is_forgotten: judge.forgets && self.queue.is_session() && self.queue.overflow() == Overflow::DropOldest,
+            drops_for_others: dropped <= self.shared,
             refused: self.refused,
             offered: (now.unread + dropped + self.refused) * bytes,
             size: now.unread * bytes,
@@ -248,6 +305,11 @@ impl Change {
     fn can_shrink(&self) -> bool {
         self.queue.overflow() == Overflow::DropOldest
     }
+}
+
+/// What only forgotten sessions have held all the time.
+fn forgotten_bytes(all: &[Change]) -> usize {
+    all.iter().filter(|change| change.is_forgotten).map(|change| change.private).sum()
 }
 
 fn first_of<const N: usize>(objections: [(bool, &'static str); N]) -> Option<&'static str> {

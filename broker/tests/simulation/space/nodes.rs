@@ -64,6 +64,11 @@ impl Nodes {
         Nodes { brokers, world: world.clone(), shape, roomy: HOSTS.to_vec() }
     }
 
+    /// From now on, a session is forgotten after a second.
+    pub(super) fn forget_sessions(&self) {
+        self.brokers.space.send_modify(|settings| settings.sessions.forgotten_after_seconds = 1);
+    }
+
     pub(super) fn any_host(&self) -> &'static str {
         self.roomy[self.world.draw(0..self.roomy.len() as u64) as usize]
     }
@@ -155,7 +160,7 @@ impl Nodes {
         let states = self.roomy.iter().filter_map(|host| Some(self.brokers.contents(host)?.offline_state_bytes));
         Look {
             reports,
-            room_bytes: outlooks.iter().map(|outlook| outlook.limit_bytes).min().unwrap_or(0) as usize,
+            held_bytes: outlooks.iter().map(|outlook| outlook.used_bytes).min().unwrap_or(0) as usize,
             fill_percent: outlooks.iter().map(|outlook| outlook.percent).min().unwrap_or(0),
             offline_state_bytes: states.min().unwrap_or(0) as usize,
         }
@@ -187,7 +192,12 @@ impl Nodes {
         let (mut reports, mut shards) = (BTreeMap::new(), BTreeSet::new());
         for host in HOSTS {
             let (order, search, after) = Default::default();
-            let wanted = SessionsWanted { order, search, after, count: 2 * Queue::all(self.shape).count() };
+            let wanted = SessionsWanted {
+                order,
+                search,
+                after,
+                count: 2 * Queue::all(self.shape).count() + self.shape.messages(20),
+            };
             let list = |answer| ClusterRequest::SessionQueues(SessionRequest::List(wanted, answer));
             let led = self.brokers.ask_host(host, list).await?;
             shards.extend(led.shards);

@@ -24,7 +24,7 @@ use crate::confinement::{self, Confinement};
 use crate::kubernetes::quantity;
 use crate::resources::{
     CA_KEY, ClientCertificates, Database, ListenerTls, LogFormat, MOVED_KEYS, MqttBrokerSpec, Presence, Served,
-    TlsVersion, UserFrom,
+    Sessions, TlsVersion, UserFrom,
 };
 use crate::settings::ListenOn;
 
@@ -222,11 +222,19 @@ fn behaviour(spec: &MqttBrokerSpec, record: &ClusterRecord) -> [(&'static str, M
         ("node", set([("queue_memory_bytes", queue_memory(spec).map(|bytes| json!(bytes)))])),
         ("limits", spec.limits.set().map(|(name, value)| (name.to_owned(), json!(value))).collect()),
         ("queues", set(queues)),
-        ("sessions", set([("absence_seconds_max", spec.sessions.absence_seconds_max.map(|max| json!(max)))])),
+        ("sessions", sessions(&spec.sessions)),
         ("presence", presence(&spec.presence)),
         ("log", set([("format", format), ("filter", spec.log.filter.as_ref().map(|filter| json!(filter)))])),
         ("shared_subscriptions", set([("strategy", strategy)])),
     ]
+}
+
+fn sessions(sessions: &Sessions) -> Map<String, Value> {
+    set([
+        ("absence_seconds_max", sessions.absence_seconds_max.map(Value::from)),
+        ("forgotten_after_seconds", sessions.forgotten_after_seconds.map(Value::from)),
+        ("drop_for_other_receivers", sessions.drop_for_other_receivers.map(Value::from)),
+    ])
 }
 
 fn presence(presence: &Presence) -> Map<String, Value> {

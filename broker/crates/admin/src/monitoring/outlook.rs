@@ -5,7 +5,7 @@ use std::collections::VecDeque;
 use mqtt_admin_api::node::{self, FillCause, HolderKind, LargeHolder, LargeQueue, QueueKind};
 use mqtt_admin_api::settings::OverflowPolicy;
 use mqtt_cluster::control::status::{self, Status};
-use mqtt_cluster::node::api::{Contents, Holder};
+use mqtt_cluster::node::api::{Contents, Fate, Holder};
 use mqtt_shard::space::{Outlook, QueueName};
 
 use super::journal::shortened;
@@ -37,13 +37,7 @@ pub(super) fn of(status: &Status, contents: Option<&Contents>, rate: &FillRate, 
     let by_queues = outlook.filter(|outlook| outlook.percent >= status.fill.percent.min(FILL_WARNING_PERCENT));
     let when_full = match by_queues {
         _ if status.fill.is_full => "refused",
-        Some(_) if let Some(contents) = contents => {
-            if contents.drops {
-                "dropped"
-            } else {
-                "refused"
-            }
-        }
+        Some(_) if let Some(contents) = contents => shown_fate(contents.fate),
         Some(_) => fate(&largest_queues),
         None if cause == FillCause::DeadRows => "refused",
         None => "dropped or refused",
@@ -54,7 +48,7 @@ pub(super) fn of(status: &Status, contents: Option<&Contents>, rate: &FillRate, 
 }
 
 fn shown_contents(contents: &Contents, room_bytes: u64) -> node::Contents {
-    let holder = |(holder, bytes): &(Holder, u64)| {
+    let holder = |(holder, bytes, fate): &(Holder, u64, Fate)| {
         let (kind, name) = match holder {
             Holder::Queue(QueueName::Session(client_id)) => (HolderKind::Session, &**client_id),
             Holder::Queue(QueueName::MessageQueue(name)) => (HolderKind::MessageQueue, &**name),
@@ -62,7 +56,7 @@ fn shown_contents(contents: &Contents, room_bytes: u64) -> node::Contents {
             Holder::Retained => (HolderKind::RetainedMessages, ""),
             Holder::User(name) => (HolderKind::User, &**name),
         };
-        LargeHolder { kind, name: shortened(name), bytes: *bytes }
+        LargeHolder { kind, name: shortened(name), bytes: *bytes, when_full: shown_fate(*fate).to_owned() }
     };
     node::Contents {
         room_bytes,
@@ -73,6 +67,19 @@ fn shown_contents(contents: &Contents, room_bytes: u64) -> node::Contents {
         offline_state_bytes: contents.offline_state_bytes,
         other_bytes: contents.other_bytes,
         largest_holders: contents.largest.iter().map(holder).collect(),
+        forgotten_sessions: contents.forgotten.as_ref().map(|forgotten| node::ForgottenSessions {
+            count: forgotten.count,
+            bytes: forgotten.bytes,
+            client_ids: forgotten.client_ids.iter().map(|client_id| shortened(client_id)).collect(),
+        }),
+    }
+}
+
+fn shown_fate(fate: Fate) -> &'static str {
+    match fate {
+        Fate::Drops => "dropped",
+        Fate::DropsOrRefuses => "dropped or refused",
+        Fate::Refuses => "refused",
     }
 }
 

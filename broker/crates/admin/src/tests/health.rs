@@ -61,7 +61,7 @@ async fn the_heart_of_a_running_node_beats() {
         commit_delay: std::time::Duration::ZERO,
         pause_max: mqtt_cluster::limits::PAUSE_MAX_DEFAULT,
         quotas: tokio::sync::watch::Sender::default().subscribe(),
-        drop_floor: tokio::sync::watch::Sender::default().subscribe(),
+        space: tokio::sync::watch::Sender::default().subscribe(),
         acl: Box::new(|| None),
         take_over: None,
         settings: Default::default(),

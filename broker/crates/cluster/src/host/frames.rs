@@ -9,6 +9,7 @@ use mqtt_model::message::{Message, Subscription};
 use mqtt_shard::message_queue::pages::{PageAnswer, PageQuery};
 use mqtt_shard::message_queue::{PartitionId, Query, QueryAnswer};
 use mqtt_shard::space::holders::HolderUsage;
+use mqtt_shard::space::payers::PayerUsage;
 use mqtt_shard::space::quota::QuotaUsage;
 use mqtt_shard::{Command, Delivery, Evicted, Outcome, RetainedPosition, StoredSession};
 use serde::{Deserialize, Serialize};
@@ -108,6 +109,14 @@ pub(super) enum ShardFrame {
     Progress { shard: ShardId, next: u64 },
     /// Takes the place of `Usage` and `QuotaUsage` from cluster version 6 on.
     HolderUsage { shard: ShardId, report: Box<ScopeReport>, holders: HolderUsage },
+    /// Takes the place of `HolderUsage` from cluster version 7 on, which the next need too.
+    PayerUsage { shard: ShardId, report: Box<ScopeReport>, holders: HolderUsage, payers: Box<PayerUsage> },
+    /// To all nodes, when it has changed: the limit that the sender's store would have if it were empty.
+    NominalRoom { bytes: u64 },
+    /// To a leader, from that of `asker`: asks which of these members of shared subscriptions have enough to read for now.
+    AskMembers { shard: ShardId, asker: ShardId, token: u64, client_ids: Vec<ClientId> },
+    /// Answers `AskMembers`, from the leader of shard `of`.
+    BusyMembers { shard: ShardId, of: ShardId, token: u64, client_ids: Vec<ClientId> },
 }
 
 /// A part of what a session has, as [`Outcome::Opened`] tells it.

@@ -416,7 +416,7 @@ impl Leader {
         self.tick_pacer();
         self.propose_settings();
         self.sample_partitions();
-        self.redistribute();
+        self.tick_redistribution();
         self.deliveries.ask_again().into_iter().for_each(|ask| self.act(ask));
         self.retry_wills();
         self.retry_presence();

@@ -182,6 +182,7 @@ impl Leaders {
     pub(super) fn end_turn(self: &Rc<Self>) {
         let scopes = self.shared().stores.plan();
         if !scopes.is_empty() {
+            self.io.set_space_short(self.shared().stores.is_short());
             self.each(|leader| leader.follow_plans(&scopes));
         }
         let mut is_delaying = false;

@@ -2,3 +2,4 @@
 
 pub(super) mod disk_budget;
 mod equal_share;
+mod scaled_reserves;

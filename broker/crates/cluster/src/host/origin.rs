@@ -3,6 +3,7 @@
 
 mod closes;
 pub(super) mod command_stream;
+mod other_receiver;
 mod publish;
 mod publishes;
 mod refusal_cause;
@@ -29,6 +30,7 @@ use tokio::sync::oneshot;
 use self::closes::Closes;
 use self::command_stream::{CommandStream, command_bytes};
 pub(super) use self::command_stream::{LeaderRequest, ReplyTo};
+pub(super) use self::publish::Receivers;
 pub(super) use self::publishes::Publisher;
 use self::publishes::Publishes;
 use self::refusals::Refusals;
@@ -214,6 +216,9 @@ impl Origin {
         refusal_cause::mark(&mut outcome, &reply_to, shard, &self.replicas);
         if matches!(outcome, Outcome::Refused(Refusal::Quota)) {
             self.explain_refusal(shard, &command, &reply_to);
+        }
+        if matches!(outcome, Outcome::Refused(Refusal::Quota) | Outcome::Stale) {
+            self.confirm_refusal(shard, seq, &command);
         }
         match (reply_to, &command, outcome) {
             (ReplyTo::Open(connection), _, outcome @ Outcome::Opened { epoch, session_present, .. }) => {

@@ -74,9 +74,9 @@ pub(crate) trait Directory {
     /// The quotas in this node's configuration.
     fn quotas(&self) -> Quotas;
 
-    /// The part of a store or a quota below which no queue loses a message, by this node's configuration.
-    fn drop_floor(&self) -> super::DropFloor {
-        super::DropFloor::default()
+    /// Who loses messages when space is short, by this node's configuration.
+    fn space_settings(&self) -> super::SpaceSettings {
+        super::SpaceSettings::default()
     }
 
     /// How far the wall clocks of a majority are ahead of the cluster's time.

@@ -10,10 +10,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use mqtt_model::faults::{self, Bug};
 use mqtt_model::identity::{NodeId, ShardId};
 use mqtt_shard::Command;
-use mqtt_shard::space::holders::{HolderUsage, Scope, holder_usage};
+use mqtt_shard::space::forgotten::DropSettings;
+use mqtt_shard::space::holders::{HolderUsage, Scope, Surveyed, holder_usage};
 use mqtt_shard::space::quota::QuotaUsage;
 use mqtt_shard::space::{Outlook, SessionSizes, Usage};
-use mqtt_storage::{Fill, QueueRoom, queue_room_beside};
+use mqtt_storage::{Fill, QueueRoom, nominal_queue_room, queue_room_beside};
 use serde::{Deserialize, Serialize};
 
 use self::quotas::{QuotaPlans, QuotaReport};
@@ -32,7 +33,7 @@ const CROWDED_BYTES: u64 = 128 << 20;
 const CHANGE_PARTS: u64 = 128;
 /// One part in so many of the limit stays as headroom when anything but growth has used that up.
 const KEPT_HEADROOM_PARTS: u64 = 64;
-/// The floor follows a falling limit by one part in so many for each tick, since a burst enlarges the snapshots only for a moment.
+/// In cluster version 6, the floor follows a falling limit by one part in so many for each tick, since a burst enlarges the snapshots only for a moment.
 const FLOOR_DECAY_PARTS: u64 = 64;
 /// It lags by one part in so many of the limit at most.
 const FLOOR_LAG_PARTS: u64 = 4;
@@ -48,6 +49,15 @@ const IDLE_TICKS: u32 = 2;
 const PAUSE_TICKS_MAX: u32 = 3;
 /// The same while a database has many dead rows. Its vacuum takes seconds.
 const VACUUM_PAUSE_TICKS_MAX: u32 = 20;
+
+/// Who loses messages when space is short.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct SpaceSettings {
+    /// `queues.drop_floor_percent`.
+    pub floor: DropFloor,
+    /// The keys of `sessions` about that.
+    pub sessions: DropSettings,
+}
 
 /// The live bytes that a store can take.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -116,7 +126,9 @@ struct Store {
     capacity: Capacity,
     /// The size of each shard in the last plan, unless it was being restored.
     sizes: BTreeMap<ShardId, Size>,
-    /// The limit of which the floor is a part.
+    /// The limit that it would have if it were empty, of which the floor is a part. From cluster version 7 on.
+    nominal_limit: Option<u64>,
+    /// What stands for that in cluster version 6.
     recent_limit: u64,
     plan: Option<Plan>,
 }
@@ -161,7 +173,10 @@ impl ScopeReport {
 
     pub(super) fn into_frame(mut self, shard: ShardId) -> ShardFrame {
         match (self.holders_mut().take(), self) {
-            (Some(holders), report) => ShardFrame::HolderUsage { shard, report: report.into(), holders },
+            (Some(mut holders), report) => match holders.payers.take() {
+                Some(payers) => ShardFrame::PayerUsage { shard, report: report.into(), holders, payers: payers.into() },
+                None => ShardFrame::HolderUsage { shard, report: report.into(), holders },
+            },
             (None, ScopeReport::Store(report)) => ShardFrame::Usage { shard, report: report.into() },
             (None, ScopeReport::Quota(report)) => ShardFrame::QuotaUsage { shard, usage: report.usage.into() },
         }
@@ -192,18 +207,13 @@ impl Stores {
             overhead += snapshot_bytes.saturating_sub(counted);
             if snapshot_bytes > largest {
                 let HolderUsage { retained_bytes, will_bytes, .. } =
-                    group.with(|shard| holder_usage(shard, None, Vec::new()));
+                    group.with(|shard| holder_usage(shard, None, Surveyed::default()));
                 (largest, unsealed) = (snapshot_bytes, snapshot_bytes.saturating_sub(retained_bytes + will_bytes));
             }
         }
         let Some(room) = queue_room_beside(&io.deps.log, largest) else { return };
         let room = if faults::has(Bug::DropForForeignFiles) { room } else { usable(room) };
-        let limit = |room: u64| {
-            // The room excludes a second copy of the largest snapshot. In a small store, its usual growth alone would take all slack.
-            let usual = USUAL_UNSEALED_BYTES.min((room + largest) / UNSEALED_PARTS);
-            let room = room.saturating_sub(usual.saturating_sub(unsealed));
-            (room - room / SLACK_PARTS).saturating_sub(overhead)
-        };
+        let limit = |room: u64| limit_of(room, largest, unsealed).saturating_sub(overhead);
         let own_bytes = io.deps.log.fill().map_or(0, |fill| fill.live_bytes);
         let state = match (io.deps.log.is_full(), io.has_refused.take()) {
             (false, _) => StoreState::Open,
@@ -216,6 +226,13 @@ impl Stores {
         if old.is_none_or(|old| is_news(old.now_bytes, new.now_bytes) || is_news(old.alone_bytes, new.alone_bytes)) {
             io.broadcast(&ShardFrame::Capacity(new));
         }
+        let announced = self.stores.get(&io.me().node).and_then(|store| store.nominal_limit);
+        if let Some(bytes) = nominal_queue_room(&io.deps.log).map(|room| limit_of(room, 0, 0))
+            && announced.is_none_or(|old| is_news(old, bytes))
+            && io.deps.directory.cluster_version().has_counted_copies()
+        {
+            io.broadcast(&ShardFrame::NominalRoom { bytes });
+        }
     }
 
     pub(super) fn tick(&mut self, io: &Io) {
@@ -223,7 +240,7 @@ impl Stores {
         self.has_news |= self.ticks_until_idle == 1;
         self.ticks_until_idle = self.ticks_until_idle.saturating_sub(1);
         self.stores.values_mut().for_each(|store| store.recent_limit -= store.recent_limit / FLOOR_DECAY_PARTS);
-        let floor = io.deps.directory.drop_floor();
+        let floor = io.deps.directory.space_settings().floor;
         self.has_news |= std::mem::replace(&mut self.floor, floor) != floor;
         self.quotas.set_floor(floor);
         self.quotas.tick();
@@ -231,8 +248,14 @@ impl Stores {
     }
 
     pub(super) fn announced(&mut self, node: NodeId, capacity: Capacity) {
-        let store = Store { capacity, sizes: BTreeMap::new(), recent_limit: 0, plan: None };
+        let store = Store { capacity, sizes: BTreeMap::new(), nominal_limit: None, recent_limit: 0, plan: None };
         self.stores.entry(node).or_insert(store).capacity = capacity;
+        self.has_news = true;
+    }
+
+    /// It follows the first capacity of a node.
+    pub(super) fn announced_room(&mut self, node: NodeId, bytes: u64) {
+        self.stores.entry(node).and_modify(|store| store.nominal_limit = Some(bytes));
         self.has_news = true;
     }
 
@@ -254,6 +277,7 @@ impl Stores {
     pub(super) fn link_up(&self, io: &Io, node: NodeId) {
         if let Some(store) = self.stores.get(&io.me().node) {
             io.send(node, ShardFrame::Capacity(store.capacity));
+            store.nominal_limit.into_iter().for_each(|bytes| io.send(node, ShardFrame::NominalRoom { bytes }));
         }
     }
 
@@ -321,6 +345,11 @@ impl Stores {
         if self.ticks_until_idle > 0 { Traffic::Stored } else { Traffic::Idle }
     }
 
+    /// Whether the queues of a store or a quota may soon have no room.
+    pub(super) fn is_short(&self) -> bool {
+        self.plans().any(|plan| plan.admission.is_short()) || self.quotas.is_any_filling()
+    }
+
     /// Whether new plans are due at the end of the turn.
     pub(super) fn has_news(&self) -> bool {
         self.has_news
@@ -348,7 +377,8 @@ impl Stores {
     fn limits(&self, shard: ShardId) -> Option<ShardLimits> {
         let (_, report) = self.reports.get(&shard)?;
         let of_store = |Plan { admission, is_incomplete, .. }: &Plan| {
-            (!is_incomplete).then(|| ShardLimits::of_store(admission.limits.clone(), admission.holder_limits(report)))
+            let limits = || ShardLimits::of_store(admission.limits.clone(), admission.holder_limits(report));
+            (!is_incomplete).then(|| ShardLimits { reserves: admission.reserves(report), ..limits() })
         };
         let limits = self.plans_for(shard).map(of_store).reduce(|one, other| Some(one?.strictest(other?)))??;
         // A group has to know that its dead-letter queue is full, in whatever store that lies.
@@ -423,8 +453,8 @@ impl Store {
             false => ((limit, kept.max(limit as i64 - live as i64)), traffic != Traffic::Idle),
         };
         self.recent_limit = self.recent_limit.clamp(limit, limit + limit / FLOOR_LAG_PARTS);
-        let floor = floor.scaled(self.recent_limit, limit);
-        self.plan = Some(Plan::of(&Rule::of(ScopeKind::Store, room, floor, reports), has_new_data));
+        let floor_bytes = floor.of_room(self.nominal_limit.unwrap_or(self.recent_limit));
+        self.plan = Some(Plan::of(&Rule::of(ScopeKind::Store, room, floor_bytes, reports), has_new_data));
     }
 }
 
@@ -433,6 +463,14 @@ impl Size {
         let snapshot_bytes = report.holders.as_ref().map(|holders| holders.snapshot_bytes);
         Size { live_bytes: report.usage.live_bytes, snapshot_bytes }
     }
+}
+
+/// The limit that a room gives, beside the largest snapshot and the unsealed messages in it.
+fn limit_of(room: u64, largest_bytes: u64, unsealed_bytes: u64) -> u64 {
+    // The room excludes a second copy of the largest snapshot. In a small store, its usual growth alone would take all slack.
+    let usual_bytes = USUAL_UNSEALED_BYTES.min((room + largest_bytes) / UNSEALED_PARTS);
+    let room = room.saturating_sub(usual_bytes.saturating_sub(unsealed_bytes));
+    room - room / SLACK_PARTS
 }
 
 /// By how much the shards that a store had before and still has have grown: their live bytes, and the second copy of the largest snapshot.

@@ -72,8 +72,8 @@ impl Directory for ClusterNode {
         self.config.quotas.borrow().clone()
     }
 
-    fn drop_floor(&self) -> super::api::DropFloor {
-        *self.config.drop_floor.borrow()
+    fn space_settings(&self) -> super::api::SpaceSettings {
+        *self.config.space.borrow()
     }
 
     fn acl(&self) -> Option<Arc<dyn ReadRuleSource>> {

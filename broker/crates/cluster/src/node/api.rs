@@ -29,7 +29,7 @@ use tokio::time::{MissedTickBehavior, interval};
 use crate::control::status::Status;
 use crate::host::ShardHost;
 pub use crate::host::session_queues::{LedSessions, Peek, SessionRequest};
-pub use crate::host::{Contents, DropFloor, Holder};
+pub use crate::host::{Contents, DropFloor, Fate, ForgottenSessions, Holder, SpaceSettings};
 use crate::links::net::Net;
 use crate::node::ClusterNode;
 use crate::node::admin::Admin;
@@ -106,8 +106,8 @@ pub struct ClusterConfig {
     pub pause_max: Duration,
     /// The quotas of the configuration.
     pub quotas: watch::Receiver<Quotas>,
-    /// The part of a store or a quota below which no queue loses a message.
-    pub drop_floor: watch::Receiver<DropFloor>,
+    /// Who loses messages when space is short.
+    pub space: watch::Receiver<SpaceSettings>,
     /// Decides which messages stay out of the queues of sessions.
     pub acl: CurrentAcl,
 }

@@ -12,6 +12,7 @@ use smallvec::SmallVec;
 
 use super::Trie;
 
+const OF_RECEIVER: &str = "\0receiver/";
 const OF_WORKER: &str = "\0lag/worker/";
 const OF_NODE: &str = "\0lag/node/";
 const OF_MEMBER: &str = "\0lag/member/";
@@ -19,6 +20,8 @@ const OF_MEMBER: &str = "\0lag/member/";
 /// What a worker announces of its subscribers that lag.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum LagMark {
+    /// An ephemeral session gets the messages of this filter above QoS 0, and space is short. From cluster version 7 on.
+    Receiver(Arc<str>),
     /// All of its subscribers of this filter lag.
     Worker(Arc<str>),
     /// So do those of the other workers. Other nodes see the routes of all workers as one.
@@ -43,6 +46,7 @@ impl LagMark {
     /// The string under which it is announced.
     pub(crate) fn route(&self) -> Arc<str> {
         match self {
+            LagMark::Receiver(filter) => format!("{OF_RECEIVER}{filter}").into(),
             LagMark::Worker(filter) => format!("{OF_WORKER}{filter}").into(),
             LagMark::Node(filter) => format!("{OF_NODE}{filter}").into(),
             LagMark::Member(hash) => format!("{OF_MEMBER}{hash}").into(),
@@ -52,6 +56,9 @@ impl LagMark {
     /// The mark that a route stands for, if it is one.
     pub(super) fn parse(route: &str) -> Option<LagMark> {
         let filter = |prefix| route.strip_prefix(prefix).map(Arc::from);
+        if let Some(filter) = filter(OF_RECEIVER) {
+            return Some(LagMark::Receiver(filter));
+        }
         let of_route = filter(OF_WORKER).map(LagMark::Worker).or_else(|| filter(OF_NODE).map(LagMark::Node));
         of_route.or_else(|| route.strip_prefix(OF_MEMBER)?.parse().ok().map(LagMark::Member))
     }

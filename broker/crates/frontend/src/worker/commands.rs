@@ -100,6 +100,7 @@ impl Core {
                 self.cluster_version = version;
                 self.begin_tracking();
             }
+            ToWorker::SpaceShort(is_short) => self.set_space_short(is_short),
             ToWorker::Drain { rate } => self.availability.begin_drain(rate),
         }
         None

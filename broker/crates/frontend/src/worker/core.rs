@@ -39,6 +39,8 @@ pub(crate) struct Core {
     pub index: u16,
     pub node: NodeId,
     pub cluster_version: ClusterVersion,
+    /// See [`mqtt_shard::bus::ToWorker::SpaceShort`].
+    pub is_space_short: bool,
     pub auth: AuthHandle,
     /// The policy in force.
     pub policy: Arc<Policy>,
@@ -83,6 +85,7 @@ impl Core {
             index: config.index,
             node: config.node,
             cluster_version: ClusterVersion::default(),
+            is_space_short: false,
             connections: Connections::new(&policy, Promises::new(config.clock), config.memory.clone()),
             auth,
             policy,

@@ -5,6 +5,7 @@
 pub(super) mod admission_queue;
 pub(super) mod command_queue;
 pub(super) mod congestion;
+mod ephemeral_receivers;
 mod laggards;
 pub(super) mod order;
 pub(super) mod placeholders;

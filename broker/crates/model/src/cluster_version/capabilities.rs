@@ -1,6 +1,6 @@
 //! What each cluster version has added. A row never changes once its version is released: replicas apply old logs by it.
 
-use super::ClusterVersion::{self, V3, V4, V5, V6};
+use super::ClusterVersion::{self, V3, V4, V5, V6, V7};
 
 /// Makes a method of each row, which is true for the versions in the row's range.
 macro_rules! capabilities {
@@ -111,6 +111,19 @@ capabilities! {
     has_refused_copies: V6..;
     /// No queue shrinks by a message in the middle of a QoS 2 exchange.
     has_whole_exchanges: V6..;
+
+    /// Messages in outboxes, and the copies that queues have read, count as live bytes: `docs/internals/space.md`.
+    has_counted_copies: V7..;
+    /// The backlog of an absent member of a shared subscription moves at the pace of its receivers, and is no new data.
+    has_paced_moves: V7..;
+    /// Sessions whose clients have long been away pay first for space.
+    has_forgotten_sessions: V7..;
+    /// A queue that may drop, and may not grow, makes room for a message that others receive.
+    has_other_receivers: V7..;
+    /// Connected readers, and wills and presence events, have reserves of a fixed size.
+    has_fixed_reserves: V7..;
+    /// A shard refuses the messages that follow a refused one, until their publisher can know.
+    has_ordered_refusals: V7..;
 }
 
 impl ClusterVersion {

@@ -48,7 +48,7 @@ pub struct File {
     /// Addresses at which clients connect.
     /// Default: one listener, `mqtt://127.0.0.1:1883`.
     pub listeners: Option<Vec<Listener>>,
-    /// The default of `listeners[].trusted_proxies`, for all `ws` and `wss` listeners. An MqttBroker sets it in `spec.config`.
+    /// The default of `listeners[].trusted_proxies`, for all `ws` and `wss` listeners. An MqttBroker has `listeners[].trustedProxies`.
     /// Default: none.
     pub trusted_proxies: Option<Vec<String>>,
     /// Authentication and authorization of clients.
@@ -186,6 +186,18 @@ pub struct Sessions {
     /// Range: 0 to 4294967295.
     /// Reload: yes.
     pub absence_seconds_max: Option<u64>,
+    /// A session that drops its oldest messages is forgotten when its client has been away for this long. Forgotten sessions lose
+    /// their messages first [when space is short](../sizing.md#when-the-disk-fills), and keep their subscriptions. Time in which the
+    /// cluster was down does not count. 0 is never. Give every broker the same.
+    /// Default: `86400`.
+    /// Range: 0 to 4294967295.
+    /// Reload: yes.
+    pub forgotten_after_seconds: Option<u64>,
+    /// When space is short, a session whose policy is to drop loses messages of its own instead of failing a message that others
+    /// receive at QoS 1 or 2. With `false`, the publisher is refused. Give every broker the same.
+    /// Default: `true`.
+    /// Reload: yes.
+    pub drop_for_other_receivers: Option<bool>,
 }
 
 /// The section `presence`.

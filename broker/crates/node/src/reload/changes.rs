@@ -18,7 +18,7 @@ impl Reloader {
             earlier_names,
             trusted_proxies,
             consumer_stall,
-            drop_floor,
+            space,
             node_name,
             zone,
             workers,
@@ -135,7 +135,20 @@ impl Reloader {
         // A key that was removed is named as it was written before.
         let names_before = mem::replace(&mut old.earlier_names, earlier_names);
         let named = |key| names_before.as_written(old.earlier_names.as_written(key));
-        take(report, named("queues.drop_floor_percent"), &mut old.drop_floor, drop_floor);
+        take(report, named("queues.drop_floor_percent"), &mut old.space.floor, space.floor);
+        let (sessions, new) = (&mut old.space.sessions, space.sessions);
+        take(
+            report,
+            "sessions.forgotten_after_seconds",
+            &mut sessions.forgotten_after_seconds,
+            new.forgotten_after_seconds,
+        );
+        take(
+            report,
+            "sessions.drop_for_other_receivers",
+            &mut sessions.drops_for_other_receivers,
+            new.drops_for_other_receivers,
+        );
         take(report, named("queues.consumer_stall_seconds"), &mut old.consumer_stall, consumer_stall);
         take(
             report,

@@ -202,6 +202,12 @@ impl Run {
         dropped
     }
 
+    /// Whether the last `count` messages that it has dropped complete another portion of so many bytes.
+    pub(crate) fn has_dropped_another(&self, portion_bytes: usize, count: u64) -> bool {
+        let portion = (portion_bytes as u64 * u64::from(self.count) / self.bytes.max(1)).max(1);
+        u64::from(self.dropped) / portion > u64::from(self.dropped).saturating_sub(count) / portion
+    }
+
     /// The run with only these of its messages; `None` without any.
     pub(super) fn with_only(&self, kept: &[Item]) -> Option<Run> {
         let (first, last) = (kept.first()?, kept.last()?);

@@ -108,9 +108,9 @@ impl Shard {
                     moved += 1;
                 }
                 None if self.version.has_message_metadata() && Origin::parse(&address).is_none() => {
-                    self.append(id, message.with_recipient(Origin::append(Some(origin), address.clone())).into(), true);
+                    self.append_moved(id, message.with_recipient(Origin::append(Some(origin), address.clone())).into());
                 }
-                None => _ = self.append(id, item.message, true),
+                None => _ = self.append_moved(id, item.message),
             }
         }
         stored(moved)

@@ -1,13 +1,14 @@
 //! The message queues of a shard under the [space rule](crate::space).
 
 use mqtt_model::cluster_version::ClusterVersion;
+use mqtt_model::flow::Amount;
 
 use super::partition::Partition;
 use super::{Declaration, MessageQueues, PartitionId, QueueId};
 use crate::limits::RUN_BYTES_MIN;
 use crate::queue_policy::Overflow;
 use crate::space::PartitionUsage;
-use crate::space::holders::{HolderLimits, holder_limits};
+use crate::space::holders::holder_limits;
 use crate::state_machine::Shard;
 
 impl MessageQueues {
@@ -37,12 +38,21 @@ impl MessageQueues {
         self.partitions.get(&id).map_or(0, |partition| partition.log.amount().bytes as u64)
     }
 
-    /// Whether each group of a partition has a reader, and it is within the reserve of those that keep up.
-    pub(crate) fn keeps_up(&self, id: PartitionId, holders: &HolderLimits, message_bytes: usize) -> bool {
-        self.partitions.get(&id).filter(|partition| partition.has_readers()).is_some_and(|partition| {
-            let bytes = partition.usage().map_or(0, |usage| usage.unread_bytes);
-            holders.is_within_reader_reserve(bytes, bytes + message_bytes as u64)
-        })
+    /// The unread bytes of a partition, if each of its groups has a reader.
+    pub(crate) fn unread_bytes_of_readers(&self, id: PartitionId) -> Option<u64> {
+        let partition = self.partitions.get(&id).filter(|partition| partition.has_readers())?;
+        Some(partition.usage().map_or(0, |usage| usage.unread_bytes))
+    }
+
+    /// Whether a limit that is declared for a queue has a partition refuse a message of this size.
+    pub(crate) fn refuses_at_own_limit(&self, id: PartitionId, bytes: usize) -> bool {
+        self.partitions.get(&id).filter(|of| of.queue.declaration.overflow == Overflow::Refuse).is_some_and(
+            |partition| {
+                let (messages_max, bytes_max) = partition.limits();
+                let exceeds = |has: Amount| has.items as u64 >= messages_max || (has.bytes + bytes) as u64 > bytes_max;
+                exceeds(partition.held()) && exceeds(partition.unfinished())
+            },
+        )
     }
 
     pub(crate) fn declaration_of(&self, id: PartitionId) -> Option<&Declaration> {
@@ -97,7 +107,9 @@ impl Shard {
             let unread_bytes = partition.usage().map_or(0, |usage| usage.unread_bytes);
             let queue = (id.queue, partition.queue.declaration.overflow);
             let sizes = (unread_bytes, unread_bytes + bytes as u64);
-            (!holders.admits_partition(limits, queue, sizes, partition.has_readers())).then_some(Overflow::Refuse)
+            let is_admitted =
+                holders.admits_partition(limits, queue, sizes) || self.partition_may_borrow(None, id, bytes);
+            (!is_admitted).then_some(Overflow::Refuse)
         };
         self.space.overflow_of(id.queue).or_else(outgrows_limit)
     }

@@ -4,7 +4,8 @@
 use std::sync::Arc;
 
 use mqtt_model::identity::{ClientId, NodeIncarnation, ShardId};
-use mqtt_model::message::{EncodedMessage, Message, WILL_SERIAL};
+use mqtt_model::message::{EncodedMessage, Message, MessageView, WILL_SERIAL};
+use mqtt_model::presence;
 
 use crate::command::*;
 use crate::limits;
@@ -13,7 +14,9 @@ use crate::outbox::{Digest, Exchange, OnBehalfOf, OutboxEntry, Pending, RefusedC
 use crate::publish::Publisher;
 use crate::queue::stored::Stored;
 use crate::recovery::begins_anew;
+use crate::refusals::{Flow, Path};
 use crate::session::connections::held;
+use crate::space::prospect::OtherReceiver;
 use crate::state_machine::Shard;
 use crate::steps::Rest;
 
@@ -33,9 +36,12 @@ impl Shard {
         &mut self,
         requester: Requester,
         publish: PublishOnce,
+        other_receiver: Option<OtherReceiver>,
         effects: &mut Vec<Effect>,
     ) -> Option<Outcome> {
         let PublishOnce { client_id, epoch, packet_id, message, fanout } = publish;
+        let follows_refusal =
+            self.follows_refusal(requester.0, || Flow::of_exchange(&message.publisher, &message.topic));
         let Some(session) = held(&mut self.sessions, &client_id, epoch) else { return Some(Outcome::Stale) };
         if session.durable.exchanges.get(&packet_id).is_some_and(|exchange| !exchange.is_repeated_by(&message)) {
             abandon(&session.durable.exchanges.remove(&packet_id), effects);
@@ -54,7 +60,10 @@ impl Shard {
         let bytes = message.size() * (fanout.destinations.len() + fanout.recipients.len());
         if (is_new && session.durable.exchanges.len() >= limits::SESSION_EXCHANGES_MAX)
             || self.traffic.bytes() + bytes > limits::SHARD_OUTBOX_BYTES_MAX
+            || follows_refusal
         {
+            let flow = Flow::of_exchange(&message.publisher, &message.topic).filter(|_| !follows_refusal);
+            self.remember_refusal(Path::FromNode(requester.0), flow, requester.1);
             return Some(Outcome::Refused(Refusal::Quota));
         }
         let number = self.traffic.next_exchange();
@@ -66,7 +75,10 @@ impl Shard {
         let settled = (pending.outstanding == 0).then(|| pending.outcome());
         if let Some(session) = self.sessions.get_mut(&client_id) {
             let pending = settled.is_none().then_some(pending);
-            session.durable.exchanges.insert(packet_id, Exchange { number, pending, digest, refused: None });
+            let other_receiver =
+                other_receiver.filter(|_| pending.is_some() && self.version.has_other_receivers()).map(Box::new);
+            let exchange = Exchange { number, pending, digest, refused: None, other_receiver };
+            session.durable.exchanges.insert(packet_id, exchange);
         }
         settled
     }
@@ -181,6 +193,72 @@ impl Shard {
         Outcome::Done
     }
 
+    /// Stores the message with this number from the outbox of another shard. `None`: it is answered by its last step.
+    pub(crate) fn relay_in(
+        &mut self,
+        requester: Requester,
+        (from, number): (ShardId, u64),
+        message: Message,
+        kind: Option<RelayKind>,
+        effects: &mut Vec<Effect>,
+    ) -> Option<Outcome> {
+        let early = || self.message_queues.is_early(&message).then_some(Outcome::Refused(Refusal::Unavailable));
+        if let Some(answer) = self.out_of_order((from, false), number).or_else(early) {
+            return Some(answer);
+        }
+        let relay = Publisher::Relay { requester, from, number, is_awaited: kind.is_some() };
+        let outcome = match kind {
+            Some(RelayKind::Move) if self.has_room_for(message.size()) => self.dispatch(message, effects),
+            Some(RelayKind::Move) => Outcome::Refused(Refusal::Quota),
+            Some(RelayKind::Exchange { unconfirmed_from, .. })
+                if self.refusals.get(Path::FromShard(from), || Flow::of_copy(&message)) >= Some(unconfirmed_from) =>
+            {
+                Outcome::Refused(Refusal::Quota)
+            }
+            Some(RelayKind::Exchange { other_receiver, .. }) => {
+                self.publish(message.into(), relay, other_receiver.as_deref(), effects);
+                return None;
+            }
+            None => {
+                self.publish(message.into(), relay, None, effects);
+                return None;
+            }
+        };
+        self.relayed_in((from, false), number, &outcome);
+        Some(outcome)
+    }
+
+    /// The exchange on whose behalf a message travels, while that lasts.
+    fn exchange_for(&self, behalf: &OnBehalfOf) -> Option<&Exchange> {
+        let OnBehalfOf::Exchange { client_id, packet_id, number } = behalf else { return None };
+        self.sessions.get(client_id)?.durable.exchanges.get(packet_id).filter(|exchange| exchange.number == *number)
+    }
+
+    pub(crate) fn other_receiver_of(&self, behalf: &OnBehalfOf) -> Option<Box<OtherReceiver>> {
+        self.exchange_for(behalf)?.other_receiver.clone()
+    }
+
+    /// A copy of a message was refused. Its publisher begins no further exchange on that topic until it can know.
+    pub(crate) fn stop_exchanges(&mut self, behalf: &OnBehalfOf, message: &MessageView<'_>) {
+        if let Some(&Pending { requester: (origin, seq), .. }) =
+            self.exchange_for(behalf).and_then(|of| of.pending.as_ref())
+        {
+            self.remember_refusal(Path::FromNode(origin), Flow::of_exchange(message.publisher, message.topic), seq);
+        }
+    }
+
+    /// Another shard has refused the message of an exchange. It has to refuse those of the flow that are in the outbox now, too.
+    fn stop_relays(&mut self, to: ShardId, number: u64, leaving: &OutboxEntry) {
+        let encoded = leaving.message.encoded();
+        let flow = Flow::to_queues(&encoded.view());
+        if self.refusals.get(Path::ToShard(to), || flow).is_none_or(|end| end <= number) {
+            let outbox = self.traffic.outboxes.get(&Destination::Shard(to));
+            let end = outbox.map_or(0, |outbox| outbox.first + outbox.leaving.len() as u64);
+            self.remember_refusal(Path::ToShard(to), flow, end);
+            self.stop_exchanges(&leaving.behalf, &encoded.view());
+        }
+    }
+
     /// The answer to a message from the outbox of another shard, unless it is the next one.
     pub(crate) fn out_of_order(&self, from: Source, number: u64) -> Option<Outcome> {
         let last = self.traffic.taken.get(&from).map_or(0, |stream| stream.last);
@@ -218,6 +296,9 @@ impl Shard {
             let waited_for = matches!(leaving.behalf, OnBehalfOf::Exchange { .. });
             if refused.is_some() && !waited_for && is_for_member(&leaving.message) {
                 self.unassigned.put(leaving.message.message());
+            }
+            if let (Some(_), true, Destination::Shard(shard)) = (refused, waited_for, to) {
+                self.stop_relays(shard, at, &leaving);
             }
             let refused =
                 refused.map(|why| RefusedCopy { why, to: Some(to), recipient: recipient_of(&leaving.message) });
@@ -271,7 +352,7 @@ impl Shard {
         if outstanding > 0 {
             return;
         }
-        exchange.pending = None;
+        (exchange.pending, exchange.other_receiver) = (None, None);
         // PUBREC with an error frees the packet id (section 4.3.3). If some have the message, the client's node ends the exchange then.
         if matches!(outcome, Outcome::Refused(_)) && (stored == 0 || exchange.refused.is_none()) {
             session.durable.exchanges.remove(&packet_id);
@@ -332,6 +413,33 @@ impl Shard {
                 waits.map_or(Sender::Over(0), Sender::Waits)
             }
         }
+    }
+
+    /// Why the message with this number is relayed to a shard; `None` for a will, a presence event or a dead letter.
+    pub fn relay_kind(&self, to: ShardId, number: u64, message: &Message) -> Option<RelayKind> {
+        let outbox = self.traffic.outboxes.get(&Destination::Shard(to))?;
+        match &outbox.leaving.get(usize::try_from(number.checked_sub(outbox.first)?).ok()?)?.behalf {
+            OnBehalfOf::Nobody => {
+                let is_for_member =
+                    message.recipient.as_deref().is_some_and(|to| PartitionAddress::parse(to).is_none());
+                (is_for_member && !message.topic.starts_with(presence::TOPIC_PREFIX)).then_some(RelayKind::Move)
+            }
+            OnBehalfOf::Over { .. } => None,
+            behalf @ OnBehalfOf::Exchange { .. } => {
+                let follows_refusal = self.refusals.get(Path::ToShard(to), || Flow::of_copy(message)) > Some(number);
+                let unconfirmed_from = if follows_refusal { 0 } else { outbox.first };
+                Some(RelayKind::Exchange { unconfirmed_from, other_receiver: self.other_receiver_of(behalf) })
+            }
+        }
+    }
+
+    /// Whether the outbox for a destination has at least so many bytes.
+    pub fn has_outbox_of(&self, to: Destination, bytes: usize) -> bool {
+        let mut sum = 0;
+        self.traffic.outboxes.get(&to).into_iter().flat_map(|outbox| &outbox.leaving).any(|leaving| {
+            sum += leaving.message.size() + limits::QUEUE_ENTRY_BYTES;
+            sum >= bytes
+        })
     }
 
     /// The messages to `to` from `number` on, up to about `bytes_max`.

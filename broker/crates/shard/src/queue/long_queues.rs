@@ -48,7 +48,7 @@ impl Shard {
         let is_crowded = self.queued.distinct_bytes + others > shard_max / 4 * 3;
         let room = match limits.overflow {
             _ if let Some(of_store) = self.space.limits() => {
-                of_store.safe_bytes(limits.overflow).max(self.reader_reserve_bytes()) as usize
+                of_store.safe_bytes(limits.overflow).max(self.unpaced_bytes()) as usize
             }
             // Nobody waits while the disk has room.
             _ if unprotected.is_some() && !is_crowded => UNLIMITED as usize,

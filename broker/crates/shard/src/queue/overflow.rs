@@ -54,7 +54,7 @@ impl QueueLimits {
         QueueLimits { messages_max, bytes_max: self.bytes_max.saturating_add(limits::QUEUE_RESERVE_BYTES), ..self }
     }
 
-    fn is_full(&self, session: &Session, bytes: usize) -> bool {
+    pub(crate) fn is_full(&self, session: &Session, bytes: usize) -> bool {
         let queue = &session.durable.queue;
         if (queue.bytes() + bytes) as u64 > self.bytes_max {
             return true;

@@ -1,11 +1,12 @@
 //! Decides whether a session gets a page of retained messages now, or asks again later.
 //!
-//! Under the space rule, subscribing must not use up headroom. So pages go to the heads of queues, which share one copy that does not
-//! count. A session that could wait for ever gets a ration.
+//! Under the space rule, subscribing must take little room. So pages go to the heads of queues, which share one copy.
+//! A session that could wait for ever gets a ration.
 
 use super::recent_pages::{PAGE_BYTES_MIN, StoredPage};
 use crate::limits;
 use crate::session::Session;
+use crate::space::Admitted;
 use crate::state_machine::Shard;
 
 /// A page of more is one large message.
@@ -27,6 +28,15 @@ pub(super) enum Placement {
 }
 
 impl Shard {
+    /// From cluster version 7 on, a page needs room like a message, since its copy may outlast the retained messages. `None` if the
+    /// session has to wait for that.
+    pub(super) fn find_room_for_page(&self, client_id: &str, page: &StoredPage) -> Option<Admitted> {
+        match page.outline.bytes {
+            bytes @ 1.. if self.version.has_counted_copies() => self.find_room(client_id, bytes).ok(),
+            _ => Some(Admitted::WithinLimits),
+        }
+    }
+
     /// `None` if the session has to wait.
     pub(super) fn admit_page(&mut self, client_id: &str, page: &StoredPage) -> Option<Placement> {
         let (session, bytes) = (self.sessions.get(client_id)?, page.outline.bytes);

@@ -16,6 +16,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::backlog::Backlog;
 use crate::command::{Effect, Outcome, RetainedPosition};
+use crate::limits::QUEUE_ENTRY_BYTES;
 use crate::queue::Queued;
 use crate::queue::stored::Stored;
 use crate::retained::admission::Placement;
@@ -25,6 +26,7 @@ use crate::session::Durable;
 use crate::session::connections::held;
 use crate::session::subscriptions::filter_work;
 use crate::small_map::SmallMap;
+use crate::space::Admitted;
 use crate::state_machine::Shard;
 
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
@@ -142,9 +144,11 @@ impl Shard {
             return Outcome::Pending(None);
         };
         let Some(options) = session.durable.subscriptions.get(filter).copied() else { return Outcome::Pending(None) };
-        let Some((placement, mut page)) = page.and_then(|page| Some((self.admit_page(client_id, &page)?, page))) else {
-            return Outcome::Pending(Some(place));
+        let admit = |page: StoredPage| {
+            let admitted = self.find_room_for_page(client_id, &page)?;
+            Some((admitted, self.admit_page(client_id, &page)?, page))
         };
+        let Some((admitted, placement, mut page)) = page.and_then(admit) else { return Outcome::Pending(Some(place)) };
         let Some(session) = self.sessions.get_mut(client_id) else { return Outcome::Stale };
         let mut wanted = Vec::new();
         for stored in &mut page.messages {
@@ -159,6 +163,9 @@ impl Shard {
         session.durable.retained_backlog.advance(filter, next);
         session.durable.retained_backlog.shrink();
         self.work += wanted.len();
+        if admitted == Admitted::OnLoan && !wanted.is_empty() {
+            self.lend(client_id, wanted.iter().map(|(stored, _)| stored.size() + QUEUE_ENTRY_BYTES).sum());
+        }
         for (stored, qos) in wanted {
             let identifiers = Vec::from_iter(options.identifier).into();
             let queued = Queued { message: stored.clone(), qos, retain: true, received: false, identifiers };

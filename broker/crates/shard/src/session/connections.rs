@@ -233,6 +233,7 @@ impl Shard {
         self.wills.hasten(client_id, self.now_ms);
         let Some(mut session) = self.sessions.remove(client_id) else { return };
         self.read_rules.by_client.remove(client_id);
+        self.space.reserves.cancel(client_id);
         abandon(session.durable.exchanges.values(), effects);
         self.end_memberships(&session, effects);
         if let Some(at) = session.durable.expires_at_ms {

@@ -24,7 +24,12 @@ pub(crate) struct SessionReadRules {
 }
 
 impl SessionReadRules {
-    /// Whether a session gets a message that matches one of its subscriptions.
+    /// Whether a session may read a topic that matches one of its subscriptions.
+    pub(crate) fn allow_topic(&self, client_id: &str, topic: &str) -> bool {
+        self.by_client.get(client_id).is_none_or(|rules| rules.allow(topic))
+    }
+
+    /// Whether it may read a message, whose bytes are read only if the session has rules.
     pub(crate) fn allow(&self, client_id: &str, message: &Stored) -> bool {
         self.by_client.get(client_id).is_none_or(|rules| rules.allow(message.encoded().view().topic))
     }

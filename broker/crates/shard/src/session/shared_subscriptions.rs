@@ -12,6 +12,7 @@ use std::ops::Bound;
 use std::sync::Arc;
 
 use mqtt_model::encoding::Chunks;
+use mqtt_model::flow::Amount;
 use mqtt_model::identity::ClientId;
 use mqtt_model::message::{Message, QoS};
 use mqtt_model::shared_subscription::{Kind, Member, shared_filter};
@@ -261,10 +262,20 @@ impl Shard {
     /// Messages without a member, and messages of shared subscriptions that wait for disconnected clients, starting
     /// after a client id; at most `count`. Also returns the client id after which to continue.
     pub fn unassigned_messages(&self, after: Option<&ClientId>, count: usize) -> (Vec<Unassigned>, Option<ClientId>) {
-        let unassigned = self.unassigned.messages.iter().take(count);
-        let mut unassigned_messages: Vec<Unassigned> = unassigned
-            .map(|(number, message)| Unassigned { from: None, number: *number, message: message.clone() })
-            .collect();
+        self.unassigned_batch(after, Amount { items: count, bytes: usize::MAX })
+    }
+
+    /// As many of those as `most` allows, not counting the bytes of the last.
+    pub fn unassigned_batch(&self, after: Option<&ClientId>, most: Amount) -> (Vec<Unassigned>, Option<ClientId>) {
+        let (mut unassigned_messages, mut found) = (Vec::new(), Amount::default());
+        let is_full = |found: Amount| found.items >= most.items || found.bytes >= most.bytes;
+        for (number, message) in self.unassigned.messages.iter() {
+            if is_full(found) {
+                break;
+            }
+            found += Amount::item(message.size());
+            unassigned_messages.push(Unassigned { from: None, number: *number, message: message.clone() });
+        }
         let from: Bound<&ClientId> = after.map_or(Bound::Unbounded, Bound::Excluded);
         let sharing = self.sharing.range::<ClientId, _>((from, Bound::Unbounded));
         let mut work = 0;
@@ -277,18 +288,25 @@ impl Shard {
             work += session.durable.queue.items().len() / 16;
             for (place, queued) in session.durable.queue.items().iter().enumerate() {
                 let (Some(queued), number) = (queued, session.durable.queue.first() + place as u64) else { continue };
-                if unassigned_messages.len() >= count {
+                if is_full(found) {
                     break;
                 }
                 if may_leave(queued, number, session.durable.sent_to) {
                     let message = queued.message.message();
+                    found += Amount::item(message.size());
                     unassigned_messages.push(Unassigned { from: Some(client_id.clone()), number, message });
                 }
             }
-            if unassigned_messages.len() >= count || work >= limits::SHARING_SESSIONS_PER_LOOK_MAX {
+            if is_full(found) || work >= limits::SHARING_SESSIONS_PER_LOOK_MAX {
                 return (unassigned_messages, Some(client_id.clone()));
             }
         }
         (unassigned_messages, None)
+    }
+
+    /// Whether the queue of a session has so many messages or bytes.
+    pub fn has_queue_of(&self, client_id: &str, least: Amount) -> bool {
+        let amount = self.sessions.get(client_id).map(|session| session.durable.queue.amount());
+        amount.is_some_and(|amount| amount.items >= least.items || amount.bytes >= least.bytes)
     }
 }

@@ -46,6 +46,8 @@ pub(super) struct Frozen {
     pub read_rules: ReadRulesRecord,
     pub rejections: RejectionsRecord,
     pub postponements: PostponementsRecord,
+    /// The reserves, the absences and the recent refusals.
+    pub shortage: Chunks,
 }
 
 impl Freezing {
@@ -58,7 +60,8 @@ impl Freezing {
 
     /// Copies the rest.
     pub(super) fn finish(mut self, shard: &Shard) -> Frozen {
-        let [mut header, mut evictions, mut publisher_epochs] = <[Chunks; 3]>::default();
+        let [mut header, mut evictions, mut publisher_epochs, mut shortage] = <[Chunks; 4]>::default();
+        shortage.push(&(&shard.space.reserves, &shard.space.absences, &shard.refusals));
         header.push(&(format(shard.version), Header::of(shard)));
         evictions.push(&shard.evictions);
         publisher_epochs.push(&shard.publisher_epochs);
@@ -87,6 +90,7 @@ impl Freezing {
             read_rules: shard.read_rules.by_client.clone(),
             rejections: shard.message_queues.rejections_record(),
             postponements: shard.backlogs.postponements.until_ms.clone(),
+            shortage,
         }
     }
 }

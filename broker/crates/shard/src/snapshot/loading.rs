@@ -120,6 +120,10 @@ impl Shard {
         if self.version.has_postponements() {
             self.backlogs.postponements = Postponements::restored(reader.collect().await?);
         }
+        if self.version.has_fixed_reserves() {
+            (self.space.reserves, self.space.absences, self.refusals) = reader.value().await?;
+            self.load_exchange_parts(reader, |exchange, other| exchange.other_receiver = Some(other)).await?;
+        }
         reader.budget.drop_all(messages).await;
         Ok(client_ids)
     }

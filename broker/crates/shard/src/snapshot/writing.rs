@@ -55,6 +55,7 @@ struct Sections {
     sessions: Sequence,
     digests: Sequence,
     refused_copies: Sequence,
+    other_receivers: Sequence,
     backlogs: Sequence,
     departures_ms: Sequence,
     sweeps_seconds: Sequence,
@@ -216,6 +217,10 @@ impl Writer {
         if frozen.version.has_postponements() {
             head.push(&frozen.postponements);
         }
+        if frozen.version.has_fixed_reserves() {
+            head.extend(frozen.shortage);
+            out.other_receivers.append_to(&mut head);
+        }
         Image { head: head.finish(), kept: out.messages.places.all }
     }
 }
@@ -242,6 +247,8 @@ impl Sections {
         for (packet_id, exchange) in durable.exchanges.iter() {
             work += exchange.digest.map_or(0, |digest| self.digests.push(&(client_id, packet_id, digest)));
             work += exchange.refused.as_ref().map_or(0, |to| self.refused_copies.push(&(client_id, packet_id, to)));
+            let other = exchange.other_receiver.as_ref();
+            work += other.map_or(0, |other| self.other_receivers.push(&(client_id, packet_id, other)));
         }
         if session.is_absent_without_expiry() {
             self.departures_ms.push(&durable.left_at_ms);

@@ -1,15 +1,16 @@
 //! What the space rule has from cluster version 6 on. A *holder* is the queue of a session, a message queue, all retained messages, or
 //! all wills.
 
-mod users;
+mod survey;
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
-pub use self::users::{UserBytes, UserSurvey};
+pub use self::survey::{NAMED_FORGOTTEN_MAX, SessionSurvey, Surveyed, UserBytes};
 use super::orders::Reclaim;
+use super::payers::PayerUsage;
 use super::{Limits, NoRoom};
 use crate::command::Will;
 use crate::limits;
@@ -18,9 +19,6 @@ use crate::queue_policy::Overflow;
 use crate::session::Session;
 use crate::state_machine::Shard;
 use crate::steps::Rest;
-
-/// The size that a queue with a connected reader may have, however full the store is.
-pub const READER_BYTES_MIN: u64 = 1 << 10;
 
 /// What the rule is applied to.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -45,6 +43,9 @@ pub struct HolderUsage {
     pub snapshot_bytes: u64,
     /// The users whose sessions hold most. They are measured only while the scope is filling.
     pub users: UserBytes,
+    /// From cluster version 7 on. They are sent beside the rest.
+    #[serde(skip)]
+    pub payers: Option<PayerUsage>,
 }
 
 /// The part of a shard's limits for which [`Limits`] has no room. With these, [`Limits::protected_bytes_max`] holds for every queue, and
@@ -55,7 +56,7 @@ pub struct HolderLimits {
     pub dropping_bytes_min: u64,
     /// The message queues that drop their oldest messages and have that size, with all their partitions.
     pub dropping_queues: BTreeSet<QueueId>,
-    /// Set while the limit is exceeded. A queue with a connected reader then gets a message if it is smaller than this, and stays within
+    /// Only in cluster version 6, while the limit is exceeded. A queue with a connected reader then gets a message if it is smaller than this, and stays within
     /// [`limits::QUEUE_SHARE_BYTES_MIN`]. Otherwise only its size before the message counts.
     pub reader_bytes_max: Option<u64>,
     /// The users whose sessions together hold too much.
@@ -64,7 +65,7 @@ pub struct HolderLimits {
     pub retained_bytes_max: u64,
     /// The same for its wills, except small ones.
     pub will_bytes_max: u64,
-    /// The message queues that have used up their [reserve](super::reserve).
+    /// Only in cluster version 6: the message queues that have used up their reserve for wills.
     pub exhausted_queues: BTreeSet<QueueId>,
     /// The users whose sessions together have used up theirs.
     pub exhausted_users: BTreeSet<Arc<str>>,
@@ -85,10 +86,7 @@ impl HolderLimits {
         let bytes = session.durable.queue.bytes() as u64;
         let grown_bytes = bytes + message_bytes as u64;
         let is_user_full = || session.user().is_some_and(|user| self.full_users.contains(user));
-        if self.keeps_up(session, message_bytes)
-            || self.is_dropping(session, overflow)
-            || (grown_bytes <= limits.protected_bytes_max && !is_user_full())
-        {
+        if self.is_dropping(session, overflow) || (grown_bytes <= limits.protected_bytes_max && !is_user_full()) {
             return Ok(());
         }
         let is_largest = limits.share_bytes.is_some_and(|largest_bytes| bytes >= largest_bytes);
@@ -102,34 +100,14 @@ impl HolderLimits {
         limits: &Limits,
         (queue, overflow): (QueueId, Overflow),
         (bytes, grown_bytes): (u64, u64),
-        has_readers: bool,
     ) -> bool {
         grown_bytes <= limits.protected_bytes_max
-            || (has_readers && self.is_within_reader_reserve(bytes, grown_bytes))
             || (overflow == Overflow::DropOldest
                 && (bytes >= self.dropping_bytes_min || self.dropping_queues.contains(&queue)))
     }
 
-    /// Whether a session is connected, and within the reserve of readers with a new message of this size.
-    pub(super) fn keeps_up(&self, session: &Session, message_bytes: usize) -> bool {
-        let bytes = session.durable.queue.bytes() as u64;
-        session.holder.is_some() && self.is_within_reader_reserve(bytes, bytes + message_bytes as u64)
-    }
-
-    pub(super) fn is_limit_exceeded(&self) -> bool {
-        self.reader_bytes_max.is_some()
-    }
-
-    pub(crate) fn is_within_reader_reserve(&self, bytes: u64, grown_bytes: u64) -> bool {
-        let reserve_bytes = limits::QUEUE_SHARE_BYTES_MIN as u64;
-        match self.reader_bytes_max {
-            Some(bytes_max) => grown_bytes <= if bytes < bytes_max { reserve_bytes } else { READER_BYTES_MIN },
-            None => bytes < reserve_bytes,
-        }
-    }
-
     /// Whether a session makes room for its new messages itself.
-    pub(super) fn is_dropping(&self, session: &Session, overflow: Overflow) -> bool {
+    pub(crate) fn is_dropping(&self, session: &Session, overflow: Overflow) -> bool {
         overflow == Overflow::DropOldest && session.durable.queue.bytes() as u64 >= self.dropping_bytes_min
     }
 }
@@ -160,12 +138,6 @@ impl Shard {
             || limits.is_none_or(|limits| self.will_bytes() < limits.will_bytes_max)
     }
 
-    /// The size up to which the store refuses nothing to a connected reader.
-    pub(crate) fn reader_reserve_bytes(&self) -> u64 {
-        let of_limits = |limits: &HolderLimits| limits.reader_bytes_max.unwrap_or(limits::QUEUE_SHARE_BYTES_MIN as u64);
-        self.space.holder_limits.as_ref().map_or(0, of_limits)
-    }
-
     pub(crate) fn holder_record(&self) -> HolderRecord {
         (self.space.holder_limits.clone(), self.space.quotas.holder_record())
     }
@@ -184,18 +156,20 @@ pub fn holder_limits(shard: &Shard, quota: Option<usize>) -> Option<&HolderLimit
     }
 }
 
-/// The usage of the quota with this index, or else of the whole shard, with the users of a survey.
-pub fn holder_usage(shard: &Shard, quota: Option<usize>, users: UserBytes) -> HolderUsage {
+/// The usage of the quota with this index, or else of the whole shard, with the results of a survey.
+pub fn holder_usage(shard: &Shard, quota: Option<usize>, Surveyed { users, payers }: Surveyed) -> HolderUsage {
+    let surveyed = HolderUsage {
+        users,
+        payers: shard.version.has_forgotten_sessions().then_some(payers),
+        ..HolderUsage::default()
+    };
     match quota {
-        Some(number) => {
-            HolderUsage { retained_bytes: shard.retained.quotas.bytes(number), users, ..HolderUsage::default() }
-        }
+        Some(number) => HolderUsage { retained_bytes: shard.retained.quotas.bytes(number), ..surveyed },
         None => HolderUsage {
             retained_bytes: shard.retained.lasting_bytes() as u64,
             offline_state_bytes: shard.retained.offline_state_bytes() as u64,
             will_bytes: shard.will_bytes(),
-            snapshot_bytes: 0,
-            users,
+            ..surveyed
         },
     }
 }

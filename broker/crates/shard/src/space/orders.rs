@@ -7,10 +7,14 @@ use mqtt_model::identity::ClientId;
 use serde::{Deserialize, Serialize};
 
 use super::Limits;
+use super::payers::Collection;
 use super::quota::QuotaCommand;
+use crate::backlog::Part;
 use crate::backlog::compaction::Compaction;
+use crate::command::Command;
 use crate::limits;
 use crate::message_queue::PartitionId;
+use crate::queue::Account;
 use crate::queue::relief::{Goal, Shrink};
 use crate::queue_policy::Overflow;
 use crate::session::SessionPlace;
@@ -58,6 +62,9 @@ pub(crate) enum Reclaim {
     CountRetained(Option<Arc<str>>),
     /// The presence states of offline clients have to shrink to this size.
     DropOfflineStates(u64),
+    Collect(Collection),
+    /// The oldest run of this session still takes the room of messages that it has dropped.
+    TrimRun(ClientId),
 }
 
 /// The queues above a level.
@@ -81,6 +88,9 @@ impl Shard {
                 }
                 self.budget_bytes = Some(of_store.store_bytes);
                 self.space.limits = Some(*of_store);
+                if !self.may_store_refuse() && !self.space.quotas.is_any_filling() {
+                    self.space.reserves.cancel_all();
+                }
             }
             SpaceCommand::Compact => {
                 let (sessions, partitions) = (self.queued.segments(), self.message_queues.totals.segments());
@@ -102,6 +112,17 @@ impl Shard {
                 let place = Some(SessionPlace::default());
                 self.begin_levelling(level_bytes, Goal::LiveBytes(live_bytes), place, BinaryHeap::new());
             }
+        }
+    }
+
+    /// Applies a command of the rule that cluster version 7 has added.
+    pub(crate) fn payer_command(&mut self, command: Command) {
+        match command {
+            _ if !self.version.has_forgotten_sessions() => {}
+            Command::SetDropSettings(settings) => self.space.absences.set(settings),
+            Command::SetReserves(scope, reserves) => self.space.reserves.set(scope, *reserves),
+            Command::Collect(order) => self.begin_collection(*order),
+            _ => debug_assert!(false, "{command:?} is none of them"),
         }
     }
 
@@ -127,6 +148,8 @@ impl Shard {
                 compaction.resume(&mut self.segment_io, &mut self.message_queues.totals).map(Reclaim::CompactPartitions)
             }
             Reclaim::ShrinkSessions(levelling) => return self.level(levelling),
+            Reclaim::Collect(collection) => return self.collect(collection),
+            Reclaim::TrimRun(client_id) => return self.trim_run(client_id),
             Reclaim::CountRetained(after) => {
                 self.retained.count_some(after.as_deref()).map(|last| Reclaim::CountRetained(Some(last)))
             }
@@ -140,6 +163,21 @@ impl Shard {
         };
         self.work += limits::APPLY_WORK_MAX / 2;
         self.rest.extend(rest.map(Rest::Reclaim));
+    }
+
+    /// Has the oldest run of a session name only the messages that are left.
+    fn trim_run(&mut self, client_id: ClientId) {
+        let Some(session) = self.sessions.get_mut(&client_id) else { return };
+        let account = Account::new(&session.client_id, session.owner.as_ref(), session.class);
+        let Some(backlog) = session.durable.queue.backlog.if_any() else { return };
+        let Some(run) = backlog.oldest_run() else { return };
+        match self.segment_io.read(Part::Run(run), self.queued.segments()) {
+            Some(items) => {
+                self.work += items.len();
+                backlog.keep_in_run(0, &items, &mut self.queued, account);
+            }
+            None => self.defer(Rest::Reclaim(Reclaim::TrimRun(client_id))),
+        }
     }
 
     /// Searches some sessions, or shrinks the next. The order of the search differs between replicas; the ranking does not.

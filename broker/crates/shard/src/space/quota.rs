@@ -16,7 +16,7 @@ use self::settings::Prefixes;
 pub use self::settings::{Quota, Quotas};
 pub use self::usage::{QuotaOutlook, QuotaUsage};
 use super::holders::HolderLimits;
-use super::{Limits, NoRoom, Shortage};
+use super::{Admitted, Limits, NoRoom, Shortage};
 use crate::limits;
 use crate::message_queue::{PartitionId, QueueId};
 use crate::queue_policy::Overflow;
@@ -126,18 +126,18 @@ impl QuotaState {
 
 impl Shard {
     /// Whether the quota of a session has room for a new message of this size in its queue.
-    pub(super) fn find_room_in_quota(&self, client_id: &str, bytes: usize) -> Result<(), Shortage> {
-        let Some(number) = self.queued.quotas.number_of(client_id) else { return Ok(()) };
+    pub(super) fn find_room_in_quota(&self, client_id: &str, bytes: usize) -> Result<Admitted, Shortage> {
+        let Some(number) = self.queued.quotas.number_of(client_id) else { return Ok(Admitted::WithinLimits) };
         let Some((limits, session)) = self.space.quotas.limits(number).zip(self.sessions.get(client_id)) else {
-            return Ok(());
+            return Ok(Admitted::WithinLimits);
         };
         let (overflow, holders) =
             (self.queue_policy.limits(session.class).overflow, self.space.quotas.holder_limits(number));
         let can_shrink =
             holders.map_or(overflow == Overflow::DropOldest, |holders| holders.is_dropping(session, overflow));
         match limits.queues.admit(holders, session, overflow, bytes) {
-            Ok(()) if self.quota_bytes(number) < limits.ceiling_bytes(can_shrink) => Ok(()),
-            Ok(()) if holders.is_some_and(|holders| holders.keeps_up(session, bytes)) => Ok(()),
+            Ok(()) if self.quota_bytes(number) < limits.ceiling_bytes(can_shrink) => Ok(Admitted::WithinLimits),
+            _ if self.may_borrow(Some(number), session, bytes) => Ok(Admitted::OnLoan),
             Ok(()) => Err((NoRoom::Refused, Some(number))),
             Err(no_room) => Err((no_room, Some(number))),
         }
@@ -172,10 +172,9 @@ impl Shard {
         let declaration = self.message_queues.declaration_of(id)?;
         let number = quotas.queue_prefixes.number_of(&declaration.name)?;
         let limits = quotas.limits(number)?;
-        let keeps_up = |holders| self.message_queues.keeps_up(id, holders, bytes);
         let is_outrun = || {
             self.quota_bytes(number) >= limits.ceiling_bytes(declaration.overflow == Overflow::DropOldest)
-                && !quotas.holder_limits(number).is_some_and(keeps_up)
+                && !self.partition_may_borrow(Some(number), id, bytes)
         };
         let overflow = limits.queues.full_queues.get(&id.queue).copied();
         Some((number, overflow.or_else(|| is_outrun().then_some(Overflow::Refuse))?))
@@ -183,13 +182,17 @@ impl Shard {
 
     /// Whether the quota of a topic has no room for this retained message, which is then counted.
     pub(crate) fn exceeds_quota(&mut self, message: &Message) -> bool {
-        let Some(number) = self.retained.quotas.number_of(&message.topic) else { return false };
+        self.exceeded_quota(message).inspect(|number| self.space.quotas.count(*number, Overflow::Refuse, 1)).is_some()
+    }
+
+    /// The number of the quota that has no room for this retained message.
+    pub(super) fn exceeded_quota(&self, message: &Message) -> Option<usize> {
+        let number = self.retained.quotas.number_of(&message.topic)?;
         let is_full = |limits: &QuotaLimits| self.retained.quotas.bytes(number) >= limits.retained_bytes_max;
         let exceeds = self.space.quotas.limits(number).is_some_and(is_full)
             && self.retained.grows_by(message)
-            && !self.may_replace_from_reserve(message, self.space.quotas.holder_limits(number));
-        self.space.quotas.count(number, Overflow::Refuse, exceeds.into());
-        exceeds
+            && !self.may_replace_from_reserve(message, Some(number));
+        exceeds.then_some(number)
     }
 
     /// Finds the partitions of each quota, after the quotas or the message queues have changed.

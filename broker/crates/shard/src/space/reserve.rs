@@ -1,68 +1,202 @@
-//! The reserve for wills and presence events. They have no publisher that could be refused and try again, so a full queue stores them all
-//! the same (K7, K19), up to a bound that protects the other holders.
+//! The two reserves of a store or a quota, which lie beyond what any holder may have.
+//!
+//! Wills and presence events have no publisher that could be refused and try again, so a full queue stores them in the first (K7, K19).
+//! Connected readers *borrow* from the second, and repay with their acknowledgements. What a client that has gone still owes is taken back.
+
+use std::collections::BTreeMap;
 
 use mqtt_model::cluster_version::ClusterVersion;
+use mqtt_model::identity::ClientId;
 use mqtt_model::message::{Message, MessageView, WILL_SERIAL};
 use mqtt_model::presence;
+use serde::{Deserialize, Serialize};
 
-use super::Limits;
-use super::holders::HolderLimits;
+use super::holders::{Scope, holder_limits};
 use crate::limits;
 use crate::message_queue::PartitionId;
+use crate::queue_policy::Overflow;
+use crate::session::Session;
 use crate::state_machine::Shard;
 
-/// With its reserve, a holder may have so many times the size at which its publishers are refused. That size falls as the store fills, so
-/// the reserve is about two thirds of what was free when the holder became full.
-pub const RESERVE_FACTOR: u64 = 4;
+/// What a connected reader may have from the reserve, however full the store is.
+pub const READER_BYTES_MIN: u64 = 1 << 10;
+
+/// The reserves of a store or a quota in one shard, from cluster version 7 on.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Reserves {
+    /// No queue that is not forgotten shrinks below this size by an order.
+    pub floor_bytes: u64,
+    /// Wills and presence events are stored while the live bytes in the shard are below this.
+    pub will_ceiling_bytes: u64,
+    /// A connected session that drops its oldest messages may borrow while it owes less.
+    pub loan_bytes_max: u64,
+    /// The bound for other sessions, from which nothing can be taken back.
+    pub protected_loan_bytes_max: u64,
+    /// A partition whose groups all have readers gets messages while it has fewer unread bytes.
+    pub partition_bytes_max: u64,
+}
+
+/// The reserves that were set last, and who has borrowed from them.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub(crate) struct ReserveState {
+    by_scope: BTreeMap<Scope, Reserves>,
+    loans: BTreeMap<ClientId, Loan>,
+}
+
+#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+struct Loan {
+    /// The queue may have lost some of these since.
+    bytes: u64,
+    /// When the client first borrowed, or last repaid.
+    since_ms: u64,
+}
 
 /// Whether a message is a will or a presence event.
 pub(crate) fn may_use_reserve(version: ClusterVersion, message: &MessageView<'_>) -> bool {
     version.has_queue_reserve() && (message.serial == WILL_SERIAL || message.topic.starts_with(presence::TOPIC_PREFIX))
 }
 
+impl ReserveState {
+    pub(crate) fn set(&mut self, scope: Scope, reserves: Reserves) {
+        self.by_scope.insert(scope, reserves);
+    }
+
+    pub(crate) fn retain_quotas(&mut self, exists: impl Fn(&str) -> bool) {
+        self.by_scope.retain(|scope, _| !matches!(scope, Scope::Quota(name) if !exists(name)));
+    }
+
+    /// A client has acknowledged so many bytes.
+    #[inline]
+    pub(crate) fn repay(&mut self, client_id: &str, bytes: u64, now_ms: u64) {
+        let Some(loan) = self.loans.get_mut(client_id).filter(|_| bytes > 0) else { return };
+        *loan = Loan { bytes: loan.bytes.saturating_sub(bytes), since_ms: now_ms };
+        if loan.bytes == 0 {
+            self.cancel(client_id);
+        }
+    }
+
+    pub(crate) fn cancel(&mut self, client_id: &str) {
+        self.loans.remove(client_id);
+    }
+
+    /// Space is not short any more, so all that was borrowed is within the limits.
+    pub(crate) fn cancel_all(&mut self) {
+        self.loans.clear();
+    }
+
+    fn owed_bytes(&self, session: &Session) -> u64 {
+        self.loans.get(&session.client_id).map_or(0, |loan| loan.bytes.min(session.durable.queue.bytes() as u64))
+    }
+}
+
 impl Shard {
-    /// Whether the store and the quota of a session have so many bytes left in its reserve.
+    /// The reserves that were set last: for the quota with this index, or else for the store.
+    pub fn reserves(&self, quota: Option<usize>) -> Option<&Reserves> {
+        let name = match quota {
+            Some(number) => Some(self.quotas().get(number)?.name.as_str()),
+            None => None,
+        };
+        let is_wanted = |scope: &Scope| match scope {
+            Scope::Store => name.is_none(),
+            Scope::Quota(of) => name == Some(&**of),
+        };
+        self.space.reserves.by_scope.iter().find_map(|(scope, reserves)| is_wanted(scope).then_some(reserves))
+    }
+
+    /// Whether any session owes something to a reserve.
+    pub fn has_loans(&self) -> bool {
+        !self.space.reserves.loans.is_empty()
+    }
+
+    /// Whether the client of a session is connected, and may borrow so many bytes from the reserve of a quota or of the store.
+    pub(super) fn may_borrow(&self, quota: Option<usize>, session: &Session, bytes: usize) -> bool {
+        let Some(reserves) = self.reserves(quota) else {
+            return holder_limits(self, quota).is_some_and(|holders| holders.keeps_up(session, bytes));
+        };
+        let bytes_max = match self.queue_policy.limits(session.class).overflow {
+            Overflow::DropOldest => reserves.loan_bytes_max,
+            Overflow::DropNewest | Overflow::Refuse => reserves.protected_loan_bytes_max,
+        };
+        session.holder.is_some() && is_within(self.space.reserves.owed_bytes(session), bytes, bytes_max)
+    }
+
+    /// Whether the groups of a partition all have readers, and the reserve of a quota or of the store has room for so many bytes.
+    pub(crate) fn partition_may_borrow(&self, quota: Option<usize>, id: PartitionId, bytes: usize) -> bool {
+        self.message_queues.unread_bytes_of_readers(id).is_some_and(|unread_bytes| match self.reserves(quota) {
+            Some(reserves) => is_within(unread_bytes, bytes, reserves.partition_bytes_max),
+            None => holder_limits(self, quota)
+                .is_some_and(|holders| holders.is_within_reader_reserve(unread_bytes, unread_bytes + bytes as u64)),
+        })
+    }
+
+    /// Notes that a session gets so many bytes from a reserve.
+    pub(crate) fn lend(&mut self, client_id: &str, bytes: usize) {
+        let Some(session) = self.sessions.get(client_id).filter(|_| self.version.has_fixed_reserves()) else { return };
+        let (owed_bytes, reserves) = (self.space.reserves.owed_bytes(session), &mut self.space.reserves);
+        let since_ms =
+            reserves.loans.get(client_id).filter(|_| owed_bytes > 0).map_or(self.now_ms, |loan| loan.since_ms);
+        reserves.loans.insert(session.client_id.clone(), Loan { bytes: owed_bytes + bytes as u64, since_ms });
+    }
+
+    /// Since when a session has repaid nothing, and what can be taken back from it, if its client is away or has stopped reading.
+    pub(crate) fn overdue_loan(&self, session: &Session) -> Option<(u64, u64)> {
+        let Loan { since_ms, .. } = *self.space.reserves.loans.get(&session.client_id)?;
+        let is_overdue = (session.holder.is_none() || self.now_ms > since_ms + limits::LOAN_TIMEOUT_MS)
+            && self.queue_policy.limits(session.class).overflow == Overflow::DropOldest
+            && self.find_room(&session.client_id, 0) != Ok(super::Admitted::WithinLimits);
+        is_overdue.then(|| (since_ms, self.space.reserves.owed_bytes(session)))
+    }
+
+    /// The size of a connected client's queue up to which its publishers need not wait, however full the store is.
+    pub(crate) fn unpaced_bytes(&self) -> u64 {
+        let of_reserve = |reserves: &Reserves| reserves.loan_bytes_max / limits::UNPACED_LOAN_PARTS;
+        self.reserves(None)
+            .map_or_else(|| self.reader_reserve_bytes(), |of| of_reserve(of).max(limits::QUEUE_SHARE_BYTES_MIN as u64))
+    }
+
+    /// Whether the store and the quota of a session have room for a will or a presence event of this size.
     pub(crate) fn session_has_reserve(&self, client_id: &str, bytes: usize) -> bool {
         let Some(session) = self.sessions.get(client_id) else { return false };
         let grown_bytes = (session.durable.queue.bytes() + bytes) as u64;
-        self.has_reserve(self.queued.quotas.number_of(client_id), grown_bytes, |holders| {
-            session.user().is_some_and(|user| holders.exhausted_users.contains(user))
+        self.has_will_reserve(self.queued.quotas.number_of(client_id), |quota| {
+            self.has_scaled_reserve(quota, grown_bytes, |holders| {
+                session.user().is_some_and(|user| holders.exhausted_users.contains(user))
+            })
         })
     }
 
-    /// The same for a partition of a message queue.
+    /// Whether they have that room for a partition of a message queue.
     pub(crate) fn partition_has_reserve(&self, id: PartitionId, bytes: usize) -> bool {
         let Some(declaration) = self.message_queues.declaration_of(id) else { return false };
         let grown_bytes = self.message_queues.usage_of(id).map_or(0, |usage| usage.unread_bytes) + bytes as u64;
-        self.has_reserve(self.space.quotas.number_of_queue(&declaration.name), grown_bytes, |holders| {
-            holders.exhausted_queues.contains(&id.queue)
+        self.has_will_reserve(self.space.quotas.number_of_queue(&declaration.name), |quota| {
+            self.has_scaled_reserve(quota, grown_bytes, |holders| holders.exhausted_queues.contains(&id.queue))
         })
     }
 
-    /// Whether a small will may replace a retained message although those are full. A device would otherwise stay "online", because
-    /// "offline" is longer.
-    pub(super) fn may_replace_from_reserve(&self, message: &Message, holders: Option<&HolderLimits>) -> bool {
+    /// Whether a small will may replace a retained message although those of a quota or of the store are full. A device would otherwise
+    /// stay "online", because "offline" is longer.
+    pub(super) fn may_replace_from_reserve(&self, message: &Message, quota: Option<usize>) -> bool {
+        let by_version_6 = || holder_limits(self, quota).is_some_and(|holders| !holders.is_limit_exceeded());
         message.serial == WILL_SERIAL
             && message.size() <= limits::SMALL_WILL_BYTES_MAX
-            && holders.is_some_and(|holders| !holders.is_limit_exceeded())
+            && self.is_below_will_ceiling(quota).unwrap_or_else(by_version_6)
             && self.retained.contains(&message.topic)
     }
 
-    fn has_reserve(
-        &self,
-        quota: Option<usize>,
-        grown_bytes: u64,
-        is_exhausted: impl Fn(&HolderLimits) -> bool,
-    ) -> bool {
-        let admits = |(limits, holders): (&Limits, &HolderLimits)| {
-            grown_bytes <= limits.protected_bytes_max.saturating_mul(RESERVE_FACTOR) && !is_exhausted(holders)
-        };
-        let quota_admits = |number| {
-            let quotas = &self.space.quotas;
-            quotas.limits(number).zip(quotas.holder_limits(number)).is_none_or(|(limits, holders)| {
-                self.quota_bytes(number) < limits.protected_ceiling_bytes && admits((&limits.queues, holders))
-            })
-        };
-        self.space.limits().zip(self.space.holder_limits.as_ref()).is_none_or(admits) && quota.is_none_or(quota_admits)
+    /// `by_version_6` decides for the quota or the store while that has no reserves.
+    fn has_will_reserve(&self, quota: Option<usize>, by_version_6: impl Fn(Option<usize>) -> bool) -> bool {
+        let admits = |quota| self.is_below_will_ceiling(quota).unwrap_or_else(|| by_version_6(quota));
+        (self.space.limits().is_none() || admits(None)) && (quota.is_none() || admits(quota))
     }
+
+    fn is_below_will_ceiling(&self, quota: Option<usize>) -> Option<bool> {
+        let ceiling_bytes = self.reserves(quota)?.will_ceiling_bytes;
+        Some(quota.map_or_else(|| self.live_bytes(), |number| self.quota_bytes(number)) < ceiling_bytes)
+    }
+}
+
+/// Whether a reader that owes so much may borrow a message of this size. Its size does not count, or a large one would never pass.
+fn is_within(owed_bytes: u64, bytes: usize, bytes_max: u64) -> bool {
+    owed_bytes < bytes_max || owed_bytes + bytes as u64 <= READER_BYTES_MIN
 }

@@ -26,7 +26,7 @@ const BUCKET_BITS: u32 = 4;
 /// The usage of a shard.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Usage {
-    /// Of its queues, sessions and retained messages, and from cluster version 6 on of its wills.
+    /// Of its queues, sessions and retained messages, from cluster version 6 on of its wills, and from 7 on of its outboxes.
     pub live_bytes: u64,
     /// The part of them in the queues of sessions.
     pub session_live_bytes: u64,
@@ -187,7 +187,9 @@ impl Shard {
     pub fn live_bytes(&self) -> u64 {
         let messages =
             self.message_queues.live_bytes() + self.unassigned.bytes() + self.leases.bytes() + self.retained.bytes();
+        let in_outboxes = if self.version.has_counted_copies() { self.traffic.bytes() as u64 } else { 0 };
         self.session_live_bytes()
+            + in_outboxes
             + self.will_bytes()
             + (messages + self.session_shares.bytes() / SESSION_MEMORY_PARTS) as u64
     }
@@ -247,6 +249,8 @@ impl Shard {
         if faults::has(Bug::CountEveryCopy) {
             return self.queued.bytes as u64;
         }
-        (self.queued.segments().live_bytes() + self.queued.unsealed_bytes()) as u64
+        let counts_copies = self.version.has_counted_copies() && !faults::has(Bug::HideCopies);
+        let copy_bytes = if counts_copies { self.queued.interned().bytes() } else { 0 };
+        (self.queued.segments().live_bytes() + self.queued.unsealed_bytes() + copy_bytes) as u64
     }
 }

@@ -29,8 +29,18 @@ impl Replicas {
         let numbers: Vec<usize> = numbers.collect();
         let entries =
             numbers.chunks(16).map(|some| some.iter().map(|number| Command::Publish(make(*number).into())).collect());
-        let outcomes: Vec<Outcome> = entries.flat_map(|commands| self.say_all(NODE_B, commands)).collect();
+        let outcomes: Vec<Outcome> = entries.flat_map(|commands| self.say_and_hear(NODE_B, commands)).collect();
         outcomes.iter().filter(|outcome| matches!(outcome, Outcome::Refused(_))).count()
+    }
+
+    /// Applies commands that publish, and confirms their refusals as a node does.
+    pub(super) fn say_and_hear(&mut self, origin: NodeIncarnation, commands: Vec<Command>) -> Vec<Outcome> {
+        let flows = BTreeSet::from_iter(commands.iter().filter_map(Flow::of_command));
+        let outcomes = self.say_all(origin, commands);
+        if self.leader.version.has_ordered_refusals() && outcomes.contains(&Outcome::Refused(Refusal::Quota)) {
+            self.say_all(origin, flows.into_iter().map(|flow| Command::HeardRefusal(flow, u64::MAX)).collect());
+        }
+        outcomes
     }
 
     pub(super) fn publish(&mut self, topic: &str, numbers: Range<usize>) -> usize {

@@ -7,7 +7,7 @@ use mqtt_model::read_rules::{ReadRules, RuleList};
 use super::replicas::{Replicas, numbered};
 use super::*;
 use crate::refusal_cause::{Refuser, describe};
-use crate::space::holders::{HolderLimits, Scope, UserSurvey, holder_usage};
+use crate::space::holders::{HolderLimits, Scope, SessionSurvey, Surveyed, holder_usage};
 use crate::space::{Limits, SessionSizes, SpaceCommand};
 
 const MIB: u64 = 1 << 20;
@@ -44,9 +44,10 @@ pub(super) fn short(bytes_max: u64) -> (Limits, HolderLimits) {
     (Limits { protected_bytes_max: bytes_max, droppable_bytes_max: Some(bytes_max), ..limits }, holders)
 }
 
+/// A shard of an earlier version gets version 6.
 pub(super) fn limit(replicas: &mut Replicas, (limits, holders): (Limits, HolderLimits)) {
     replicas.say(NODE_A, Command::SetVersion(ClusterVersion::V5));
-    replicas.upgrade();
+    replicas.upgrade_to(ClusterVersion::V6);
     replicas.add(Command::SetHolderLimits(Scope::Store, holders.into()));
     replicas.say(NODE_A, Command::Space(SpaceCommand::SetLimits(limits.into())));
     replicas.restart();
@@ -151,9 +152,9 @@ fn k14_the_sessions_of_a_user_count_together_and_a_broadcast_once() {
     }
     replicas.publish("all", 0..100);
     replicas.publish_with(0..400, |number| numbered(&format!("m{}", number % 20), number));
-    let (mut survey, mut sizes) = (UserSurvey::default(), SessionSizes::default());
+    let (mut survey, mut sizes) = (SessionSurvey::default(), SessionSizes::default());
     assert!(survey.measure(&replicas.leader, Default::default(), &mut sizes).is_none());
-    let users = survey.largest(&replicas.leader).remove(&None).unwrap();
+    let users = survey.results(&replicas.leader).remove(&None).unwrap().users;
     assert_eq!(
         Vec::from_iter(users.iter().map(|(user, bytes)| (&**user, (bytes + 200_000) / 400_000))),
         [("meters", 4), ("phones", 1)]
@@ -217,7 +218,7 @@ fn k14_full_retained_messages_can_shrink_and_offline_states_give_way() {
 
     replicas.add(Command::DropOfflineStates { bytes: 13_000 });
     replicas.restart();
-    let usage = holder_usage(&replicas.leader, None, Vec::new());
+    let usage = holder_usage(&replicas.leader, None, Surveyed::default());
     assert_eq!((usage.retained_bytes / 4_000, usage.offline_state_bytes / 4_000), (8, 3));
     assert_eq!(
         [6, 7].map(|number: u8| replicas.leader.retained.contains(&presence::topic(&number.to_string()))),

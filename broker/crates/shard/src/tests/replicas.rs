@@ -33,7 +33,11 @@ impl Replicas {
 
     /// Brings both from cluster version 5 to the newest.
     pub(super) fn upgrade(&mut self) {
-        [&mut self.leader, &mut self.follower].into_iter().for_each(upgrade);
+        self.upgrade_to(ClusterVersion::NEWEST);
+    }
+
+    pub(super) fn upgrade_to(&mut self, version: ClusterVersion) {
+        [&mut self.leader, &mut self.follower].into_iter().for_each(|shard| upgrade_to(shard, version));
     }
 
     /// Applies an unnumbered command, from cluster version 6 on.

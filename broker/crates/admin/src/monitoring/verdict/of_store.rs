@@ -4,7 +4,7 @@ use std::cmp::Reverse;
 
 use mqtt_admin_api::monitoring::Finding;
 use mqtt_admin_api::monitoring::Severity::{self, Critical, Warning};
-use mqtt_admin_api::node::{FillCause, HolderKind, LargeHolder, Outlook};
+use mqtt_admin_api::node::{FillCause, ForgottenSessions, HolderKind, LargeHolder, Outlook};
 use mqtt_runtime::progress::size;
 
 use crate::monitoring::facts::{NodeFacts, Store};
@@ -84,10 +84,11 @@ fn shortage(kind: &'static str, severity: Severity, state: &str, outlook: &Outlo
     let holders = outlook.largest_holders();
     let largest = holders.first().filter(|_| outlook.cause == FillCause::Queues);
     let named = |kind| largest.filter(|holder| holder.kind == kind).map(|holder| holder.name.clone());
+    let details = [kinds(outlook), largest_of(&holders), forgotten(outlook), fates(&holders)].concat();
     Finding {
         client_id: named(HolderKind::Session),
         queue: named(HolderKind::MessageQueue),
-        ..Finding::new(kind, severity, format!("{state}{cause}{}{}", kinds(outlook), largest_of(&holders)), next_step)
+        ..Finding::new(kind, severity, format!("{state}{cause}{details}"), next_step)
     }
 }
 
@@ -102,11 +103,39 @@ fn kinds(outlook: &Outlook) -> String {
 }
 
 fn largest_of(holders: &[LargeHolder]) -> String {
-    let describe = |holder: &LargeHolder| match holder.kind {
-        HolderKind::RetainedMessages | HolderKind::Wills => format!("{} ({})", holder.kind.words(), size(holder.bytes)),
-        _ => format!("{} {} ({})", holder.kind.words(), holder.name, size(holder.bytes)),
-    };
+    let describe = |holder: &LargeHolder| format!("{} ({})", name_of(holder), size(holder.bytes));
     let (plural, names) =
         (HolderKind::plural(holders.iter().map(|holder| holder.kind)), Vec::from_iter(holders.iter().map(describe)));
     if names.is_empty() { String::new() } else { format!(" Largest {plural}: {}.", names.join(", ")) }
+}
+
+fn forgotten(outlook: &Outlook) -> String {
+    let forgotten = outlook.contents.as_ref().and_then(|contents| contents.forgotten_sessions.as_ref());
+    let Some(ForgottenSessions { count, bytes, client_ids }) = forgotten else { return String::new() };
+    let others = match count.saturating_sub(client_ids.len() as u64) {
+        0 => String::new(),
+        others => format!(" and {others} more"),
+    };
+    format!(" Forgotten sessions lose their messages first ({}): {}{others}.", size(*bytes), client_ids.join(", "))
+}
+
+/// Sentences on who loses messages, and whose publishers are refused.
+fn fates(holders: &[LargeHolder]) -> String {
+    let sentence = |(fate, words): (&str, &str)| {
+        let names = Vec::from_iter(holders.iter().filter(|holder| holder.when_full == fate).map(name_of));
+        if names.is_empty() { String::new() } else { format!(" {words} {}.", names.join(", ")) }
+    };
+    let words = [
+        ("dropped", "Messages are dropped from"),
+        ("dropped or refused", "Messages are dropped if others receive the new ones, and otherwise refused, for"),
+        ("refused", "Publishers are refused for"),
+    ];
+    words.map(sentence).concat()
+}
+
+fn name_of(holder: &LargeHolder) -> String {
+    match holder.kind {
+        HolderKind::RetainedMessages | HolderKind::Wills => holder.kind.words(),
+        _ => format!("{} {}", holder.kind.words(), holder.name),
+    }
 }

@@ -66,7 +66,13 @@ impl Leader {
             let reply_to = ReplyTo::Leader(shard, LeaderRequest::Relay { to, number });
             match to {
                 Destination::Shard(other) => {
-                    self.origin.submit(other, Command::Relay { from: shard, number, message }, reply_to);
+                    let has_kinds = self.io.deps.directory.cluster_version().has_ordered_refusals();
+                    let command =
+                        match self.read(|state| state.relay_kind(other, number, &message)).filter(|_| has_kinds) {
+                            Some(kind) => Command::RelayAs { from: shard, number, message, kind },
+                            None => Command::Relay { from: shard, number, message },
+                        };
+                    self.origin.submit(other, command, reply_to);
                     if faults::has(Bug::CountRelaysAsStored) {
                         self.submit(Command::Relayed(vec![Relayed { to, number, refused: None }]));
                     }

@@ -3,6 +3,7 @@
 
 mod survey;
 
+use mqtt_model::cluster_version::ClusterVersion;
 use mqtt_shard::space::holders::{HolderUsage, Scope, has_holder_rule, holder_usage};
 use mqtt_shard::space::quota::{QuotaCommand, Quotas};
 use mqtt_shard::space::{SessionSizes, SpaceCommand};
@@ -79,12 +80,26 @@ impl Leader {
         if self.read(|state| state.version().has_quotas() && *state.quotas() != quotas) {
             self.submit(Command::Space(SpaceCommand::Quota(QuotaCommand::Set(quotas))));
         }
+        let settings = self.io.deps.directory.space_settings().sessions;
+        // A new shard gets the newest version behind its next entry.
+        if self.io.deps.directory.cluster_version().has_forgotten_sessions()
+            && self.read(|state| {
+                state.version() >= ClusterVersion::NEWEST_NUMBERED && state.drop_settings() != Some(settings)
+            })
+        {
+            self.submit(Command::SetDropSettings(settings));
+            self.space.survey.outdate();
+        }
         self.watch_quotas();
         self.space.ticks = (self.space.ticks + 1) % REPEAT_TICKS;
         for index in 0..self.space.watches.len() {
             let is_known = |report| self.shared.borrow().stores.has_report(self.io.me().node, self.shard, &report);
             let has_changed = !self.report(index, None).is_some_and(is_known);
-            let is_repeated = if index == STORE { self.space.survey.tick() } else { self.space.ticks == 0 };
+            let is_repeated = if index == STORE {
+                self.space.survey.tick() || self.is_survey_outdated()
+            } else {
+                self.space.ticks == 0
+            };
             let watch = &mut self.space.watches[index];
             watch.is_due |= has_changed || is_repeated;
             watch.fruitless.clear();
@@ -219,7 +234,7 @@ impl Leader {
         let (quota, now_ms) = (quota_of(index), self.io.deps.clock.cluster_ms());
         let has_holders = self.read(has_holder_rule) || self.io.deps.directory.cluster_version().has_holder_rule();
         let holders =
-            has_holders.then(|| self.read(|state| holder_usage(state, quota, self.space.survey.users(quota))));
+            has_holders.then(|| self.read(|state| holder_usage(state, quota, self.space.survey.results(quota))));
         Some(match quota {
             Some(number) => ScopeReport::Quota(QuotaReport {
                 usage: self.read(|state| state.quota_usage(number, now_ms))?,

@@ -23,7 +23,13 @@ impl Rule<'_> {
                 (self.live > self.limit && self.reclaim().is_empty()).then(|| (self.live - self.limit).min(self.step()))
             }
         };
-        Admission { limits: self.limits(outlook.percent, excess), holders: None, outlook, contents: None }
+        Admission {
+            limits: self.limits(outlook.percent, excess),
+            holders: None,
+            reserves: None,
+            outlook,
+            contents: None,
+        }
     }
 
     /// The room for the retained messages of a quota. They stop together with the largest queue that cannot shrink.

@@ -133,11 +133,8 @@ impl Waiting {
 
 /// The client that has published the message of a command.
 fn publisher_of(command: &Command) -> Option<ClientId> {
-    match command {
-        Command::Publish(message) => Some(message.view().publisher.into()),
-        Command::PublishOnce(publish) => Some(publish.client_id.clone()),
-        _ => None,
-    }
+    let of_exchange = || command.as_publish_once().map(|publish| publish.client_id.clone());
+    command.as_publish().map(|message| message.view().publisher.into()).or_else(of_exchange)
 }
 
 /// About so many small messages fill a frame.
@@ -197,7 +194,9 @@ impl CommandStream {
         }
         let counted = match command {
             Command::Publish(_)
+            | Command::PublishBeside(..)
             | Command::PublishOnce(_)
+            | Command::PublishOnceBeside(_)
             | Command::Retain { .. }
             | Command::LeaseOut { .. }
             | Command::Enqueue { .. } => {
@@ -484,7 +483,7 @@ impl CommandStream {
     /// The QoS 2 messages that came before the last tick no longer count as messages.
     fn discount_old_exchanges(&mut self) {
         for waiting in self.queue.iter_mut().flatten().take_while(|waiting| waiting.since != self.ticks) {
-            if let (Command::PublishOnce(_), Counted::Message) = (&waiting.command, waiting.counted) {
+            if let (Some(_), Counted::Message) = (waiting.command.as_publish_once(), waiting.counted) {
                 waiting.counted = Counted::OldExchange;
                 self.messages.release(1);
                 self.message_bytes -= waiting.bytes;
@@ -510,9 +509,8 @@ fn retained_shard(shard: ShardId, command: &Command) -> Option<ShardId> {
     let fanout = match command {
         Command::Retain { .. } => return Some(shard),
         Command::Presence(command) if matches!(**command, PresenceCommand::Publish(_)) => return Some(shard),
-        Command::PublishOnce(publish) => &publish.fanout,
         Command::FireWill { fanout, .. } => fanout,
-        _ => return None,
+        _ => &command.as_publish_once()?.fanout,
     };
     let elsewhere = |to: &Destination| match to {
         Destination::RetainedShard(retained_shard) => Some(*retained_shard),

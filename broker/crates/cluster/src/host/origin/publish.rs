@@ -5,7 +5,8 @@ use mqtt_model::identity::{NodeId, ShardId};
 use mqtt_model::message::{EncodedMessage, Message};
 use mqtt_runtime::spans::What;
 use mqtt_shard::bus::{Fallback, Recipient, Recipients, RouteOwner, Targets, ToWorker};
-use mqtt_shard::{Command, Outcome, PublishOnce, Refusal};
+use mqtt_shard::space::prospect::OtherReceiver;
+use mqtt_shard::{Command, Flow, Outcome, PublishOnce, Refusal};
 
 use super::publishes::Receipt;
 use super::{Origin, Publisher, ReplyTo, SlowShards, refusal_cause};
@@ -13,17 +14,20 @@ use crate::host::fanout::{destination, fanout, selection_request};
 use crate::host::frames::ShardFrame;
 use crate::limits::MEMBER_COPIES_BYTES_MAX;
 
+/// Who gets a message, as its publisher's worker has found.
+pub(crate) struct Receivers {
+    pub targets: Targets,
+    /// Members of shared subscriptions, and partitions of message queues.
+    pub members: Recipients,
+    /// Space is short, and an ephemeral session gets the message above QoS 0.
+    pub has_ephemeral_receiver: bool,
+}
+
 impl Origin {
     /// Sends a publish to other nodes and to shards. Above QoS 0 its `publisher` waits for all of them. `epoch` is that of the
     /// publisher's connection.
-    pub(crate) fn publish(
-        &mut self,
-        publisher: Option<Publisher>,
-        epoch: u64,
-        message: Message,
-        targets: &Targets,
-        members: Recipients,
-    ) {
+    pub(crate) fn publish(&mut self, publisher: Option<Publisher>, epoch: u64, message: Message, receivers: Receivers) {
+        let Receivers { ref targets, members, has_ephemeral_receiver } = receivers;
         // A message for a member that has gone was already retained.
         let retains = message.retain && message.recipient.is_none();
         let key = publisher.map(|_| self.io.keys.next());
@@ -42,6 +46,7 @@ impl Origin {
             let parts = owners + members.len() + usize::from(retains) + 1;
             self.publishes.begin(key, receipt, parts as u32, self.io.deps.spans.as_ref().map(|_| &message));
         }
+        let other = self.other_receiver(&message, targets, &members, has_ephemeral_receiver);
         if retains {
             self.retain(key, message.clone(), epoch);
         }
@@ -50,13 +55,13 @@ impl Origin {
         for target in targets {
             if let RouteOwner::Shard(shard) = *target {
                 let encoded = encoded.get_or_insert_with(|| EncodedMessage::from(&message));
-                self.store(key, shard, Command::Publish(encoded.clone()));
+                self.store(key, shard, Command::publish(encoded.clone(), other.as_ref()));
             } else {
-                self.give(key, *target, message.clone());
+                self.give(key, *target, message.clone(), None);
             }
         }
         for member in members {
-            self.give_member(key, member, message.clone());
+            self.give_member(key, member, message.clone(), other.as_ref());
         }
         if let Some(key) = key {
             self.end_part(key, Ok(0));
@@ -64,7 +69,8 @@ impl Origin {
     }
 
     /// Sends a QoS 2 message of a persistent session to the shard of its publisher, which delivers it to all receivers.
-    pub(crate) fn publish_once(&mut self, by: Publisher, publish: PublishOnce, targets: &Targets, members: Recipients) {
+    pub(crate) fn publish_once(&mut self, by: Publisher, publish: PublishOnce, receivers: Receivers) {
+        let Receivers { ref targets, members, has_ephemeral_receiver } = receivers;
         let receipt = Receipt::new(by, &publish.message);
         if self.refuse_overtaking(&receipt) {
             return;
@@ -75,8 +81,9 @@ impl Origin {
             Some(own) if let Err(refusal) = self.admit_once(own, &publish) => self.refuse(reply_to, refusal),
             Some(own) => {
                 self.await_readers(by, &publish.message, targets, &members);
+                let other = self.other_receiver(&publish.message, targets, &members, has_ephemeral_receiver);
                 let fanout = fanout(&self.io, own, &publish.message, targets, members);
-                self.push(own, Command::PublishOnce(PublishOnce { fanout, ..publish }), reply_to);
+                self.push(own, Command::publish_once(PublishOnce { fanout, ..publish }, other), reply_to);
             }
         }
     }
@@ -113,21 +120,22 @@ impl Origin {
     }
 
     /// Sends a message to a member of a shared subscription; on lease, through the shard of its fallback, if it has one.
-    fn give_member(&mut self, key: Option<u64>, Recipient { owner, text, fallback }: Recipient, message: Message) {
+    fn give_member(&mut self, key: Option<u64>, member: Recipient, message: Message, other: Option<&OtherReceiver>) {
+        let Recipient { owner, text, fallback } = member;
         let message = message.with_recipient(text);
-        let Some(Fallback { shard, text: fallback }) = fallback else { return self.give(key, owner, message) };
+        let Some(Fallback { shard, text: fallback }) = fallback else { return self.give(key, owner, message, other) };
         match destination(&self.io, owner).and_then(|to| to.run()) {
             Some(to) => self.store(key, shard, Command::LeaseOut { message, to, fallback }),
-            None => self.give(key, RouteOwner::Shard(shard), message.with_recipient(fallback)),
+            None => self.give(key, RouteOwner::Shard(shard), message.with_recipient(fallback), other),
         }
     }
 
     /// Sends a message to one owner of a matching route.
-    fn give(&mut self, key: Option<u64>, owner: RouteOwner, message: Message) {
+    fn give(&mut self, key: Option<u64>, owner: RouteOwner, message: Message, other: Option<&OtherReceiver>) {
         match owner {
             RouteOwner::Worker(_) => {}
             RouteOwner::Node(node) => self.io.deps.forwarder.forward(node, message, key),
-            RouteOwner::Shard(shard) => self.store(key, shard, Command::Publish(message.into())),
+            RouteOwner::Shard(shard) => self.store(key, shard, Command::publish(message.into(), other)),
         }
     }
 
@@ -179,7 +187,7 @@ impl Origin {
     pub(crate) fn chosen(&mut self, token: u64, chosen: Vec<Option<Recipient>>) {
         let Some((key, message)) = self.selections.remove(&token) else { return };
         match chosen.into_iter().next() {
-            Some(Some(member)) => self.give_member(Some(key), member, message),
+            Some(Some(member)) => self.give_member(Some(key), member, message, None),
             Some(None) => self.end_part(key, Ok(0)),
             None => self.end_part(key, Err(Refusal::Unavailable)),
         }
@@ -234,6 +242,16 @@ impl Origin {
             && let Some(note) = refusal_cause::note(command, shard, &self.replicas)
         {
             self.published(receipt.publisher, note.to_outcome());
+        }
+    }
+
+    /// Tells a shard that this node has its answer to a message, and stops the later ones of that publisher itself (K5).
+    #[cold]
+    pub(super) fn confirm_refusal(&mut self, shard: ShardId, seq: u64, command: &Command) {
+        if let Some(flow) = Flow::of_command(command)
+            && self.io.deps.directory.cluster_version().has_ordered_refusals()
+        {
+            self.push(shard, Command::HeardRefusal(flow, seq), ReplyTo::Nobody);
         }
     }
 

@@ -6,7 +6,7 @@ use mqtt_model::identity::ShardId;
 use mqtt_model::message::{EncodedMessage, MessageView};
 use mqtt_model::protocol::ReasonCode;
 use mqtt_shard::refusal_cause::{NO_MEMORY, RefusalNote, Refuser, describe, refuses_only_for_memory};
-use mqtt_shard::{Command, Destination, Fanout, Outcome, PublishOnce, Refusal};
+use mqtt_shard::{Command, Destination, Fanout, Outcome, Refusal};
 
 use super::ReplyTo;
 use crate::host::replicas::Replicas;
@@ -45,16 +45,14 @@ pub(super) fn note(command: &Command, shard: ShardId, replicas: &Replicas) -> Op
         Some(group.with(|state| describe(state, refuser, message)))
     };
     let encoded = match command {
-        Command::Publish(message) => message.clone(),
-        Command::Retain { message, .. } | Command::PublishOnce(PublishOnce { message, .. }) => {
-            EncodedMessage::from(message)
-        }
-        _ => return None,
+        Command::Retain { message, .. } => EncodedMessage::from(message),
+        _ if let Some(publish) = command.as_publish_once() => EncodedMessage::from(&publish.message),
+        _ => command.as_publish()?.clone(),
     };
     let message = encoded.view();
     let cause = match command {
         Command::Retain { .. } => ask(shard, Refuser::Retained, &message)?.0,
-        Command::PublishOnce(publish) => {
+        _ if let Some(publish) = command.as_publish_once() => {
             // The answer does not say which copy was refused.
             let causes =
                 Vec::from_iter(copies(&publish.fanout, shard).filter_map(|(to, refuser)| ask(to, refuser, &message)));

@@ -72,7 +72,7 @@ impl Origin {
             let stream = self.streams.entry(shard).or_default();
             let settle = |state: &Shard| match state.expected(self.io.me()) {
                 Expected::Next(next) => stream.settle(|seq, command| match command {
-                    Command::PublishOnce(publish) => exchange_fate(state, publish),
+                    _ if let Some(publish) = command.as_publish_once() => exchange_fate(state, publish),
                     _ if seq < next => CommandFate::Undecided,
                     _ => CommandFate::Lost(Refusal::Shortage),
                 }),

@@ -112,6 +112,12 @@ impl QuotaPlans {
         })
     }
 
+    /// Whether a burst could fill a quota.
+    pub(super) fn is_any_filling(&self) -> bool {
+        let plans = self.quotas.values().filter_map(|quota| quota.plan.as_ref());
+        plans.filter_map(|plan| plan.limits.values().next()).any(|of_shard| of_shard.limits.queues.is_filling)
+    }
+
     /// The usage of those configured quotas that are known.
     pub(in crate::host) fn outlooks(&self, configured: &[Quota], shards: u16) -> Vec<QuotaOutlook> {
         let known = configured.iter().filter_map(|quota| self.quotas.get_key_value(quota.name.as_str()));

@@ -1,10 +1,14 @@
 //! The space rule: who pays when a store or a quota fills. Pure.
 //!
-//! This file takes space back, and `holders` decides what is refused and how far queues shrink.
+//! This file takes space back, and `holders` decides what is refused and how far queues shrink. `payers` has those who pay before the
+//! largest holder, `reserves` what lies beyond every holder's share, and `contents` what status says of it all.
 
+mod contents;
 mod holders;
+mod payers;
 mod queues;
 pub(super) mod quota;
+mod reserves;
 
 use std::collections::BTreeMap;
 
@@ -12,10 +16,12 @@ use mqtt_model::faults::{self, Bug};
 use mqtt_model::identity::ShardId;
 use mqtt_shard::limits::{SEGMENT_BYTES, UNLIMITED};
 use mqtt_shard::space::holders::HolderLimits;
+use mqtt_shard::space::reserve::Reserves;
 use mqtt_shard::space::{Limits, Outlook, SpaceCommand, scaled};
 use mqtt_shard::{Command, Overflow};
 
-pub use self::holders::{Contents, DropFloor, Holder};
+pub use self::contents::{Contents, Fate, ForgottenSessions, Holder};
+pub use self::holders::DropFloor;
 pub(in crate::host) use self::queues::Queues;
 use super::Report;
 
@@ -29,6 +35,8 @@ const FILLING_PARTS: u64 = 4;
 pub(in crate::host) const CROWDED_PERCENT: u64 = 75;
 /// A holder that cannot shrink leaves one byte free for so many of its own.
 const HELD_TO_FREE: u64 = 3;
+/// The same beside the reserves of cluster version 7. A single holder gets three quarters either way.
+const HELD_TO_FREE_BESIDE_RESERVES: u64 = 6;
 /// The same within a quota, whose owner expects to get nearly all of it.
 const HELD_TO_FREE_IN_QUOTA: u64 = 15;
 /// Less garbage in a shard is worth a compaction only if the store needs the room.
@@ -51,6 +59,8 @@ pub(in crate::host) struct Admission {
     pub limits: Limits,
     /// From cluster version 6 on. In these, the limits of retained messages and wills are the room that they have in any one shard.
     pub holders: Option<HolderLimits>,
+    /// From cluster version 7 on. Its ceiling is the room that wills have in any one shard.
+    pub reserves: Option<Reserves>,
     pub outlook: Outlook,
     /// From cluster version 6 on.
     pub contents: Option<Contents>,
@@ -72,7 +82,9 @@ pub(in crate::host) struct Rule<'r> {
     pub reports: &'r [(ShardId, &'r Report)],
     pub queues: Queues<'r>,
     /// `None` in cluster version 5.
-    floor: Option<DropFloor>,
+    floor_bytes: Option<u64>,
+    /// All leaders follow the rule of cluster version 7.
+    has_payers: bool,
     /// No queue shrinks below this size.
     pub level_min: u64,
 }
@@ -90,7 +102,8 @@ impl Plan {
             // They grow without any publish.
             false => rule.drop_offline_states(),
         };
-        let orders = by_shard(reclaiming.into_iter().chain(rule.compactions(garbage)));
+        let loans = if has_new_data && !is_incomplete { rule.collect_loans() } else { Orders::new() };
+        let orders = by_shard(reclaiming.into_iter().chain(loans).chain(rule.compactions(garbage)));
         Plan {
             headroom: rule.headroom,
             is_outrun: garbage as i64 - rule.headroom > (rule.step() / 2 * 3) as i64 && !orders.is_empty(),
@@ -113,29 +126,49 @@ impl Admission {
         }
         Some(limits)
     }
+
+    /// The reserves of the shard with this report.
+    pub(in crate::host) fn reserves(&self, report: &Report) -> Option<Reserves> {
+        let mut reserves = self.reserves?;
+        if (1..UNLIMITED).contains(&reserves.will_ceiling_bytes) {
+            reserves.will_ceiling_bytes += report.usage.live_bytes;
+        }
+        Some(reserves)
+    }
+
+    pub(in crate::host) fn is_short(&self) -> bool {
+        is_short(&self.limits)
+    }
+}
+
+/// Whether queues may soon have no room under these limits.
+fn is_short(limits: &Limits) -> bool {
+    limits.share_bytes.or(limits.droppable_bytes_max).is_some()
 }
 
 impl<'r> Rule<'r> {
-    /// The rule of cluster version 6 holds once any leader follows it.
+    /// The rule of cluster version 6 holds once any leader follows it, and that of version 7 once all do.
     pub(super) fn of(
         kind: ScopeKind,
         (limit, headroom): (u64, i64),
-        floor: DropFloor,
+        floor_bytes: u64,
         reports: &'r [(ShardId, &'r Report)],
     ) -> Rule<'r> {
         let live = reports.iter().map(|(_, report)| report.usage.live_bytes).sum();
-        let floor = reports.iter().any(|(_, report)| report.holders.is_some()).then_some(floor);
-        let rule = Rule { kind, limit, live, headroom, reports, queues: Queues::of(reports), floor, level_min: 0 };
-        Rule { level_min: floor.map_or_else(|| rule.equal_share(), |floor| rule.lowest_level(floor)), ..rule }
+        let floor_bytes = reports.iter().any(|(_, report)| report.holders.is_some()).then_some(floor_bytes);
+        let has_payers = floor_bytes.is_some() && reports.iter().all(|(_, report)| report.payers().is_some());
+        let queues = Queues::of(reports);
+        let rule = Rule { kind, limit, live, headroom, reports, queues, floor_bytes, has_payers, level_min: 0 };
+        Rule { level_min: floor_bytes.map_or_else(|| rule.equal_share(), |floor| rule.lowest_level(floor)), ..rule }
     }
 
     fn admission(&self) -> Admission {
-        self.floor.map_or_else(|| self.admission_by_equal_share(), |floor| self.admission_of_holders(floor))
+        self.floor_bytes.map_or_else(|| self.admission_by_equal_share(), |floor| self.admission_of_holders(floor))
     }
 
     /// Whether only some leaders follow the rule of cluster version 6 so far.
     fn lacks_holders(&self) -> bool {
-        self.floor.is_some() && self.reports.iter().any(|(_, report)| report.holders.is_none())
+        self.floor_bytes.is_some() && self.reports.iter().any(|(_, report)| report.holders.is_none())
     }
 
     pub(in crate::host) fn step(&self) -> u64 {
@@ -149,6 +182,7 @@ impl<'r> Rule<'r> {
     /// The bytes that a holder which cannot shrink may have for each one that it leaves free.
     pub(in crate::host) fn held_to_free(&self) -> u64 {
         match self.kind {
+            ScopeKind::Store if self.has_payers => HELD_TO_FREE_BESIDE_RESERVES,
             ScopeKind::Store => HELD_TO_FREE,
             ScopeKind::Quota => HELD_TO_FREE_IN_QUOTA,
         }
@@ -166,7 +200,7 @@ impl<'r> Rule<'r> {
 
     /// The live bytes that can be taken back if no queue is to shrink below `level`.
     pub(in crate::host) fn reclaimable(&self, level: u64) -> u64 {
-        self.unneeded() + self.queues.droppable_live_above(level)
+        self.unneeded() + self.queues.droppable_live_above(level) + self.forgotten_live_below(level)
     }
 
     /// The outlook if `left` more bytes fit before the first message is dropped or refused.
@@ -191,7 +225,7 @@ impl<'r> Rule<'r> {
 
     /// The first way to take space back that is left, if there is no headroom.
     pub(in crate::host) fn reclaim(&self) -> Orders {
-        let ways = [Rule::expire, Rule::drop_history, Rule::drop_offline_states, Rule::shrink];
+        let ways = [Rule::expire, Rule::drop_history, Rule::drop_offline_states, Rule::drop_unread];
         let ways = ways.iter().filter(|_| self.headroom < 0);
         ways.map(|way| way(self)).find(|orders| !orders.is_empty()).unwrap_or_default()
     }
@@ -238,6 +272,16 @@ impl<'r> Rule<'r> {
             // No publisher waits for the orders of a quota, so one has to free enough even if the queues share their messages.
             ScopeKind::Quota => highest(|level| self.queues.droppable_live_above(level) >= self.wanted()),
         }
+    }
+
+    /// Forgotten sessions pay first. The largest holder joins in if they have little, or if the store cannot wait to see how much.
+    fn drop_unread(&self) -> Orders {
+        let (mut orders, forgotten) = (self.collect_forgotten(self.wanted()), self.forgotten_live());
+        let is_urgent = self.headroom.unsigned_abs() >= EXCESS_STEPS_MAX * self.step();
+        if forgotten < self.step() / 16 || (is_urgent && forgotten < self.wanted()) || orders.is_empty() {
+            orders.extend(self.shrink());
+        }
+        orders
     }
 
     fn shrink(&self) -> Orders {

@@ -2,6 +2,7 @@
 
 use mqtt_shard::space::holders::{HolderLimits, Scope, holder_limits};
 use mqtt_shard::space::quota::{QuotaCommand, QuotaLimits, QuotaOrder};
+use mqtt_shard::space::reserve::Reserves;
 use mqtt_shard::space::{Limits, SpaceCommand};
 use mqtt_shard::{Command, Overflow, Shard};
 
@@ -15,21 +16,23 @@ pub(in crate::host) struct ShardLimits {
     pub limits: QuotaLimits,
     /// From cluster version 6 on.
     pub holders: Option<HolderLimits>,
+    /// From cluster version 7 on.
+    pub reserves: Option<Reserves>,
 }
 
 impl ShardLimits {
     pub(super) fn of_store(queues: Limits, holders: Option<HolderLimits>) -> ShardLimits {
         let limits =
             QuotaLimits { queues, droppable_ceiling_bytes: 0, protected_ceiling_bytes: 0, retained_bytes_max: 0 };
-        ShardLimits { limits, holders }
+        ShardLimits { limits, holders, reserves: None }
     }
 
     /// Those that were set last: for the quota with this index, or else for the store.
     pub(in crate::host) fn in_force(shard: &Shard, quota: Option<usize>) -> Option<ShardLimits> {
-        let holders = holder_limits(shard, quota).cloned();
+        let (holders, reserves) = (holder_limits(shard, quota).cloned(), shard.reserves(quota).copied());
         Some(match quota {
-            Some(number) => ShardLimits { limits: shard.quota_limits(number)?.clone(), holders },
-            None => ShardLimits::of_store(shard.space_limits()?.clone(), holders),
+            Some(number) => ShardLimits { limits: shard.quota_limits(number)?.clone(), holders, reserves },
+            None => ShardLimits { reserves, ..ShardLimits::of_store(shard.space_limits()?.clone(), holders) },
         })
     }
 
@@ -42,7 +45,8 @@ impl ShardLimits {
             }
         };
         let of_holders = self.holders.map(|holders| Command::SetHolderLimits(scope.clone(), holders.into()));
-        of_holders.into_iter().chain([Command::Space(command)])
+        let of_reserves = self.reserves.map(|reserves| Command::SetReserves(scope.clone(), reserves.into()));
+        of_holders.into_iter().chain(of_reserves).chain([Command::Space(command)])
     }
 
     /// Whether these are worth an entry after `old`.
@@ -67,7 +71,8 @@ impl ShardLimits {
     /// The limits of two stores as one. Who drops follows from the store that has less room.
     pub(super) fn strictest(self, other: ShardLimits) -> ShardLimits {
         let is_tighter = self.limits.queues.protected_bytes_max <= other.limits.queues.protected_bytes_max;
-        let (ShardLimits { limits, mut holders }, other) = if is_tighter { (self, other) } else { (other, self) };
+        let (ShardLimits { limits, mut holders, reserves }, other) =
+            if is_tighter { (self, other) } else { (other, self) };
         let lower = |one: Option<u64>, other| one.into_iter().chain(other).min();
         if let Some((holders, other)) = holders.as_mut().zip(other.holders) {
             holders.reader_bytes_max = lower(holders.reader_bytes_max, other.reader_bytes_max);
@@ -77,6 +82,13 @@ impl ShardLimits {
             holders.exhausted_queues.extend(other.exhausted_queues);
             holders.exhausted_users.extend(other.exhausted_users);
         }
+        let reserves = reserves.zip(other.reserves).map(|(one, other)| Reserves {
+            floor_bytes: one.floor_bytes.min(other.floor_bytes),
+            will_ceiling_bytes: one.will_ceiling_bytes.min(other.will_ceiling_bytes),
+            loan_bytes_max: one.loan_bytes_max.min(other.loan_bytes_max),
+            protected_loan_bytes_max: one.protected_loan_bytes_max.min(other.protected_loan_bytes_max),
+            partition_bytes_max: one.partition_bytes_max.min(other.partition_bytes_max),
+        });
         let (one, other) = (limits.queues, other.limits.queues);
         let queues = Limits {
             store_bytes: one.store_bytes.min(other.store_bytes),
@@ -85,7 +97,7 @@ impl ShardLimits {
             droppable_bytes_max: lower(one.droppable_bytes_max, other.droppable_bytes_max),
             ..one
         };
-        ShardLimits::of_store(queues, holders).with_full_queues_of(&other)
+        ShardLimits { reserves, ..ShardLimits::of_store(queues, holders) }.with_full_queues_of(&other)
     }
 
     /// Adds the message queues that are full under other limits. A refusal prevails over a drop.
@@ -97,7 +109,7 @@ impl ShardLimits {
         self
     }
 
-    fn sizes(&self) -> [Option<u64>; 7] {
+    fn sizes(&self) -> [Option<u64>; 10] {
         let (queues, holders) = (&self.limits.queues, self.holders.as_ref());
         [
             Some(queues.store_bytes),
@@ -107,12 +119,16 @@ impl ShardLimits {
             holders.map(|holders| holders.dropping_bytes_min),
             holders.and_then(|holders| holders.reader_bytes_max),
             holders.map(|holders| holders.will_bytes_max),
+            self.reserves.map(|reserves| reserves.floor_bytes),
+            self.reserves.map(|reserves| reserves.loan_bytes_max),
+            self.reserves.map(|reserves| reserves.protected_loan_bytes_max),
         ]
     }
 
-    fn ceilings(&self) -> [u64; 3] {
+    fn ceilings(&self) -> [u64; 4] {
         let QuotaLimits { droppable_ceiling_bytes, protected_ceiling_bytes, retained_bytes_max, .. } = self.limits;
         let retained_bytes_max = self.holders.as_ref().map_or(retained_bytes_max, |holders| holders.retained_bytes_max);
-        [droppable_ceiling_bytes, protected_ceiling_bytes, retained_bytes_max]
+        let will_ceiling_bytes = self.reserves.map_or(0, |reserves| reserves.will_ceiling_bytes);
+        [droppable_ceiling_bytes, protected_ceiling_bytes, retained_bytes_max, will_ceiling_bytes]
     }
 }

@@ -1,6 +1,7 @@
-//! The plans for stores. The reports here are those of cluster version 5; `holders` has the rule of version 6.
+//! The plans for stores. The reports here are those of cluster version 5; `holders` has the rule of version 6, and `payers` that of 7.
 
 mod holders;
+mod payers;
 
 use mqtt_shard::message_queue::{PartitionId, QueueId};
 use mqtt_shard::space::{Limits, PartitionUsage, SpaceCommand};

@@ -438,7 +438,15 @@ impl World {
             ..Default::default()
         });
         let (connection, targets) = (ConnectionId::default(), Targets::from_slice(targets));
-        let publish = ToCluster::Publish { connection, token, epoch: 0, message, targets, recipients };
+        let publish = ToCluster::Publish {
+            connection,
+            token,
+            epoch: 0,
+            message,
+            targets,
+            recipients,
+            has_ephemeral_receiver: false,
+        };
         self.0.node(at).unwrap().host.worker(publish);
     }
 
@@ -491,8 +499,17 @@ impl World {
         let targets = Targets::from_iter([RouteOwner::Shard(SHARD)].into_iter().chain(nodes));
         let connection = connection(slot);
         let recipients = Vec::new();
-        let publish =
-            ToCluster::PublishOnce { connection, token, client_id, epoch, packet_id, message, targets, recipients };
+        let publish = ToCluster::PublishOnce {
+            connection,
+            token,
+            client_id,
+            epoch,
+            packet_id,
+            message,
+            targets,
+            recipients,
+            has_ephemeral_receiver: false,
+        };
         self.0.node(at).unwrap().host.worker(publish);
     }
 

@@ -60,6 +60,7 @@ impl Core {
         self.connections.slow.laggards.may_be_left_behind = may_be_left_behind;
         let mut marks = self.marks_of_stalled_members();
         marks.extend(may_be_left_behind.then(|| self.marks_of(&laggards)).into_iter().flatten());
+        marks.extend(self.marks_of_receivers());
         self.announce_marks(marks);
         let mut verdicts = Verdicts::default();
         for laggard in laggards.iter().filter(|_| may_be_left_behind) {
@@ -156,18 +157,25 @@ impl Core {
     fn announce_marks(&mut self, marks: BTreeSet<LagMark>) {
         let announced = std::mem::take(&mut self.connections.slow.laggards.marks);
         for mark in marks.symmetric_difference(&announced) {
-            let (filter, wanted) = (mark.route(), marks.contains(mark));
-            // A worker is not told its own routes, and its members are in the table of all.
-            if matches!(mark, LagMark::Member(_)) {
-                self.router.apply(&RouteChange {
-                    owner: RouteOwner::Worker(self.index),
-                    filter: filter.clone(),
-                    wanted,
-                });
-            }
-            self.cluster.announce(filter, wanted, &mut self.connections.turn);
+            self.announce_mark(mark, marks.contains(mark));
         }
         self.connections.slow.laggards.marks = marks;
+    }
+
+    /// Announces one more mark between two ticks.
+    pub(super) fn add_mark(&mut self, mark: LagMark) {
+        if self.connections.slow.laggards.marks.insert(mark.clone()) {
+            self.announce_mark(&mark, true);
+        }
+    }
+
+    fn announce_mark(&mut self, mark: &LagMark, wanted: bool) {
+        let filter = mark.route();
+        // A worker is not told its own routes. Only the marks of routes are for the others alone.
+        if !matches!(mark, LagMark::Worker(_) | LagMark::Node(_)) {
+            self.router.apply(&RouteChange { owner: RouteOwner::Worker(self.index), filter: filter.clone(), wanted });
+        }
+        self.cluster.announce(filter, wanted, &mut self.connections.turn);
     }
 
     /// Releases the acknowledgements that were delayed before the laggard was one, or before another receiver came or caught up.

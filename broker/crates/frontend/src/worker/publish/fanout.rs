@@ -137,7 +137,16 @@ impl Core {
     pub(super) fn send_routed(&mut self, key: ConnectionKey, token: u64, epoch: u64, routed: Routed) {
         self.count_publish(key, &routed);
         let Routed { message, targets, recipients } = routed;
-        self.tell(ToCluster::Publish { connection: self.id_of(key), token, epoch, message, targets, recipients });
+        let (connection, has_ephemeral_receiver) = (self.id_of(key), self.has_ephemeral_receiver(&message));
+        self.tell(ToCluster::Publish {
+            connection,
+            token,
+            epoch,
+            message,
+            targets,
+            recipients,
+            has_ephemeral_receiver,
+        });
     }
 
     /// Publishes a message of the broker itself, at QoS 0.
@@ -150,7 +159,15 @@ impl Core {
         if let Some(Routed { message, targets, recipients }) = self.fan_out(&source).beyond {
             // Nobody waits for an answer.
             let connection = ConnectionId { worker: self.index, slot: u32::MAX, generation: 0 };
-            self.tell(ToCluster::Publish { connection, token: 0, epoch: 0, message, targets, recipients });
+            self.tell(ToCluster::Publish {
+                connection,
+                token: 0,
+                epoch: 0,
+                message,
+                targets,
+                recipients,
+                has_ephemeral_receiver: false,
+            });
         }
     }
 

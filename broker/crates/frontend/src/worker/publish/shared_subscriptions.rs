@@ -119,7 +119,15 @@ impl Core {
             }
             Some(chosen) => {
                 let (targets, recipients) = (Targets::new(), Recipients::from([chosen.recipient(node)]));
-                self.tell(ToCluster::Publish { connection: NOBODY, token: 0, epoch: 0, message, targets, recipients });
+                self.tell(ToCluster::Publish {
+                    connection: NOBODY,
+                    token: 0,
+                    epoch: 0,
+                    message,
+                    targets,
+                    recipients,
+                    has_ephemeral_receiver: false,
+                });
             }
         }
     }

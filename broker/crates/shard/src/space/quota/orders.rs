@@ -64,6 +64,7 @@ impl Shard {
         let standing = |name| old.standings.get(old.quotas.number_of(name)?).cloned();
         let standings = quotas.iter().map(|quota| standing(&quota.name).unwrap_or_default()).collect();
         let counts_alike = quotas.counts_like(&old.quotas);
+        self.space.reserves.retain_quotas(|name| quotas.number_of(name).is_some());
         self.space.quotas.record = QuotaRecord { quotas, standings };
         if !counts_alike {
             self.note_other_full_queues();

@@ -1,12 +1,15 @@
-//! The walks of a leader through its sessions, which measure their queues and users for the space rule.
+//! The walks of a leader through its sessions, which measure their queues, users and payers for the space rule.
 
 use std::collections::BTreeMap;
 
 use mqtt_shard::space::SessionSizes;
-use mqtt_shard::space::holders::{UserBytes, UserSurvey, is_quota_filling};
+use mqtt_shard::space::holders::{SessionSurvey, Surveyed, is_quota_filling};
 use mqtt_shard::{SessionPlace, Shard};
 
 use super::{Leader, STORE};
+
+/// While sessions owe to a reserve, a walk looks for those that have gone at this interval.
+const LOAN_SURVEY_MS: u64 = 2_000;
 
 /// The last walk. Later reports repeat its sizes for a tick for each further step that it took, so that steady traffic costs a step in a
 /// tick, however many sessions there are.
@@ -16,8 +19,10 @@ pub(super) struct Survey {
     session_bytes: u64,
     ticks_left: u32,
     is_repeated: bool,
-    /// The users that hold most, by the index of a quota; `None` for the store.
-    users: BTreeMap<Option<usize>, UserBytes>,
+    /// The cluster time at which it began.
+    begun_ms: u64,
+    /// By the index of a quota; `None` for the store.
+    results: BTreeMap<Option<usize>, Surveyed>,
 }
 
 impl Survey {
@@ -37,8 +42,13 @@ impl Survey {
         (self.ticks_left, self.is_repeated) = (0, false);
     }
 
-    pub(super) fn users(&self, quota: Option<usize>) -> UserBytes {
-        self.users.get(&quota).cloned().unwrap_or_default()
+    /// Other sessions may be forgotten than it has found.
+    pub(super) fn outdate(&mut self) {
+        self.begun_ms = 0;
+    }
+
+    pub(super) fn results(&self, quota: Option<usize>) -> Surveyed {
+        self.results.get(&quota).cloned().unwrap_or_default()
     }
 }
 
@@ -46,6 +56,15 @@ impl Leader {
     /// Whether the report on the store needs the sizes of the sessions. A quota has them in its ledger, but not their users.
     pub(super) fn needs_survey(&self) -> bool {
         self.shared.borrow().stores.needs_sessions(self.shard) || self.read(is_quota_filling)
+    }
+
+    /// Sessions become forgotten, and borrowers leave, while no size changes.
+    pub(super) fn is_survey_outdated(&self) -> bool {
+        let interval_ms = |state: &Shard| {
+            state.has_loans().then_some(LOAN_SURVEY_MS).into_iter().chain(state.heartbeat_interval_ms()).min()
+        };
+        let age_ms = self.io.deps.clock.cluster_ms().saturating_sub(self.space.survey.begun_ms);
+        self.read(interval_ms).is_some_and(|interval_ms| age_ms >= interval_ms) && self.needs_survey()
     }
 
     /// Reports on the store, after a walk if that is needed.
@@ -57,14 +76,15 @@ impl Leader {
             return;
         }
         self.space.survey.expire();
-        self.space.survey.session_bytes = session_bytes;
-        let (mut sessions, mut users) = (needs_survey.then(SessionSizes::default), UserSurvey::default());
+        (self.space.survey.session_bytes, self.space.survey.begun_ms) =
+            (session_bytes, self.io.deps.clock.cluster_ms());
+        let (mut sessions, mut survey) = (needs_survey.then(SessionSizes::default), SessionSurvey::default());
         let step = move |leader: &mut Leader, place| {
-            let next = sessions.as_mut().and_then(|sizes| leader.read(|state| users.measure(state, place, sizes)));
+            let next = sessions.as_mut().and_then(|sizes| leader.read(|state| survey.measure(state, place, sizes)));
             if next.is_some() {
                 leader.space.survey.ticks_left += 1;
             } else {
-                leader.space.survey.users = leader.read(|state| users.largest(state));
+                leader.space.survey.results = leader.read(|state| survey.results(state));
                 leader.send_report(STORE, sessions.take());
             }
             next

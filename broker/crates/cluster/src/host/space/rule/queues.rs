@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use mqtt_model::identity::ShardId;
 use mqtt_shard::Overflow;
 use mqtt_shard::message_queue::QueueId;
+use mqtt_shard::space::payers::PayerUsage;
 use mqtt_shard::space::{Histogram, LargeQueue, PartitionUsage, QueueName, scaled};
 
 use crate::host::space::Report;
@@ -35,6 +36,11 @@ struct Pool {
 }
 
 impl Report {
+    /// From cluster version 7 on.
+    pub(super) fn payers(&self) -> Option<&PayerUsage> {
+        self.holders.as_ref()?.payers.as_ref()
+    }
+
     pub(in crate::host) fn follows_rule(&self) -> bool {
         !self.usage.is_exempt && !self.usage.is_restoring
     }

@@ -6,6 +6,8 @@ use std::sync::Arc;
 use mqtt_model::identity::ShardId;
 use mqtt_shard::Command;
 use mqtt_shard::space::SpaceCommand;
+use mqtt_shard::space::holders::Scope;
+use mqtt_shard::space::payers::Collect;
 use mqtt_shard::space::quota::{QuotaCommand, QuotaLimits, QuotaOrder};
 
 use super::{Admission, DropFloor, Rule, ScopeKind, by_shard};
@@ -46,13 +48,13 @@ impl QuotaPlan {
         };
         let reports: Vec<Report> = of_shards.values().map(report).collect();
         let reports: Vec<_> = of_shards.keys().copied().zip(&reports).collect();
-        let rule = Rule::of(ScopeKind::Quota, (limit, limit as i64 - live as i64), floor, &reports);
+        let rule = Rule::of(ScopeKind::Quota, (limit, limit as i64 - live as i64), floor.of_room(limit), &reports);
 
         let (admission, is_complete) = (rule.admission(), !rule.lacks_holders());
         let limits = reports.iter().zip(of_shards.values()).filter(|_| is_complete);
         let limits = limits
             .map(|((shard, report), of)| (*shard, rule.limits_of_shard(&admission, report, of.usage.retained_bytes)));
-        let orders = rule.reclaim().into_iter().filter(|_| is_complete);
+        let orders = rule.reclaim().into_iter().chain(rule.collect_loans()).filter(|_| is_complete);
         let unreported =
             (admission.outlook.left_bytes.min(rule.headroom.max(0) as u64) / 8).max(limit / UNREPORTED_PARTS);
         QuotaPlan {
@@ -76,7 +78,7 @@ impl Rule<'_> {
             protected_ceiling_bytes: ceiling(self.reclaimable(self.level_min) + 2 * self.step()),
             retained_bytes_max: holders.as_ref().map_or_else(by_equal_share, |holders| holders.retained_bytes_max),
         };
-        ShardLimits { limits, holders }
+        ShardLimits { limits, holders, reserves: admission.reserves(report) }
     }
 }
 
@@ -88,6 +90,9 @@ fn for_quota(name: &Arc<str>, order: Command) -> Command {
         }
         Command::Space(SpaceCommand::ShrinkPartition { partition, bytes }) => {
             QuotaOrder::ShrinkPartition { partition, bytes }
+        }
+        Command::Collect(order) => {
+            return Command::Collect(Collect { scope: Scope::Quota(name.clone()), ..*order }.into());
         }
         other => return other,
     };

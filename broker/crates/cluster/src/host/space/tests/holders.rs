@@ -3,7 +3,7 @@
 use mqtt_shard::space::holders::HolderLimits;
 
 use super::*;
-use crate::host::space::rule::Holder;
+use crate::host::space::rule::{Fate, Holder};
 
 /// Three stores whose shards have these reports.
 fn holding<const N: usize>(reports: [Report; N]) -> Stores {
@@ -109,7 +109,7 @@ fn k14_the_largest_holder_is_refused_first_and_after_a_warning() {
         let stores = holding([retained(size, 0)]);
         assert_eq!((stores.percent(), stores.holder_limits(1).retained_bytes_max == 0), (percent, is_full));
         assert!(stores.queue_limits(1).protected_bytes_max > 400 * MIB, "smaller ones go on");
-        assert_eq!(stores.contents(NODES[0]).unwrap().largest, [(Holder::Retained, size * MIB)]);
+        assert_eq!(stores.contents(NODES[0]).unwrap().largest, [(Holder::Retained, size * MIB, Fate::Refuses)]);
     }
 }
 
@@ -133,7 +133,7 @@ fn k14_the_sessions_of_a_user_are_refused_together() {
     stores.holds(1, of_user("fleet", &[1; 260]));
     assert_eq!((stores.holder_limits(2).full_users, stores.percent()), (BTreeSet::from(["fleet".into()]), 100));
     assert!(stores.queue_limits(2).droppable_bytes_max > Some(400 * MIB));
-    assert_eq!(stores.contents(NODES[0]).unwrap().largest[0], (Holder::User("fleet".into()), 460 * MIB));
+    assert_eq!(stores.contents(NODES[0]).unwrap().largest[0], (Holder::User("fleet".into()), 460 * MIB, Fate::Refuses));
 }
 
 #[test]

@@ -1,0 +1,56 @@
+//! What lies beyond the share of every holder, from cluster version 7 on. Pure.
+//!
+//! When nothing is free, small holders share one more step. The reserve of wills and presence events follows, and then that of connected
+//! readers, who may also use what is left of the first. A store ends about a step later, so it sets a part of its limit aside for all that.
+
+use mqtt_shard::limits::QUEUE_SHARE_BYTES_MIN;
+use mqtt_shard::space::payers::Payers;
+use mqtt_shard::space::reserve::Reserves;
+
+use super::{Orders, Rule, ScopeKind};
+
+/// Holders that do not shrink leave one part in so many of the limit of a store.
+const SET_ASIDE_PARTS: u64 = 8;
+/// The reserve of wills and presence events is one part in so many of the limit of a store, and of a quota.
+const WILL_PARTS: u64 = 6;
+const WILL_PARTS_OF_QUOTA: u64 = 25;
+/// The reserve of connected readers is one part in so many of the limit.
+const READER_PARTS: u64 = 25;
+/// In a quota it is at least twice what a publisher may have in flight while it waits for a reader.
+const READER_BYTES_MIN_OF_QUOTA: u64 = 3 << 20;
+
+impl Rule<'_> {
+    /// The part of the limit that is not free for holders.
+    pub(super) fn set_aside(&self) -> u64 {
+        if self.has_payers && self.kind == ScopeKind::Store { self.limit / SET_ASIDE_PARTS } else { 0 }
+    }
+
+    /// The reserves while so much is free for holders. A reader may borrow as much as is left, so one that never repays takes half.
+    pub(super) fn reserves(&self, floor_bytes: u64, free: i64) -> Reserves {
+        let (will_parts, reader_bytes) = match self.kind {
+            ScopeKind::Store => (WILL_PARTS, self.limit / READER_PARTS),
+            ScopeKind::Quota => (WILL_PARTS_OF_QUOTA, (self.limit / READER_PARTS).max(READER_BYTES_MIN_OF_QUOTA)),
+        };
+        let of_wills = self.step() + self.limit / will_parts;
+        let loan_bytes_max = (of_wills + reader_bytes).saturating_add_signed(free);
+        // What cannot be taken back leaves most of the reserve to other readers.
+        let protected_loan_bytes_max =
+            loan_bytes_max.saturating_sub(reader_bytes).max(loan_bytes_max.min(QUEUE_SHARE_BYTES_MIN as u64));
+        let overdue_bytes = self.debt_bytes(Payers::Borrowers).min(self.step());
+        Reserves {
+            floor_bytes,
+            will_ceiling_bytes: (of_wills + overdue_bytes).saturating_add_signed(free),
+            loan_bytes_max,
+            protected_loan_bytes_max,
+            partition_bytes_max: protected_loan_bytes_max.min(self.step().max(QUEUE_SHARE_BYTES_MIN as u64)),
+        }
+    }
+
+    /// Clients that have gone may owe a step together. Beyond that, half of it is taken back.
+    pub(super) fn collect_loans(&self) -> Orders {
+        match self.debt_bytes(Payers::Borrowers) {
+            bytes if bytes > self.step() => self.collect(Payers::Borrowers, bytes - self.step() / 2),
+            _ => Orders::new(),
+        }
+    }
+}
