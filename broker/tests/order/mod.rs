@@ -17,14 +17,13 @@ fn check(nodes: &Nodes) {
     retained::retained_messages_of_many_topics_come_in_the_order_of_their_filters(nodes);
     levels::a_clean_session_gets_the_messages_of_a_publisher_in_order(nodes);
     levels::a_will_follows_the_messages_of_its_client(nodes);
+    levels::every_session_gets_every_pair_of_levels_on_a_topic_in_order(nodes);
 }
 
 #[test]
 #[ignore = "e2e/test processes"]
 fn one_worker_keeps_the_order() {
-    let nodes = Nodes::one(1);
-    check(&nodes);
-    levels::a_persistent_session_ends_with_the_last_state_of_a_topic(&nodes);
+    check(&Nodes::one(1));
 }
 
 #[test]
@@ -37,4 +36,10 @@ fn several_workers_keep_the_order() {
 #[ignore = "e2e/test processes"]
 fn three_nodes_keep_the_order() {
     check(&Nodes::three());
+}
+
+#[test]
+#[ignore = "e2e/test processes"]
+fn a_node_that_stands_still_keeps_the_order() {
+    levels::the_last_message_follows_a_burst_to_a_node_that_stands_still(&Nodes::three());
 }

@@ -1,6 +1,7 @@
 //! The brokers of a test, and their clients.
 
 use std::net::SocketAddr;
+use std::time::Duration;
 
 use mqtt_test_support::cluster::Cluster;
 
@@ -52,6 +53,14 @@ impl Nodes {
             client.receive().is_some_and(|answer| answer.first == 0x20 && answer.body[1] == 0)
         });
         connected.unwrap()
+    }
+
+    /// Stops a node during `act` and for a moment afterwards, which is too short for the others to react.
+    pub(crate) fn while_standing_still(&self, node: usize, act: impl FnOnce()) {
+        self.brokers[node].signal(libc::SIGSTOP);
+        act();
+        std::thread::sleep(Duration::from_millis(80));
+        self.brokers[node].signal(libc::SIGCONT);
     }
 }
 

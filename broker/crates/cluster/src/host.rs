@@ -32,6 +32,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use mqtt_model::faults::{self, Bug};
+use mqtt_model::fence::is_fence;
 use mqtt_model::identity::{ClientId, NodeId, NodeIncarnation, ShardId};
 use mqtt_model::message::{Message, QoS};
 use mqtt_replication::Stepping;
@@ -248,6 +249,7 @@ impl ShardHost {
             ShardFrame::HasSlowReaders { shard } => self.origin().resume(|slow| slow.announced(shard, from.node)),
             ShardFrame::ReadersTook { shard, numbers } => self.origin().resume(|slow| slow.answered(shard, &numbers)),
             ShardFrame::Wills { shard, answer } => self.origin().will_barrier.answered(shard, &answer),
+            ShardFrame::Fence { origin, key, via } => self.origin().pass_fence(origin, key, via),
             ShardFrame::AskCloses { shard, number } => self.origin().asked_closes(from, shard, number),
             ShardFrame::ClosesStored { shard, number } => self.origin().will_barrier.confirmed(from, shard, number),
             ShardFrame::AskArrivals { number } => {
@@ -297,6 +299,9 @@ impl Shards for ShardHost {
         let shard_of = |client_id: &str| self.io.shard_of_client(client_id);
         let request = |shard, command, reply_to| self.origin().request(shard, command, reply_to);
         match message {
+            ToCluster::Publish { connection, token, message, targets, .. } if is_fence(&message) => {
+                self.origin().fence(Publisher { connection, token }, &message, &targets);
+            }
             ToCluster::Publish { connection, token, epoch, message, targets, recipients, has_ephemeral_receiver } => {
                 let publisher = (message.qos > QoS::AtMostOnce).then_some(Publisher { connection, token });
                 let receivers = Receivers { targets, members: recipients, has_ephemeral_receiver };

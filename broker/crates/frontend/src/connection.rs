@@ -73,6 +73,8 @@ pub(crate) struct Connection {
     pub write_step: WriteStep,
     /// The reasons why nothing is read from it.
     pub pauses: Pauses,
+    /// A bit for each QoS at which it has published.
+    pub qos_levels: u8,
     /// The listener that has accepted it.
     pub listener_state: ConnectionPermit,
     /// The client's address, possibly from a PROXY header.
@@ -304,6 +306,7 @@ impl Connection {
             blocked: false,
             write_step: WriteStep::UNMEASURED,
             pauses: Pauses::default(),
+            qos_levels: 0,
             listener_state,
             peer,
             certified: user.is_some(),

@@ -146,6 +146,8 @@ pub(crate) const QOS0_RESERVE_BYTES: usize = 32 << 20;
 /// Bytes of one publisher for a client that pauses and uses that reserve. A publisher has so many only if it does not wait for its
 /// acknowledgements but connects again and again. At the limit, the client is disconnected before it has used up the reserve.
 pub const PAUSED_SHARE_BYTES_MAX: usize = 3 * RECEIPTS_BYTES_MAX;
+/// Topics whose last way a client that mixes QoS levels remembers, beside those of its receipts. Forgetting them costs a fence.
+pub(crate) const FENCE_TOPICS_MAX: usize = 256;
 /// Subscriptions of lagging subscribers that a worker looks at in one tick, to tell the others. Further ones count as keeping up.
 pub(crate) const LAG_SUBSCRIPTIONS_MAX: usize = 4_096;
 /// Filters and members of a worker among which it marks its ephemeral receivers while space is short. With more, all count as such.

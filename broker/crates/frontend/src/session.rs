@@ -8,6 +8,7 @@ mod aliases;
 mod backlog;
 mod crossing;
 mod exchanges;
+mod fences;
 mod group_leases;
 mod leased;
 mod overlaps;
@@ -25,6 +26,7 @@ pub(crate) use aliases::{Aliases, TopicAlias};
 pub(crate) use backlog::{Backlog, BacklogBounds, Held, Identifiers, TakenList, Waiting};
 pub(crate) use crossing::{Crossing, Source};
 pub(crate) use exchanges::{Digest, ExchangeStatus, Exchanges};
+pub(crate) use fences::{Fences, Way};
 use group_leases::GroupLeases;
 pub(crate) use group_leases::{GroupLease, HandoverQuestion, LeaseCheck, WaitingLease};
 use leased::Leased;
@@ -136,6 +138,8 @@ pub(crate) struct Extras {
     pub interrupted: Option<Box<Interrupted>>,
     /// Of a client that reads a partition in pages.
     pub reader: Option<Box<Reader>>,
+    /// Of a client whose messages take several ways to one subscriber.
+    pub fences: Option<Box<Fences>>,
 }
 
 impl EmptyValue for Extras {
@@ -150,6 +154,7 @@ impl EmptyValue for Extras {
         overlaps: None,
         interrupted: None,
         reader: None,
+        fences: None,
     };
 }
 
@@ -255,6 +260,16 @@ impl Session {
     /// CONNACK is sent: returns the stored messages.
     pub(crate) fn release_held(&mut self) -> Vec<Delivery> {
         self.held.take().map(|held| held.0).unwrap_or_default()
+    }
+
+    /// What the client's next messages have to follow, if they take several ways.
+    pub(crate) fn fences_mut(&mut self) -> Option<&mut Fences> {
+        self.extras.if_any()?.fences.as_deref_mut()
+    }
+
+    /// Whether the client's next PUBLISH waits for a fence.
+    pub(crate) fn awaits_fence(&self) -> bool {
+        self.extras.fences.as_ref().is_some_and(|fences| fences.outstanding > 0)
     }
 
     /// A subscription starts to move between the worker and the shard.

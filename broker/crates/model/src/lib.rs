@@ -7,6 +7,7 @@ pub mod cluster_version;
 pub mod decoding;
 pub mod encoding;
 pub mod faults;
+pub mod fence;
 pub mod filter_set;
 pub mod flow;
 pub mod identity;

@@ -65,7 +65,7 @@ pub struct MessageFields {
     /// ([`crate::shared_subscription::Member`]).
     pub recipient: Option<Arc<str>>,
     /// Distinguishes the message from all others above QoS 0, on whatever way it arrives; 0 if unknown. At QoS 0, only messages that
-    /// are traced have one.
+    /// are traced, or whose publisher also uses other levels, have one.
     pub serial: u64,
 }
 

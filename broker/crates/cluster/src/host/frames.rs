@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use mqtt_model::encoding::{encoded, encoded_bytes, pieces};
-use mqtt_model::identity::{ClientId, ConnectionId, Incarnation, NodeId, ShardId};
+use mqtt_model::identity::{ClientId, ConnectionId, Incarnation, NodeId, NodeIncarnation, ShardId};
 use mqtt_model::message::{Message, Subscription};
 use mqtt_shard::message_queue::pages::{PageAnswer, PageQuery};
 use mqtt_shard::message_queue::{PartitionId, Query, QueryAnswer};
@@ -109,6 +109,9 @@ pub(super) enum ShardFrame {
     Progress { shard: ShardId, next: u64 },
     /// Takes the place of `Usage` and `QuotaUsage` from cluster version 6 on.
     HolderUsage { shard: ShardId, report: Box<ScopeReport>, holders: HolderUsage },
+    /// Goes to the nodes of `via`, the last one first, and then back to its origin. On each link it follows what was delivered before.
+    /// From link protocol 9 on.
+    Fence { origin: NodeIncarnation, key: u64, via: Vec<NodeId> },
     /// Takes the place of `HolderUsage` from cluster version 7 on, which the next need too.
     PayerUsage { shard: ShardId, report: Box<ScopeReport>, holders: HolderUsage, payers: Box<PayerUsage> },
     /// To all nodes, when it has changed: the limit that the sender's store would have if it were empty.

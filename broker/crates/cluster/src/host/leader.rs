@@ -289,7 +289,7 @@ impl Leader {
         }
         self.proposals.note_progress();
         let _span = tracing::debug_span!("shard", shard = shard.0, term).entered();
-        let (mut replies, mut unsettled) = (Replies::new(), Replies::new());
+        let (mut replies, mut unsettled, mut enqueued) = (Replies::new(), Replies::new(), Replies::new());
         let (mut deliverable, mut relayable, mut has_unassigned) = (Vec::new(), BTreeSet::new(), false);
         let (mut opened, mut large) = (None, Vec::new());
         for effect in effects {
@@ -307,6 +307,9 @@ impl Leader {
                         && let Some(client_id) = opened.take() =>
                 {
                     large.push(LargeAnswer { to: origin, shard, client_id, seq, outcome });
+                }
+                Effect::Reply { origin, seq, outcome: outcome @ Outcome::Pending(_) } => {
+                    enqueued.entry(origin).or_default().push((seq, outcome));
                 }
                 Effect::Reply { origin, seq, outcome } => replies.entry(origin).or_default().push((seq, outcome)),
                 Effect::Deliverable(client_id) if deliverable.last() == Some(&client_id) => {}
@@ -334,6 +337,8 @@ impl Leader {
         deliverable.sort_unstable();
         deliverable.dedup();
         deliverable.iter().for_each(|client_id| self.deliver(client_id));
+        // With this answer a worker stops postponing QoS 0, which must not pass what the shard has postponed (K5).
+        enqueued.into_iter().for_each(|(origin, replies)| self.reply(origin, replies));
         relayable.into_iter().for_each(|to| self.relay(to));
         if has_unassigned {
             self.redistribute();

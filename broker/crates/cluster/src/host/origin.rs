@@ -3,6 +3,7 @@
 
 mod closes;
 pub(super) mod command_stream;
+mod fences;
 mod other_receiver;
 mod publish;
 mod publishes;

@@ -32,8 +32,10 @@ impl Forwarder for ClusterNode {
 impl ClusterNode {
     /// At the end of the turn, the sender sends each peer the batches that its windows have room for.
     pub(super) fn send_forwards(&self) {
-        for (node, frame) in self.forwards.borrow_mut().flush() {
+        let mut forwards = self.forwards.borrow_mut();
+        for (node, frame) in forwards.flush() {
             self.links.send(node, &frame);
+            forwards.sent(node, frame);
         }
     }
 

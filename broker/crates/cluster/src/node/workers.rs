@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use mqtt_model::fence::is_fence;
 use mqtt_model::message::Message;
 use mqtt_model::shared_subscription::Member;
 use mqtt_shard::ban::Bans;
@@ -99,7 +100,7 @@ impl LocalWorkers {
                 part.push((place, message));
             } else {
                 // Heartbeats wait during a search. Workers search anyway, and do it in time slices.
-                let wanting = match self.search_budget.is_exhausted() {
+                let wanting = match self.search_budget.is_exhausted() || is_fence(&message) {
                     false => self.interest.wanting(&message, &mut self.search_budget),
                     true => (0..self.count()).collect(),
                 };

@@ -15,7 +15,7 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use mqtt_model::encoding::encoded_bytes;
 use mqtt_model::faults::{self, Bug};
 use mqtt_model::flow::Window;
-use mqtt_model::identity::{ClientId, Incarnation, NodeId, NodeIncarnation};
+use mqtt_model::identity::{ClientId, Incarnation, Map, NodeId, NodeIncarnation};
 use mqtt_model::message::Message;
 use mqtt_shard::bus::ToCluster;
 
@@ -34,7 +34,7 @@ const WILL_TICKS: u32 = 20;
 pub(crate) struct Forwards {
     outgoing: BTreeMap<NodeId, Outgoing>,
     news: ForwardNews,
-    /// The ends of connections whose messages are not all sent, and the ticks for which each has waited.
+    /// The ends of connections whose messages have not all arrived, and the ticks for which each has waited.
     closes: Vec<(ClientId, ToCluster, u32)>,
     dropped: u64,
 }
@@ -71,12 +71,17 @@ struct Outgoing {
     unacknowledged: VecDeque<Batch>,
     /// Calls of [`Forwards::tick`] for which messages of QoS 0 have been on their way, and the node has answered nothing.
     silent_ticks: u32,
+    /// The last batch of each publisher, among those up to `counted`. They are counted only when somebody asks.
+    last_batches: Map<ClientId, u64>,
+    counted: u64,
 }
 
 struct Batch {
     number: u64,
     /// Those that somebody waits for; at QoS 0 none are kept.
     messages: Vec<Message>,
+    /// Its frame's messages, until they have arrived.
+    in_transit: Vec<Message>,
     /// The keys of the messages; `None` once a message is taken.
     keys: Vec<Option<u64>>,
     bytes: usize,
@@ -132,10 +137,10 @@ impl Forwards {
         }
     }
 
-    /// Returns the end of a connection, unless its will would overtake messages of the client that are not sent. Then
+    /// Returns the end of a connection, unless its will would overtake messages of the client that have not arrived. Then
     /// [`Forwards::take_closes`] returns it later.
     pub(crate) fn close(&mut self, client_id: ClientId, close: ToCluster) -> Option<ToCluster> {
-        if !has_unsent(&mut self.outgoing, &client_id) {
+        if !is_under_way(&mut self.outgoing, &client_id) {
             return Some(close);
         }
         self.closes.push((client_id, close, 0));
@@ -146,7 +151,7 @@ impl Forwards {
     pub(crate) fn take_closes(&mut self) -> Vec<ToCluster> {
         let Forwards { closes, outgoing, .. } = self;
         let due =
-            closes.extract_if(.., |(client_id, _, ticks)| *ticks >= WILL_TICKS || !has_unsent(outgoing, client_id));
+            closes.extract_if(.., |(client_id, _, ticks)| *ticks >= WILL_TICKS || !is_under_way(outgoing, client_id));
         due.map(|(_, close, _)| close).collect()
     }
 
@@ -160,6 +165,15 @@ impl Forwards {
             }
         }
         frames
+    }
+
+    /// Takes back a frame of [`Forwards::flush`] that is on its link. A will comes over another link, and must wait for its messages.
+    pub(crate) fn sent(&mut self, node: NodeId, frame: Frame) {
+        if let Frame::Forward { number, messages } = frame
+            && let Some((outgoing, at)) = find(&mut self.outgoing, node, number)
+        {
+            outgoing.unacknowledged[at].in_transit = messages;
+        }
     }
 
     /// Bytes of messages that somebody waits for and that are not sent.
@@ -180,6 +194,7 @@ impl Forwards {
         for to in self.outgoing.values_mut() {
             let is_awaiting = to.unawaited.window.in_flight() > 0 || to.awaited.keyless_bytes() > 0;
             to.silent_ticks = if is_awaiting { to.silent_ticks.saturating_add(1) } else { 0 };
+            (to.last_batches, to.counted) = Default::default();
         }
         self.closes.iter_mut().for_each(|(_, _, ticks)| *ticks += 1);
         !self.closes.is_empty()
@@ -244,7 +259,7 @@ impl Forwards {
             outgoing.silent_ticks = 0;
             let queue = if batch.is_of_awaited { &mut outgoing.awaited } else { &mut outgoing.unawaited };
             queue.window.release(batch.in_flight_bytes());
-            batch.state = BatchState::Arrived;
+            (batch.state, batch.in_transit) = (BatchState::Arrived, Vec::new());
             let keys = batch.keys.iter().enumerate().filter(|(place, _)| held.contains(&(*place as u32)));
             self.news.arrived.extend(keys.filter_map(|(_, key)| *key));
         }
@@ -268,9 +283,10 @@ impl Forwards {
     }
 }
 
-/// Whether messages of a publisher wait for a linked node.
-fn has_unsent(outgoing: &mut BTreeMap<NodeId, Outgoing>, publisher: &str) -> bool {
-    outgoing.values_mut().any(|to| to.linked && (to.awaited.has_from(publisher) || to.unawaited.has_from(publisher)))
+/// Whether messages of a publisher have yet to arrive at a linked node.
+fn is_under_way(outgoing: &mut BTreeMap<NodeId, Outgoing>, publisher: &str) -> bool {
+    let mut linked = outgoing.values_mut().filter(|to| to.linked);
+    linked.any(|to| to.awaited.has_from(publisher) || to.unawaited.has_from(publisher) || to.has_in_transit(publisher))
 }
 
 /// The position of a batch among the unacknowledged ones of its node.
@@ -281,6 +297,18 @@ fn find(outgoing: &mut BTreeMap<NodeId, Outgoing>, node: NodeId, number: u64) ->
 }
 
 impl Outgoing {
+    /// Whether a batch with a message of this publisher was sent and has not arrived.
+    fn has_in_transit(&mut self, publisher: &str) -> bool {
+        let counted = std::mem::replace(&mut self.counted, self.sent);
+        let first = self.unacknowledged.partition_point(|batch| batch.number <= counted);
+        for batch in self.unacknowledged.range(first..) {
+            self.last_batches.extend(batch.in_transit.iter().map(|message| (message.publisher.clone(), batch.number)));
+        }
+        let Some(last) = self.last_batches.get(publisher) else { return false };
+        let at = self.unacknowledged.binary_search_by_key(last, |batch| batch.number);
+        at.is_ok_and(|at| self.unacknowledged[at].state == BatchState::Sent)
+    }
+
     /// Adds a message to `awaited`. One that nobody waits for is dropped if there are too many of them.
     fn push_awaited(&mut self, waiting: Waiting, dropped: &mut u64) {
         if waiting.key.is_none() && self.awaited.keyless_bytes() >= self.awaited.keyless_bytes_max() {
@@ -329,6 +357,7 @@ impl Outgoing {
         self.unacknowledged.push_back(Batch {
             number: self.sent,
             messages: kept,
+            in_transit: Vec::new(),
             keys,
             bytes,
             is_of_awaited: awaited,
@@ -671,6 +700,21 @@ mod tests {
         assert_eq!(forwards.take_closes().len(), 1);
         (0..WILL_TICKS).for_each(|_| assert!(forwards.tick()));
         assert_eq!(forwards.take_closes().len(), 1);
+    }
+
+    #[test]
+    fn k5_a_will_waits_for_the_messages_of_its_client_that_are_on_a_link() {
+        for key in [None, Some(1)] {
+            let (mut forwards, close) = (Forwards::default(), || ToCluster::Echoed { token: 0 });
+            forwards.link_up(origin(2, 1));
+            forwards.forward(NodeId(2), from("mortal", "a"), key);
+            flush(&mut forwards).into_iter().for_each(|frame| forwards.sent(NodeId(2), frame));
+            assert!(forwards.close("other".into(), close()).is_some());
+            assert!(forwards.close("mortal".into(), close()).is_none());
+            assert!(forwards.tick() && forwards.take_closes().is_empty());
+            forwards.acknowledged(NodeId(2), 1, &[0]);
+            assert_eq!(forwards.take_closes().len(), 1);
+        }
     }
 
     #[test]

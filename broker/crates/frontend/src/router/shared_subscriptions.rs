@@ -97,6 +97,18 @@ impl Group {
         self.ephemeral.iter().chain(&self.connected).any(|slot| !lagging.contains(slot.hash, slot.owner))
     }
 
+    /// Whether shards store messages for the group.
+    pub(crate) fn has_persistent_member(&self) -> bool {
+        !self.connected.is_empty() || !self.away.is_empty()
+    }
+
+    /// The worker or node of each connected member, and the shards through which its messages may come.
+    pub(crate) fn connected_owners(&self) -> impl Iterator<Item = RouteOwner> {
+        // An absent member may be the fallback of an ephemeral one.
+        let fallbacks = self.away.iter().filter(|_| !self.ephemeral.is_empty());
+        self.ephemeral.iter().chain(&self.fleeting).chain(&self.connected).chain(fallbacks).map(|slot| slot.owner)
+    }
+
     /// Chooses the member for a message. `None` if no member can get it.
     pub fn choose(&self, choice: &mut Choice<'_>) -> Option<Chosen<'_>> {
         let served_late = choice.qos > QoS::AtMostOnce;

@@ -5,12 +5,13 @@
 //! remaining retained messages follow them. Those of a persistent queue keep their numbers, and are only written later.
 //!
 //! A resend follows these numbers, so from cluster version 6 on no numbered message passes another: the shard puts the retained ones first.
+//! It postpones live messages for that, so they arrive here after later ones of QoS 0. Serial numbers restore their order (K5).
 
 use std::collections::{HashSet, VecDeque};
 use std::sync::Arc;
 
 use mqtt_model::cluster_version::ClusterVersion;
-use mqtt_model::message::Message;
+use mqtt_model::message::{Message, MessageView, QoS};
 use mqtt_model::trie::Trie;
 use mqtt_shard::Delivery;
 
@@ -101,7 +102,12 @@ impl Postponed {
         !self.routed.is_empty() || !self.queued.is_empty() || self.matches(topic)
     }
 
-    /// Adds such a message.
+    /// Whether a message with this QoS and serial number may follow one that the shard postpones. The shard does so until all filters are read.
+    pub(crate) fn may_follow_queued(&self, qos: QoS, serial: u64) -> bool {
+        qos == QoS::AtMostOnce && serial != 0 && !self.filters.is_empty()
+    }
+
+    /// Adds a message that must wait.
     pub(crate) fn push(&mut self, waiting: Waiting, bounds: BacklogBounds) {
         self.bytes += waiting.message.size();
         self.routed.push_back((waiting, self.queued.back().map_or(0, |last| last.seq)));
@@ -143,6 +149,7 @@ impl Postponed {
             if message.retain {
                 self.changed.insert(message.topic.into());
             }
+            self.put_before_later(&message, delivery.seq);
             self.bytes += delivery.message.bytes().len();
             self.queued.push_back(delivery);
             self.check(bounds);
@@ -156,7 +163,9 @@ impl Postponed {
 
     /// Removes and returns the first message that the worker delivers, unless it must still wait.
     pub(crate) fn next_routed(&mut self) -> Option<Waiting> {
-        self.routed.front().filter(|(first, _)| self.is_routed_next() && !self.matches(&first.message.topic))?;
+        let waits =
+            |message: &Message| self.matches(&message.topic) || self.may_follow_queued(message.qos, message.serial);
+        self.routed.front().filter(|(first, _)| self.is_routed_next() && !waits(&first.message))?;
         self.routed.pop_front().map(|(first, _)| first).inspect(|first| self.bytes -= first.message.size())
     }
 
@@ -182,6 +191,19 @@ impl Postponed {
     /// Whether no message waits, and none will.
     pub(super) fn is_empty(&self) -> bool {
         self.filters.is_empty() && self.routed.is_empty() && self.queued.is_empty()
+    }
+
+    /// Lets the message of the queue with number `seq` pass those that its publisher has sent after it.
+    fn put_before_later(&mut self, queued: &MessageView<'_>, seq: u64) {
+        // Each worker counts from a random number, so one that is far away says nothing.
+        let is_later = |message: &Message| {
+            u32::try_from(message.serial.wrapping_sub(queued.serial)).is_ok()
+                && message.serial != 0
+                && *message.publisher == *queued.publisher
+        };
+        if let Some((_, after)) = self.routed.iter_mut().find(|(waiting, _)| is_later(&waiting.message)) {
+            *after = seq;
+        }
     }
 
     /// Whether the message that has waited longest is one that the worker delivers.

@@ -82,8 +82,13 @@ pub(crate) enum Storing {
 impl Storing {
     /// The direct way of a message with this topic.
     pub(crate) fn direct(topic: &str) -> Storing {
-        Storing::Direct(keyed_hash(topic.as_bytes()) as u32)
+        Storing::Direct(topic_hash(topic))
     }
+}
+
+/// Stands for a topic in what a session remembers of its messages.
+pub(super) fn topic_hash(topic: &str) -> u32 {
+    keyed_hash(topic.as_bytes()) as u32
 }
 
 /// A receipt that can be sent.
@@ -157,10 +162,23 @@ impl Receipts {
         self.pending.relaying > 0
     }
 
-    /// Whether a message with this topic is on its direct way to shards; rarely, one with another topic.
+    /// Whether any message is on its [direct](Storing::Direct) way to shards.
+    pub(crate) fn is_storing_directly(&self) -> bool {
+        self.pending.storing > self.pending.relaying
+    }
+
+    /// Whether a message with this topic is on that way; rarely, one with another topic.
     pub(crate) fn is_storing_topic(&self, topic: &str) -> bool {
-        let storing = Some(Storing::direct(topic));
-        self.pending.receipts.iter().any(|receipt| receipt.storing == storing)
+        let wanted = topic_hash(topic);
+        self.storing_topics().any(|hash| hash == wanted)
+    }
+
+    /// The hash of the topic of each message on that way.
+    pub(super) fn storing_topics(&self) -> impl Iterator<Item = u32> {
+        self.pending.receipts.iter().filter_map(|receipt| match receipt.storing? {
+            Storing::Direct(hash) => Some(hash),
+            Storing::Relayed => None,
+        })
     }
 
     /// The receipt of `token`, which is not complete, also waits for the slow readers of a shard.

@@ -12,6 +12,7 @@ use mqtt_model::protocol::{Packet, ReasonCode, Version, decode, frame};
 use tokio::task::spawn_local;
 use tokio::time::Instant;
 
+use super::flow::fences::level_bit;
 use super::flow::order::must_wait;
 use super::{Core, Worker, handshake_task, ticks};
 use crate::connection::{Chunk, Connection, ConnectionKey, ProofStep, Renewal, State};
@@ -264,6 +265,7 @@ impl Core {
                 connection.pauses.set(reason);
                 continue;
             }
+            let qos_levels = connection.qos_levels;
             if connection.session().is_some_and(|session| session.retained_reads.is_some())
                 && self.waits_for_retained(key, rest)
             {
@@ -280,6 +282,8 @@ impl Core {
                 Ok(Some((Packet::Publish(publish), _))) if !may_route && self.connections.session(key).is_some() => {
                     self.postpone_publish(key, publish.qos);
                 }
+                Ok(Some((Packet::Publish(ref publish), _)))
+                    if qos_levels != level_bit(publish.qos) && self.waits_for_fence(key, publish) => {}
                 Ok(Some((Packet::Subscribe(_) | Packet::Unsubscribe(_), _))) if !self.try_admit_change(key) => {}
                 Ok(Some((ref packet, length))) => {
                     self.observers.topics.begin_packet(at);

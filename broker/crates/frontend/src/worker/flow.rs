@@ -6,6 +6,7 @@ pub(super) mod admission_queue;
 pub(super) mod command_queue;
 pub(super) mod congestion;
 mod ephemeral_receivers;
+pub(super) mod fences;
 mod laggards;
 pub(super) mod order;
 pub(super) mod placeholders;

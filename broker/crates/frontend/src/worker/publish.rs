@@ -40,6 +40,8 @@ struct Publisher {
     epoch: u64,
     version: Version,
     persistent: bool,
+    /// The message gets a serial number. At QoS 0 that tells its place among stored ones, so few need it.
+    is_numbered: bool,
     /// The token that the receipt of the PUBLISH will have; `None` at QoS 0.
     token: Option<u64>,
 }
@@ -77,8 +79,9 @@ impl Core {
         }
         let ConnectParams { epoch, version, persistent, .. } = session.params;
         let token = (publish.qos > QoS::AtMostOnce).then(|| session.receipts.next_token());
-        let publisher =
-            Publisher { key, client_id: session.params.client_id.clone(), epoch, version, persistent, token };
+        let (client_id, is_numbered) =
+            (session.params.client_id.clone(), token.is_some() || session.extras.fences.is_some());
+        let publisher = Publisher { key, client_id, epoch, version, persistent, is_numbered, token };
         self.connections.work += topic_work(publish.topic);
         let permitted = self.may_publish(key, publish.topic);
         if publish.topic.starts_with("$delayed/") {
@@ -99,7 +102,7 @@ impl Core {
         };
         let once =
             permitted && publish.qos == QoS::ExactlyOnce && publisher.persistent && !faults::has(Bug::ForgetPacketIds);
-        let mut serial = if publish.qos == QoS::AtMostOnce { 0 } else { self.ids.serial() };
+        let mut serial = if publisher.is_numbered { self.ids.serial() } else { 0 };
         let mut properties = Vec::new();
         let mut expiry_seconds = None;
         if !publish.properties.is_empty() {

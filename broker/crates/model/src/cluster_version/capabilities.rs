@@ -124,6 +124,10 @@ capabilities! {
     has_fixed_reserves: V7..;
     /// A shard refuses the messages that follow a refused one, until their publisher can know.
     has_ordered_refusals: V7..;
+    /// A message waits for a fence behind the earlier ones of its connection that take another way: `docs/internals/order.md`.
+    has_fences: V7..;
+    /// Workers tell each other which of their subscribers only look on: `docs/internals/flow-control.md`.
+    has_onlooker_marks: V7..;
 }
 
 impl ClusterVersion {

@@ -4,9 +4,10 @@
 //! and with it the rest of the client's input. Other packets do not: a run of SUBSCRIBEs is processed together. A PUBLISH with
 //! RETAIN may then wait for the retained messages as well: `subscribe::held_publish`.
 //!
-//! A PUBLISH also waits for an earlier one that takes a slower way to the same subscribers. QoS 2 of a persistent session reaches all of
-//! them through its shard. Persistent subscribers get QoS 1 and 2 from their shards, and QoS 0 directly; there only a message of the
-//! same topic waits, or a client that mixes QoS levels would wait for the disk at every change.
+//! A PUBLISH also waits for an earlier one that takes another way to the same subscribers: here until shards have stored that, and then
+//! for a [fence](super::fences). QoS 2 of a persistent session reaches all subscribers through its shard. Persistent subscribers get
+//! QoS 1 and 2 from their shards, and QoS 0 directly; there only a message of the same topic waits, or a client that mixes QoS levels
+//! would wait for the disk at every change.
 //!
 //! The first PUBLISH of a client with a will waits for earlier wills on that topic, so that "offline" does not follow "online" (K7).
 //!
@@ -31,7 +32,7 @@ pub(crate) fn must_wait(session: &Session, input: &[u8]) -> Option<Pause> {
         return Some(Pause::Answers);
     }
     let overtakes = match QoS::from_bits(first >> 1 & 3)? {
-        QoS::ExactlyOnce => false,
+        QoS::ExactlyOnce => session.params.persistent && session.receipts.is_storing_directly(),
         QoS::AtLeastOnce => session.receipts.is_relaying(),
         QoS::AtMostOnce => session.receipts.is_relaying() || is_storing_its_topic(session, input),
     };
@@ -50,7 +51,7 @@ fn is_storing_its_topic(session: &Session, input: &[u8]) -> bool {
 /// socket without reading the answers.
 pub(crate) fn has_waiting_packets(connection: &Connection) -> bool {
     let mut pauses = connection.pauses;
-    if matches!(&connection.state, State::Open(session) if session.receipts.is_storing()) {
+    if connection.session().is_some_and(|session| session.receipts.is_storing() || session.awaits_fence()) {
         pauses.lift(Pause::Receipts);
     }
     pauses.lift(Pause::Answers);

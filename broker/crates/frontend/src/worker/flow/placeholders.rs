@@ -6,6 +6,7 @@
 
 use std::cell::OnceCell;
 
+use mqtt_model::fence::is_fence;
 use mqtt_model::message::Message;
 use mqtt_shard::bus::{AwaitsTaking, Recipients, RouteOwner, Targets};
 
@@ -25,7 +26,7 @@ pub(crate) fn placeholder_of(Routed { message, targets, recipients }: &Routed) -
 impl Core {
     /// Charges a placeholder to the slow subscribers on this worker. True if its publisher must wait for one.
     pub(crate) fn hold_place(&mut self, placeholder: &Message, awaits: AwaitsTaking) -> bool {
-        if self.connections.slow.is_empty() {
+        if self.connections.slow.is_empty() || is_fence(placeholder) {
             return false;
         }
         let is_kept_up_with = self.is_kept_up_with(&placeholder.topic, placeholder.qos, &placeholder.publisher);

@@ -223,7 +223,10 @@ impl Connections {
             return true;
         }
         let retained_reads = session.retained_reads.as_mut();
-        let is_postponed = retained_reads.is_some_and(|reads| reads.note_live(topic, source.retain) && !source.shared);
+        let is_postponed = retained_reads.is_some_and(|reads| {
+            (reads.note_live(topic, source.retain) && !source.shared)
+                || (subscriber.persistent && reads.postponed.may_follow_queued(source.qos, source.serial))
+        });
         // [MQTT-3.3.1-12], [MQTT-3.3.1-13]
         let retain = subscriber.retain_as_published && source.retain;
         let mut form =

@@ -5,7 +5,6 @@ use mqtt_model::message::{Message, MessageFields, QoS};
 use mqtt_model::protocol::{Publish, ReasonCode};
 use mqtt_model::shared_subscription::Strategy;
 use mqtt_shard::bus::{PeerMessage, Recipients, RouteOwner, Targets, ToCluster};
-use mqtt_shard::message_queue::PartitionAddress;
 use rand::rngs::SmallRng;
 
 use super::Publisher;
@@ -24,10 +23,11 @@ pub(crate) struct Routed {
 }
 
 impl Routed {
-    /// Whether shards store the message, for the subscriptions of persistent sessions or in message queues.
+    /// Whether shards store the message, for persistent sessions, for a member that gets it on lease, or in message queues.
     pub(super) fn is_stored(&self) -> bool {
-        self.targets.iter().any(|owner| matches!(owner, RouteOwner::Shard(_)))
-            || self.recipients.iter().any(|recipient| PartitionAddress::parse(&recipient.text).is_some())
+        let is_shard = |owner: &RouteOwner| matches!(owner, RouteOwner::Shard(_));
+        self.targets.iter().any(is_shard)
+            || self.recipients.iter().any(|recipient| is_shard(&recipient.owner) || recipient.fallback.is_some())
     }
 }
 
@@ -134,7 +134,7 @@ impl Core {
     }
 
     /// Passes a client's message to the cluster thread, which confirms it with `token`.
-    pub(super) fn send_routed(&mut self, key: ConnectionKey, token: u64, epoch: u64, routed: Routed) {
+    pub(crate) fn send_routed(&mut self, key: ConnectionKey, token: u64, epoch: u64, routed: Routed) {
         self.count_publish(key, &routed);
         let Routed { message, targets, recipients } = routed;
         let (connection, has_ephemeral_receiver) = (self.id_of(key), self.has_ephemeral_receiver(&message));

@@ -13,6 +13,7 @@ use crate::connection::{ConnectionKey, Pause, State};
 use crate::session::{Digest, Session, Settled, Storing};
 use crate::worker::availability::Outage;
 use crate::worker::control_characters::{IN_PROPERTY, IN_TOPIC};
+use crate::worker::flow::fences::FENCE_TOKEN;
 use crate::worker::{Connections, Core};
 
 /// The part of a topic that a Reason String has.
@@ -71,6 +72,9 @@ impl Core {
 
     /// The result of storing a client's message.
     pub(crate) fn published(&mut self, key: ConnectionKey, token: u64, outcome: &Outcome) {
+        if token == FENCE_TOKEN {
+            return self.fence_answered(key);
+        }
         let reason = match outcome {
             Outcome::Stored(_) | Outcome::Done => ReasonCode::SUCCESS,
             Outcome::Refused(Refusal::Quota) => {
@@ -162,7 +166,7 @@ impl Core {
     }
 
     /// Resumes a client that waits for receipts, unless it is still at a bound.
-    pub(super) fn resume_below_bound(&mut self, key: ConnectionKey) {
+    pub(crate) fn resume_below_bound(&mut self, key: ConnectionKey) {
         let receive_maximum = usize::from(self.connections.limits.receive_maximum);
         if self.connections.session(key).is_some_and(|session| !is_at_bound(session, receive_maximum)) {
             self.connections.resume(key, Pause::Receipts);

@@ -1,15 +1,19 @@
 //! The packets of one connection take effect in order (K5, K6).
 
-use mqtt_model::identity::ShardId;
+use mqtt_model::cluster_version::ClusterVersion;
+use mqtt_model::fence::is_fence;
+use mqtt_model::identity::{NodeId, ShardId};
 use mqtt_model::message::{Message, MessageFields, QoS};
 use mqtt_model::protocol::{Packet, Version};
 use mqtt_shard::Outcome;
-use mqtt_shard::bus::{RouteOwner, ToCluster, ToWorker};
+use mqtt_shard::bus::{Interest, RouteOwner, ToCluster, ToWorker};
 
 use super::fixture::*;
+use crate::worker::flow::fences::FENCE_TOKEN;
 
 const Q0: QoS = QoS::AtMostOnce;
 const Q1: QoS = QoS::AtLeastOnce;
+const Q2: QoS = QoS::ExactlyOnce;
 /// UNSUBSCRIBE of 3.1.1 from `a`, with packet id 10.
 const UNSUBSCRIBE: &[u8] = &[0xa2, 5, 0, 10, 0, 1, b'a'];
 
@@ -84,6 +88,61 @@ fn k5_qos_0_waits_for_a_stored_message_of_its_own_topic_only() {
         let (connection, _) = node.holder("publisher");
         node.command(0, ToWorker::Published { connection, token: 0, outcome: Outcome::Stored(1) });
         subscriber.expect_payload("waits").await;
+    });
+}
+
+fn fences(node: &Node) -> usize {
+    count(node, |what| matches!(what, ToCluster::Publish { message, .. } if is_fence(message)))
+}
+
+/// A node that knows a persistent session on another node, which subscribes to everything.
+fn node_with_remote_session(version: ClusterVersion) -> Node {
+    let node = Node::start(1);
+    node.command_all(|| ToWorker::ClusterVersion(version));
+    node.route(RouteOwner::Shard(ShardId(0)), "#");
+    node.route(RouteOwner::Node(NodeId(2)), &Interest::Qos0Only.route(&"#".into()));
+    node
+}
+
+#[test]
+fn k5_only_a_change_of_way_needs_a_fence() {
+    for (version, messages, expected) in [
+        (ClusterVersion::NEWEST, [(Q0, "a"), (Q0, "a")], 0),
+        (ClusterVersion::NEWEST, [(Q1, "a"), (Q1, "a")], 0),
+        (ClusterVersion::NEWEST, [(Q2, "a"), (Q2, "a")], 0),
+        (ClusterVersion::NEWEST, [(Q0, "a"), (Q1, "b")], 1),
+        (ClusterVersion::NEWEST, [(Q0, "a"), (Q1, "a")], 19),
+        (ClusterVersion::NEWEST, [(Q0, "a"), (Q2, "b")], 10),
+        (ClusterVersion::V6, [(Q0, "a"), (Q1, "a")], 0),
+    ] {
+        run_test(async move {
+            let node = node_with_remote_session(version);
+            let mut publisher = node.connect_persistent(0, Version::V5, "publisher").await;
+            for (packet_id, (qos, topic)) in (1..).zip(messages.repeat(10)) {
+                publisher.publish(qos, packet_id, topic, "").await;
+            }
+            publisher.send(Packet::PingReq).await;
+            while publisher.receive().await[0] != 0xd0 {}
+            assert_eq!(fences(&node), expected, "{messages:?}");
+        });
+    }
+}
+
+#[test]
+fn k5_a_publish_waits_for_its_fence_and_is_processed_although_its_client_has_gone() {
+    run_test(async {
+        let node = node_with_remote_session(ClusterVersion::NEWEST);
+        node.cluster.borrow_mut().answers_publishes = false;
+        let mut publisher = node.connect_persistent(0, Version::V5, "publisher").await;
+        publisher.publish(Q0, 0, "a", "chunk").await;
+        publisher.publish(Q2, 1, "b", "done").await;
+        assert!(publisher.is_silent().await);
+        drop(publisher);
+        let is_relayed = |what: &ToCluster| matches!(what, ToCluster::PublishOnce { .. });
+        assert_eq!((fences(&node), count(&node, is_relayed)), (1, 0));
+        let (connection, _) = node.holder("publisher");
+        node.command(0, ToWorker::Published { connection, token: FENCE_TOKEN, outcome: Outcome::Done });
+        node.until("it is relayed", |cluster| cluster.told.iter().any(is_relayed)).await;
     });
 }
 
