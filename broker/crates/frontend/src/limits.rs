@@ -383,4 +383,10 @@ const _: () = {
 };
 
 /// A member of a shared subscription with a persistent session loses its turns when it has acknowledged nothing for this long.
-pub(crate) const MEMBER_STALLED_MS: u64 = 2_000;
+pub(crate) const MEMBER_STALLED_MS: u64 = 10_000;
+/// The same while it has [`MEMBER_PILE_MESSAGES`] in flight, which would grow fast.
+pub(crate) const MEMBER_PILE_STALLED_MS: u64 = 4_000;
+/// So many unacknowledged messages are a pile.
+pub(crate) const MEMBER_PILE_MESSAGES: usize = 32;
+/// In either case the member may take so many times as long as it has needed for its recent messages.
+pub(crate) const MEMBER_PACE_FACTOR: u32 = 3;

@@ -3,6 +3,7 @@
 //! `docs/internals/flow-control.md` describes how these bounds work together with those of the cluster.
 
 pub(super) mod admission_queue;
+mod busy_member;
 pub(super) mod command_queue;
 pub(super) mod congestion;
 mod ephemeral_receivers;

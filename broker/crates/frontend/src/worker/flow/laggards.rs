@@ -12,10 +12,11 @@ use mqtt_model::message::{Message, QoS};
 use mqtt_model::shared_subscription::shared_filter;
 use mqtt_shard::bus::{Interest, RouteChange, RouteOwner};
 
+use super::busy_member::BusyMember;
 use super::congestion::{STALLED, backlog_bounds};
 use crate::connection::{Connection, ConnectionKey};
 use crate::limits::{
-    LAG_SUBSCRIPTIONS_MAX, LAG_SUBSCRIPTIONS_PER_SESSION_MAX, MEMBER_STALLED_MS, SLOW_SUBSCRIBER_NAMED_MS, TICK_MS,
+    LAG_SUBSCRIPTIONS_MAX, LAG_SUBSCRIPTIONS_PER_SESSION_MAX, SLOW_SUBSCRIBER_NAMED_MS, TICK_MS,
 };
 use crate::router::{LagMark, Subscriber};
 use crate::session::Session;
@@ -28,9 +29,8 @@ pub(super) struct Laggards {
     may_be_left_behind: bool,
     /// The marks that are announced.
     marks: BTreeSet<LagMark>,
-    /// The members with persistent sessions that have messages in flight: about how many each has acknowledged, and since which tick.
-    /// Their backlogs are in shards.
-    busy_members: BTreeMap<ConnectionKey, (u64, u32)>,
+    /// The members with persistent sessions that have messages in flight, or need long for one.
+    busy_members: BTreeMap<ConnectionKey, BusyMember>,
 }
 
 /// The results of [`Core::is_kept_up_with`] within one tick, by topic.
@@ -72,27 +72,18 @@ impl Core {
 
     /// A persistent session was sent a message of a shared subscription.
     pub(crate) fn watch_member(&mut self, key: ConnectionKey) {
-        let now = self.now();
-        self.connections.slow.laggards.busy_members.entry(key).or_insert((u64::MAX, now));
+        self.connections.slow.laggards.busy_members.entry(key).or_default();
     }
 
     fn marks_of_stalled_members(&mut self) -> BTreeSet<LagMark> {
-        let (now, stall_ticks) = (self.now(), ticks(MEMBER_STALLED_MS));
         let (mut members, mut marks) =
             (std::mem::take(&mut self.connections.slow.laggards.busy_members), BTreeSet::new());
         let loses_turns = !self.connections.limits.wait_for_slow_subscribers;
-        members.retain(|key, (acknowledged, since)| {
-            let Some(session) = self.connections.session(*key).filter(|session| session.in_flight() > 0) else {
-                return false;
-            };
-            let count = session.sent_to().saturating_sub(session.in_flight() as u64);
-            if std::mem::replace(acknowledged, count) != count {
-                *since = now;
-            }
-            marks.extend(
-                (loses_turns && now >= *since + stall_ticks).then(|| LagMark::of_member(&session.params.client_id)),
-            );
-            true
+        members.retain(|key, member| {
+            let Some(session) = self.connections.session(*key) else { return false };
+            member.tick(session.sent_to(), session.in_flight());
+            marks.extend((loses_turns && member.is_stalled()).then(|| LagMark::of_member(&session.params.client_id)));
+            !member.may_be_forgotten()
         });
         self.connections.slow.laggards.busy_members = members;
         marks
