@@ -355,6 +355,51 @@ fn a_stalled_persistent_member_loses_its_turns_on_three_nodes() {
     undisturbed(3, "", a_stalled_persistent_member_loses_its_turns);
 }
 
+#[test]
+#[ignore = "e2e/test processes"]
+fn members_that_are_busy_with_a_job_keep_their_turns() {
+    const JOB: Duration = Duration::from_secs(3);
+    let (_broker, address) = start("");
+    let mut members = [0, 1, 2, 3].map(|at| connected(address, &Connect::kept(V5, &format!("member {at}"))));
+    members.iter_mut().for_each(|member| assert_eq!(member.subscribe("$share/group/jobs", 1), 1));
+    let mut publisher = connected(address, &Connect::clean(V5, "publisher"));
+    (0..3).for_each(|_| publisher.publishes(2, "jobs", &[], "first"));
+    std::thread::sleep(JOB);
+    publisher.send(&burst(V5, 0x32, "jobs", 1..=40));
+    for member in &mut members {
+        let jobs = std::iter::repeat_with(|| member.message()).filter(|job| job.payload != b"first");
+        assert_eq!(jobs.take(10).count(), 10);
+    }
+}
+
+/// The edge has subscribed to its own messages, as a bridge in both directions does.
+fn onlookers_do_not_end_the_protection(brokers: &Brokers) {
+    const COUNT: u16 = 3_000;
+    const NO_LOCAL: u8 = 4;
+    let mut reader = connected(brokers.address(0), &one_at_a_time("reader"));
+    assert_eq!(reader.subscribe("watched", 1), 1);
+    let _dashboards = [(0, "#"), (1, "watched"), (2, "$share/group/#")].map(|(at, filter)| {
+        let mut dashboard = connected(brokers.address(at), &Connect::clean(V5, filter));
+        assert_eq!(dashboard.subscribe(filter, 0), 0);
+        dashboard
+    });
+    let mut edge = connected(brokers.address(2), &Connect::kept(V5, "edge"));
+    assert_eq!(edge.subscribe("+", 1 | NO_LOCAL), 1);
+    let done = &AtomicUsize::new(0);
+    std::thread::scope(|scope| {
+        scope.spawn(|| publish_numbered(&mut edge, 1, "watched", (COUNT, 8), done));
+        assert_eq!(brokers.client_in_finding("slow_subscriber"), "reader");
+        assert!(done.load(Ordering::Relaxed) < COUNT.into(), "the publisher has not waited");
+        (1..=COUNT).for_each(|number| assert_eq!(take(&mut reader).parse(), Ok(number)));
+    });
+}
+
+#[test]
+#[ignore = "e2e/test processes"]
+fn onlookers_do_not_end_the_protection_of_a_slow_reader_on_three_nodes() {
+    undisturbed(3, NO_STALL, onlookers_do_not_end_the_protection);
+}
+
 /// One subscriber pauses until health names it, and the other until then too, or not at all.
 fn the_publisher_waits(brokers: &Brokers, both_pause: bool) {
     const COUNT: u16 = 3_000;

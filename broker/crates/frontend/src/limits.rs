@@ -154,6 +154,16 @@ pub(crate) const LAG_SUBSCRIPTIONS_MAX: usize = 4_096;
 pub(crate) const RECEIVER_MARKS_MAX: usize = 4_096;
 /// The same for one session.
 pub(crate) const LAG_SUBSCRIPTIONS_PER_SESSION_MAX: usize = 256;
+/// Topics of slow subscribers that a worker names, so that others mark their onlookers. Those of further topics count as keeping up.
+pub(crate) const NAMED_TOPICS_MAX: usize = 256;
+/// It names so many even if nobody else subscribes to them, and adds no more in one tick.
+pub(crate) const NAMED_TOPICS_STEP: usize = 16;
+/// A topic that somebody keeps up with gives way to others after this long.
+pub(crate) const NAMED_TOPIC_MS: u64 = 2_000;
+/// The newest messages of all its backlogs together among which a worker finds these topics in one tick.
+pub(crate) const NAMED_TOPIC_SAMPLES_MAX: usize = 256;
+/// The work that it spends in one tick on the topics that all workers have named: one for each subscriber, and 64 for each topic.
+pub(crate) const ONLOOKERS_WORK_MAX: usize = 131_072;
 /// Milliseconds for which publishers have waited for a lagging subscriber when that becomes a finding.
 pub(crate) const SLOW_SUBSCRIBER_NAMED_MS: u64 = 5_000;
 /// For so long it stays one after they have stopped waiting.

@@ -10,12 +10,13 @@ mod routes;
 mod shared_subscriptions;
 mod subscribers;
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 pub(crate) use cache::PARTS;
 use cache::{Matches, TopicCache};
 use lag_marks::LaggingRoutes;
-pub(crate) use lag_marks::{LagMark, LaggingMembers};
+pub(crate) use lag_marks::{LagMark, LaggingMembers, NamedTopic};
 pub use message_queues::Partition;
 use message_queues::{QueueRoutes, group_name};
 use mqtt_model::identity::ShardId;
@@ -35,6 +36,7 @@ pub struct Router {
     subscribers: Trie<Subscribers>,
     routes: RouteTable,
     lagging: LaggingRoutes,
+    named_topics: BTreeSet<(NamedTopic, RouteOwner)>,
     shares: Shares,
     receivers: LaggingRoutes,
     queues: QueueRoutes,
@@ -165,6 +167,9 @@ impl Router {
             match (mark, change.owner) {
                 (LagMark::Receiver(filter), _) => self.receivers.apply(&filter, change),
                 (LagMark::Member(hash), _) => self.shares.lagging.apply(hash, change),
+                (LagMark::Onlooker(hash), _) => self.shares.onlookers.apply(hash, change),
+                (LagMark::Topic(named), owner) if change.wanted => _ = self.named_topics.insert((named, owner)),
+                (LagMark::Topic(named), owner) => _ = self.named_topics.remove(&(named, owner)),
                 (LagMark::Worker(filter), RouteOwner::Worker(_)) | (LagMark::Node(filter), RouteOwner::Node(_)) => {
                     self.lagging.apply(&filter, change);
                 }
@@ -175,13 +180,22 @@ impl Router {
         }
     }
 
-    /// Whether a subscriber of `topic` is connected to another worker or node, and does not lag.
-    pub(crate) fn keeps_up_elsewhere(&mut self, topic: &str) -> bool {
+    /// Whether `topic` has a connected member of a shared subscription, or a route of another worker or node, without a mark.
+    pub(crate) fn keeps_up_by_marks(&mut self, topic: &str) -> bool {
+        let found = self.find(topic);
+        if found.shared().any(|group| group.keeps_up(found.shares)) {
+            return true;
+        }
         let is_connected = |owner: &RouteOwner| !matches!(owner, RouteOwner::Shard(_));
-        self.find(topic).targets(QoS::AtMostOnce).iter().any(is_connected) && {
+        found.targets(QoS::AtMostOnce).iter().any(is_connected) && {
             let lagging = self.lagging.count_matching(topic);
             lagging == 0 || self.routes.count_connected(topic) > lagging
         }
+    }
+
+    /// The topics whose onlookers are to be marked.
+    pub(crate) fn named_topics(&self) -> impl Iterator<Item = &NamedTopic> {
+        self.named_topics.iter().map(|(named, _)| named)
     }
 
     /// Whether every other worker that has subscribers of exactly this filter has marked them as lagging.

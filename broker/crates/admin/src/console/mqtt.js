@@ -50,9 +50,12 @@ export class Client {
     };
   }
 
-  /** @param {string} filter */
+  /**
+   * At QoS 0: a subscriber that keeps up at QoS 1 would have the broker leave slower ones behind.
+   * @param {string} filter
+   */
   subscribe(filter) {
-    this.#send((SUBSCRIBE << 4) | 2, [...this.#request(filter), 0, ...string(filter), 1]);
+    this.#send((SUBSCRIBE << 4) | 2, [...this.#request(filter), 0, ...string(filter), 0]);
   }
 
   /** @param {string} filter */

@@ -1,4 +1,5 @@
-//! Which subscribers of other workers and nodes lag. A route says only that its owner has subscribers, and a mark adds that they lag.
+//! Which subscribers of other workers and nodes lag. A route says only that its owner has subscribers, and a mark adds that none
+//! of them keeps up.
 //!
 //! A mark is announced as a route whose filter no topic matches, since its first level has U+0000 ([MQTT-4.7.3-2]). So it reaches every
 //! worker as routes do, and ends with its node. To a node of an earlier release it is one more filter.
@@ -16,18 +17,31 @@ const OF_RECEIVER: &str = "\0receiver/";
 const OF_WORKER: &str = "\0lag/worker/";
 const OF_NODE: &str = "\0lag/node/";
 const OF_MEMBER: &str = "\0lag/member/";
+const OF_ONLOOKER: &str = "\0lag/onlooker/";
+const OF_TOPIC: &str = "\0lag/topic/";
 
 /// What a worker announces of its subscribers that lag.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum LagMark {
     /// An ephemeral session gets the messages of this filter above QoS 0, and space is short. From cluster version 7 on.
     Receiver(Arc<str>),
-    /// All of its subscribers of this filter lag.
+    /// All of its subscribers of this filter lag, or only look on.
     Worker(Arc<str>),
     /// So do those of the other workers. Other nodes see the routes of all workers as one.
     Node(Arc<str>),
     /// The member of shared subscriptions whose client id has this hash lags.
     Member(u64),
+    /// That member only looks on, and keeps its turns. From cluster version 7 on, as is the next.
+    Onlooker(u64),
+    /// Messages of this topic wait for a slow subscriber, so their onlookers are to be marked.
+    Topic(NamedTopic),
+}
+
+/// The topic of a waiting message, and the hash of its publisher's client id.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct NamedTopic {
+    pub topic: Arc<str>,
+    pub publisher: u64,
 }
 
 /// The marked routes of other workers and nodes.
@@ -50,6 +64,8 @@ impl LagMark {
             LagMark::Worker(filter) => format!("{OF_WORKER}{filter}").into(),
             LagMark::Node(filter) => format!("{OF_NODE}{filter}").into(),
             LagMark::Member(hash) => format!("{OF_MEMBER}{hash}").into(),
+            LagMark::Onlooker(hash) => format!("{OF_ONLOOKER}{hash}").into(),
+            LagMark::Topic(NamedTopic { topic, publisher }) => format!("{OF_TOPIC}{publisher}/{topic}").into(),
         }
     }
 
@@ -60,7 +76,12 @@ impl LagMark {
             return Some(LagMark::Receiver(filter));
         }
         let of_route = filter(OF_WORKER).map(LagMark::Worker).or_else(|| filter(OF_NODE).map(LagMark::Node));
-        of_route.or_else(|| route.strip_prefix(OF_MEMBER)?.parse().ok().map(LagMark::Member))
+        let hash = |prefix| route.strip_prefix(prefix)?.parse::<u64>().ok();
+        let of_member = || hash(OF_MEMBER).map(LagMark::Member).or_else(|| hash(OF_ONLOOKER).map(LagMark::Onlooker));
+        of_route.or_else(of_member).or_else(|| {
+            let (publisher, topic) = route.strip_prefix(OF_TOPIC)?.split_once('/')?;
+            Some(LagMark::Topic(NamedTopic { topic: topic.into(), publisher: publisher.parse().ok()? }))
+        })
     }
 }
 

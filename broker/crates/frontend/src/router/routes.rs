@@ -69,17 +69,22 @@ impl RouteTable {
         true
     }
 
-    /// The number of routes of connected clients that match `topic`.
+    /// The number of routes of connected clients that match `topic`. Those of one owner and filter share a mark, and count as one.
     pub(super) fn count_connected(&self, topic: &str) -> usize {
         let mut count = 0;
-        self.owners.for_each_match(topic, |_, owners| count += owners.len());
+        self.owners.for_each_match(topic, |_, owners| {
+            let is_first = |(owner, interest): &&(RouteOwner, Interest)| {
+                *interest == Interest::All || !owners.contains(&(*owner, Interest::All))
+            };
+            count += owners.iter().filter(is_first).count();
+        });
         count
     }
 
-    /// The workers that want all messages of exactly this filter.
+    /// The workers that have subscribers of exactly this filter.
     pub(super) fn workers_of(&self, filter: &str) -> impl Iterator<Item = RouteOwner> {
         let routes = self.owners.get(filter).into_iter().flatten();
-        routes.filter(|route| matches!(route, (RouteOwner::Worker(_), Interest::All))).map(|(owner, _)| *owner)
+        routes.map(|(owner, _)| *owner).filter(|owner| matches!(owner, RouteOwner::Worker(_)))
     }
 
     /// Adds every owner of a filter that matches `topic` to `targets`. Returns the steps that this took in the trie.

@@ -20,6 +20,7 @@ pub(super) struct Shares {
     /// This worker's own members, by the strings that describe them.
     pub(super) own: Map<Arc<str>, Subscriber>,
     pub(super) lagging: LaggingMembers,
+    pub(super) onlookers: LaggingMembers,
 }
 
 /// The shared subscriptions of one topic filter, ordered by name. There may be tens of thousands, so only pointers are moved.
@@ -92,9 +93,15 @@ impl Group {
         1 + (self.ephemeral.len() + self.connected.len() + self.away.len()) as u64 / 64
     }
 
-    /// Whether a member is connected and does not lag.
-    pub(crate) fn keeps_up(&self, lagging: &LaggingMembers) -> bool {
-        self.ephemeral.iter().chain(&self.connected).any(|slot| !lagging.contains(slot.hash, slot.owner))
+    /// Whether a member is connected, and neither lags nor only looks on.
+    pub(super) fn keeps_up(&self, Shares { lagging, onlookers, .. }: &Shares) -> bool {
+        let is_marked = |slot: &Slot| [lagging, onlookers].iter().any(|marked| marked.contains(slot.hash, slot.owner));
+        !self.ephemeral.iter().chain(&self.connected).all(is_marked)
+    }
+
+    /// The members that a worker serves at every QoS: the string that describes each, and the hash of its client id.
+    pub(crate) fn ephemeral_members_of(&self, worker: RouteOwner) -> impl Iterator<Item = (&str, u64)> {
+        self.ephemeral.iter().filter(move |slot| slot.owner == worker).map(|slot| (&*slot.text, slot.hash))
     }
 
     /// Whether shards store messages for the group.

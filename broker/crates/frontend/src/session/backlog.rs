@@ -163,6 +163,11 @@ impl Backlog {
         self.acknowledged.iter().chain(at_most_once).map(|waiting| &waiting.message)
     }
 
+    /// The waiting messages above QoS 0, the newest first.
+    pub(crate) fn newest_acknowledged(&self) -> impl Iterator<Item = &Message> {
+        self.acknowledged.iter().rev().map(|waiting| &waiting.message)
+    }
+
     /// Number of waiting messages.
     pub(crate) fn len(&self) -> usize {
         self.at_most_once.len() + self.acknowledged.len()

@@ -9,6 +9,7 @@ pub(super) mod congestion;
 mod ephemeral_receivers;
 pub(super) mod fences;
 mod laggards;
+mod onlookers;
 pub(super) mod order;
 pub(super) mod placeholders;
 pub(super) mod promises;

@@ -139,7 +139,7 @@ function messageLog() {
     say: (/** @type {string} */ words) => append(() => text(words, 600)),
     add: (/** @type {Message} */ message) => {
       received++;
-      append(() => [h("strong", {}, text(message.topic, 200)), " ", opener(message), " ", quiet(`QoS ${message.qos}${message.retain ? ", retained" : ""}`)]);
+      append(() => [h("strong", {}, text(message.topic, 200)), " ", opener(message), " ", quiet(message.retain ? "retained" : "")]);
     },
   };
 }

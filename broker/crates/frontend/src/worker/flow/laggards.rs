@@ -2,6 +2,7 @@
 //!
 //! A publisher does not wait for a laggard if another receiver of its message keeps up. The laggard's backlog then grows into the reserve,
 //! and it is disconnected when that ends. If all receivers lag, the publisher waits as for a single one, and nothing is lost.
+//! A subscriber that only [looks on](super::onlookers) is no such receiver.
 //! Workers tell each other who lags by [marks](LagMark), which also take a member of a shared subscription out of the rotation.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -10,14 +11,13 @@ use std::sync::Arc;
 use mqtt_model::identity::Map;
 use mqtt_model::message::{Message, QoS};
 use mqtt_model::shared_subscription::shared_filter;
-use mqtt_shard::bus::{Interest, RouteChange, RouteOwner};
+use mqtt_shard::bus::{RouteChange, RouteOwner};
 
 use super::busy_member::BusyMember;
 use super::congestion::{STALLED, backlog_bounds};
-use crate::connection::{Connection, ConnectionKey};
-use crate::limits::{
-    LAG_SUBSCRIPTIONS_MAX, LAG_SUBSCRIPTIONS_PER_SESSION_MAX, SLOW_SUBSCRIBER_NAMED_MS, TICK_MS,
-};
+use super::onlookers::NamedTopics;
+use crate::connection::ConnectionKey;
+use crate::limits::{LAG_SUBSCRIPTIONS_MAX, LAG_SUBSCRIPTIONS_PER_SESSION_MAX, SLOW_SUBSCRIBER_NAMED_MS, TICK_MS};
 use crate::router::{LagMark, Subscriber};
 use crate::session::Session;
 use crate::worker::{Core, ticks};
@@ -29,12 +29,13 @@ pub(super) struct Laggards {
     may_be_left_behind: bool,
     /// The marks that are announced.
     marks: BTreeSet<LagMark>,
+    named_topics: NamedTopics,
     /// The members with persistent sessions that have messages in flight, or need long for one.
     busy_members: BTreeMap<ConnectionKey, BusyMember>,
 }
 
-/// The results of [`Core::is_kept_up_with`] within one tick, by topic.
-type Verdicts = Map<Arc<str>, bool>;
+/// The results of [`Core::is_kept_up_with`] within one tick, by topic and publisher.
+type Verdicts = Map<(Arc<str>, Arc<str>), bool>;
 
 /// A subscriber that lags at this tick.
 #[derive(Clone, Copy)]
@@ -61,6 +62,10 @@ impl Core {
         let mut marks = self.marks_of_stalled_members();
         marks.extend(may_be_left_behind.then(|| self.marks_of(&laggards)).into_iter().flatten());
         marks.extend(self.marks_of_receivers());
+        let mut named_topics = std::mem::take(&mut self.connections.slow.laggards.named_topics);
+        self.name_topics(&mut named_topics);
+        marks.extend(named_topics.keys().cloned().map(LagMark::Topic).chain(self.marks_of_onlookers()));
+        self.connections.slow.laggards.named_topics = named_topics;
         self.announce_marks(marks);
         let mut verdicts = Verdicts::default();
         for laggard in laggards.iter().filter(|_| may_be_left_behind) {
@@ -94,16 +99,10 @@ impl Core {
     fn has_receiver_that_keeps_up(&mut self, topic: &str, publisher: &str) -> bool {
         let Core { router, connections, .. } = self;
         let found = router.find(topic);
-        let keeps_up = |subscriber: &Subscriber| {
-            let reader = connections.at(subscriber.slot).filter(|connection| connection.may_read(topic));
-            reader.and_then(Connection::session).is_some_and(|session| {
-                !(session.backlog().is_lagging() || subscriber.no_local && *session.params.client_id == *publisher)
-            })
-        };
+        let keeps_up = |subscriber| connections.keeps_up(subscriber, topic, |client_id| client_id == publisher);
         found.local().flatten().any(keeps_up)
             || found.partitions(QoS::AtLeastOnce).next().is_some()
-            || found.shared().any(|group| group.keeps_up(found.lagging_members()))
-            || router.keeps_up_elsewhere(topic)
+            || router.keeps_up_by_marks(topic)
     }
 
     fn find_laggards(&mut self) -> Vec<Laggard> {
@@ -121,8 +120,10 @@ impl Core {
     }
 
     fn marks_of(&self, laggards: &[Laggard]) -> BTreeSet<LagMark> {
-        let lags = |subscriber: &Subscriber| {
-            self.connections.session_at(subscriber.slot).is_none_or(|session| session.backlog().is_lagging())
+        let may_keep_up = |subscriber: &Subscriber| {
+            let lags =
+                || self.connections.session_at(subscriber.slot).is_none_or(|session| session.backlog().is_lagging());
+            subscriber.qos > QoS::AtMostOnce && (subscriber.persistent || !lags())
         };
         let sessions = laggards.iter().filter_map(|laggard| self.connections.session_at(laggard.key.slot));
         let subscriptions = sessions.flat_map(|session| {
@@ -132,17 +133,17 @@ impl Core {
         for (session, filter) in subscriptions.take(LAG_SUBSCRIPTIONS_MAX) {
             if shared_filter(filter).is_some() {
                 marks.insert(LagMark::of_member(&session.params.client_id));
-            } else if seen.insert(filter) {
-                // Persistent sessions have a route of their own, which is never marked.
-                let subscribers = self.router.subscribers(filter).iter();
-                let mut routed = subscribers.filter(|subscriber| subscriber.interest() == Interest::All).peekable();
-                if routed.peek().is_some() && routed.all(lags) {
-                    marks.insert(LagMark::Worker(filter.clone()));
-                    marks.extend(self.router.lags_on_other_workers(filter).then(|| LagMark::Node(filter.clone())));
-                }
+            } else if seen.insert(filter) && !self.router.subscribers(filter).iter().any(may_keep_up) {
+                marks.extend(self.marks_of_filter(filter));
             }
         }
         marks
+    }
+
+    /// The marks for a filter of which no subscriber on this worker keeps up.
+    pub(super) fn marks_of_filter(&self, filter: &Arc<str>) -> impl Iterator<Item = LagMark> + use<> {
+        let of_node = self.router.lags_on_other_workers(filter).then(|| LagMark::Node(filter.clone()));
+        [LagMark::Worker(filter.clone())].into_iter().chain(of_node)
     }
 
     fn announce_marks(&mut self, marks: BTreeSet<LagMark>) {
@@ -182,7 +183,7 @@ impl Core {
             self.find_verdict(&message, verdicts);
         }
         if let Some(backlog) = self.connections.session(key).and_then(Session::backlog_mut) {
-            backlog.release_publishers_of(|message| verdicts.get(&message.topic) == Some(&true));
+            backlog.release_publishers_of(|message| verdicts.get(&verdict_key(message)) == Some(&true));
         }
     }
 
@@ -202,7 +203,7 @@ impl Core {
     }
 
     fn find_verdict(&mut self, message: &Message, verdicts: &mut Verdicts) -> bool {
-        let verdict = verdicts.entry(message.topic.clone());
+        let verdict = verdicts.entry(verdict_key(message));
         *verdict.or_insert_with(|| self.is_kept_up_with(&message.topic, message.qos, &message.publisher))
     }
 
@@ -223,4 +224,8 @@ impl Core {
             self.observers.client_log.note_slow_subscriber(&session.params.client_id, &message.publisher);
         }
     }
+}
+
+fn verdict_key(message: &Message) -> (Arc<str>, Arc<str>) {
+    (message.topic.clone(), message.publisher.clone())
 }

@@ -5,19 +5,20 @@ use std::rc::Rc;
 use std::sync::Arc;
 use std::time::Duration;
 
-use mqtt_auth::Policy;
 use mqtt_auth::limits::ClientLimits;
+use mqtt_auth::{Acl, Policy};
+use mqtt_model::cluster_version::ClusterVersion;
 use mqtt_model::identity::{NodeId, ShardId};
-use mqtt_model::message::QoS;
+use mqtt_model::message::{QoS, SubscriptionOptions};
 use mqtt_model::protocol::Version;
 use mqtt_model::shared_subscription::Strategy;
-use mqtt_shard::bus::{Interest, RouteOwner, ToCluster};
+use mqtt_shard::bus::{Interest, RouteOwner, ToCluster, ToWorker};
 use mqtt_shard::message_queue::{PartitionId, QueueId, QueueRoute};
 use tokio::task::spawn_local;
 use tokio::time::{Instant, sleep};
 
 use super::fixture::*;
-use crate::limits::{SLOW_SUBSCRIBER_NAMED_MS, SLOW_SUBSCRIBER_SHOWN};
+use crate::limits::{NAMED_TOPICS_MAX, SLOW_SUBSCRIBER_NAMED_MS, SLOW_SUBSCRIBER_SHOWN};
 use crate::router::LagMark;
 use crate::worker::run;
 
@@ -49,7 +50,8 @@ async fn subscriber(node: &Node, worker: u16, name: &str, filter: &str, pace: Du
                 sleep(pace).await;
             }
             // After the fixed header and the topic.
-            client.send(puback(u16::from_be_bytes([packet[5], packet[6]]))).await;
+            let at = 4 + usize::from(packet[3]);
+            client.send(puback(u16::from_be_bytes([packet[at], packet[at + 1]]))).await;
             counted.set(counted.get() + 1);
         }
     });
@@ -65,11 +67,14 @@ struct Published {
 }
 
 async fn publish_steadily(node: &Node, count: u16) -> Published {
-    let mut publisher = node.connect(0, Version::V5, "gateway").await;
+    publish_steadily_as(&mut node.connect(0, Version::V5, "gateway").await, count, |_| "a".to_owned()).await
+}
+
+async fn publish_steadily_as(publisher: &mut Client, count: u16, topic: impl Fn(u16) -> String) -> Published {
     let (mut longest_pause, mut waited) = Default::default();
     for packet_id in 1..=count {
         let sent = Instant::now();
-        publisher.publish(Q1, packet_id, "a", "").await;
+        publisher.publish(Q1, packet_id, &topic(packet_id), "").await;
         publisher.expect(puback(packet_id)).await;
         (longest_pause, waited) = (sent.elapsed().max(longest_pause), waited + sent.elapsed());
         sleep(Duration::from_millis(10)).await;
@@ -195,13 +200,14 @@ fn k9_a_laggard_is_disconnected_at_the_end_of_its_reserve() {
         let mut phone = node.connect(0, Version::V5, "phone").await;
         phone.subscribe("a", Q1, 1).await;
         let mut healthy = node.connect(0, Version::V5, "healthy").await;
-        healthy.subscribe("a", QoS::AtMostOnce, 0).await;
+        healthy.subscribe("a", Q1, 1).await;
         let mut publisher = node.connect(0, Version::V5, "gateway").await;
         let payload = "x".repeat(1_000_000);
         for packet_id in 1..=100 {
             publisher.publish(Q1, packet_id, "a", &payload).await;
             publisher.expect(puback(packet_id)).await;
-            healthy.receive().await;
+            let (received, _) = healthy.expect_publish().await;
+            healthy.send(puback(received)).await;
             // 16 MiB of its own, and half of the worker's reserve.
             if packet_id == 80 {
                 assert_eq!(node.counters(0).await.disconnected_slow_client, 0);
@@ -264,6 +270,118 @@ fn a_subscriber_is_named_while_it_slows_a_publisher() {
             assert_eq!(named, is_alone.then(|| ["phone", "gateway"].map(String::from)));
             sleep(SLOW_SUBSCRIBER_SHOWN).await;
             assert_eq!(client_log.slow_subscriber(), None);
+        });
+    }
+}
+
+/// Two workers that mark their onlookers.
+fn newest_node() -> Node {
+    let node = Node::with_limits(2, limits());
+    node.command_all(|| ToWorker::ClusterVersion(ClusterVersion::NEWEST));
+    node
+}
+
+async fn connect_as(node: &Node, worker: u16, name: &str, is_persistent: bool) -> Client {
+    match is_persistent {
+        true => node.connect_persistent(worker, Version::V5, name).await,
+        false => node.connect(worker, Version::V5, name).await,
+    }
+}
+
+/// Each of these pairs of a worker and a kind of session.
+const PLACES: [(u16, bool); 4] = [(0, false), (0, true), (1, false), (1, true)];
+
+#[test]
+fn a_subscriber_at_qos_0_does_not_end_the_protection_of_a_laggard() {
+    for ((worker, is_persistent), filter) in
+        PLACES.into_iter().flat_map(|place| ["a", "#", GROUP].map(|one| (place, one)))
+    {
+        run_test(async move {
+            let node = newest_node();
+            subscriber(&node, 0, "phone", "a", CRAWLS).await;
+            let mut dashboard = connect_as(&node, worker, "dashboard", is_persistent).await;
+            dashboard.subscribe(filter, QoS::AtMostOnce, 0).await;
+            publish_steadily(&node, 300).await.assert_slowed();
+            for _ in 0..300 {
+                dashboard.expect_payload("").await;
+            }
+        });
+    }
+}
+
+#[test]
+fn a_subscription_with_no_local_keeps_up_only_with_the_messages_of_others() {
+    for ((worker, is_persistent), is_own) in PLACES.into_iter().flat_map(|place| [(place, true), (place, false)]) {
+        run_test(async move {
+            let node = newest_node();
+            subscriber(&node, 0, "phone", "a", CRAWLS).await;
+            let mut edge = connect_as(&node, worker, "edge", is_persistent).await;
+            edge.subscribe_with("#", SubscriptionOptions { qos: Q1, no_local: true, ..Default::default() }, 1).await;
+            if is_own {
+                return publish_steadily_as(&mut edge, 300, |_| "a".to_owned()).await.assert_slowed();
+            }
+            spawn_local(async move {
+                while let Some(packet) = edge.try_receive().await {
+                    edge.send(puback(u16::from_be_bytes([packet[5], packet[6]]))).await;
+                }
+            });
+            publish_steadily(&node, 300).await.assert_undisturbed();
+        });
+    }
+}
+
+#[test]
+fn a_subscriber_that_may_not_read_a_topic_does_not_keep_up_with_it() {
+    for (worker, is_persistent) in PLACES {
+        run_test(async move {
+            let node = newest_node();
+            let acl = Acl::parse("pattern write #\npattern read %c/#\n").unwrap();
+            node.policy.send_replace(Arc::new(Policy {
+                acl: Some(Arc::new(acl)),
+                limits: limits(),
+                ..Policy::default()
+            }));
+            node.counters(0).await;
+            subscriber(&node, 0, "phone", "phone/a", CRAWLS).await;
+            let mut guest = connect_as(&node, worker, "guest", is_persistent).await;
+            guest.subscribe("#", Q1, 1).await;
+            let mut gateway = node.connect(0, Version::V5, "gateway").await;
+            publish_steadily_as(&mut gateway, 300, |_| "phone/a".to_owned()).await.assert_slowed();
+        });
+    }
+}
+
+#[test]
+fn k9_with_ever_new_topics_an_onlooker_is_marked_a_receiver_is_not_and_the_marks_end() {
+    for is_onlooker in [true, false] {
+        run_test(async move {
+            let node = newest_node();
+            let taken = subscriber(&node, 0, "phone", "#", CRAWLS).await;
+            let mut dashboard = node.connect(1, Version::V5, "dashboard").await;
+            dashboard.subscribe("+", QoS::AtMostOnce, 0).await;
+            if !is_onlooker {
+                subscriber(&node, 1, "healthy", "+", QUICK).await;
+            }
+            let mut gateway = node.connect(0, Version::V5, "gateway").await;
+            let published = publish_steadily_as(&mut gateway, 600, |number| number.to_string()).await;
+            if is_onlooker {
+                published.assert_slowed()
+            } else {
+                published.assert_undisturbed()
+            }
+            let marks = |cluster: &mut Cluster| {
+                let change = |what: &ToCluster| match what {
+                    ToCluster::Route { filter, wanted, .. } if filter.starts_with('\0') => {
+                        Some(if *wanted { 1 } else { -1 })
+                    }
+                    _ => None,
+                };
+                cluster.told.iter().filter_map(change).sum::<isize>().unsigned_abs()
+            };
+            // Beside the topics, each worker marks a filter twice.
+            assert!(marks(&mut node.cluster.borrow_mut()) <= NAMED_TOPICS_MAX + 4);
+            node.until("the phone has all", |_| taken.get() == 600).await;
+            node.until("the marks are withdrawn", |cluster| marks(cluster) == 0).await;
         });
     }
 }
