@@ -17,10 +17,12 @@ mod workers;
 mod bootstrap;
 mod identity;
 mod joining;
+mod lag;
 mod lease;
 mod membership;
 mod pauses;
 mod readiness;
+mod stall;
 
 mod fitness;
 pub mod network;
@@ -93,6 +95,7 @@ struct ClusterNode {
     inbound: RefCell<Inbound>,
 
     volume: RefCell<identity::Volume>,
+    stall: RefCell<stall::Stall>,
     bootstrap: RefCell<bootstrap::Bootstrap>,
     membership: RefCell<membership::Membership>,
     probes: RefCell<probes::Probes>,
@@ -133,6 +136,7 @@ impl ClusterNode {
             forwards: RefCell::default(),
             inbound: RefCell::default(),
             volume: RefCell::default(),
+            stall: RefCell::default(),
             bootstrap: RefCell::default(),
             membership: RefCell::default(),
             probes: RefCell::default(),
@@ -218,7 +222,8 @@ impl ClusterNode {
                 self.check_damage();
                 self.replicas.update_snapshot_progress();
             }
-            self.admin.publish(self.status(disk.check(&self.log)), self.network_status(), self.host().contents());
+            let storage = self.watch_store(disk.check(&self.log));
+            self.admin.publish(self.status(storage), self.network_status(), self.host().contents());
             if !pauses.holds_deadlines() {
                 self.expire_settlements(began);
             }

@@ -30,6 +30,7 @@ mod bans;
 mod carriage;
 mod full_disk;
 mod golden;
+mod hung_disk;
 mod membership;
 mod rebuilding;
 mod recovering;

@@ -28,6 +28,7 @@ pub mod mosquitto;
 pub mod numbered;
 pub mod pooler;
 pub mod ports;
+pub mod preload;
 pub mod process;
 pub mod releases;
 pub mod resources;

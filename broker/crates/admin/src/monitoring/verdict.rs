@@ -10,7 +10,7 @@ use mqtt_admin_api::monitoring::Severity::{Critical, Warning};
 use mqtt_admin_api::monitoring::{Finding, Health, HealthStatus, NodeHealth, NodeState, Totals};
 
 use super::consumers::subject;
-use super::facts::{ClusterFacts, Facts, MemberFacts, NodeFacts};
+use super::facts::{ClusterFacts, Facts, MemberFacts, NodeFacts, Store};
 use super::limits::{CLIENTS_WAITING_MIN, LEADERLESS_CRITICAL_MS};
 use super::trends::recent_growth;
 use super::unfit::NODE_UNSTABLE;
@@ -131,12 +131,16 @@ fn without_majority(facts: &Facts) -> (Vec<NodeHealth>, Vec<Finding>) {
 
 fn with_majority(facts: &Facts, cluster: &ClusterFacts) -> (Vec<NodeHealth>, Vec<Finding>) {
     let (mut nodes, mut findings) = (Vec::new(), Vec::new());
+    // Such a store has a finding of its own, and explains why its node is behind. Waiting would not help.
+    let is_blocked = |node: &NodeFacts| matches!(node.store, Store::Short(_));
     for member in &cluster.members {
         let answer = facts.nodes.get(&member.name);
         let state = state(member, answer);
         findings.extend(member.unfit.iter().map(|fault| of_node::finding(fault).on(&member.name)));
         // A bad link explains the state of the member, and has another remedy. One that is unstable may have gone down for good.
-        if member.unfit.as_ref().is_none_or(|fault| fault.kind == NODE_UNSTABLE) {
+        let has_bad_link = member.unfit.as_ref().is_some_and(|fault| fault.kind != NODE_UNSTABLE);
+        let is_explained = has_bad_link || (state == NodeState::CatchingUp && answer.is_some_and(is_blocked));
+        if !is_explained {
             findings.extend(of_member(cluster, member, state, answer.map_or("", |answer| &answer.not_ready)));
         }
         nodes.push(NodeHealth { name: member.name.clone(), state });
@@ -150,7 +154,7 @@ fn with_majority(facts: &Facts, cluster: &ClusterFacts) -> (Vec<NodeHealth>, Vec
         let next_step =
             "An election takes seconds. If it lasts, start the nodes that are down; `mqtt-broker recover` says why.";
         findings.push(Finding::new("shards_without_leader", severity, what, next_step));
-    } else if under_replicated > 0 && findings.is_empty() {
+    } else if under_replicated > 0 && findings.is_empty() && !facts.nodes.values().any(is_blocked) {
         let what = format!("{under_replicated} of {shards} shards lack replicas that are in sync.");
         let next_step = "Stop no node until they are. If it lasts, `GET /api/v1/shards` shows which replica is behind.";
         findings.push(Finding::new("under_replicated", Warning, what, next_step));

@@ -53,7 +53,7 @@ pub struct ShardReport {
     pub voters: BTreeSet<NodeId>,
     /// The learners.
     pub learners: BTreeSet<NodeId>,
-    /// The voters whose log is complete or almost so.
+    /// The voters whose log lacks little, and nothing old.
     pub in_sync: BTreeSet<NodeId>,
     /// For each voter, the index up to which it has promised to have the log: entries that are committed and that the
     /// voter has reported as durable.
@@ -98,6 +98,10 @@ pub struct MemberReport {
 impl ShardReport {
     pub(crate) fn has_replica_on(&self, node: NodeId) -> bool {
         self.voters.contains(&node) || self.learners.contains(&node)
+    }
+
+    fn is_voter_behind(&self, node: NodeId) -> bool {
+        self.voters.contains(&node) && !self.in_sync.contains(&node)
     }
 }
 
@@ -410,6 +414,7 @@ impl Status {
     fn why_not_failover_ready(&self, overview: &Overview) -> String {
         let unreachable = self.members.iter().filter(|member| member.state == MemberState::Unreachable);
         let unreachable: Vec<&str> = unreachable.map(|member| member.name.as_str()).collect();
+        let hindrances = self.members.iter().filter_map(|member| hindrance(member, overview));
         if self.cluster == 0 {
             "the cluster is not founded".to_string()
         } else if self.without_leader > 0 {
@@ -422,14 +427,22 @@ impl Status {
         } else if !unreachable.is_empty() {
             format!("unreachable: {}", unreachable.join(", "))
         } else if self.under_replicated > 0 {
-            format!("{} of {} shards lack replicas that are in sync", self.under_replicated, self.shards)
-        } else if let Some(member) = self.members.iter().find(|member| !overview.is_ready(member.origin.node)) {
-            let lack = if member.catching_up.is_empty() { "has not reported" } else { &member.catching_up };
-            format!("{} is not ready to lead: it {lack}", member.name)
+            let count = format!("{} of {} shards lack replicas that are in sync", self.under_replicated, self.shards);
+            std::iter::once(count).chain(hindrances).collect::<Vec<_>>().join("; ")
         } else {
-            String::new()
+            hindrances.collect::<Vec<_>>().join("; ")
         }
     }
+}
+
+/// Why a member could not stand in for another now.
+fn hindrance(member: &MemberStatus, overview: &Overview) -> Option<String> {
+    let (node, name) = (member.origin.node, &member.name);
+    if !overview.is_ready(node) {
+        let lack = if member.catching_up.is_empty() { "has not reported" } else { &member.catching_up };
+        return Some(format!("{name} is not ready to lead: it {lack}"));
+    }
+    overview.shards.values().any(|(_, report)| report.is_voter_behind(node)).then(|| format!("{name} is behind"))
 }
 
 /// Who votes in each group, and which of them can be reached, have the log, and could lead.
@@ -438,14 +451,13 @@ fn voters(
     control_voters: &BTreeSet<NodeId>,
     overview: &Overview,
 ) -> BTreeMap<GroupId, Option<Voters>> {
-    let sound = |nodes: &BTreeSet<NodeId>| nodes.iter().copied().filter(|node| control.is_reachable(*node)).collect();
+    let is_sound = |node: &NodeId| control.is_reachable(*node) && overview.is_ready(*node);
+    let sound = |nodes: &BTreeSet<NodeId>| nodes.iter().copied().filter(is_sound).collect();
     let mut groups = BTreeMap::new();
     groups.insert(GroupId::CONTROL, Some(Voters { all: control_voters.clone(), sound: sound(control_voters) }));
     for shard in (0..control.shards).map(ShardId) {
         let report = overview.shards.get(&shard).map(|(_, report)| report);
-        let ready =
-            |report: &ShardReport| report.in_sync.iter().copied().filter(|node| overview.is_ready(*node)).collect();
-        let voters = report.map(|report| Voters { all: report.voters.clone(), sound: sound(&ready(report)) });
+        let voters = report.map(|report| Voters { all: report.voters.clone(), sound: sound(&report.in_sync) });
         groups.insert(GroupId::of_shard(shard), voters);
     }
     groups
@@ -456,8 +468,11 @@ fn catching_up(node: NodeId, receives: String, overview: &Overview) -> String {
     if !receives.is_empty() {
         return receives;
     }
-    let lags = overview.shards.values().filter_map(|(_, report)| report.lag.get(&node));
-    let late: Vec<&Lag> = lags.filter(|lag| lag.entries > LATE_ENTRIES || lag.bytes > LATE_BYTES).collect();
+    let late = overview.shards.values().filter_map(|(_, report)| {
+        let matters = |lag: &&Lag| lag.entries > LATE_ENTRIES || lag.bytes > LATE_BYTES || report.is_voter_behind(node);
+        report.lag.get(&node).filter(matters)
+    });
+    let late: Vec<&Lag> = late.collect();
     if late.is_empty() {
         return String::new();
     }
@@ -526,5 +541,8 @@ mod tests {
         let late = "lacks 7000 entries of 2 shards, about 7 MB";
         assert_eq!(catching_up(NodeId(2), String::new(), &overview), late);
         assert_eq!(catching_up(NodeId(2), "gets snapshots".into(), &overview), "gets snapshots");
+        overview.shards.values_mut().for_each(|(_, report)| report.voters = [NodeId(2)].into());
+        let out_of_sync = "lacks 7900 entries of 3 shards";
+        assert!(catching_up(NodeId(2), String::new(), &overview).starts_with(out_of_sync));
     }
 }

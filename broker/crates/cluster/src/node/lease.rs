@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use futures_util::StreamExt as _;
 use futures_util::stream::FuturesOrdered;
-use mqtt_model::identity::{GroupId, NodeId, NodeIncarnation};
+use mqtt_model::identity::{GroupId, NodeId, NodeIncarnation, ShardId};
 use mqtt_replication::ReplicationStatus;
 use mqtt_shard::bus::ToWorker;
 use mqtt_storage::GroupLog;
@@ -18,6 +18,7 @@ use crate::control::rpc::{ControlRequest, ControlResponse};
 use crate::control::state::ControlAnswer;
 use crate::control::status::{Lag, Overview, Report, ShardReport};
 use crate::control::time::{self, ClusterTime, TimeReport};
+use crate::node::lag::LateVoters;
 use crate::node::readiness::Readiness;
 use crate::node::{BEAT, ClusterNode, next_multiple};
 
@@ -34,6 +35,8 @@ const RETRY: Duration = Duration::from_millis(50);
 /// The state of [`ClusterNode::lease_loop`] between renewals.
 struct Renewals {
     readiness: Readiness,
+    /// For each shard that this node leads, and its term.
+    late_voters: BTreeMap<(GroupId, u64), LateVoters>,
     /// The last overview that the leader sent, and its digest.
     overview: (Option<u64>, Rc<Overview>),
     wall_differs: bool,
@@ -61,8 +64,8 @@ enum Next {
 
 impl ClusterNode {
     pub(super) async fn lease_loop(self: Rc<Self>, first_beat: Instant) {
-        let (readiness, overview) = Default::default();
-        let mut renewals = Renewals { readiness, overview, wall_differs: false, routes_asked: first_beat };
+        let (readiness, late_voters, overview) = Default::default();
+        let mut renewals = Renewals { readiness, late_voters, overview, wall_differs: false, routes_asked: first_beat };
         // Answers are taken in the order of their renewals, so none from before a suspension can seem to end it.
         let (mut in_flight, mut due) = (FuturesOrdered::new(), first_beat);
         loop {
@@ -104,7 +107,7 @@ impl ClusterNode {
         &'n self,
         renewals: &mut Renewals,
     ) -> impl Future<Output = (Renewal, Option<ControlResponse>)> + use<'n> {
-        let (origin, report) = (self.myself(), self.report(&mut renewals.readiness));
+        let (origin, report) = (self.myself(), self.report(renewals));
         let renewal = Renewal { origin, sent_ms: self.clock.steady_ms(), overview: renewals.overview.clone() };
         let request = match self.cluster_version().has_fitness() {
             true => ControlRequest::RenewWithLinks {
@@ -241,15 +244,15 @@ impl ClusterNode {
     }
 
     /// The report that this node sends to the control leader.
-    fn report(&self, readiness: &mut Readiness) -> Report {
+    fn report(&self, renewals: &mut Renewals) -> Report {
         let (draining, connections) = (self.membership.borrow().is_draining(), self.workers.borrow().connections());
         Report {
             connections,
             sessions: self.host().totals().persistent_sessions as u64,
             draining,
             synced: self.knows_routes(),
-            leads: self.replicas.all().iter().filter_map(|(group, led)| self.shard_report(*group, &**led)).collect(),
-            receives: self.describe_catching_up(readiness),
+            leads: self.shard_reports(&mut renewals.late_voters),
+            receives: self.describe_catching_up(&mut renewals.readiness),
             time: TimeReport {
                 cluster_ms: self.clock.estimated_cluster_ms(),
                 applied_ms: self.host().applied_ms(),
@@ -258,13 +261,24 @@ impl ClusterNode {
         }
     }
 
-    /// The report on a shard, if this node leads it.
-    fn shard_report(&self, group: GroupId, replica: &dyn Replica) -> Option<ShardReport> {
-        let (shard, term) = (group.shard()?, replica.led_term()?);
-        let (me, status, log) = (self.myself().node, replica.replication_status(), self.log.group(group));
-        let in_sync =
-            |node: &NodeId| *node == me || (self.links.peer(*node).is_some() && status.has_caught_up(*node, &log));
-        Some(ShardReport {
+    /// The reports on the shards that this node leads. What it knew of other shards and terms is dropped.
+    fn shard_reports(&self, late_voters: &mut BTreeMap<(GroupId, u64), LateVoters>) -> Vec<ShardReport> {
+        let mut known = std::mem::take(late_voters);
+        let report = |(group, replica): (GroupId, Rc<dyn Replica>)| {
+            let (shard, term) = (group.shard()?, replica.led_term()?);
+            let late = late_voters.entry((group, term)).or_insert(known.remove(&(group, term)).unwrap_or_default());
+            Some(self.shard_report(shard, term, replica.replication_status(), late))
+        };
+        self.replicas.all().into_iter().filter_map(report).collect()
+    }
+
+    fn shard_report(&self, shard: ShardId, term: u64, status: ReplicationStatus, late: &mut LateVoters) -> ShardReport {
+        let (me, log) = (self.myself().node, self.log.group(GroupId::of_shard(shard)));
+        let late = late.check(&status, Instant::now());
+        let has_log =
+            |node: NodeId| node == me || (self.links.peer(node).is_some() && status.has_caught_up(node, &log));
+        let in_sync = |node: &NodeId| has_log(*node) && !late.contains(node);
+        ShardReport {
             shard,
             term,
             in_sync: status.voters.iter().copied().filter(in_sync).collect(),
@@ -272,7 +286,7 @@ impl ClusterNode {
             lag: lag(&log, &status),
             voters: status.voters,
             learners: status.learners,
-        })
+        }
     }
 }
 

@@ -21,7 +21,8 @@ pub(super) fn state(name: &str, node: &NodeFacts) -> Option<Finding> {
             Finding::new("storage_failed", Critical, said(&format!("has failed: {reason}")), next_step)
         }
         Store::Short(reason) => {
-            let next_step = "Check its disk or database; the node tries again by itself.";
+            let next_step =
+                "Check its disk or database, and stop no other node meanwhile; the node tries again by itself.";
             Finding::new(UNAVAILABLE, Warning, said(&format!("accepts no writes for now: {reason}")), next_step)
         }
         Store::Full => {

@@ -167,6 +167,15 @@ fn the_worst_finding_comes_first_and_what_several_nodes_say_comes_once() {
 }
 
 #[test]
+fn k12_a_store_that_hangs_is_named_in_place_of_the_advice_to_wait() {
+    let mut facts = healthy("abc", |cluster| {
+        (cluster.under_replicated, cluster.members[1].catching_up) = (3, "cannot store anything".into());
+    });
+    facts.nodes.get_mut("b").unwrap().store = Store::Short("it hangs".into());
+    assert_eq!(judge(&facts).summary, "The store of b accepts no writes for now: it hangs.");
+}
+
+#[test]
 fn it_is_critical_if_most_stores_accept_no_writes() {
     let mut facts = healthy("abc", |_| ());
     facts.nodes.values_mut().skip(1).for_each(|node| node.store = Store::Short("away".into()));
