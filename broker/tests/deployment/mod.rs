@@ -11,6 +11,7 @@ mod local;
 mod manual;
 pub(crate) mod old_broker;
 mod pipes;
+mod sandbox;
 mod shell;
 mod unoptimised;
 mod variables;

@@ -1,6 +1,8 @@
 //! The system calls that differ between Linux and macOS. Both modules have the same items. Linux is the platform for production; on macOS,
 //! what only tunes or observes does nothing.
 //!
+//! A sandbox or an emulator, such as gVisor or QEMU, may let a call succeed and leave its answer out. That is `None` here, and never zero.
+//!
 //! Deliberately absent: what POSIX has, and the files of `/proc`, whose readers cope with their absence.
 
 #[cfg(target_os = "linux")]

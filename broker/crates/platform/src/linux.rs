@@ -2,6 +2,7 @@
 
 use std::fs::{File, OpenOptions};
 use std::io;
+use std::mem::offset_of;
 use std::os::fd::{AsRawFd as _, BorrowedFd};
 use std::os::unix::fs::OpenOptionsExt as _;
 use std::os::unix::process::CommandExt as _;
@@ -60,10 +61,14 @@ pub fn set_thread_niceness(niceness: i32) {
     let _ = setpriority_process(None, niceness);
 }
 
-/// Makes the kernel send SIGTERM to the command's process if this one is killed.
+/// Makes the kernel send SIGTERM to the command's process if this one is killed. Where it cannot, the process starts all the same.
 pub fn end_with_parent(command: &mut Command) {
+    let ask = || {
+        let _ = set_parent_process_death_signal(Some(Signal::TERM));
+        Ok(())
+    };
     // SAFETY: only `prctl` is called between fork and exec, and it is async-signal-safe.
-    unsafe { command.pre_exec(|| Ok(set_parent_process_death_signal(Some(Signal::TERM))?)) };
+    unsafe { command.pre_exec(ask) };
 }
 
 /// `None` if the kernel does not tell.
@@ -74,7 +79,9 @@ pub fn tcp_info(socket: BorrowedFd<'_>) -> Option<TcpInfo> {
     let (socket, place) = (socket.as_raw_fd(), (&raw mut info).cast());
     // SAFETY: the socket is open, and the call writes at most `bytes` to `info`.
     let result = unsafe { libc::getsockopt(socket, libc::IPPROTO_TCP, libc::TCP_INFO, place, &raw mut bytes) };
-    (result == 0).then(|| TcpInfo {
+    // QEMU answers with the first four bytes. gVisor leaves the times at zero, and also the segment size, which every connection has.
+    let is_complete = bytes as usize >= offset_of!(libc::tcp_info, tcpi_advmss) && info.tcpi_snd_mss > 0;
+    (result == 0 && is_complete).then(|| TcpInfo {
         window_bytes: u64::from(info.tcpi_snd_cwnd) * u64::from(info.tcpi_snd_mss),
         round_trip_us: info.tcpi_rtt.into(),
         since_received: Duration::from_millis(info.tcpi_last_data_recv.into()),
@@ -85,9 +92,9 @@ pub fn tcp_info(socket: BorrowedFd<'_>) -> Option<TcpInfo> {
     })
 }
 
-/// The bytes of a socket that are not sent yet, or not acknowledged by the peer.
+/// The bytes of a socket that are not sent yet, or not acknowledged by the peer; `None` if the kernel does not tell.
 pub fn send_queue_bytes(socket: BorrowedFd<'_>) -> Option<usize> {
-    let mut bytes: libc::c_int = 0;
+    let mut bytes: libc::c_int = -1;
     // SAFETY: the socket is open, and the call writes one integer or fails.
     let result = unsafe { libc::ioctl(socket.as_raw_fd(), libc::TIOCOUTQ as _, &raw mut bytes) };
     usize::try_from(bytes).ok().filter(|_| result == 0)

@@ -32,8 +32,12 @@ pub async fn connect(address: SocketAddr) -> io::Result<TcpStream> {
     stream.set_nodelay(true)?;
     let socket = SockRef::from(&stream);
     let keepalive = TcpKeepalive::new().with_time(limits::KEEPALIVE_IDLE);
-    socket.set_tcp_keepalive(&keepalive.with_interval(limits::KEEPALIVE_INTERVAL))?;
-    mqtt_platform::set_unacknowledged_timeout(stream.as_fd(), limits::UNACKNOWLEDGED_TIMEOUT)?;
+    let probes = socket.set_tcp_keepalive(&keepalive.with_interval(limits::KEEPALIVE_INTERVAL));
+    let timeout = mqtt_platform::set_unacknowledged_timeout(stream.as_fd(), limits::UNACKNOWLEDGED_TIMEOUT);
+    // A sandbox may lack these options. The timeouts of the requests remain.
+    if let Err(error) = probes.and(timeout) {
+        tracing::debug!(%error, "the system does not watch the connection to the database");
+    }
     Ok(stream)
 }
 

@@ -90,6 +90,11 @@ impl MemoryUse {
 
     /// Polls the process at intervals, for ever. `asked` gives the limit that is set now; 0: the available memory.
     pub async fn follow(&self, asked: impl Fn() -> u64) {
+        if used_bytes().is_none() {
+            tracing::warn!(
+                "this system does not tell how much memory the broker uses, so it cannot keep within a limit; on Linux, mount /proc"
+            );
+        }
         let mut told: Option<Instant> = None;
         let (mut available, mut read_at) = (read_available(), Instant::now());
         let (mut kernel_bytes, mut kernel_read_at) = (0, Instant::now());
@@ -149,7 +154,13 @@ fn is_above(used_bytes: u64, limit_bytes: u64, percent: u64) -> bool {
 
 /// Memory of this process that no file backs.
 fn used_bytes() -> Option<u64> {
-    read_bytes("/proc/self/status", "RssAnon:")
+    anonymous_bytes(&fs::read_to_string("/proc/self/status").ok()?, || read_bytes("/proc/meminfo", "AnonPages:"))
+}
+
+/// gVisor tells only all that a process has resident, with the queues that it has mapped. That of the whole sandbox leaves them out, but
+/// counts other processes. Neither is too low, so the lesser is nearer.
+fn anonymous_bytes(status: &str, of_machine: impl FnOnce() -> Option<u64>) -> Option<u64> {
+    bytes_in(status, "RssAnon:").or_else(|| Some(bytes_in(status, "VmRSS:")?.min(of_machine().unwrap_or(u64::MAX))))
 }
 
 /// The memory that the process may use.
@@ -179,21 +190,25 @@ fn kernel_bytes_of(group: &Path) -> Option<u64> {
     counted.map(|(_, bytes)| bytes.parse::<u64>().ok()).sum()
 }
 
-/// The value of a line such as `MemTotal: 4096 kB` in a file.
 fn read_bytes(file: &str, name: &str) -> Option<u64> {
-    let text = fs::read_to_string(file).ok()?;
+    bytes_in(&fs::read_to_string(file).ok()?, name)
+}
+
+/// The value of a line such as `MemTotal: 4096 kB`. None of those that are read can be 0, unless the kernel does not count it.
+fn bytes_in(text: &str, name: &str) -> Option<u64> {
     let line = text.lines().find_map(|line| line.strip_prefix(name))?;
-    Some(line.trim().strip_suffix(" kB")?.parse::<u64>().ok()? * 1024)
+    Some(line.trim().strip_suffix(" kB")?.parse::<u64>().ok()? * 1024).filter(|bytes| *bytes > 0)
 }
 
 /// The least that a control group of this process, or one above it, may use.
 fn control_group_limit() -> Option<Available> {
-    limit_of(&fs::read_to_string("/proc/self/cgroup").ok()?, Path::new("/sys/fs/cgroup"))
+    limit_of(&fs::read_to_string("/proc/self/cgroup").unwrap_or_default(), Path::new("/sys/fs/cgroup"))
 }
 
 /// `groups` are the lines of `/proc/self/cgroup`. In a container they may name what is not mounted there; its own group is
-/// the root then.
+/// the root then. A sandbox may name none.
 fn limit_of(groups: &str, root: &Path) -> Option<Available> {
+    let groups = if groups.trim().is_empty() { "0::/\n1:memory:/" } else { groups };
     let limits = groups.lines().flat_map(|line| {
         let mut fields = line.splitn(3, ':').skip(1);
         let (root, file) = match fields.next() {
@@ -211,8 +226,8 @@ fn limit_of(groups: &str, root: &Path) -> Option<Available> {
         };
         groups.filter_map(limit).collect()
     });
-    // Without a limit the first version says a number that no machine has, the second `max`.
-    limits.filter(|limit| limit.bytes < 1 << 60).min_by_key(|limit| limit.bytes)
+    // Without a limit the first version says a number that no machine has, the second `max`. No process runs within 0.
+    limits.filter(|limit| (1..1 << 60).contains(&limit.bytes)).min_by_key(|limit| limit.bytes)
 }
 
 #[cfg(test)]
@@ -232,6 +247,19 @@ mod tests {
     }
 
     #[test]
+    fn memory_that_the_kernel_does_not_itemize_is_estimated_from_above() {
+        for (status, of_machine, expected) in [
+            ("VmRSS:\t 9 kB\nRssAnon:\t 4 kB\n", Some(1024), Some(4096)),
+            ("VmRSS:\t 9 kB\nRssAnon:\t 0 kB\n", None, Some(9216)),
+            ("VmRSS:\t 9 kB\n", Some(5000), Some(5000)),
+            ("VmRSS:\t 9 kB\n", Some(1 << 30), Some(9216)),
+            ("VmRSS:\t 0 kB\n", Some(1 << 30), None),
+        ] {
+            assert_eq!(anonymous_bytes(status, || of_machine), expected, "{status}");
+        }
+    }
+
+    #[test]
     fn the_limit_is_the_least_of_the_control_groups() {
         let root = tempfile::tempdir().unwrap();
         let write = |path: &str, text: &str| {
@@ -246,6 +274,9 @@ mod tests {
         assert_eq!(limit("0::/pod/container\n"), Some(2000));
         write("memory.max", "1000\n");
         assert_eq!(limit("0::/../elsewhere\n"), Some(1000), "the container's own is the root");
+        assert_eq!(limit(""), Some(1000), "a sandbox names no group");
+        write("pod/container/memory.max", "0\n");
+        assert_eq!(limit("0::/pod/container\n"), Some(1000));
         write("memory/a/memory.limit_in_bytes", "500\n");
         write("memory/memory.limit_in_bytes", "9223372036854771712\n");
         assert_eq!(limit("5:cpu,cpuacct:/\n4:memory:/a\n"), Some(500));

@@ -1,6 +1,7 @@
 //! What Prometheus' client libraries tell of every process, under the same names: dashboards look for them.
 
 use std::fs;
+use std::mem::MaybeUninit;
 
 use prometheus_client::collector::Collector;
 use prometheus_client::encoding::{DescriptorEncoder, EncodeMetric as _};
@@ -8,9 +9,7 @@ use prometheus_client::metrics::counter::ConstCounter;
 use prometheus_client::metrics::gauge::ConstGauge;
 use prometheus_client::registry::Registry;
 
-/// Position of a field of `/proc/self/stat` behind the name of the program, which may contain anything.
-const USER_TICKS: usize = 11;
-const SYSTEM_TICKS: usize = 12;
+/// Position of the start time in `/proc/self/stat`, behind the name of the program, which may contain anything.
 const STARTED_TICKS: usize = 19;
 
 /// The figures of this process now.
@@ -20,7 +19,7 @@ pub(super) fn registry() -> Registry {
     registry
 }
 
-/// What could be read; nothing where there is no `/proc`.
+/// What could be read. Sandboxes and emulators leave files of `/proc` out, or fill them with zeros, so system calls go first.
 #[derive(Debug, Default)]
 struct Process {
     cpu_seconds: Option<f64>,
@@ -35,25 +34,35 @@ impl Process {
         let stat = fs::read_to_string("/proc/self/stat").unwrap_or_default();
         let fields: Vec<&str> =
             stat.rsplit_once(')').map(|(_, rest)| rest.split_whitespace().collect()).unwrap_or_default();
-        let seconds = |field: usize| Some(fields.get(field)?.parse::<f64>().ok()? / ticks_per_second()?);
-        let cpu_seconds = seconds(USER_TICKS).zip(seconds(SYSTEM_TICKS)).map(|(user, system)| user + system);
+        let ticks = fields.get(STARTED_TICKS).and_then(|ticks| ticks.parse::<f64>().ok()).filter(|ticks| *ticks > 0.0);
         let status = fs::read_to_string("/proc/self/status").unwrap_or_default();
         let resident = status
             .lines()
             .find_map(|line| line.strip_prefix("VmRSS:")?.trim().strip_suffix(" kB")?.parse::<i64>().ok());
-        let limits = fs::read_to_string("/proc/self/limits").unwrap_or_default();
-        let files = limits
-            .lines()
-            .find_map(|line| line.strip_prefix("Max open files")?.split_whitespace().next()?.parse().ok());
         Process {
-            cpu_seconds,
-            started_at: seconds(STARTED_TICKS).zip(booted_at()).map(|(since_boot, boot)| boot + since_boot),
-            resident_bytes: resident.map(|kilobytes| kilobytes * 1024),
+            cpu_seconds: cpu_seconds(),
+            started_at: ticks.and_then(|ticks| Some(booted_at()? + ticks / ticks_per_second()?)),
+            resident_bytes: resident.filter(|kilobytes| *kilobytes > 0).map(|kilobytes| kilobytes * 1024),
             // Without the one that reads the directory.
             open_fds: fs::read_dir("/proc/self/fd").ok().map(|entries| entries.count() as i64 - 1),
-            max_fds: files,
+            max_fds: descriptors_max(),
         }
     }
+}
+
+fn cpu_seconds() -> Option<f64> {
+    let mut usage = MaybeUninit::<libc::rusage>::zeroed();
+    // SAFETY: the call writes only to `usage`, which has only integers, for which zero is a value.
+    let (result, usage) = unsafe { (libc::getrusage(libc::RUSAGE_SELF, usage.as_mut_ptr()), usage.assume_init()) };
+    let seconds = |time: libc::timeval| time.tv_sec as f64 + time.tv_usec as f64 / 1e6;
+    (result == 0).then(|| seconds(usage.ru_utime) + seconds(usage.ru_stime))
+}
+
+fn descriptors_max() -> Option<i64> {
+    let mut limit = libc::rlimit { rlim_cur: 0, rlim_max: 0 };
+    // SAFETY: the call only writes to `limit`, which lives long enough.
+    let result = unsafe { libc::getrlimit(libc::RLIMIT_NOFILE, &raw mut limit) };
+    i64::try_from(limit.rlim_cur).ok().filter(|_| result == 0)
 }
 
 fn ticks_per_second() -> Option<f64> {
@@ -65,7 +74,7 @@ fn ticks_per_second() -> Option<f64> {
 /// When the machine has started, in seconds since 1970.
 fn booted_at() -> Option<f64> {
     let stat = fs::read_to_string("/proc/stat").ok()?;
-    stat.lines().find_map(|line| line.strip_prefix("btime ")?.trim().parse().ok())
+    stat.lines().find_map(|line| line.strip_prefix("btime ")?.trim().parse().ok()).filter(|seconds| *seconds > 0.0)
 }
 
 impl Collector for Process {

@@ -2,9 +2,10 @@
 //! record of 16 KiB is whole, and a full socket takes more only after a third of its megabytes have left.
 
 use std::os::fd::AsFd as _;
+use std::sync::Once;
 use std::time::Duration;
 
-use mqtt_platform::tcp_info;
+use mqtt_platform::{TcpInfo, tcp_info};
 use tokio::net::TcpStream;
 
 /// For how long no data has moved in each direction.
@@ -26,13 +27,26 @@ pub(crate) struct Unanswered {
 }
 
 pub(super) fn quiet(socket: &TcpStream) -> Option<Quiet> {
-    let info = tcp_info(socket.as_fd())?;
+    let info = ask_kernel(socket)?;
     // What is sent again has not arrived.
     let sending = if info.retransmissions > 0 { Duration::MAX } else { info.since_sent };
     Some(Quiet { receiving: info.since_received, sending })
 }
 
 pub(crate) fn unanswered(socket: &TcpStream) -> Option<Unanswered> {
-    let info = tcp_info(socket.as_fd())?;
+    let info = ask_kernel(socket)?;
     Some(Unanswered { silence: info.since_acknowledged, attempts: info.retransmissions.max(info.probes) })
+}
+
+fn ask_kernel(socket: &TcpStream) -> Option<TcpInfo> {
+    static TOLD: Once = Once::new();
+    let info = tcp_info(socket.as_fd());
+    if info.is_none() {
+        TOLD.call_once(|| {
+            tracing::info!(
+                "this system does not tell when data last moved on a connection: timeouts go by reads and writes"
+            );
+        });
+    }
+    info
 }

@@ -28,17 +28,18 @@ impl Path {
 /// Ready when less than half of the socket's limit of unsent bytes is used. A write would not show that: it fills the last segment
 /// whatever the limit is, and with segmentation offload that has up to 64 KiB.
 pub(crate) fn poll_little_unsent(socket: &TcpStream, context: &mut Context<'_>) -> Poll<io::Result<()>> {
-    let ask = || {
-        let mut asked = libc::pollfd { fd: socket.as_raw_fd(), events: libc::POLLOUT, revents: 0 };
-        // SAFETY: the socket is open, and the call writes to one structure without waiting.
-        let ready = unsafe { libc::poll(&raw mut asked, 1, 0) };
-        // A failed `poll` counts as ready: the write that follows reports what is wrong with the socket.
-        if ready == 0 { Err(io::ErrorKind::WouldBlock.into()) } else { Ok(()) }
-    };
+    let ask = || if takes_more(socket) { Ok(()) } else { Err(io::ErrorKind::WouldBlock.into()) };
     while socket.try_io(Interest::WRITABLE, ask).is_err() {
         ready!(socket.poll_write_ready(context))?;
     }
     Poll::Ready(Ok(()))
+}
+
+/// Whether the kernel calls the socket writable. A failed `poll` counts as that: the next write reports what is wrong with the socket.
+pub(super) fn takes_more(socket: &TcpStream) -> bool {
+    let mut asked = libc::pollfd { fd: socket.as_raw_fd(), events: libc::POLLOUT, revents: 0 };
+    // SAFETY: the socket is open, and the call writes to one structure without waiting.
+    unsafe { libc::poll(&raw mut asked, 1, 0) != 0 }
 }
 
 #[cfg(all(test, target_os = "linux"))]

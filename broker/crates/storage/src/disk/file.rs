@@ -322,7 +322,9 @@ impl Files {
         let path = self.path(file);
         let bytes = match mqtt_platform::open_uncached(&path).and_then(|opened| read_direct(&opened, length)) {
             // In memory, for instance: there is no disk.
-            Err(error) if error.kind() == io::ErrorKind::InvalidInput => Bytes::from(fs::read(&path)?),
+            Err(error) if matches!(error.kind(), io::ErrorKind::InvalidInput | io::ErrorKind::Unsupported) => {
+                Bytes::from(fs::read(&path)?)
+            }
             read => read?,
         };
         if bytes.len() < length {

@@ -37,13 +37,14 @@ pub(super) fn measure(directory: &File, path: &Path, own_bytes: u64) -> io::Resu
     Ok(Space { size_bytes, free_bytes, own_bytes, reserve_bytes: 0 })
 }
 
-/// Size and free bytes, both without the blocks that are reserved for the superuser.
+/// Size and free bytes, both without the blocks that are reserved for the superuser. The size is 0 if the file system does not tell.
 #[allow(clippy::unnecessary_cast, reason = "the fields are narrower on some systems")]
 fn file_system(directory: &File) -> io::Result<(u64, u64)> {
     let mut status = MaybeUninit::<libc::statvfs>::uninit();
     // SAFETY: the descriptor is open, and `status` has room for the answer.
     if unsafe { libc::fstatvfs(directory.as_raw_fd(), status.as_mut_ptr()) } != 0 {
-        return Err(io::Error::last_os_error());
+        let error = io::Error::last_os_error();
+        return if error.kind() == io::ErrorKind::Unsupported { Ok((0, 0)) } else { Err(error) };
     }
     // SAFETY: the call has succeeded, so it has filled `status`.
     let status = unsafe { status.assume_init() };
