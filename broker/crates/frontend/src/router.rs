@@ -4,7 +4,7 @@
 //! Deliberately absent: sockets, clocks, async.
 
 mod cache;
-mod lag_marks;
+mod marks;
 mod message_queues;
 mod routes;
 mod shared_subscriptions;
@@ -15,8 +15,8 @@ use std::sync::Arc;
 
 pub(crate) use cache::PARTS;
 use cache::{Matches, TopicCache};
-use lag_marks::LaggingRoutes;
-pub(crate) use lag_marks::{LagMark, LaggingMembers, NamedTopic};
+use marks::MarkedFilters;
+pub(crate) use marks::{LaggingMembers, Mark, NamedTopic};
 pub use message_queues::Partition;
 use message_queues::{QueueRoutes, group_name};
 use mqtt_model::identity::ShardId;
@@ -35,10 +35,10 @@ pub use subscribers::{InterestChange, Subscriber, Subscribers};
 pub struct Router {
     subscribers: Trie<Subscribers>,
     routes: RouteTable,
-    lagging: LaggingRoutes,
+    lagging: MarkedFilters,
     named_topics: BTreeSet<(NamedTopic, RouteOwner)>,
     shares: Shares,
-    receivers: LaggingRoutes,
+    receivers: MarkedFilters,
     queues: QueueRoutes,
     cache: TopicCache,
     /// The trie's count of moved filters for which `cache` is valid.
@@ -163,14 +163,14 @@ impl Router {
             if let (true, Some(filter)) = (has_changed, route.filter) {
                 self.cache.changed(filter);
             }
-        } else if let Some(mark) = LagMark::parse(&change.filter) {
+        } else if let Some(mark) = Mark::parse(&change.filter) {
             match (mark, change.owner) {
-                (LagMark::Receiver(filter), _) => self.receivers.apply(&filter, change),
-                (LagMark::Member(hash), _) => self.shares.lagging.apply(hash, change),
-                (LagMark::Onlooker(hash), _) => self.shares.onlookers.apply(hash, change),
-                (LagMark::Topic(named), owner) if change.wanted => _ = self.named_topics.insert((named, owner)),
-                (LagMark::Topic(named), owner) => _ = self.named_topics.remove(&(named, owner)),
-                (LagMark::Worker(filter), RouteOwner::Worker(_)) | (LagMark::Node(filter), RouteOwner::Node(_)) => {
+                (Mark::Receiver(filter), _) => self.receivers.apply(&filter, change),
+                (Mark::Member(hash), _) => self.shares.lagging.apply(hash, change),
+                (Mark::Onlooker(hash), _) => self.shares.onlookers.apply(hash, change),
+                (Mark::Topic(named), owner) if change.wanted => _ = self.named_topics.insert((named, owner)),
+                (Mark::Topic(named), owner) => _ = self.named_topics.remove(&(named, owner)),
+                (Mark::Worker(filter), RouteOwner::Worker(_)) | (Mark::Node(filter), RouteOwner::Node(_)) => {
                     self.lagging.apply(&filter, change);
                 }
                 _ => {}

@@ -9,7 +9,7 @@ use mqtt_model::message::{Message, QoS};
 use mqtt_model::shared_subscription::shared_filter;
 
 use crate::limits::RECEIVER_MARKS_MAX;
-use crate::router::{LagMark, Subscriber};
+use crate::router::{Mark, Subscriber};
 use crate::worker::Core;
 
 impl Core {
@@ -20,18 +20,18 @@ impl Core {
     }
 
     /// The marks for this worker's receivers. With too many filters, all of its routes count.
-    pub(super) fn marks_of_receivers(&self) -> Vec<LagMark> {
+    pub(super) fn marks_of_receivers(&self) -> Vec<Mark> {
         if !self.is_space_short {
             return Vec::new();
         }
         let filters = self.router.filters_with(is_receiver, RECEIVER_MARKS_MAX).unwrap_or_else(|| vec!["#".into()]);
-        filters.into_iter().map(LagMark::Receiver).collect()
+        filters.into_iter().map(Mark::Receiver).collect()
     }
 
     /// Marks a new subscription ahead of the next tick, so that it counts once its client has the SUBACK.
     pub(crate) fn mark_receiver(&mut self, filter: &Arc<str>, subscriber: &Subscriber) {
         if self.is_space_short && is_receiver(subscriber) && self.router.filter_count() <= RECEIVER_MARKS_MAX {
-            self.add_mark(LagMark::Receiver(shared_filter(filter).map_or_else(|| filter.clone(), Arc::from)));
+            self.add_mark(Mark::Receiver(shared_filter(filter).map_or_else(|| filter.clone(), Arc::from)));
         }
     }
 

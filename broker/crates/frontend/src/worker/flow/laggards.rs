@@ -3,7 +3,7 @@
 //! A publisher does not wait for a laggard if another receiver of its message keeps up. The laggard's backlog then grows into the reserve,
 //! and it is disconnected when that ends. If all receivers lag, the publisher waits as for a single one, and nothing is lost.
 //! A subscriber that only [looks on](super::onlookers) is no such receiver.
-//! Workers tell each other who lags by [marks](LagMark), which also take a member of a shared subscription out of the rotation.
+//! Workers tell each other who lags by [marks](Mark), which also take a member of a shared subscription out of the rotation.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -18,7 +18,7 @@ use super::congestion::{STALLED, backlog_bounds};
 use super::onlookers::NamedTopics;
 use crate::connection::ConnectionKey;
 use crate::limits::{LAG_SUBSCRIPTIONS_MAX, LAG_SUBSCRIPTIONS_PER_SESSION_MAX, SLOW_SUBSCRIBER_NAMED_MS, TICK_MS};
-use crate::router::{LagMark, Subscriber};
+use crate::router::{Mark, Subscriber};
 use crate::session::Session;
 use crate::worker::{Core, ticks};
 
@@ -28,7 +28,7 @@ pub(super) struct Laggards {
     /// There are some, and publishers need not wait for all of them.
     may_be_left_behind: bool,
     /// The marks that are announced.
-    marks: BTreeSet<LagMark>,
+    marks: BTreeSet<Mark>,
     named_topics: NamedTopics,
     /// The members with persistent sessions that have messages in flight, or need long for one.
     busy_members: BTreeMap<ConnectionKey, BusyMember>,
@@ -64,7 +64,7 @@ impl Core {
         marks.extend(self.marks_of_receivers());
         let mut named_topics = std::mem::take(&mut self.connections.slow.laggards.named_topics);
         self.name_topics(&mut named_topics);
-        marks.extend(named_topics.keys().cloned().map(LagMark::Topic).chain(self.marks_of_onlookers()));
+        marks.extend(named_topics.keys().cloned().map(Mark::Topic).chain(self.marks_of_onlookers()));
         self.connections.slow.laggards.named_topics = named_topics;
         self.announce_marks(marks);
         let mut verdicts = Verdicts::default();
@@ -80,14 +80,14 @@ impl Core {
         self.connections.slow.laggards.busy_members.entry(key).or_default();
     }
 
-    fn marks_of_stalled_members(&mut self) -> BTreeSet<LagMark> {
+    fn marks_of_stalled_members(&mut self) -> BTreeSet<Mark> {
         let (mut members, mut marks) =
             (std::mem::take(&mut self.connections.slow.laggards.busy_members), BTreeSet::new());
         let loses_turns = !self.connections.limits.wait_for_slow_subscribers;
         members.retain(|key, member| {
             let Some(session) = self.connections.session(*key) else { return false };
             member.tick(session.sent_to(), session.in_flight());
-            marks.extend((loses_turns && member.is_stalled()).then(|| LagMark::of_member(&session.params.client_id)));
+            marks.extend((loses_turns && member.is_stalled()).then(|| Mark::of_member(&session.params.client_id)));
             !member.may_be_forgotten()
         });
         self.connections.slow.laggards.busy_members = members;
@@ -119,7 +119,7 @@ impl Core {
         congested.into_iter().filter_map(check).collect()
     }
 
-    fn marks_of(&self, laggards: &[Laggard]) -> BTreeSet<LagMark> {
+    fn marks_of(&self, laggards: &[Laggard]) -> BTreeSet<Mark> {
         let may_keep_up = |subscriber: &Subscriber| {
             let lags =
                 || self.connections.session_at(subscriber.slot).is_none_or(|session| session.backlog().is_lagging());
@@ -132,7 +132,7 @@ impl Core {
         let (mut marks, mut seen) = (BTreeSet::new(), BTreeSet::new());
         for (session, filter) in subscriptions.take(LAG_SUBSCRIPTIONS_MAX) {
             if shared_filter(filter).is_some() {
-                marks.insert(LagMark::of_member(&session.params.client_id));
+                marks.insert(Mark::of_member(&session.params.client_id));
             } else if seen.insert(filter) && !self.router.subscribers(filter).iter().any(may_keep_up) {
                 marks.extend(self.marks_of_filter(filter));
             }
@@ -141,12 +141,12 @@ impl Core {
     }
 
     /// The marks for a filter of which no subscriber on this worker keeps up.
-    pub(super) fn marks_of_filter(&self, filter: &Arc<str>) -> impl Iterator<Item = LagMark> + use<> {
-        let of_node = self.router.lags_on_other_workers(filter).then(|| LagMark::Node(filter.clone()));
-        [LagMark::Worker(filter.clone())].into_iter().chain(of_node)
+    pub(super) fn marks_of_filter(&self, filter: &Arc<str>) -> impl Iterator<Item = Mark> + use<> {
+        let of_node = self.router.lags_on_other_workers(filter).then(|| Mark::Node(filter.clone()));
+        [Mark::Worker(filter.clone())].into_iter().chain(of_node)
     }
 
-    fn announce_marks(&mut self, marks: BTreeSet<LagMark>) {
+    fn announce_marks(&mut self, marks: BTreeSet<Mark>) {
         let announced = std::mem::take(&mut self.connections.slow.laggards.marks);
         for mark in marks.symmetric_difference(&announced) {
             self.announce_mark(mark, marks.contains(mark));
@@ -155,16 +155,16 @@ impl Core {
     }
 
     /// Announces one more mark between two ticks.
-    pub(super) fn add_mark(&mut self, mark: LagMark) {
+    pub(super) fn add_mark(&mut self, mark: Mark) {
         if self.connections.slow.laggards.marks.insert(mark.clone()) {
             self.announce_mark(&mark, true);
         }
     }
 
-    fn announce_mark(&mut self, mark: &LagMark, wanted: bool) {
+    fn announce_mark(&mut self, mark: &Mark, wanted: bool) {
         let filter = mark.route();
         // A worker is not told its own routes. Only the marks of routes are for the others alone.
-        if !matches!(mark, LagMark::Worker(_) | LagMark::Node(_)) {
+        if !matches!(mark, Mark::Worker(_) | Mark::Node(_)) {
             self.router.apply(&RouteChange { owner: RouteOwner::Worker(self.index), filter: filter.clone(), wanted });
         }
         self.cluster.announce(filter, wanted, &mut self.connections.turn);

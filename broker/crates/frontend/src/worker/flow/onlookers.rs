@@ -18,7 +18,7 @@ use crate::limits::{
     LAG_SUBSCRIPTIONS_PER_SESSION_MAX, NAMED_TOPIC_MS, NAMED_TOPIC_SAMPLES_MAX, NAMED_TOPICS_MAX, NAMED_TOPICS_STEP,
     ONLOOKERS_WORK_MAX,
 };
-use crate::router::{LagMark, NamedTopic, Subscriber};
+use crate::router::{Mark, NamedTopic, Subscriber};
 use crate::session::Session;
 use crate::worker::{Connections, Core, ticks};
 
@@ -65,7 +65,7 @@ impl Core {
     }
 
     /// The marks for this worker's onlookers of the topics that any worker has named.
-    pub(super) fn marks_of_onlookers(&mut self) -> BTreeSet<LagMark> {
+    pub(super) fn marks_of_onlookers(&mut self) -> BTreeSet<Mark> {
         let (mut marks, mut work) = (BTreeSet::new(), 0);
         for named in Vec::from_iter(self.router.named_topics().take(ONLOOKERS_WORK_MAX / TOPIC_WORK).cloned()) {
             work += TOPIC_WORK + self.router.find(&named.topic).local().map(<[Subscriber]>::len).sum::<usize>();
@@ -111,11 +111,11 @@ impl Core {
     }
 
     /// The marks for this worker's members of shared subscriptions at QoS 0. A member has no No Local, and may read all of its filter.
-    fn marks_of_members(&mut self, topic: &str) -> Vec<LagMark> {
+    fn marks_of_members(&mut self, topic: &str) -> Vec<Mark> {
         let (own, found) = (RouteOwner::Worker(self.index), self.router.find(topic));
         let members = found.shared().flat_map(|group| group.ephemeral_members_of(own));
         let onlookers =
             members.filter(|(text, _)| found.member(text).is_some_and(|member| member.qos == QoS::AtMostOnce));
-        onlookers.map(|(_, hash)| LagMark::Onlooker(hash)).collect()
+        onlookers.map(|(_, hash)| Mark::Onlooker(hash)).collect()
     }
 }

@@ -19,7 +19,7 @@ use tokio::time::{Instant, sleep};
 
 use super::fixture::*;
 use crate::limits::{NAMED_TOPICS_MAX, SLOW_SUBSCRIBER_NAMED_MS, SLOW_SUBSCRIBER_SHOWN};
-use crate::router::LagMark;
+use crate::router::Mark;
 use crate::worker::run;
 
 const Q1: QoS = QoS::AtLeastOnce;
@@ -113,7 +113,7 @@ fn other_nodes_and_message_queues_keep_up_and_marked_nodes_and_absent_sessions_d
     let partition = PartitionId { queue: QueueId(1), index: 0 };
     let queue = QueueRoute { partition, partitions: 1, store_qos0: false, groups: Vec::new(), filter: Some("a") };
     let (plain, shard): (Arc<str>, _) = ("a".into(), RouteOwner::Shard(ShardId(1)));
-    let (of_worker, of_node) = (LagMark::Worker(plain.clone()).route(), LagMark::Node(plain.clone()).route());
+    let (of_worker, of_node) = (Mark::Worker(plain.clone()).route(), Mark::Node(plain.clone()).route());
     for (routes, keeps_up) in [
         (vec![(OTHER_NODE, plain.clone())], true),
         (vec![(OTHER_NODE, plain.clone()), (OTHER_NODE, of_worker)], true),
@@ -159,7 +159,7 @@ fn other_nodes_are_told_of_a_laggard_only_if_no_worker_keeps_up() {
             subscriber(&node, 0, "phone", "a", CRAWLS).await;
             subscriber(&node, 1, "other", "a", pace).await;
             publish_steadily(&node, 200).await;
-            let mark = LagMark::Node("a".into()).route();
+            let mark = Mark::Node("a".into()).route();
             let is_mark = |what: &ToCluster| matches!(what, ToCluster::Route { filter, .. } if *filter == mark);
             assert_eq!(node.cluster.borrow().told.iter().any(is_mark), is_told);
         });

@@ -1,4 +1,4 @@
-//! Which subscribers of other workers and nodes lag. A route says only that its owner has subscribers, and a mark adds that none
+//! What workers tell each other of their subscribers. A route says only that its owner has some, and a mark adds more, as that none
 //! of them keeps up.
 //!
 //! A mark is announced as a route whose filter no topic matches, since its first level has U+0000 ([MQTT-4.7.3-2]). So it reaches every
@@ -20,9 +20,9 @@ const OF_MEMBER: &str = "\0lag/member/";
 const OF_ONLOOKER: &str = "\0lag/onlooker/";
 const OF_TOPIC: &str = "\0lag/topic/";
 
-/// What a worker announces of its subscribers that lag.
+/// What a worker announces of its subscribers beside their routes.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum LagMark {
+pub(crate) enum Mark {
     /// An ephemeral session gets the messages of this filter above QoS 0, and space is short. From cluster version 7 on.
     Receiver(Arc<str>),
     /// All of its subscribers of this filter lag, or only look on.
@@ -44,48 +44,48 @@ pub(crate) struct NamedTopic {
     pub publisher: u64,
 }
 
-/// The marked routes of other workers and nodes.
+/// Marked filters, each with the owners of its marks.
 #[derive(Default)]
-pub(super) struct LaggingRoutes(Trie<SmallVec<[RouteOwner; 2]>>);
+pub(super) struct MarkedFilters(Trie<SmallVec<[RouteOwner; 2]>>);
 
 /// The marked members of all workers and nodes, by the hash of their client id.
 #[derive(Default)]
 pub(crate) struct LaggingMembers(BTreeSet<(u64, RouteOwner)>);
 
-impl LagMark {
-    pub(crate) fn of_member(client_id: &str) -> LagMark {
-        LagMark::Member(stable_hash(client_id.as_bytes()))
+impl Mark {
+    pub(crate) fn of_member(client_id: &str) -> Mark {
+        Mark::Member(stable_hash(client_id.as_bytes()))
     }
 
     /// The string under which it is announced.
     pub(crate) fn route(&self) -> Arc<str> {
         match self {
-            LagMark::Receiver(filter) => format!("{OF_RECEIVER}{filter}").into(),
-            LagMark::Worker(filter) => format!("{OF_WORKER}{filter}").into(),
-            LagMark::Node(filter) => format!("{OF_NODE}{filter}").into(),
-            LagMark::Member(hash) => format!("{OF_MEMBER}{hash}").into(),
-            LagMark::Onlooker(hash) => format!("{OF_ONLOOKER}{hash}").into(),
-            LagMark::Topic(NamedTopic { topic, publisher }) => format!("{OF_TOPIC}{publisher}/{topic}").into(),
+            Mark::Receiver(filter) => format!("{OF_RECEIVER}{filter}").into(),
+            Mark::Worker(filter) => format!("{OF_WORKER}{filter}").into(),
+            Mark::Node(filter) => format!("{OF_NODE}{filter}").into(),
+            Mark::Member(hash) => format!("{OF_MEMBER}{hash}").into(),
+            Mark::Onlooker(hash) => format!("{OF_ONLOOKER}{hash}").into(),
+            Mark::Topic(NamedTopic { topic, publisher }) => format!("{OF_TOPIC}{publisher}/{topic}").into(),
         }
     }
 
     /// The mark that a route stands for, if it is one.
-    pub(super) fn parse(route: &str) -> Option<LagMark> {
+    pub(super) fn parse(route: &str) -> Option<Mark> {
         let filter = |prefix| route.strip_prefix(prefix).map(Arc::from);
         if let Some(filter) = filter(OF_RECEIVER) {
-            return Some(LagMark::Receiver(filter));
+            return Some(Mark::Receiver(filter));
         }
-        let of_route = filter(OF_WORKER).map(LagMark::Worker).or_else(|| filter(OF_NODE).map(LagMark::Node));
+        let of_route = filter(OF_WORKER).map(Mark::Worker).or_else(|| filter(OF_NODE).map(Mark::Node));
         let hash = |prefix| route.strip_prefix(prefix)?.parse::<u64>().ok();
-        let of_member = || hash(OF_MEMBER).map(LagMark::Member).or_else(|| hash(OF_ONLOOKER).map(LagMark::Onlooker));
+        let of_member = || hash(OF_MEMBER).map(Mark::Member).or_else(|| hash(OF_ONLOOKER).map(Mark::Onlooker));
         of_route.or_else(of_member).or_else(|| {
             let (publisher, topic) = route.strip_prefix(OF_TOPIC)?.split_once('/')?;
-            Some(LagMark::Topic(NamedTopic { topic: topic.into(), publisher: publisher.parse().ok()? }))
+            Some(Mark::Topic(NamedTopic { topic: topic.into(), publisher: publisher.parse().ok()? }))
         })
     }
 }
 
-impl LaggingRoutes {
+impl MarkedFilters {
     /// Marks the route of a filter, or removes its mark.
     pub(super) fn apply(&mut self, filter: &str, change: &RouteChange) {
         let (_, owners, _) = self.0.entry(filter, SmallVec::new);
