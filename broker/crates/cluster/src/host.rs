@@ -302,9 +302,9 @@ impl Shards for ShardHost {
             ToCluster::Publish { connection, token, message, targets, .. } if is_fence(&message) => {
                 self.origin().fence(Publisher { connection, token }, &message, &targets);
             }
-            ToCluster::Publish { connection, token, epoch, message, targets, recipients, has_ephemeral_receiver } => {
+            ToCluster::Publish { connection, token, epoch, message, targets, recipients, has_marked_receiver } => {
                 let publisher = (message.qos > QoS::AtMostOnce).then_some(Publisher { connection, token });
-                let receivers = Receivers { targets, members: recipients, has_ephemeral_receiver };
+                let receivers = Receivers { targets, members: recipients, has_marked_receiver };
                 self.origin().publish(publisher, epoch, message, receivers);
             }
             ToCluster::PublishOnce {
@@ -316,10 +316,10 @@ impl Shards for ShardHost {
                 message,
                 targets,
                 recipients,
-                has_ephemeral_receiver,
+                has_marked_receiver,
             } => {
                 let publish = PublishOnce { client_id, epoch, packet_id, message, fanout: Fanout::default() };
-                let receivers = Receivers { targets, members: recipients, has_ephemeral_receiver };
+                let receivers = Receivers { targets, members: recipients, has_marked_receiver };
                 self.origin().publish_once(Publisher { connection, token }, publish, receivers);
             }
             ToCluster::HeardRefusal { connection, token } => {

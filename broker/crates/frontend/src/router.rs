@@ -203,13 +203,13 @@ impl Router {
         self.routes.workers_of(filter).all(|owner| self.lagging.contains(filter, owner))
     }
 
-    /// Whether a connected subscriber may get a message of `topic` without a shard, and an ephemeral receiver of it is marked.
+    /// Whether a connected subscriber has a route for `topic`, and a receiver of it is marked.
     #[cold]
     pub(crate) fn has_marked_receiver(&mut self, topic: &str) -> bool {
         self.receivers.count_matching(topic) > 0 && {
-            let (found, qos) = (self.find(topic), QoS::AtLeastOnce);
-            found.local().flatten().any(|subscriber| subscriber.is_served_by_worker(qos))
-                || found.targets(qos).iter().any(|owner| !matches!(owner, RouteOwner::Shard(_)))
+            let found = self.find(topic);
+            found.local().len() > 0
+                || found.targets(QoS::AtMostOnce).iter().any(|owner| !matches!(owner, RouteOwner::Shard(_)))
                 || found.shared().next().is_some()
         }
     }

@@ -214,8 +214,8 @@ pub enum ToCluster {
         targets: Targets,
         /// Members of shared subscriptions, each of which gets its own copy.
         recipients: Recipients,
-        /// Space is short, and an ephemeral session gets the message above QoS 0.
-        has_ephemeral_receiver: bool,
+        /// Space is short, and a connected client of which replicas may not know gets the message above QoS 0.
+        has_marked_receiver: bool,
     },
     /// A QoS 2 message of a persistent session. `targets` includes this node's workers (as [`RouteOwner::Node`]).
     /// Answered by [`ToWorker::Published`] when the session's shard has stored the packet id and all receivers have the
@@ -230,8 +230,8 @@ pub enum ToCluster {
         targets: Targets,
         /// Members of shared subscriptions, each of which gets its own copy.
         recipients: Recipients,
-        /// Space is short, and an ephemeral session gets the message above QoS 0.
-        has_ephemeral_receiver: bool,
+        /// Space is short, and a connected client of which replicas may not know gets the message above QoS 0.
+        has_marked_receiver: bool,
     },
     /// The worker has handled a [`ToWorker::Published`] with a refusal.
     HeardRefusal { connection: ConnectionId, token: u64 },

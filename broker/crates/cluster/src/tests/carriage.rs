@@ -22,7 +22,7 @@ fn publish(node: &Node, token: u64, bytes: usize, to: NodeId) {
         message,
         targets,
         recipients,
-        has_ephemeral_receiver: false,
+        has_marked_receiver: false,
     });
 }
 

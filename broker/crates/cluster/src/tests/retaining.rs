@@ -64,7 +64,7 @@ fn publication(token: u64, (client_id, epoch): (&str, u64), topic: &str, payload
         message,
         targets,
         recipients,
-        has_ephemeral_receiver: false,
+        has_marked_receiver: false,
     }
 }
 

@@ -29,7 +29,7 @@ fn publish(node: &Node, token: u64, topic: &str, to: NodeId) {
         message,
         targets,
         recipients,
-        has_ephemeral_receiver: false,
+        has_marked_receiver: false,
     });
 }
 
@@ -208,7 +208,7 @@ fn k13_a_large_message_for_very_many_shared_subscriptions_is_refused() {
                 message,
                 targets,
                 recipients,
-                has_ephemeral_receiver: false,
+                has_marked_receiver: false,
             });
             cluster.until("answered", |_| answer(a, token).is_some()).await;
             assert_eq!(answer(a, token) == Some(Outcome::Refused(Refusal::Quota)), is_refused, "{token} copies");

@@ -23,7 +23,7 @@ const OF_TOPIC: &str = "\0lag/topic/";
 /// What a worker announces of its subscribers beside their routes.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Mark {
-    /// An ephemeral session gets the messages of this filter above QoS 0, and space is short. From cluster version 7 on.
+    /// A connected client gets the messages of this filter above QoS 0, and space is short. From cluster version 7 on.
     Receiver(Arc<str>),
     /// All of its subscribers of this filter lag, or only look on.
     Worker(Arc<str>),

@@ -23,6 +23,7 @@ use super::connect::connack::Restoring;
 use super::flow::admission_queue::AdmissionQueue;
 use super::flow::command_queue::CommandQueue;
 use super::flow::promises::Promises;
+use super::flow::receivers::SpaceShortage;
 use super::flow::scheduler::Scheduler;
 use super::flow::shedding::Shedding;
 use super::ids::Ids;
@@ -39,8 +40,8 @@ pub(crate) struct Core {
     pub index: u16,
     pub node: NodeId,
     pub cluster_version: ClusterVersion,
-    /// See [`mqtt_shard::bus::ToWorker::SpaceShort`].
-    pub is_space_short: bool,
+    /// `None` while there is room.
+    pub space_shortage: Option<SpaceShortage>,
     pub auth: AuthHandle,
     /// The policy in force.
     pub policy: Arc<Policy>,
@@ -85,7 +86,7 @@ impl Core {
             index: config.index,
             node: config.node,
             cluster_version: ClusterVersion::default(),
-            is_space_short: false,
+            space_shortage: None,
             connections: Connections::new(&policy, Promises::new(config.clock), config.memory.clone()),
             auth,
             policy,

@@ -19,15 +19,15 @@ pub(crate) struct Receivers {
     pub targets: Targets,
     /// Members of shared subscriptions, and partitions of message queues.
     pub members: Recipients,
-    /// Space is short, and an ephemeral session gets the message above QoS 0.
-    pub has_ephemeral_receiver: bool,
+    /// Space is short, and a connected client of which replicas may not know gets the message above QoS 0.
+    pub has_marked_receiver: bool,
 }
 
 impl Origin {
     /// Sends a publish to other nodes and to shards. Above QoS 0 its `publisher` waits for all of them. `epoch` is that of the
     /// publisher's connection.
     pub(crate) fn publish(&mut self, publisher: Option<Publisher>, epoch: u64, message: Message, receivers: Receivers) {
-        let Receivers { ref targets, members, has_ephemeral_receiver } = receivers;
+        let Receivers { ref targets, members, has_marked_receiver } = receivers;
         // A message for a member that has gone was already retained.
         let retains = message.retain && message.recipient.is_none();
         let key = publisher.map(|_| self.io.keys.next());
@@ -46,7 +46,7 @@ impl Origin {
             let parts = owners + members.len() + usize::from(retains) + 1;
             self.publishes.begin(key, receipt, parts as u32, self.io.deps.spans.as_ref().map(|_| &message));
         }
-        let other = self.other_receiver(&message, targets, &members, has_ephemeral_receiver);
+        let other = self.other_receiver(&message, targets, &members, has_marked_receiver);
         if retains {
             self.retain(key, message.clone(), epoch);
         }
@@ -70,7 +70,7 @@ impl Origin {
 
     /// Sends a QoS 2 message of a persistent session to the shard of its publisher, which delivers it to all receivers.
     pub(crate) fn publish_once(&mut self, by: Publisher, publish: PublishOnce, receivers: Receivers) {
-        let Receivers { ref targets, members, has_ephemeral_receiver } = receivers;
+        let Receivers { ref targets, members, has_marked_receiver } = receivers;
         let receipt = Receipt::new(by, &publish.message);
         if self.refuse_overtaking(&receipt) {
             return;
@@ -81,7 +81,7 @@ impl Origin {
             Some(own) if let Err(refusal) = self.admit_once(own, &publish) => self.refuse(reply_to, refusal),
             Some(own) => {
                 self.await_readers(by, &publish.message, targets, &members);
-                let other = self.other_receiver(&publish.message, targets, &members, has_ephemeral_receiver);
+                let other = self.other_receiver(&publish.message, targets, &members, has_marked_receiver);
                 let fanout = fanout(&self.io, own, &publish.message, targets, members);
                 self.push(own, Command::publish_once(PublishOnce { fanout, ..publish }, other), reply_to);
             }

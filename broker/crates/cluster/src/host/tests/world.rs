@@ -445,7 +445,7 @@ impl World {
             message,
             targets,
             recipients,
-            has_ephemeral_receiver: false,
+            has_marked_receiver: false,
         };
         self.0.node(at).unwrap().host.worker(publish);
     }
@@ -508,7 +508,7 @@ impl World {
             message,
             targets,
             recipients,
-            has_ephemeral_receiver: false,
+            has_marked_receiver: false,
         };
         self.0.node(at).unwrap().host.worker(publish);
     }

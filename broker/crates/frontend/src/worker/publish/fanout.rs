@@ -137,16 +137,8 @@ impl Core {
     pub(crate) fn send_routed(&mut self, key: ConnectionKey, token: u64, epoch: u64, routed: Routed) {
         self.count_publish(key, &routed);
         let Routed { message, targets, recipients } = routed;
-        let (connection, has_ephemeral_receiver) = (self.id_of(key), self.has_ephemeral_receiver(&message));
-        self.tell(ToCluster::Publish {
-            connection,
-            token,
-            epoch,
-            message,
-            targets,
-            recipients,
-            has_ephemeral_receiver,
-        });
+        let (connection, has_marked_receiver) = (self.id_of(key), self.has_marked_receiver(&message));
+        self.tell(ToCluster::Publish { connection, token, epoch, message, targets, recipients, has_marked_receiver });
     }
 
     /// Publishes a message of the broker itself, at QoS 0.
@@ -166,7 +158,7 @@ impl Core {
                 message,
                 targets,
                 recipients,
-                has_ephemeral_receiver: false,
+                has_marked_receiver: false,
             });
         }
     }

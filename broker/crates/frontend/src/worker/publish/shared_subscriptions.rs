@@ -126,7 +126,7 @@ impl Core {
                     message,
                     targets,
                     recipients,
-                    has_ephemeral_receiver: false,
+                    has_marked_receiver: false,
                 });
             }
         }
