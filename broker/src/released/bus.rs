@@ -392,11 +392,11 @@ impl From<ToCluster> for inner::ToCluster {
             CountOlder { connection, client_id }, Presence(a),
             FoundReceivers { token, receivers };
             ToCluster::Publish { connection, token, epoch, message, targets, recipients } => {
-                Self::Publish { connection, token, epoch, message, targets, recipients, has_ephemeral_receiver: false }
+                Self::Publish { connection, token, epoch, message, targets, recipients, has_marked_receiver: false }
             }
             ToCluster::PublishOnce { connection, token, client_id, epoch, packet_id, message, targets, recipients } => {
                 Self::PublishOnce {
-                    connection, token, client_id, epoch, packet_id, message, targets, recipients, has_ephemeral_receiver: false
+                    connection, token, client_id, epoch, packet_id, message, targets, recipients, has_marked_receiver: false
                 }
             }
             ToCluster::Subscribe { connection, client_id, epoch, subscriptions, .. } if has_read_rules(&subscriptions) => {

@@ -27,7 +27,9 @@ fn subscribed(address: SocketAddr, connect: &Connect, filter: &str, qos: u8) -> 
 
 /// A cluster with a bystander that is away.
 fn start(nodes: usize, shards: u16, more: &str) -> Cluster {
-    let cluster = Cluster::start_with_shards(nodes, shards, &format!("{SMALL_STORE}\n{more}"));
+    // Each shard stores its own copy of a message, and snapshots of many copies can fill the smallest store for a moment.
+    let store = if shards > 4 { "storage: { size_bytes: 100663296 }" } else { SMALL_STORE };
+    let cluster = Cluster::start_with_shards(nodes, shards, &format!("{store}\n{more}"));
     if nodes > 1 {
         cluster.until_replicated();
     }
@@ -81,11 +83,11 @@ fn dropped(broker: &Broker, prefix: &str) -> u64 {
     named.iter().map(|session| session["dropped_messages"].as_u64().unwrap()).sum()
 }
 
-fn file_bytes(path: &Path) -> u64 {
-    match std::fs::read_dir(path) {
-        Ok(entries) => entries.flatten().map(|entry| file_bytes(&entry.path())).sum(),
-        Err(_) => path.metadata().map_or(0, |metadata| metadata.len()),
-    }
+/// The size of the files of a folder whose names have this prefix.
+fn file_bytes(folder: &Path, prefix: &str) -> u64 {
+    let files = std::fs::read_dir(folder).unwrap().flatten();
+    let named = files.filter(|file| file.file_name().to_string_lossy().starts_with(prefix));
+    named.filter_map(|file| file.metadata().ok()).map(|metadata| metadata.len()).sum()
 }
 
 /// Old pods have left so many sessions that each holds less than the floor, and telemetry has filled them.
@@ -132,6 +134,21 @@ fn k14_with_the_setting_of_0_5_absent_sessions_have_the_publisher_refused() {
     let _live = subscribed(cluster.addresses[0], &Connect::clean(V5, "live"), "telemetry/#", 1);
     assert!(flood(cluster.addresses[0], "telemetry/old", 0..WINDOW).len() < WINDOW);
     assert_eq!(dropped(&cluster.brokers[0], "old-pod-"), 0);
+    let health = cluster.brokers[0].ask("GET /api/v1/health");
+    assert!(health.contains("Publishers are refused for session") && !health.contains("if others receive"), "{health}");
+}
+
+#[test]
+#[ignore = "e2e/test processes"]
+fn k14_the_repetitions_of_a_refused_message_cost_an_absent_session_nothing() {
+    let cluster = start(1, 16, "queues: { classes: [{ name: kept, client_id: ledger, overflow: refuse }] }");
+    let (address, broker) = (cluster.addresses[0], &cluster.brokers[0]);
+    ["ledger", "historian"].into_iter().for_each(|client_id| leave(address, client_id, "events"));
+    fill(address, &["events".to_owned()]);
+    let (before, acknowledged) = (dropped(broker, "historian"), flood(address, "events", 0..TOO_MANY).len() as u64);
+    // Space is taken back in steps, of which one may have been due.
+    let lost = dropped(broker, "historian") - before;
+    assert!(acknowledged < 100 && lost < 2 * acknowledged + 100, "{lost} were lost for {acknowledged} new ones");
 }
 
 #[test]
@@ -181,21 +198,18 @@ fn k14_a_worker_that_returns_to_a_full_store_gets_every_job() {
 fn k14_the_only_copy_of_a_retained_message_has_a_holder() {
     let cluster = start(1, 4, "");
     let (address, broker) = (cluster.addresses[0], &cluster.brokers[0]);
-    let (picture, mut copies) = ("x".repeat(100_000), 0);
-    for number in 0..300 {
+    let (picture, copies) = ("x".repeat(100_000), 100);
+    for number in 0..copies {
         let (topic, client_id) = (format!("config/{number}"), format!("device-{number}"));
-        if retain(address, &topic, &picture) < 0x80 {
-            let mut device = subscribed(address, &Connect::kept(V5, &client_id), &topic, 1);
-            copies += u64::from(number < 50 && device.message().retain());
-            drop(device);
-            assert!(retain(address, &topic, "") < 0x80);
-        }
+        assert!(retain(address, &topic, &picture) < 0x80);
+        assert!(subscribed(address, &Connect::kept(V5, &client_id), &topic, 1).message().retain());
+        assert!(retain(address, &topic, "") < 0x80);
     }
-    assert_eq!(copies, 50);
-    // The files also have the log, and for a while a second snapshot.
+    // What is in no snapshot and no segment yet is in the log.
     broker.until("the holders have what the files have", || {
-        let (held, files) = (metric(broker, "storage_held_bytes"), file_bytes(&broker.path("data")));
-        (files / 3..files).contains(&held) && held >= metric(broker, "storage_room_bytes") / 2
+        let (held, data) = (metric(broker, "storage_held_bytes"), broker.path("data"));
+        let (state, log) = (file_bytes(&data, "snapshot-") + file_bytes(&data, "queue-"), file_bytes(&data, "log-"));
+        held >= copies * picture.len() as u64 && (state - state / 10..state + log).contains(&held)
     });
     let mut reader = subscribed(address, &Connect::kept(V5, "reader"), "alarm", 1);
     assert_eq!((flood(address, "alarm", 0..1), numbers(&mut reader, 1)), (vec![0], vec![0]));

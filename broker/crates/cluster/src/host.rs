@@ -636,7 +636,9 @@ impl Shards for ShardHost {
     }
 
     fn contents(&self) -> Option<Contents> {
-        self.leaders.shared().stores.contents(self.io.me().node)
+        let contents = self.leaders.shared().stores.contents(self.io.me().node)?;
+        let drops = self.io.deps.directory.space_settings().sessions.drops_for_other_receivers;
+        Some(if drops { contents } else { contents.without_other_receivers() })
     }
 
     fn quota_outlooks(&self) -> Vec<QuotaOutlook> {

@@ -229,8 +229,13 @@ impl Judge {
             refused.map(|other| other.offered).chain([self.room_bytes() / FLOOR_PARTS]).max().unwrap_or(0);
         // Each shard stores a broadcast, so a burst of them can outrun a queue that is making room.
         let is_outrun = |other: &Change| self.has_broadcast && other.dropped > 0;
-        let could_give_way =
-            all.iter().any(|other| other.can_shrink() && other.private > 2 * next_largest && !is_outrun(other));
+        // However far it shrinks, the last eighth is for the reserves, and a holder leaves room for smaller ones.
+        let eighth = self.room_bytes() / FLOOR_PARTS;
+        let has_enough =
+            |other: &Change| self.taken_bytes() + next_largest / 2 + 2 * eighth < self.room_bytes() + other.private;
+        let could_give_way = all.iter().any(|other| {
+            other.can_shrink() && other.private > 2 * next_largest && has_enough(other) && !is_outrun(other)
+        });
         first_of([
             (change.is_forgotten, "it is forgotten"),
             (could_give_way, "a far larger queue could have made room"),

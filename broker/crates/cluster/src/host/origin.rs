@@ -4,7 +4,7 @@
 mod closes;
 pub(super) mod command_stream;
 mod fences;
-mod other_receiver;
+mod forecast;
 mod publish;
 mod publishes;
 mod refusal_cause;

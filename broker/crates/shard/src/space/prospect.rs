@@ -37,6 +37,10 @@ pub struct Prospect {
     pub(crate) is_short: bool,
     /// One that may not drop has no room for it, so its publisher is refused in any case.
     pub(crate) is_refused: bool,
+    /// An absent session takes it, and loses older messages for it as the largest holder.
+    is_displacing: bool,
+    /// A connected session takes it.
+    is_read: bool,
 }
 
 impl Prospect {
@@ -50,6 +54,18 @@ impl Prospect {
         self.receiver = self.receiver.take().into_iter().chain(other.receiver).min();
         self.is_short |= other.is_short;
         self.is_refused |= other.is_refused;
+        self.is_displacing |= other.is_displacing;
+        self.is_read |= other.is_read;
+    }
+
+    /// Whether its publisher is refused, whoever else receives it.
+    pub fn is_refused(&self) -> bool {
+        self.is_refused
+    }
+
+    /// Whether these holders neither refuse it nor read it, and one may lose an older message for it.
+    pub fn only_displaces(&self) -> bool {
+        self.is_displacing && !self.is_read && !self.is_refused
     }
 
     /// The receiver for whose sake sessions drop their oldest messages.
@@ -66,7 +82,7 @@ impl Prospect {
     }
 
     fn without_room(may_drop: bool) -> Prospect {
-        Prospect { receiver: None, is_short: may_drop, is_refused: !may_drop }
+        Prospect { is_short: may_drop, is_refused: !may_drop, ..Prospect::default() }
     }
 }
 
@@ -135,7 +151,10 @@ impl Shard {
                 queue_bytes: (session.durable.queue.bytes() + bytes) as u64,
                 user: session.user().cloned(),
             }),
-            Ok(_) => Prospect::received(),
+            Ok(_) => {
+                let is_read = session.holder.is_some();
+                Prospect { is_read, is_displacing: !is_read, ..Prospect::received() }
+            }
         }
     }
 

@@ -135,6 +135,7 @@ fn k14_a_reader_borrows_and_only_what_a_client_that_has_gone_owes_is_taken_back(
 #[test]
 fn k7_wills_are_stored_up_to_the_ceiling_however_small_the_share_of_a_holder_is() {
     let mut replicas = replicas();
+    replicas.say(NODE_A, Command::SetQueues(QueuePolicy { overflow: Overflow::Refuse, ..QueuePolicy::unlimited() }));
     leave(&mut replicas, "c");
     let will_ceiling_bytes = replicas.leader.live_bytes() + 100_000;
     set_reserves(&mut replicas, Reserves { will_ceiling_bytes, ..Reserves::default() });

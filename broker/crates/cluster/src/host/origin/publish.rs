@@ -8,6 +8,7 @@ use mqtt_shard::bus::{Fallback, Recipient, Recipients, RouteOwner, Targets, ToWo
 use mqtt_shard::space::prospect::OtherReceiver;
 use mqtt_shard::{Command, Flow, Outcome, PublishOnce, Refusal};
 
+use super::forecast::Forecast;
 use super::publishes::Receipt;
 use super::{Origin, Publisher, ReplyTo, SlowShards, refusal_cause};
 use crate::host::fanout::{destination, fanout, selection_request};
@@ -46,14 +47,19 @@ impl Origin {
             let parts = owners + members.len() + usize::from(retains) + 1;
             self.publishes.begin(key, receipt, parts as u32, self.io.deps.spans.as_ref().map(|_| &message));
         }
-        let other = self.other_receiver(&message, targets, &members, has_marked_receiver);
+        let Forecast { other_receiver: other, spared } =
+            self.forecast(&message, targets, &members, has_marked_receiver);
         if retains {
             self.retain(key, message.clone(), epoch);
         }
         // All shards get the same bytes.
         let mut encoded = None;
         for target in targets {
-            if let RouteOwner::Shard(shard) = *target {
+            if let (RouteOwner::Shard(shard), Some(key)) = (target, key)
+                && spared.contains(shard)
+            {
+                self.end_part(key, Err(Refusal::Quota));
+            } else if let RouteOwner::Shard(shard) = *target {
                 let encoded = encoded.get_or_insert_with(|| EncodedMessage::from(&message));
                 self.store(key, shard, Command::publish(encoded.clone(), other.as_ref()));
             } else {
@@ -81,7 +87,7 @@ impl Origin {
             Some(own) if let Err(refusal) = self.admit_once(own, &publish) => self.refuse(reply_to, refusal),
             Some(own) => {
                 self.await_readers(by, &publish.message, targets, &members);
-                let other = self.other_receiver(&publish.message, targets, &members, has_marked_receiver);
+                let other = self.forecast(&publish.message, targets, &members, has_marked_receiver).other_receiver;
                 let fanout = fanout(&self.io, own, &publish.message, targets, members);
                 self.push(own, Command::publish_once(PublishOnce { fanout, ..publish }, other), reply_to);
             }

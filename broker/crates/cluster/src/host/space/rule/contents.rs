@@ -76,6 +76,18 @@ pub struct ForgottenSessions {
     pub client_ids: Vec<ClientId>,
 }
 
+impl Contents {
+    /// The same if no queue drops for other receivers.
+    pub(in crate::host) fn without_other_receivers(mut self) -> Contents {
+        let fates = self.largest.iter_mut().map(|(.., fate)| fate);
+        fates.filter(|fate| **fate == Fate::DropsOrRefuses).for_each(|fate| *fate = Fate::Refuses);
+        if self.fate == Fate::DropsOrRefuses && self.largest.iter().all(|(.., fate)| *fate == Fate::Refuses) {
+            self.fate = Fate::Refuses;
+        }
+        self
+    }
+}
+
 impl Rule<'_> {
     pub(super) fn contents(&self, floor: u64, users: &BTreeMap<&Arc<str>, u64>) -> Contents {
         let session_bytes = self.reports.iter().map(|(_, report)| report.usage.session_live_bytes).sum();
@@ -85,7 +97,9 @@ impl Rule<'_> {
         let (largest, forgotten) = (self.largest_holders(floor, users), self.forgotten_sessions());
         let fate = match (&forgotten, largest.first()) {
             (Some(forgotten), _) if forgotten.bytes >= self.step() => Fate::Drops,
-            (_, largest) => largest.map_or(Fate::Refuses, |(.., fate)| *fate),
+            (_, Some((_, most, fate))) if largest.iter().all(|(_, bytes, of)| of == fate || *bytes < most / 2) => *fate,
+            (_, Some(_)) => Fate::DropsOrRefuses,
+            (_, None) => Fate::Refuses,
         };
         Contents {
             session_bytes,
@@ -104,12 +118,10 @@ impl Rule<'_> {
         let below_level = if self.has_payers { Fate::DropsOrRefuses } else { Fate::Refuses };
         // One that has most of what is stored will be above the floor by the time that the store is full.
         let used = self.live.saturating_sub(self.unneeded()).min(self.limit);
-        let fixed = self.drop_level(0);
+        let (full, fixed) = (used.max(self.limit - self.set_aside()), self.drop_level(0));
         let fate_of = |queue: &LargeQueue| match queue.overflow {
             Overflow::Refuse => Fate::Refuses,
-            _ if scaled(queue.bytes, self.limit, used) >= floor && queue.bytes + queue.bytes / 16 >= fixed => {
-                Fate::Drops
-            }
+            _ if scaled(queue.bytes, full, used) >= floor && queue.bytes + queue.bytes / 16 >= fixed => Fate::Drops,
             _ => below_level,
         };
         let queues = &self.queues.largest;
