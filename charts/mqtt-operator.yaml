@@ -5293,6 +5293,21 @@ spec:
                     minimum: 0.0
                     nullable: true
                     type: integer
+                  dropForOtherReceivers:
+                    description: |-
+                      When space is short, a session whose policy is to drop loses messages of its own instead of failing a message that others
+                      receive at QoS 1 or 2. Defaults to `true`. With `false`, the publisher is refused.
+                    nullable: true
+                    type: boolean
+                  forgottenAfterSeconds:
+                    description: |-
+                      A session that drops its oldest messages is forgotten when its client has been away for this long, and loses its messages first
+                      when space is short. Defaults to 86400, a day. 0: never.
+                    format: int64
+                    maximum: 4294967295.0
+                    minimum: 0.0
+                    nullable: true
+                    type: integer
                 type: object
               sharedSubscriptions:
                 description: Shared subscriptions (`$share/NAME/FILTER`).
