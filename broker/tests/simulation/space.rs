@@ -227,12 +227,14 @@ pub(crate) fn live_clients_beside_absent_ones(seed: u64) {
     let steps = [
         Step::Vanish(10, true),
         Step::Firmware(65),
-        Step::Telemetry(4, false),
-        Step::Telemetry(4, true),
         Step::Vanish(18, false),
+        Step::Telemetry(1, false),
+        // A device that drops its own message for a shared one frees space.
+        Step::Firmware(20),
+        Step::Telemetry(1, true),
+        Step::Firmware(20),
         Step::Forget,
         Step::Fill(JOBS, 30),
-        Step::Firmware(10),
     ];
     run(seed, &steps);
 }
