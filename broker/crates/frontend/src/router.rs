@@ -203,13 +203,21 @@ impl Router {
         self.routes.workers_of(filter).all(|owner| self.lagging.contains(filter, owner))
     }
 
-    /// Whether a connected subscriber has a route for `topic`, and a receiver of it is marked.
+    /// Whether a connected subscriber has a route for `topic`, and a receiver of it is marked. A persistent session counts only beside
+    /// another shard or a message queue: its own shard knows it, and must not take it for another receiver.
     #[cold]
     pub(crate) fn has_marked_receiver(&mut self, topic: &str) -> bool {
         self.receivers.count_matching(topic) > 0 && {
-            let found = self.find(topic);
-            found.local().len() > 0
-                || found.targets(QoS::AtMostOnce).iter().any(|owner| !matches!(owner, RouteOwner::Shard(_)))
+            let (found, is_shard) = (self.find(topic), |owner: &RouteOwner| matches!(owner, RouteOwner::Shard(_)));
+            let shards = found.targets(QoS::AtLeastOnce).iter().filter(|owner| is_shard(owner)).count();
+            // Persistent sessions have routes only for QoS 0.
+            let qos = if shards + found.partitions(QoS::AtLeastOnce).count() > 1 {
+                QoS::AtMostOnce
+            } else {
+                QoS::AtLeastOnce
+            };
+            found.local().flatten().any(|subscriber| subscriber.is_served_by_worker(qos))
+                || !found.targets(qos).iter().all(is_shard)
                 || found.shared().next().is_some()
         }
     }
