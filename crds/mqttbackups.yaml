@@ -573,7 +573,9 @@ spec:
                 type: string
               verified:
                 default: false
-                description: Whether the file was read back and found whole. False again once a schedule has begun to delete it.
+                description: |-
+                  Whether the file was read back and found whole. False again once a schedule has begun to delete it, and while the
+                  volume that it was written to is gone.
                 type: boolean
             type: object
         required:

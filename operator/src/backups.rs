@@ -11,6 +11,7 @@ mod job;
 mod job_state;
 mod needs;
 mod pod;
+mod presence;
 mod prune;
 pub(crate) mod restore;
 mod retention;
@@ -23,13 +24,14 @@ use futures_util::{
     StreamExt,
     future::{BoxFuture, Shared, join, ready},
 };
+use k8s_openapi::api::core::v1::PersistentVolumeClaim;
 use kube::{
     Api, ResourceExt,
     api::{Patch, PatchParams},
     runtime::{
-        Controller,
+        Controller, WatchStreamExt,
         controller::{self, Action},
-        reflector::ObjectRef,
+        reflector::{ObjectRef, Store},
         watcher,
     },
 };
@@ -43,7 +45,7 @@ use crate::{
     broker::names::OPERATOR,
     controller::{Child, Context, Watches, changes_in_cache, reflect},
     kubernetes::{api_error, kind::Kind},
-    resources::{MqttBackup, MqttBackupSchedule, SCHEDULE_LABEL},
+    resources::{BackupStorage, CONSENT_LABEL, MqttBackup, MqttBackupSchedule, SCHEDULE_LABEL},
 };
 
 /// Time between two looks at a Job that runs.
@@ -79,8 +81,13 @@ pub(crate) async fn run(
             backup::reconcile(&one, schedule.as_deref(), &context).await
         }
     };
-    let of_backups = Controller::for_stream(backup_changes, backups)
+    let claim_changes = || {
+        let consenting = watcher::Config::default().labels(&format!("{CONSENT_LABEL}=true"));
+        changes_in_cache(watcher(watches.api::<PersistentVolumeClaim>(), consenting).default_backoff())
+    };
+    let of_backups = Controller::for_stream(backup_changes, backups.clone())
         .with_config(config.clone())
+        .watches_stream(claim_changes(), move |claim| writing_to(&claim, &backups, |one| &one.spec.destination))
         .run(take, error_policy, context.clone())
         .for_each(|_| ready(()));
     let watched = watched.to_vec();
@@ -88,8 +95,9 @@ pub(crate) async fn run(
         let watched = watched.clone();
         async move { schedule::reconcile(&one, &watched, &context).await }
     };
-    let of_schedules = Controller::for_stream(schedule_changes, schedules)
+    let of_schedules = Controller::for_stream(schedule_changes, schedules.clone())
         .with_config(config)
+        .watches_stream(claim_changes(), move |claim| writing_to(&claim, &schedules, |one| &one.spec.destination))
         .watches_stream(changes_in_cache(watch_backups(watcher::Config::default())), |backup| schedule_of(&backup))
         .run(look_after, error_policy, context)
         .for_each(|_| ready(()));
@@ -99,6 +107,19 @@ pub(crate) async fn run(
 /// The schedule that has made a backup.
 fn schedule_of(backup: &MqttBackup) -> Option<ObjectRef<MqttBackupSchedule>> {
     Some(ObjectRef::new(backup.labels().get(SCHEDULE_LABEL)?).within(&backup.namespace()?))
+}
+
+/// The resources whose destination is on a claim.
+fn writing_to<K: Child>(
+    claim: &PersistentVolumeClaim,
+    cache: &Store<K>,
+    destination: fn(&K) -> &BackupStorage,
+) -> Vec<ObjectRef<K>> {
+    let names_it = |one: &&Arc<K>| {
+        let volume = destination(one).volume.as_ref();
+        one.namespace() == claim.namespace() && volume.is_some_and(|volume| volume.claim_name == claim.name_any())
+    };
+    cache.state().iter().filter(names_it).map(|one| ObjectRef::from_obj(&**one)).collect()
 }
 
 fn error_policy<K: Child>(resource: Arc<K>, error: &kube::Error, context: Arc<Context>) -> Action {
@@ -132,13 +153,13 @@ fn count_write<T>(kind: &str, result: Result<T, kube::Error>, context: &Context)
 }
 
 /// Writes a status, unless the resource has changed since it was read.
-async fn write_status<K: Child>(resource: &K, status: &impl Serialize, context: &Context) -> Result<(), kube::Error> {
+async fn write_status<K: Child>(resource: &K, status: &impl Serialize, context: &Context) -> Result<K, kube::Error> {
     let patch = json!({
         "apiVersion": K::api_version(&()), "kind": K::kind(&()),
         "metadata": { "resourceVersion": resource.resource_version() }, "status": status,
     });
     let (name, parameters) = (resource.name_any(), PatchParams::apply(OPERATOR).force());
-    beside::<K>(resource, context).patch_status(&name, &parameters, &Patch::Apply(patch)).await?;
+    let written = beside::<K>(resource, context).patch_status(&name, &parameters, &Patch::Apply(patch)).await?;
     context.metrics.wrote(&K::kind(&()));
-    Ok(())
+    Ok(written)
 }

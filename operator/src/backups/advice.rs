@@ -4,7 +4,7 @@
 use kube::{Api, Client, api::ListParams};
 use serde_json::{Value, json};
 
-use super::pod::location;
+use super::{backup::is_verified, pod::location, presence::Claims};
 use crate::{
     broker::names::Names,
     kubernetes::api_error,
@@ -45,9 +45,15 @@ pub(crate) async fn find_newest(names: &Names, client: &Client) -> Newest {
         Err(kube::Error::Api(status)) if status.code == 404 => return Ok(None),
         Err(error) => return Err(api_error::in_words(&error)),
     };
-    let own = backups.into_iter().filter(|backup| backup.spec.broker_ref.name == names.broker);
-    let verified = own.filter_map(|MqttBackup { spec, status, .. }| {
-        let status = status.filter(|status| status.verified)?;
+    let (mut present, mut claims) = (Vec::new(), Claims::default());
+    for backup in backups.into_iter().filter(|one| one.spec.broker_ref.name == names.broker && is_verified(one)) {
+        // Its claim may have gone together with those of the brokers, a moment ago.
+        if claims.hold(&backup, client).await.map_err(|error| api_error::in_words(&error))? {
+            present.push(backup);
+        }
+    }
+    let verified = present.into_iter().filter_map(|MqttBackup { spec, status, .. }| {
+        let status = status?;
         let (time, file) = (status.time?.0, status.file?);
         let size = status.size.map(|size| format!(" ({size})")).unwrap_or_default();
         let words = format!("{} of {time}{size}", location(&spec.destination, &file));

@@ -20,6 +20,7 @@ use super::{
     JOB_INTERVAL, RETRY_INTERVAL, Verdict, beside, count_write,
     job::{self, State},
     pod::{Task, Verb, location, template_in},
+    presence::{self, Claims},
     prune, write_status,
 };
 use crate::{
@@ -73,6 +74,7 @@ pub(crate) async fn reconcile(
         return prune::finish(cached, context).await;
     }
     if is_over(cached) {
+        presence::check(&mut cached.clone(), &mut Claims::default(), context).await?;
         return Ok(Action::await_change());
     }
     // A cache that lags may show the time before a Job that is gone again.
@@ -80,6 +82,10 @@ pub(crate) async fn reconcile(
     let Some(mut backup) = present.filter(|backup| !is_over(backup)) else { return Ok(Action::await_change()) };
     let job = job::find(&backup, Verb::Backup, context).await?;
     let progress = advance(&mut backup, schedule, job.as_ref(), context).await?;
+    if progress.phase == BackupPhase::Completed {
+        let ended = job.as_ref().and_then(|job| job.status.as_ref()?.completion_time.as_ref());
+        presence::record(&mut backup, ended.map(|time| time.0), context).await?;
+    }
     let has_new_job = job.is_none() && progress.phase == BackupPhase::Running;
     let status = status(&backup, &progress, jobs(&backup) + i32::from(has_new_job), (context.now)());
     if backup.status.as_ref() != Some(&status) {

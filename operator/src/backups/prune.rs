@@ -11,6 +11,7 @@ use super::{
     backup::{self, Summary, is_verified, phase},
     job::{self, State},
     pod::{Task, Verb},
+    presence::is_lost,
     retention::{RestoreSources, Retention, UNKNOWN_CLUSTER},
     write_status,
 };
@@ -108,7 +109,7 @@ pub(super) async fn advance(
 
 /// Whether the deletion of its file has begun.
 pub(super) fn has_begun(backup: &MqttBackup) -> bool {
-    phase(backup) == BackupPhase::Completed && !is_verified(backup)
+    phase(backup) == BackupPhase::Completed && !is_verified(backup) && !is_lost(backup)
 }
 
 /// Deletes the resource once its file is gone, also if the schedule that began that is gone itself.
@@ -180,7 +181,7 @@ async fn withdraw(old: &MqttBackup, context: &Context) -> Result<(), kube::Error
     let mut status = old.status.clone().unwrap_or_default();
     status.verified = false;
     status.conditions = vec![verdict.condition(condition::READY, &[], old.metadata.generation, (context.now)())];
-    write_status(old, &status, context).await
+    write_status(old, &status, context).await.map(drop)
 }
 
 /// A Job that has waited, as for its volume, must not delete a file that a `restoreFrom` has come to name meanwhile.
@@ -196,5 +197,5 @@ async fn note_cluster(old: &MqttBackup, said: &str, context: &Context) -> Result
     let cluster = serde_json::from_str::<Summary>(said).ok().and_then(|summary| summary.cluster);
     let mut status = old.status.clone().unwrap_or_default();
     status.cluster = Some(cluster.unwrap_or_else(|| UNKNOWN_CLUSTER.to_owned()));
-    write_status(old, &status, context).await
+    write_status(old, &status, context).await.map(drop)
 }

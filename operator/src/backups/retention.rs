@@ -7,7 +7,10 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use kube::ResourceExt;
 
-use super::backup::{self, is_verified, phase};
+use super::{
+    backup::{self, is_verified, phase},
+    presence::is_lost,
+};
 use crate::resources::{BackupPhase, KeptBackup, MqttBackup, PRUNE_ANNOTATION};
 
 /// The cluster of a backup whose file did not tell.
@@ -50,6 +53,8 @@ impl<'a> Retention<'a> {
                     failed > FAILED_MAX || newer.len() >= keep
                 }
                 BackupPhase::Completed if is_verified(one) => retention.is_displaced(one, &newer, keep),
+                // Its volume may return while it is of use.
+                BackupPhase::Completed if is_lost(one) => newer.len() >= keep,
                 // Its deletion has begun.
                 BackupPhase::Completed => !newer.is_empty(),
             };
@@ -59,7 +64,7 @@ impl<'a> Retention<'a> {
                     retention.spared.push(one);
                     retention.keep(one, "RestoreSource", format!("spec.restoreFrom of MqttBroker {broker} names it"));
                 }
-                None => retention.surplus.push((one, !newer.is_empty())),
+                None => retention.surplus.push((one, !newer.is_empty() && !is_lost(one))),
             }
             newer.extend(is_verified(one).then(|| cluster(one).filter(|id| *id != UNKNOWN_CLUSTER)));
         }

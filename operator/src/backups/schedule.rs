@@ -20,6 +20,7 @@ use super::{
     beside, count_write,
     cron::Times,
     job,
+    presence::{self, Claims, STORAGE_LOST, is_lost},
     prune::{self, Pruning},
     write_status,
 };
@@ -82,14 +83,13 @@ pub(crate) async fn reconcile(
         other => other?,
     };
 
-    let verified = backups.iter().filter(|one| is_verified(one)).filter_map(|one| one.status.as_ref()?.time.clone());
-    status.last_backup_time = verified.chain(status.last_backup_time.clone()).max_by_key(|time| time.0);
+    status.last_backup_time = last_backup_time(&backups, status.last_backup_time.take());
     let due = due(schedule, times.as_ref().ok(), status.last_backup_time.as_ref());
     trouble = trouble.or_else(|| failure(&backups));
     if trouble.is_none() && running.is_some() {
         trouble = lack(schedule, context).await;
     }
-    let trouble = trouble.or_else(|| overdue(due?, running?, now)).or(of_pruning);
+    let trouble = trouble.or_else(|| loss(&backups)).or_else(|| overdue(due?, running?, now)).or(of_pruning);
     let interval = match (is_busy, &trouble) {
         (true, _) => JOB_INTERVAL,
         (false, Some(_)) if times.is_ok() => RETRY_INTERVAL,
@@ -122,7 +122,9 @@ async fn backups(
     backups.retain(|one| one.spec.broker_ref == schedule.spec.broker_ref && one.metadata.deletion_timestamp.is_none());
     backups.sort_by_cached_key(|one| (one.creation_timestamp().map_or(now, |time| time.0), one.name_any()));
     backups.reverse();
-    for one in &backups {
+    let mut claims = Claims::default();
+    for one in &mut backups {
+        presence::check(one, &mut claims, context).await?;
         // With settings that the schedule has no more, it might wait for ever.
         if is_hindered(one) && one.spec != backup_spec(schedule) {
             backup::delete(one, context).await?;
@@ -219,6 +221,20 @@ fn failure(newest_first: &[MqttBackup]) -> Option<Verdict> {
     let failed = last_finished(newest_first).filter(|one| phase(one) == BackupPhase::Failed);
     let (reason, one) = hindered.or(failed.map(|one| ("BackupFailed", one)))?;
     Some(Verdict::no(reason, format!("{}: {}", one.name_any(), backup::ready(one)?.message)))
+}
+
+/// Says so if the last backup has gone with its volume.
+fn loss(newest_first: &[MqttBackup]) -> Option<Verdict> {
+    let last = last_finished(newest_first).filter(|one| is_lost(one))?;
+    Some(Verdict::no(STORAGE_LOST, format!("{} does not count: {}", last.name_any(), backup::ready(last)?.message)))
+}
+
+/// The time of the last backup that counts. It is remembered beyond its resource, but not beyond its volume.
+fn last_backup_time(backups: &[MqttBackup], remembered: Option<Time>) -> Option<Time> {
+    let time = |one: &MqttBackup| one.status.as_ref()?.time.clone();
+    let last_lost = backups.iter().filter(|one| is_lost(one)).filter_map(time).map(|time| time.0).max();
+    let remembered = remembered.filter(|time| Some(time.0) > last_lost);
+    backups.iter().filter(|one| is_verified(one)).filter_map(time).chain(remembered).max_by_key(|time| time.0)
 }
 
 /// What the next backup would wait for, such as a Secret that was deleted since the last.

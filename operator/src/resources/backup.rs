@@ -296,7 +296,8 @@ pub(crate) struct MqttBackupStatus {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub size: Option<String>,
 
-    /// Whether the file was read back and found whole. False again once a schedule has begun to delete it.
+    /// Whether the file was read back and found whole. False again once a schedule has begun to delete it, and while the
+    /// volume that it was written to is gone.
     #[serde(default)]
     pub verified: bool,
 

@@ -317,3 +317,15 @@ async fn a_lost_majority_is_told_of_the_backup_after_its_survivor() {
         "--give-up; if that is too much, the newest verified backup is s3://b/p/one.",
     );
 }
+
+#[tokio::test]
+async fn a_backup_whose_claim_has_gone_too_is_not_offered() {
+    let mut loss = Loss::new(ON_VOLUMES).await;
+    let on_claim = json!({"volume": {"claimName": "backups"}});
+    loss.stage.server.change(&format!("{BACKUPS}/one"), |backup| backup["spec"]["destination"] = on_claim);
+    loss.step().await;
+    loss.says("Degraded", "VolumesLost", "newest verified backup is s3://b/p/old.backup");
+    loss.add_claim("backups", json!({}), "Bound");
+    loss.step().await;
+    loss.says("Degraded", "VolumesLost", "newest verified backup is backups:");
+}
