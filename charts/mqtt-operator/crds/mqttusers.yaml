@@ -177,6 +177,13 @@ spec:
                 minimum: 0.0
                 nullable: true
                 type: integer
+              secretDeletionPolicy:
+                description: What happens to a generated Secret when its user is deleted.
+                enum:
+                - Delete
+                - Retain
+                nullable: true
+                type: string
               serviceAccountRef:
                 description: |-
                   ServiceAccount whose tokens are the password; the broker needs `auth.serviceAccounts`. The user name is

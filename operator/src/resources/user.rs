@@ -60,6 +60,11 @@ pub(crate) struct MqttUserSpec {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub password: Option<PasswordSecret>,
 
+    /// What happens to the Secret with a generated password when this resource is deleted. With `Retain`, a new resource of the same name
+    /// has the same password; until then, nobody can log in with it. Defaults to `Delete`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub secret_deletion_policy: Option<SecretDeletionPolicy>,
+
     /// For how many seconds the previous password stays valid after a change. Lower or remove it to end that early. Defaults to 0.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 0, max = 31_536_000))]
@@ -168,6 +173,15 @@ impl PasswordSecret {
     pub(crate) fn is_hashed(&self) -> bool {
         self.hashed == Some(true)
     }
+}
+
+/// What happens to a generated Secret when its user is deleted.
+#[derive(Serialize, Deserialize, JsonSchema, Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum SecretDeletionPolicy {
+    /// The Secret is deleted too.
+    Delete,
+    /// The Secret stays.
+    Retain,
 }
 
 /// What a user may do with some topics.

@@ -50,14 +50,7 @@ pub(super) async fn write<K: Child + Serialize>(
     broker: &ValidBroker,
     context: &Context,
 ) -> Result<(), ApplyError> {
-    *object.meta_mut() = ObjectMeta {
-        name: Some(user.name_any()),
-        namespace: user.namespace(),
-        labels: Some(broker.names.selector_labels()),
-        // The API server refuses the write if the object is no longer the one that was judged.
-        resource_version: present.and_then(ResourceExt::resource_version),
-        ..ObjectMeta::default()
-    };
+    *object.meta_mut() = metadata(present, user, broker);
     let mut with_owner = object.clone();
     with_owner.owner_references_mut().push(reference(user));
     if present.is_some_and(|present| present.owner_references().is_empty()) {
@@ -66,6 +59,29 @@ pub(super) async fn write<K: Child + Serialize>(
     }
     // The caches have no object without the operator's label, so one that is missing there may be somebody else's.
     apply(&with_owner, present.is_some(), context).await
+}
+
+/// The same without an owner, so that it outlives the user.
+pub(super) async fn write_to_stay<K: Child + Serialize>(
+    mut object: K,
+    present: Option<&K>,
+    user: &MqttUser,
+    broker: &ValidBroker,
+    context: &Context,
+) -> Result<(), ApplyError> {
+    *object.meta_mut() = metadata(present, user, broker);
+    apply(&object, present.is_some(), context).await
+}
+
+fn metadata<K: Child>(present: Option<&K>, user: &MqttUser, broker: &ValidBroker) -> ObjectMeta {
+    ObjectMeta {
+        name: Some(user.name_any()),
+        namespace: user.namespace(),
+        labels: Some(broker.names.selector_labels()),
+        // The API server refuses the write if the object is no longer the one that was judged.
+        resource_version: present.and_then(ResourceExt::resource_version),
+        ..ObjectMeta::default()
+    }
 }
 
 async fn apply<K: Child + Serialize>(object: &K, force: bool, context: &Context) -> Result<(), ApplyError> {

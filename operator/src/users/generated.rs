@@ -1,4 +1,4 @@
-//! The Secrets with the passwords that the operator generates. Each is called like its user and goes with it.
+//! The Secrets with the passwords that the operator generates. Each is called like its user, and goes with it unless the user says otherwise.
 
 use std::{collections::BTreeMap, sync::Arc};
 
@@ -19,7 +19,7 @@ use crate::{
         velero,
     },
     controller::Context,
-    resources::MqttUser,
+    resources::{MqttUser, SecretDeletionPolicy},
     users::password_hash::Password,
 };
 
@@ -55,9 +55,16 @@ pub(super) async fn password(
     };
     let data = binding_data(broker, &context.settings, observed.client_ca.as_ref(), &account.name, &password);
     let is_outdated = present.is_none_or(|secret| secret.data.as_ref() != Some(&data));
-    let is_due = is_outdated || is_orphan && children::may_adopt::<Secret>(user, broker, context);
+    let stays = user.spec.secret_deletion_policy == Some(SecretDeletionPolicy::Retain);
+    let changes_owner =
+        if stays { !is_orphan } else { is_orphan && children::may_adopt::<Secret>(user, broker, context) };
+    let is_due = is_outdated || changes_owner;
     if known.is_none() || is_due && budget.take() {
-        match children::write(binding(data), present, user, broker, context).await {
+        let written = match stays {
+            true => children::write_to_stay(binding(data), present, user, broker, context).await,
+            false => children::write(binding(data), present, user, broker, context).await,
+        };
+        match written {
             Ok(()) => {}
             // Nobody knows the password yet. A quota, or a namespace that ends, is no reason to stop the broker or its other users.
             Err(error) if known.is_none() => return Ok(Err(Refusal::not_written(&error))),

@@ -278,6 +278,29 @@ async fn what_velero_restores_before_its_secrets_waits_for_them_but_not_for_ever
 }
 
 #[tokio::test]
+async fn a_retained_password_has_no_owner_and_returns_with_its_user() {
+    const RETAIN: &str = "{secretDeletionPolicy: Retain}";
+    let mut stage = Stage::new("{image: i}").await;
+    let mut passwords = Vec::new();
+    for (spec, is_owned) in [(RETAIN, false), ("{}", true), (RETAIN, false)] {
+        stage.add_user("ann", spec);
+        stage.reconcile().await.unwrap();
+        assert_eq!(stage.secret("ann")["metadata"]["ownerReferences"].is_array(), is_owned, "{spec}");
+        passwords.push(stage.text("ann", "password"));
+    }
+    stage.server.remove(&format!("{USERS}/ann"));
+    stage.writers.sync(&stage.server);
+    stage.reconcile().await.unwrap();
+    assert_eq!(stage.hash("ann"), None);
+
+    stage.add_user("ann", RETAIN);
+    stage.server.take_requests();
+    stage.reconcile().await.unwrap();
+    assert!(stage.hash("ann").is_some() && !stage.server.take_writes().contains(&"secrets/ann".to_owned()));
+    assert_eq!(passwords, vec![stage.text("ann", "password"); 3]);
+}
+
+#[tokio::test]
 async fn a_user_adopts_no_secret_but_its_own() {
     let mut stage = Stage::new("{image: i, auth: {allowedNamespaces: [other]}}").await;
     stage.add_user("ann", "{}");
