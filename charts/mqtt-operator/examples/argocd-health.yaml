@@ -1,6 +1,7 @@
-# Health checks with which Argo CD waits for an MqttBroker, MqttUser, MqttQueue and MqttBridge. This is a patch for its ConfigMap:
+# Health checks with which Argo CD waits for an MqttBroker, MqttUser, MqttQueue, MqttBridge and MqttBackupSchedule. This is a patch
+# for its ConfigMap:
 #   kubectl patch configmap argocd-cm -n argocd --patch-file argocd-health.yaml
-# With the Helm chart of Argo CD, put the four keys under `configs.cm`.
+# With the Helm chart of Argo CD, put the five keys under `configs.cm`.
 apiVersion: v1
 kind: ConfigMap
 metadata:
@@ -23,9 +24,18 @@ data:
     if is("Paused", "True") then
       return health("Suspended", "Paused")
     end
-    -- cert-manager or the operator of a database may still be making the Secret.
-    if is("Degraded", "True") and conditions.Degraded.reason ~= "SecretMissing" then
-      return health("Degraded", "Degraded")
+    if is("Degraded", "True") then
+      local degraded = conditions.Degraded
+      -- An autoscaler gets ten minutes to add a node, on which a volume may wait too. Times of this form compare as text.
+      local clock = require and require("os")
+      local is_recent = not clock or (degraded.lastTransitionTime or "") > clock.date("!%Y-%m-%dT%H:%M:%SZ", clock.time() - 600)
+      if is_recent and (degraded.reason == "Unschedulable" or degraded.reason == "VolumeUnbound") then
+        return health("Progressing", "Degraded")
+      end
+      -- cert-manager or the operator of a database may still be making the Secret.
+      if degraded.reason ~= "SecretMissing" then
+        return health("Degraded", "Degraded")
+      end
     end
     if is("Progressing", "True") then
       return health("Progressing", "Progressing")
@@ -79,6 +89,26 @@ data:
             return { status = "Healthy", message = condition.message }
           end
           return { status = passing[condition.reason] and "Progressing" or "Degraded", message = condition.message }
+        end
+      end
+    end
+    return { status = "Progressing", message = "waiting for the operator" }
+  resource.customizations.health.mqttbroker.dev_MqttBackupSchedule: |
+    if obj.status ~= nil and obj.status.observedGeneration == obj.metadata.generation then
+      for _, condition in ipairs(obj.status.conditions or {}) do
+        if condition.type == "Ready" then
+          if condition.reason == "Suspended" then
+            return { status = "Suspended", message = condition.message }
+          end
+          if condition.status == "True" then
+            return { status = "Healthy", message = condition.message }
+          end
+          -- For a quarter of an hour, a backup may wait for the brokers, a Secret or a volume of the same sync.
+          local clock = require and require("os")
+          local is_recent = not clock or (condition.lastTransitionTime or "") > clock.date("!%Y-%m-%dT%H:%M:%SZ", clock.time() - 900)
+          local waits = condition.reason == "BackupWaits" or condition.reason == "StorageLost"
+          local passes = condition.reason == "FirstBackup" or waits and is_recent
+          return { status = passes and "Progressing" or "Degraded", message = condition.message }
         end
       end
     end

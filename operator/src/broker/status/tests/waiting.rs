@@ -43,7 +43,7 @@ fn kstatus_waits_during_every_change_and_gives_up_where_only_the_user_can_help()
 #[ignore = "e2e/test processes"]
 fn argo_cd_waits_until_a_resource_is_ready() {
     let unseen = json!({"observedGeneration": -1, "conditions": []});
-    for kind in ["MqttBroker", "MqttUser", "MqttBridge"] {
+    for kind in ["MqttBroker", "MqttUser", "MqttBridge", "MqttBackupSchedule"] {
         assert_eq!([health(kind, 1, &Value::Null), health(kind, 1, &unseen)], ["Progressing"; 2], "{kind}");
     }
 
@@ -82,17 +82,44 @@ fn argo_cd_waits_until_a_resource_is_ready() {
     }
 }
 
+#[test]
+#[ignore = "e2e/test processes"]
+fn argo_cd_waits_for_an_autoscaler_and_a_first_backup_but_not_for_ever() {
+    // (kind, condition, its status and reason, for how many minutes it has been so, health)
+    for (kind, type_, status, reason, minutes, expected) in [
+        ("MqttBroker", "Degraded", "True", "Unschedulable", 9, "Progressing"),
+        ("MqttBroker", "Degraded", "True", "VolumeUnbound", 9, "Progressing"),
+        ("MqttBroker", "Degraded", "True", "Unschedulable", 11, "Degraded"),
+        ("MqttBroker", "Degraded", "True", "ImagePull", 0, "Degraded"),
+        ("MqttBackupSchedule", "Ready", "True", "Scheduled", 0, "Healthy"),
+        ("MqttBackupSchedule", "Ready", "True", "Suspended", 0, "Suspended"),
+        ("MqttBackupSchedule", "Ready", "False", "FirstBackup", 60, "Progressing"),
+        ("MqttBackupSchedule", "Ready", "False", "BackupWaits", 14, "Progressing"),
+        ("MqttBackupSchedule", "Ready", "False", "BackupWaits", 16, "Degraded"),
+        ("MqttBackupSchedule", "Ready", "False", "StorageLost", 16, "Degraded"),
+        ("MqttBackupSchedule", "Ready", "False", "BackupFailed", 0, "Degraded"),
+    ] {
+        let since = crate::fixtures::now() - jiff::SignedDuration::from_mins(minutes);
+        let condition =
+            json!({"type": type_, "status": status, "reason": reason, "message": "so", "lastTransitionTime": since});
+        let status = json!({"observedGeneration": 1, "conditions": [condition]});
+        assert_eq!(health(kind, 1, &status), expected, "{reason} for {minutes} minutes");
+    }
+}
+
 /// The version of Lua that Argo CD embeds.
 const LUA: &str = "lua5.1";
 
-/// Runs the example's check of a kind like Argo CD does: without the standard libraries.
+/// Runs the example's check of a kind like Argo CD does: without the standard libraries, but for the clock of `os` on request.
 fn health(kind: &str, generation: i64, status: &Value) -> String {
     let example = Path::new(env!("CARGO_MANIFEST_DIR")).join("../charts/mqtt-operator/examples/argocd-health.yaml");
     let example: Value = serde_yaml::from_str(&std::fs::read_to_string(example).unwrap()).unwrap();
     let check = example["data"][format!("resource.customizations.health.mqttbroker.dev_{kind}")].as_str().unwrap();
     let object = lua(&json!({"metadata": {"generation": generation}, "status": status}));
+    let now = crate::fixtures::now().as_second();
     let script = format!(
-        "local health = setfenv(function() {check} end, {{obj = {object}, ipairs = ipairs}})()
+        "local function require(name) return ({{os = {{date = os.date, time = function() return {now} end}}}})[name] end
+         local health = setfenv(function() {check} end, {{obj = {object}, ipairs = ipairs, require = require}})()
          assert(#health.message > 0) io.write(health.status)"
     );
     let output = Command::new(LUA).args(["-e", &script]).output().unwrap();
