@@ -142,6 +142,7 @@ pub(crate) fn nothing() -> Observed {
         database_url: None,
         at: now(),
         claims: Vec::new(),
+        resizes: Vec::new(),
         cluster: Err("no broker is running".to_owned()),
     }
 }

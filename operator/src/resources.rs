@@ -140,9 +140,7 @@ pub const BEGIN_ANEW_ANNOTATION: &str = "mqttbroker.dev/begin-anew";
     validation = Rule::new("self.metadata.name.matches('^[a-z]([-a-z0-9]*[a-z0-9])?$')")
         .message("metadata.name must begin with a letter and hold only a-z, 0-9 and '-': Services are named after it"),
     validation = Rule::new("self.spec.listeners.all(one, !has(one.service) || size(self.metadata.name) + size(one.name) <= 62)")
-        .message("listeners: the Service of a listener would have a name of more than 63 characters, choose a shorter name for the listener"),
-    validation = Rule::new("has(self.spec.storage) || self.spec.persistence.size == oldSelf.spec.persistence.size || !has(self.status) || !has(self.status.volumeSize) || !isQuantity(self.spec.persistence.size) || !quantity(self.spec.persistence.size).isLessThan(quantity(self.status.volumeSize))")
-        .message("persistence.size is below what volumes were asked to have (status.volumeSize): volumes can't shrink")
+        .message("listeners: the Service of a listener would have a name of more than 63 characters, choose a shorter name for the listener")
 )]
 #[x_kube(
     validation = Rule::new("!has(self.replication.factor) || self.replication.factor <= self.replicas || self.replicas == 0")
@@ -151,12 +149,10 @@ pub const BEGIN_ANEW_ANNOTATION: &str = "mqttbroker.dev/begin-anew";
         .message("listeners: nodePort needs a Service of type NodePort or LoadBalancer: set service.type, or remove nodePort"),
     validation = Rule::new("!has(self.version) || !has(self.image) || !self.image.matches('(:[^/]+|@.+)$')")
         .message("version and image both name a tag or digest: leave it out of image, or leave version out"),
-    validation = Rule::new("!has(self.storage) || self.persistence.size == '1Gi' && self.persistence.deletionPolicy == 'Retain' && !has(self.persistence.storageClassName)")
+    validation = Rule::new("!has(self.storage) || self.persistence.size == '1Gi' && self.persistence.deletionPolicy == 'Retain' && !has(self.persistence.storageClassName) && !has(self.persistence.maxSize)")
         .message("storage replaces the volumes: remove persistence"),
     validation = Rule::new("has(self.storage) == has(oldSelf.storage) || self.replicas >= 3 && (!has(self.replication.factor) || self.replication.factor >= 3)")
-        .message("storage: brokers move between volumes and a database one after the other, and copy everything from the others: set replicas and replication.factor to 3 or more first"),
-    validation = Rule::new("has(self.storage) || has(oldSelf.storage) || has(self.persistence.storageClassName) == has(oldSelf.persistence.storageClassName) && (!has(self.persistence.storageClassName) || self.persistence.storageClassName == oldSelf.persistence.storageClassName)")
-        .message("persistence.storageClassName can't change: volumes don't move between classes, make a new MqttBroker to use another")
+        .message("storage: brokers move between volumes and a database one after the other, and copy everything from the others: set replicas and replication.factor to 3 or more first")
 )]
 #[serde(rename_all = "camelCase")]
 pub(crate) struct MqttBrokerSpec {

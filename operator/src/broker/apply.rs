@@ -32,7 +32,7 @@ use crate::{
         build::{Applied, Prepared, Resources},
         names::{APPLIED_HASH_ANNOTATION, BROKER_LABEL, OPERATOR},
         observe::Observed,
-        plan::storage::template_size,
+        plan::storage::is_same_template,
         validate::ValidBroker,
     },
     kubernetes::{api_error, certificate::Certificate, content_hash},
@@ -204,8 +204,7 @@ impl Applier<'_> {
         desired: StatefulSet,
         observed: Option<&Arc<StatefulSet>>,
     ) -> Result<StatefulSet, ApplyError> {
-        let other =
-            observed.filter(|present| self.is_ours(&***present) && template_size(present) != template_size(&desired));
+        let other = observed.filter(|present| self.is_ours(&***present) && !is_same_template(present, &desired));
         let Some(present) = other else { return self.put(desired, observed).await };
         if present.metadata.deletion_timestamp.is_none() {
             let same = Preconditions { uid: present.uid(), resource_version: present.resource_version() };

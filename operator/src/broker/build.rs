@@ -37,7 +37,7 @@ use k8s_openapi::{
 use kube::Resource;
 
 pub(crate) use self::{
-    config_map::{CONFIG_DIR, CONFIG_FILE, names_in_database},
+    config_map::{CONFIG_DIR, CONFIG_FILE, SIZE_FILE, names_in_database},
     pod_patch::drop_deletions,
     user_files::{
         BYTES_MAX as USERS_BYTES_MAX, PREVIOUS_SEPARATOR, StoredUser, stored_rules, stored_users, stores_confinements,

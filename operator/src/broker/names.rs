@@ -37,6 +37,8 @@ pub const IMAGE_ANNOTATION: &str = "mqttbroker.dev/image";
 
 /// On a StatefulSet: the size that its claim template was made for. The API server and webhooks may round the template's own.
 pub const CLAIM_SIZE_ANNOTATION: &str = "mqttbroker.dev/claim-size";
+/// The same for the storage class, if the resource names one.
+pub(crate) const CLAIM_CLASS_ANNOTATION: &str = "mqttbroker.dev/claim-class";
 
 /// On a volume claim: the token of the cluster's record when the StatefulSet was made. Claims carry it from birth.
 pub const LINEAGE_ANNOTATION: &str = "mqttbroker.dev/lineage";

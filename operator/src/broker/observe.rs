@@ -34,6 +34,7 @@ use crate::{
     broker::{
         names::{BROKER_LABEL, Names, USER_FILES_MAX, broker_of},
         peer_pki::{Kept, admin_token, not_after},
+        resize::Resize,
         validate::ValidBroker,
     },
     broker_client::{BrokerClient, BrokerError, Node, Reload, StorageState},
@@ -125,6 +126,8 @@ pub(crate) struct Observed {
     pub at: Timestamp,
     /// The volume claims, with their ordinals.
     pub claims: Vec<(i32, Arc<PersistentVolumeClaim>)>,
+    /// What became of the requests for more space that this reconcile has made.
+    pub resizes: Vec<Resize>,
     pub pod_monitor: Option<Arc<PodMonitor>>,
     /// Whether Kubernetes knows PodMonitors now.
     pub knows_pod_monitors: bool,
@@ -265,6 +268,7 @@ pub(crate) async fn observe(broker: &MqttBroker, caches: &Caches, client: &Broke
         database_url: None,
         at: Timestamp::UNIX_EPOCH,
         claims: of_instance(&caches.claims, &names, |claim| names.claim_ordinal(claim)),
+        resizes: Vec::new(),
         pod_monitor: cached(&caches.pod_monitors, &names, &names.pod_monitor()).filter(|_| knows_pod_monitors),
         knows_pod_monitors,
         issued: issued(&caches.certificates, &names),

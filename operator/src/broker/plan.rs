@@ -7,6 +7,7 @@ pub(crate) mod addresses;
 pub(crate) mod claims;
 pub(crate) mod finalization;
 pub(crate) mod founding;
+pub(crate) mod growth;
 pub(crate) mod places;
 pub(crate) mod replication;
 pub(crate) mod restart;
@@ -41,7 +42,6 @@ use crate::{
         observe::{Observed, is_ready},
         validate::ValidBroker,
     },
-    broker_client::StorageState,
     kubernetes::content_hash,
     resources::{MqttBrokerSpec, MqttBrokerStatus},
     settings::Settings,
@@ -60,6 +60,8 @@ pub(crate) struct Plan {
     pub volumes: bool,
     /// The size of new volumes.
     pub claim_size: String,
+    /// Their storage class; none for the default.
+    pub claim_class: Option<String>,
     /// Brokers have yet to move between volumes and a database: pods need both.
     pub moving: bool,
     /// What volume claims are to say about themselves.
@@ -109,12 +111,6 @@ pub(crate) enum Step {
         version: String,
         /// Its broker begins anew at another place, so the others must be there.
         moves: bool,
-    },
-    /// Increase the size of a volume claim.
-    GrowClaim {
-        claim: String,
-        /// The new size.
-        size: String,
     },
     /// Delete the volume claim of a member that has left, or that has its state elsewhere.
     DropClaim {
@@ -221,9 +217,6 @@ pub(crate) fn plan(
     }
 
     let (mut step, waiting) = combine(broker, observed, scale, rollout, &pods, &claims);
-    if step == Step::None && waiting.is_some() {
-        step = grow_full(broker, observed);
-    }
     if matches!(&step, Step::Leave { member } if remembered != Some(member)) {
         // The step follows only after the status has recorded it.
         step = Step::None;
@@ -237,8 +230,22 @@ pub(crate) fn plan(
     let volumes = places.need_volumes(broker, observed, replicas);
     // The next StatefulSet would not know how far a scale-in has come. The operator of 0.1 could not take it back.
     let may_replace = present.is_none_or(|present| present <= desired) && record.legacy_pods.is_none();
-    let claim_size = storage::for_new_claims(stateful_set, &broker.spec.persistence.size, may_replace);
-    Plan { replicas, image, record, volumes, claim_size, moving, claim_patches, restart_hash, leaving, step, waiting }
+    let claim_size = storage::size_of_new_claims(&broker.spec.persistence, observed, may_replace);
+    let claim_class = storage::class_of_new_claims(&broker.spec.persistence, observed, may_replace);
+    Plan {
+        replicas,
+        image,
+        record,
+        volumes,
+        claim_size,
+        claim_class,
+        moving,
+        claim_patches,
+        restart_hash,
+        leaving,
+        step,
+        waiting,
+    }
 }
 
 /// How many pods wait for a StatefulSet that takes them over. A smaller one would delete some.
@@ -420,7 +427,7 @@ fn combine(
     match scale {
         ScaleStep::Settled => match rollout {
             RolloutStep::Settled if broker.wants_database() => clear(broker, observed, claims),
-            RolloutStep::Settled => grow(broker, observed),
+            RolloutStep::Settled => (Step::None, None),
             RolloutStep::Replace { pod, version, moves } => {
                 let message = format!("replacing {pod}");
                 (Step::ReplacePod { pod, version, moves }, Some(Waiting { reason: "Rolling", message }))
@@ -435,8 +442,6 @@ fn combine(
                 (Step::None, Some(Waiting { reason, message }))
             }
         },
-        // Some drivers resize only volumes that are not in use.
-        ScaleStep::Stop if observed.pods.is_empty() && !broker.wants_database() => grow(broker, observed),
         ScaleStep::Stop if observed.pods.is_empty() => (Step::None, None),
         ScaleStep::Stop => {
             let message = "waiting for all pods to end".to_owned();
@@ -491,31 +496,6 @@ fn clear(broker: &ValidBroker, observed: &Observed, claims: &[ClaimView]) -> (St
         version.map_or(Step::None, |version| Step::DropClaim { claim, version }),
         Some(Waiting { reason: "Moving", message }),
     )
-}
-
-/// Increases volumes when there is nothing else to do.
-fn grow(broker: &ValidBroker, observed: &Observed) -> (Step, Option<Waiting>) {
-    let size = &broker.spec.persistence.size;
-    match storage::to_grow(observed.claims.iter().map(|(_, claim)| claim.as_ref()), size) {
-        None => (Step::None, None),
-        Some(claim) => {
-            let claim = claim.name_any();
-            let message = format!("growing {claim} to {size}");
-            (Step::GrowClaim { claim, size: size.clone() }, Some(Waiting { reason: "Growing", message }))
-        }
-    }
-}
-
-/// Increases a full volume at once, since its broker may be the reason for a wait.
-fn grow_full(broker: &ValidBroker, observed: &Observed) -> Step {
-    let size = &broker.spec.persistence.size;
-    let is_full = |ordinal: i32| {
-        let node = observed.nodes.get(&broker.names.pod(ordinal));
-        node.is_some_and(|node| node.storage.state == StorageState::Full)
-    };
-    let full = observed.claims.iter().filter(|(ordinal, _)| is_full(*ordinal)).map(|(_, claim)| claim.as_ref());
-    storage::to_grow(full, size)
-        .map_or(Step::None, |claim| Step::GrowClaim { claim: claim.name_any(), size: size.clone() })
 }
 
 /// Whether a broker says that it has left its cluster for good.
@@ -594,24 +574,7 @@ fn template_seen(stateful_set: &StatefulSet, restart_hash: &str) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::{
-        broker_client::{Node, Storage},
-        fixtures::{Draft, healthy_cluster, pod, record, settings},
-    };
-
-    /// The step for a broker whose volume claim is smaller than the resource asks for.
-    fn step(ready: bool, storage: StorageState) -> (Step, Option<&'static str>) {
-        let mut draft = Draft::of("{image: i, replicas: 1, persistence: {size: 2Gi}}");
-        draft.observed.stateful_set = Some(Arc::new(draft.build().stateful_set));
-        draft.observed.pods = vec![(0, pod(0, ready, &draft.plan.restart_hash))];
-        let claim = "{metadata: {name: data-mqtt-0}, spec: {resources: {requests: {storage: 1Gi}}}}";
-        draft.observed.claims = vec![(0, Arc::new(serde_yaml::from_str(claim).unwrap()))];
-        let node = Node { storage: Storage { state: storage, reason: String::new() }, ..Node::default() };
-        draft.observed.nodes.insert("mqtt-0".to_owned(), node);
-        draft.observed.cluster = Ok(healthy_cluster(1));
-        let plan = plan(&draft.broker, &draft.observed, None, (record(), FoundingStep::None), "keys", &settings());
-        (plan.step, plan.waiting.map(|waiting| waiting.reason))
-    }
+    use crate::fixtures::{Draft, healthy_cluster, record, settings};
 
     #[test]
     fn nobody_waits_for_brokers_that_have_left_to_move() {
@@ -625,17 +588,5 @@ mod tests {
         };
         assert_eq!(told(healthy_cluster(3)), [].into());
         assert_eq!(told(healthy_cluster(5)), [3, 4].into(), "they are still members");
-    }
-
-    #[test]
-    fn a_full_volume_grows_although_its_broker_is_not_ready() {
-        let grows = Step::GrowClaim { claim: "data-mqtt-0".to_owned(), size: "2Gi".to_owned() };
-        assert_eq!(step(true, StorageState::Healthy), (grows.clone(), Some("Growing")));
-        assert_eq!(
-            step(false, StorageState::Healthy),
-            (Step::None, Some("Starting")),
-            "nothing is done to what starts"
-        );
-        assert_eq!(step(false, StorageState::Full), (grows, Some("Starting")));
     }
 }

@@ -5,6 +5,7 @@
 mod inputs;
 mod objects;
 mod step;
+mod volumes;
 
 mod report;
 pub(crate) mod requeue;
@@ -87,6 +88,8 @@ async fn take_steps(broker: Arc<MqttBroker>, context: Arc<Context>) -> Result<Ac
             }
         },
     };
+
+    volumes::look_after(&broker, &mut observed, &outcome, &context).await;
 
     let mut broker = broker;
     if legacy::stays_open(&broker.spec, &broker.uid().unwrap_or_default(), &observed) {

@@ -1,4 +1,4 @@
-//! What became of a claim's request for more space, from the claim's status. The operator only asks (`plan::storage`); the storage
+//! What became of a claim's request for more space, from the claim's status. The operator only asks (`plan::growth`); the storage
 //! driver and the node do the rest, and may fail at it.
 
 use jiff::{SignedDuration, Timestamp};
@@ -32,12 +32,13 @@ pub(crate) enum Resize {
 /// The resizes of all claims that are not complete.
 pub(crate) fn all(observed: &Observed, now: Timestamp) -> impl Iterator<Item = Resize> + '_ {
     let claims = observed.claims.iter().filter(|(_, claim)| claim.metadata.deletion_timestamp.is_none());
-    claims.filter_map(move |(ordinal, claim)| of(claim, observed.pods.iter().any(|(of, _)| of == ordinal), now))
+    let has_pod = move |ordinal: &i32| observed.pods.iter().any(|(of, _)| of == ordinal);
+    observed.resizes.iter().cloned().chain(claims.filter_map(move |(ordinal, claim)| of(claim, has_pod(ordinal), now)))
 }
 
 fn of(claim: &PersistentVolumeClaim, has_pod: bool, now: Timestamp) -> Option<Resize> {
     let (name, status, asked) = (claim.name_any(), claim.status.as_ref()?, storage::asked(claim)?);
-    let capacity = &status.capacity.as_ref()?.get("storage")?.0;
+    let capacity = storage::granted(claim)?;
     if quantity::milli(capacity)? >= quantity::milli(asked)? {
         return None;
     }

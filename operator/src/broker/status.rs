@@ -11,6 +11,7 @@ mod refusal;
 mod space;
 mod survival;
 pub(crate) mod unreadable;
+mod volumes;
 mod warnings;
 
 use jiff::Timestamp;
@@ -39,7 +40,7 @@ use crate::{
 pub(crate) use self::{
     conditions::{Course, whole_seconds},
     diagnosis::{last_lines, one_line},
-    space::{is_hindered, overflow},
+    space::{FILL_WARNING_PERCENT, is_hindered, overflow},
     warnings::warnings,
 };
 
@@ -127,7 +128,7 @@ pub(crate) fn status_of(
         sessions: cluster.map(|cluster| cluster.sessions.cast_signed()),
         version: versions(observed).or_else(|| before.and_then(|status| status.version.clone())),
         cluster_version: cluster_version(observed, outcome).or_else(|| before?.cluster_version),
-        volume_size: storage::largest(observed.claims.iter().map(|(_, claim)| claim.as_ref())),
+        volume_size: storage::largest(observed.claims.iter().map(|(_, claim)| claim.as_ref())).map(str::to_owned),
         storage: storage_words(broker, observed),
         stores: space::stores(broker, observed, &names),
         binding: broker.spec.auth.makes_users().then(|| Binding { name: names.user_secret() }),

@@ -23,6 +23,8 @@ pub mod condition {
     pub const PAUSED: &str = "Paused";
     /// Everybody who reaches a load balancer may use every topic. Told only while it is so.
     pub const EXPOSED: &str = "Exposed";
+    /// Volumes have another class than the resource says, or more space. Listed only while it is true.
+    pub(crate) const VOLUMES_DIFFER: &str = "VolumesDiffer";
     /// `Progressing` under the name for which Helm and Flux wait (kstatus). Listed only while it is true.
     pub const RECONCILING: &str = "Reconciling";
     /// Nothing goes on until the user acts, so Helm and Flux need not wait (kstatus). Listed only while it is true.
@@ -39,7 +41,7 @@ pub mod condition {
 #[serde(rename_all = "camelCase")]
 pub(crate) struct MqttBrokerStatus {
     /// The conditions `Ready`, `Available`, `Progressing`, `Degraded`, `FailoverReady`, `ConfigApplied` and `Paused`; and while they are
-    /// true, `Exposed`, `Reconciling` and `Stalled`. With `restoreFrom`, also `Restored`.
+    /// true, `Exposed`, `VolumesDiffer`, `Reconciling` and `Stalled`. With `restoreFrom`, also `Restored`.
     #[serde(default)]
     #[schemars(schema_with = "conditions")]
     pub conditions: Vec<Condition>,
@@ -96,7 +98,7 @@ pub(crate) struct MqttBrokerStatus {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub cluster_version: Option<i64>,
 
-    /// The most that a volume claim asks for. `persistence.size` can't be lowered below it.
+    /// The most that a volume claim asks for.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 32))]
     pub volume_size: Option<String>,

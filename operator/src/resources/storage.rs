@@ -9,10 +9,14 @@ use crate::kubernetes::quantity;
 
 /// Volumes of the brokers.
 #[derive(Serialize, Deserialize, KubeSchema, Clone, Debug, PartialEq)]
+#[x_kube(
+    validation = Rule::new("!has(self.maxSize) || isQuantity(self.maxSize) && (!isQuantity(self.size) || !quantity(self.maxSize).isLessThan(quantity(self.size)))")
+        .message("persistence.maxSize must be a quantity of at least persistence.size: raise it, or remove it")
+)]
 #[serde(rename_all = "camelCase")]
 pub(crate) struct Persistence {
-    /// Size of each broker's volume. It can grow where the storage class allows it, never shrink: it may be lowered only to what
-    /// the claims of the volumes ask for (`status.volumeSize`).
+    /// Size of each broker's volume. It can grow where the storage class allows it, never shrink: after a lower value, the volumes
+    /// keep their size (`status.volumeSize`), and new ones get as much.
     #[serde(default = "default_size")]
     #[schemars(length(min = 1, max = 32))]
     #[x_kube(
@@ -21,7 +25,14 @@ pub(crate) struct Persistence {
     )]
     pub size: String,
 
-    /// Storage class of the volumes. Defaults to the default class of the Kubernetes cluster.
+    /// Lets the volumes grow by themselves up to this size: all double when one is 80 % full. The storage class must allow expansion.
+    /// Unset, they grow only with `size`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(min = 1, max = 32))]
+    pub max_size: Option<String>,
+
+    /// Storage class of the volumes. Defaults to the default class of the Kubernetes cluster. A change applies to new claims, and
+    /// `kubectl mqtt replace-volumes` replaces the others.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 253))]
     pub storage_class_name: Option<String>,
@@ -43,7 +54,12 @@ pub(crate) enum DeletionPolicy {
 
 impl Default for Persistence {
     fn default() -> Self {
-        Self { size: default_size(), storage_class_name: None, deletion_policy: DeletionPolicy::default() }
+        Self {
+            size: default_size(),
+            max_size: None,
+            storage_class_name: None,
+            deletion_policy: DeletionPolicy::default(),
+        }
     }
 }
 

@@ -36,32 +36,17 @@
   accepts: { spec: { image: i, replicas: 3, persistence: { size: 1.5Gi, deletionPolicy: Retain } } }
   rejects: { spec: { image: i, replicas: 3, persistence: { size: "0", deletionPolicy: Retain } } }
   says: persistence.size must be a positive quantity
-- rule: persistence.size can be taken back to what the volumes have
+- rule: size and class of the volumes can change, below persistence.maxSize
   accepts:
-    before: { image: i, replicas: 3, persistence: { size: 100Ti, deletionPolicy: Retain } }
-    status: { volumeSize: 1Gi }
-    spec: { image: i, replicas: 3, persistence: { size: 1024Mi, deletionPolicy: Retain } }
-  rejects:
-    before: { image: i, replicas: 3, persistence: { size: 1Gi, deletionPolicy: Retain } }
-    status: { volumeSize: 1Gi }
-    spec: { image: i, replicas: 3, persistence: { size: 1023Mi, deletionPolicy: Retain } }
-  says: persistence.size is below what volumes were asked to have
-- rule: persistence.storageClassName is fixed
-  accepts:
-    before: { image: i, replicas: 3, persistence: { size: 1Gi, deletionPolicy: Retain, storageClassName: a } }
-    spec: { image: i, replicas: 3, persistence: { size: 1Gi, deletionPolicy: Delete, storageClassName: a } }
-  rejects:
-    before: { image: i, replicas: 3, persistence: { size: 1Gi, deletionPolicy: Retain, storageClassName: a } }
-    spec: { image: i, replicas: 3, persistence: { size: 1Gi, deletionPolicy: Retain, storageClassName: b } }
-  says: persistence.storageClassName can't change
-- rule: persistence.storageClassName isn't set later
-  accepts:
-    before: { image: i, replicas: 3, persistence: { size: 1Gi, deletionPolicy: Retain } }
-    spec: { image: i, replicas: 3, persistence: { size: 1Gi, deletionPolicy: Retain } }
-  rejects:
-    before: { image: i, replicas: 3, persistence: { size: 1Gi, deletionPolicy: Retain } }
-    spec: { image: i, replicas: 3, persistence: { size: 1Gi, deletionPolicy: Retain, storageClassName: b } }
-  says: persistence.storageClassName can't change
+    before: { image: i, replicas: 3, persistence: { size: 2Gi, deletionPolicy: Retain, storageClassName: a } }
+    status: { volumeSize: 2Gi }
+    spec: { image: i, replicas: 3, persistence: { size: 1Gi, maxSize: 1024Mi, deletionPolicy: Retain, storageClassName: b } }
+  rejects: { spec: { image: i, replicas: 3, persistence: { size: 1Gi, maxSize: 1023Mi, deletionPolicy: Retain } } }
+  says: persistence.maxSize must be a quantity of at least persistence.size
+- rule: persistence.maxSize is a quantity
+  accepts: { spec: { image: i, replicas: 3, persistence: { size: 1Gi, maxSize: 1.5Ti, deletionPolicy: Retain } } }
+  rejects: { spec: { image: i, replicas: 3, persistence: { size: 1Gi, maxSize: lots, deletionPolicy: Retain } } }
+  says: persistence.maxSize must be a quantity
 - rule: the name leaves room for the names made from it
   accepts: { name: a234567890123456789012345678901234567890123456789012, spec: { image: i, replicas: 3 } }
   rejects: { name: a2345678901234567890123456789012345678901234567890123, spec: { image: i, replicas: 3 } }
@@ -193,10 +178,8 @@
     before: { replicas: 3, persistence: { size: 2Gi, deletionPolicy: Retain, storageClassName: a } }
     spec: { replicas: 3, storage: { postgres: { urlSecret: { name: a } } } }
     status: { volumeSize: 2Gi }
-  rejects:
-    before: { replicas: 3, persistence: { size: 2Gi, deletionPolicy: Retain, storageClassName: a } }
-    spec: { replicas: 3, persistence: { size: 2Gi, deletionPolicy: Retain } }
-  says: persistence.storageClassName can't change
+  rejects: { spec: { replicas: 3, persistence: { maxSize: 2Gi }, storage: { postgres: { urlSecret: { name: a } } } } }
+  says: storage replaces the volumes
 - rule: the kind of database is fixed
   accepts:
     before: { replicas: 3, storage: { redis: { urlSecret: { name: a } } } }

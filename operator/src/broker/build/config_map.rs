@@ -19,6 +19,7 @@ use crate::backups::restore::Stage;
 use crate::broker::cluster_record::ClusterRecord;
 use crate::broker::names::{ADMIN_PORT, Names, PEER_PORT, PROBE_PORT, READ_TOKEN_KEY};
 use crate::broker::peer_pki::CERTIFICATE_SUFFIX;
+use crate::broker::plan::storage;
 use crate::broker_client::QueueLimits;
 use crate::confinement::{self, Confinement};
 use crate::kubernetes::quantity;
@@ -34,7 +35,7 @@ pub(crate) const CONFIG_FILE: &str = "config.yaml";
 pub(super) const NODES_FILE: &str = "in-database";
 /// Name of the file with the size of a store, which a directory or PostgreSQL can't tell. Brokers look for it beside their
 /// configuration and follow it while they run; older ones ignore it.
-const SIZE_FILE: &str = "storage-size";
+pub(crate) const SIZE_FILE: &str = "storage-size";
 /// Mount path of the ConfigMap.
 pub(crate) const CONFIG_DIR: &str = "/etc/mqtt-broker/config";
 /// Mount path of the admin token.
@@ -86,10 +87,10 @@ fn store_bytes(input: &BuildInput<'_>) -> Option<i128> {
         // Those that stay need the room of those that leave, whose shards they take over first.
         return input.broker.spec.storage.as_ref()?.bytes_per_broker(input.broker.spec.replicas);
     }
-    let bytes = |size: &str| Some(quantity::milli(size)? / 1000);
-    let claims = input.observed.claims.iter().filter_map(|(_, claim)| claim.status.as_ref()?.capacity.as_ref());
-    let granted = claims.filter_map(|capacity| bytes(&capacity.get("storage")?.0));
-    granted.chain(bytes(&input.broker.spec.persistence.size)).max()
+    let granted = input.observed.claims.iter().filter_map(|(_, claim)| storage::granted(claim));
+    let asked =
+        storage::largest_volume(input.observed).into_iter().chain([input.broker.spec.persistence.size.as_str()]);
+    granted.chain(asked).filter_map(storage::bytes).max()
 }
 
 /// The brokers whose state is in the database, one a line.

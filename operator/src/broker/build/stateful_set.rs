@@ -27,8 +27,8 @@ use crate::{
     broker::{
         image,
         names::{
-            ADMIN_PORT, BROKER_CONTAINER, CLAIM_SIZE_ANNOTATION, IMAGE_ANNOTATION, OPERATOR_ANNOTATION, PEER_PORT,
-            PROBE_PORT, RESTART_HASH_ANNOTATION, RESTORE_ANNOTATION, ZONE_LABEL,
+            ADMIN_PORT, BROKER_CONTAINER, CLAIM_CLASS_ANNOTATION, CLAIM_SIZE_ANNOTATION, IMAGE_ANNOTATION,
+            OPERATOR_ANNOTATION, PEER_PORT, PROBE_PORT, RESTART_HASH_ANNOTATION, RESTORE_ANNOTATION, ZONE_LABEL,
         },
         pod_ids::PodIds,
     },
@@ -51,7 +51,8 @@ pub(super) fn build(input: &BuildInput<'_>) -> StatefulSet {
     // A selector can't be changed. That of release 0.1 has other labels, which pods still get.
     let selector = input.observed.stateful_set.as_ref().and_then(|set| Some(set.spec.as_ref()?.selector.clone()));
     let claim_size = input.plan.volumes.then_some((CLAIM_SIZE_ANNOTATION, &input.plan.claim_size));
-    let annotations = [(OPERATOR_ANNOTATION, release)].into_iter().chain(claim_size);
+    let claim_class = claim_size.and(input.plan.claim_class.as_ref()).map(|class| (CLAIM_CLASS_ANNOTATION, class));
+    let annotations = [(OPERATOR_ANNOTATION, release)].into_iter().chain(claim_size).chain(claim_class);
     StatefulSet {
         metadata: ObjectMeta {
             annotations: Some(annotations.map(|(key, value)| (key.to_owned(), value.clone())).collect()),

@@ -174,19 +174,17 @@ fn mount(name: &str, path: &str, read_only: bool) -> VolumeMount {
     }
 }
 
-/// The volume claim template. It cannot be changed after creation, so the existing one is kept. For another size, `apply` replaces the
-/// StatefulSet.
+/// The volume claim template. It cannot be changed after creation, so the existing one is kept. For another size or class, `apply`
+/// replaces the StatefulSet.
 pub(super) fn claim(input: &BuildInput<'_>) -> PersistentVolumeClaim {
-    let persistence = &input.broker.spec.persistence;
     let stateful_set = input.observed.stateful_set.as_ref();
     let present = stateful_set.and_then(|set| set.spec.as_ref()?.volume_claim_templates.as_ref()?.first());
     let size = input.plan.claim_size.as_str();
     let is_for_size = stateful_set.is_some_and(|set| storage::template_size(set) == Some(size));
     let size = present.filter(|_| is_for_size).and_then(storage::asked).unwrap_or(size);
-    let class = match present {
-        Some(present) => present.spec.as_ref().and_then(|spec| spec.storage_class_name.clone()),
-        None => persistence.storage_class_name.clone(),
-    };
+    let class = input.plan.claim_class.as_deref();
+    let is_for_class = stateful_set.is_some_and(|set| storage::template_class(set, class) == class);
+    let class = present.filter(|_| is_for_class).map_or(class, storage::class).map(str::to_owned);
     let lineage = match present {
         Some(present) => present.annotations().get(LINEAGE_ANNOTATION),
         None => Some(&input.plan.record.token),

@@ -5,7 +5,7 @@ use std::time::Duration;
 use crate::{
     broker::{
         observe::Observed,
-        plan::Step,
+        resize::Resize,
         status::{self, Outcome},
     },
     resources::{MqttBroker, MqttBrokerStatus, condition},
@@ -34,16 +34,22 @@ pub(super) fn wait(
         WAITING_INTERVAL
     } else if observed.since.has_fault() || is_rebalancing {
         interval(outcome, status).min(RECOVERING_INTERVAL)
+    } else if only_waits_for_refused_growth(observed, outcome, status) {
+        REFUSED_INTERVAL
     } else {
         interval(outcome, status)
     }
 }
 
+fn only_waits_for_refused_growth(observed: &Observed, outcome: &Outcome, status: &MqttBrokerStatus) -> bool {
+    observed.resizes.iter().any(|resize| matches!(resize, Resize::Failed(_)))
+        && matches!(outcome, Outcome::Applied { plan, step_failure: None, .. } if plan.waiting.is_none())
+        && status.is_true(condition::CONFIG_APPLIED)
+        && (status.is_true(condition::FAILOVER_READY) || status.replicas < 3)
+}
+
 fn interval(outcome: &Outcome, status: &MqttBrokerStatus) -> Duration {
     match outcome {
-        Outcome::Applied { plan, step_failure: Some(_), .. } if matches!(plan.step, Step::GrowClaim { .. }) => {
-            REFUSED_INTERVAL
-        }
         // A hindered cluster is not polled this often: the cause is known, and a watch or a later reconcile sees its end.
         Outcome::Applied { plan, step_failure, .. }
             if (plan.waiting.is_some() || step_failure.is_some()) && !status::is_hindered(status) =>

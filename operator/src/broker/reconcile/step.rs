@@ -8,14 +8,14 @@ use k8s_openapi::api::{
 };
 use kube::{
     Api, Resource, ResourceExt,
-    api::{DeleteParams, Patch, PatchParams, Preconditions},
+    api::{DeleteParams, Preconditions},
 };
-use serde_json::json;
 
 use crate::{
     broker::{
         build::{names_in_database, nodes_in_database},
         cluster_record::ClusterRecord,
+        names::Names,
         observe::{Observed, is_ready, present_claims, present_pods},
         peer_pki::Credentials,
         plan::{Plan, Step, finalization, founding::ClaimId, places},
@@ -99,7 +99,7 @@ async fn take_step(
             if *moves && !is_move_confirmed(plan, valid, context).await.map_err(|error| error.to_string())? {
                 return Ok(());
             }
-            if !delete::<Pod>(context, valid, pod, version).await? {
+            if !delete::<Pod>(context, &valid.names, pod, version).await? {
                 return Ok(());
             }
             match moves {
@@ -113,15 +113,11 @@ async fn take_step(
                 ),
             }
         }
-        Step::GrowClaim { claim, size } => {
-            grow(context, valid, claim, size).await?;
-            Event::normal("VolumeGrowing", format!("{claim} asks for {size}"))
-        }
         Step::DropClaim { claim, version } => {
             if !is_claim_unused(claim, valid, observed, context).await.map_err(|error| error.to_string())? {
                 return Ok(());
             }
-            if !delete::<PersistentVolumeClaim>(context, valid, claim, version).await? {
+            if !delete::<PersistentVolumeClaim>(context, &valid.names, claim, version).await? {
                 return Ok(());
             }
             let why = match valid.spec.database() {
@@ -195,14 +191,14 @@ async fn is_claim_unused(
 
 /// Deletes an object if it has not changed since it was read: a pod that has become ready, or a new one with the same
 /// name, needs another decision. Returns whether it was deleted.
-async fn delete<K>(context: &Context, valid: &ValidBroker, name: &str, version: &str) -> Result<bool, String>
+pub(super) async fn delete<K>(context: &Context, names: &Names, name: &str, version: &str) -> Result<bool, String>
 where
     K: Resource<DynamicType = (), Scope = k8s_openapi::NamespaceResourceScope>
         + Clone
         + std::fmt::Debug
         + serde::de::DeserializeOwned,
 {
-    let api: Api<K> = Api::namespaced(context.client.clone(), &valid.names.namespace);
+    let api: Api<K> = Api::namespaced(context.client.clone(), &names.namespace);
     let same = Preconditions { uid: None, resource_version: Some(version.to_owned()) };
     match api.delete(name, &DeleteParams::default().preconditions(same)).await {
         Ok(_) => {
@@ -211,22 +207,5 @@ where
         }
         Err(kube::Error::Api(status)) if status.code == 404 || status.code == 409 => Ok(false),
         Err(error) => Err(format!("{name} can't be deleted: {}", api_error::in_words(&error))),
-    }
-}
-
-async fn grow(context: &Context, valid: &ValidBroker, claim: &str, size: &str) -> Result<(), String> {
-    let api: Api<PersistentVolumeClaim> = Api::namespaced(context.client.clone(), &valid.names.namespace);
-    let patch = json!({ "spec": { "resources": { "requests": { "storage": size } } } });
-    match api.patch(claim, &PatchParams::default(), &Patch::Merge(&patch)).await {
-        Ok(_) => {
-            context.metrics.wrote("PersistentVolumeClaim");
-            Ok(())
-        }
-        Err(error) => {
-            let why = api_error::in_words(&error);
-            Err(format!(
-                "{claim} can't grow to {size}: {why}; lower persistence.size again, or have its storage class allow it"
-            ))
-        }
     }
 }

@@ -10,7 +10,7 @@ use mqtt_admin_api::cluster::{Cluster, MemberState};
 use super::{
     Outcome,
     diagnosis::{self, Diagnosis},
-    faults, outage, refusal, space, survival,
+    faults, outage, refusal, space, survival, volumes,
 };
 use crate::{
     backups::restore::{self, Stage},
@@ -76,7 +76,7 @@ pub(super) fn conditions(
         .map(|type_| {
             let state = match type_ {
                 condition::AVAILABLE => available(broker, observed, before(type_), now),
-                condition::PROGRESSING => progressing(observed, outcome, &degraded),
+                condition::PROGRESSING => progressing(broker, observed, outcome, &degraded),
                 condition::DEGRADED => degraded.clone(),
                 condition::FAILOVER_READY => failover_ready(broker, observed, outcome, before(type_), now),
                 condition::CONFIG_APPLIED => config_applied(broker, observed, outcome, before(type_), now),
@@ -88,6 +88,7 @@ pub(super) fn conditions(
     say_stopped(&mut states, broker, observed);
     states.insert(0, (condition::READY, ready(&states, faults::critical(observed, now))));
     states.extend(exposed(broker).map(|state| (condition::EXPOSED, state)));
+    say_volumes_differ(&mut states, broker, observed);
     states.extend(for_kstatus(&states));
     states
         .into_iter()
@@ -130,6 +131,16 @@ fn say_stopped(states: &mut [(&str, ConditionState)], broker: &MqttBroker, obser
             *state = ConditionState::no("Stopped", message);
         }
     }
+}
+
+/// `Ready` stays true, so that no sync waits for a person, but does not call another class what was asked for.
+fn say_volumes_differ(states: &mut Vec<(&str, ConditionState)>, broker: &MqttBroker, observed: &Observed) {
+    let state = |Diagnosis { reason, message }| ConditionState::yes(reason, message);
+    let ready = states.iter_mut().find(|(type_, state)| *type_ == condition::READY && state.status == "True");
+    if let Some(((_, ready), other)) = ready.zip(volumes::other_class(broker, observed)) {
+        *ready = state(other);
+    }
+    states.extend(volumes::difference(broker, observed).map(|found| (condition::VOLUMES_DIFFER, state(found))));
 }
 
 /// The API server refuses a status with a longer message.
@@ -219,7 +230,12 @@ fn with_words(sentence: &str, observed: &Observed) -> String {
     std::iter::once(sentence.to_owned()).chain(words).collect()
 }
 
-fn progressing(observed: &Observed, outcome: &Outcome, degraded: &ConditionState) -> ConditionState {
+fn progressing(
+    broker: &MqttBroker,
+    observed: &Observed,
+    outcome: &Outcome,
+    degraded: &ConditionState,
+) -> ConditionState {
     match outcome {
         Outcome::Invalid(_) => ConditionState::no("Invalid", "the resource is wrong, nothing is being done"),
         Outcome::Paused => ConditionState::no("Paused", "the resource is paused, nothing is being done"),
@@ -230,13 +246,13 @@ fn progressing(observed: &Observed, outcome: &Outcome, degraded: &ConditionState
                 ConditionState::yes(restore.reason, restore.message.clone())
             }
             (_, Some(waiting)) => ConditionState::yes(waiting.reason, with_words(&waiting.message, observed)),
-            (_, None) => settled_unless_resizing(observed, degraded),
+            (_, None) => settled_unless_resizing(broker, observed, degraded),
         },
     }
 }
 
 /// The operator has nothing left to do, but a storage driver may.
-fn settled_unless_resizing(observed: &Observed, degraded: &ConditionState) -> ConditionState {
+fn settled_unless_resizing(broker: &MqttBroker, observed: &Observed, degraded: &ConditionState) -> ConditionState {
     let mut unanswered = None;
     for resize in resize::all(observed, observed.at) {
         match resize {
@@ -246,7 +262,11 @@ fn settled_unless_resizing(observed: &Observed, degraded: &ConditionState) -> Co
     }
     // `kubectl get -o wide` shows this message.
     let fault = (degraded.status == "True").then(|| format!("nothing to change, but degraded: {}", degraded.reason));
-    ConditionState::no("Settled", fault.or(unanswered).unwrap_or_else(|| "everything is as asked for".to_owned()))
+    let difference = volumes::difference(broker, observed).map(|difference| difference.message);
+    ConditionState::no(
+        "Settled",
+        fault.or(difference).or(unanswered).unwrap_or_else(|| "everything is as asked for".to_owned()),
+    )
 }
 
 fn degraded(broker: &MqttBroker, observed: &Observed, outcome: &Outcome, now: Timestamp) -> ConditionState {
@@ -345,7 +365,13 @@ fn diagnoses(broker: &MqttBroker, observed: &Observed, now: Timestamp) -> Vec<Di
         }
         Resize::Running(_) | Resize::Unanswered(_) => None,
     });
-    lost.into_iter().chain(claims).chain(refused).chain(pods).chain(resizes).collect()
+    lost.into_iter()
+        .chain(claims)
+        .chain(refused)
+        .chain(pods)
+        .chain(resizes)
+        .chain(volumes::full_at_max(broker, observed))
+        .collect()
 }
 
 /// The members that the others do not hear from, although their pods have had the time to start.

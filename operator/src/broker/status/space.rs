@@ -9,10 +9,13 @@ use crate::{
     resources::{MqttBroker, MqttBrokerStatus, StoreStatus, condition},
 };
 
-use super::diagnosis::{Diagnosis, one_line};
+use super::{
+    diagnosis::{Diagnosis, one_line},
+    volumes,
+};
 
 /// From this fill level on, the resource is degraded.
-const FILL_WARNING_PERCENT: i64 = 80;
+pub(crate) const FILL_WARNING_PERCENT: i64 = 80;
 /// Figures in the status stay as they are until one has moved by this share of the store: a log grows even at rest.
 const STEP_PERCENT: i64 = 5;
 /// The same for a store of unknown size.
@@ -76,8 +79,8 @@ pub(super) fn shortage(broker: &MqttBroker, observed: &Observed, names: &Names) 
     let fullest = filling.iter().max_by_key(|store| store.fill_percent)?;
     let outlook = observed.nodes.get(&fullest.broker).and_then(|node| node.outlook.as_ref());
     let (reason, store, remedy) = match broker.spec.database() {
-        None => (VOLUME_FILLING, "volume", "raise persistence.size"),
-        Some(_) => (DATABASE_FILLING, "database", "give it more space and raise storage.size"),
+        None => (VOLUME_FILLING, "volume", volumes::remedy(broker, observed)),
+        Some(_) => (DATABASE_FILLING, "database", "give it more space and raise storage.size".to_owned()),
     };
     let message = format!(
         "the {store} of {} is at least {FILL_WARNING_PERCENT} % full, and at 100 % messages are {}: {remedy}, let subscribers take \

@@ -1,11 +1,18 @@
-//! The rules of the database that keeps the state of the brokers.
+//! The rules of the volumes or the database that keep the state of the brokers.
 
-use crate::resources::{MqttBrokerSpec, Persistence};
+use crate::{
+    kubernetes::quantity,
+    resources::{MqttBrokerSpec, Persistence},
+};
 
 /// The smallest store that a broker works with.
 const BROKER_BYTES_MIN: i128 = 16 << 20;
 
 pub(super) fn check(spec: &MqttBrokerSpec, report: &mut impl FnMut(&str, String)) {
+    let Persistence { size, max_size, .. } = &spec.persistence;
+    if let Some(max) = max_size.as_ref().filter(|max| quantity::milli(max) < quantity::milli(size)) {
+        report("spec.persistence.maxSize", format!("is {max}, must be a quantity of at least the size of {size}"));
+    }
     let Some(storage) = &spec.storage else { return };
     if storage.postgres.is_some() == storage.redis.is_some() {
         report("spec.storage", "must have either postgres or redis: set one of them".to_owned());

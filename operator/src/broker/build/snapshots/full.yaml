@@ -465,6 +465,7 @@ apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   annotations:
+    mqttbroker.dev/claim-class: fast
     mqttbroker.dev/claim-size: 10Gi
     mqttbroker.dev/operator: mqtt-operator/mqtt-operator
   labels:

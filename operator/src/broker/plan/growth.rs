@@ -1,0 +1,77 @@
+//! Which volume claims are to ask for more: up to `persistence.size`, and by themselves up to `persistence.maxSize`.
+//!
+//! It needs neither a valid resource nor settled pods, since a full volume may be what everything else waits for. The claims are its only
+//! memory, so the resource is never written. Pure. Deliberately absent: what becomes of a request (`resize`).
+
+use k8s_openapi::api::core::v1::PersistentVolumeClaim;
+use kube::ResourceExt;
+
+use super::storage::{self, asked, bytes, granted};
+use crate::{
+    broker::{names::Names, observe::Observed, status::FILL_WARNING_PERCENT},
+    broker_client::{Node, StorageState},
+    resources::MqttBrokerSpec,
+};
+
+/// A volume that fills becomes so many times as large. A cloud may allow the next change of a disk only after hours.
+const STEP_FACTOR: i128 = 2;
+/// A broker that sees less of its claim than this has yet to get the last step, and its figures are about the size before. A file system
+/// keeps far less than the rest for itself.
+const SEEN_PERCENT_MIN: i128 = 60;
+const _: () = assert!(SEEN_PERCENT_MIN > 100 / STEP_FACTOR);
+
+/// A claim that is to ask for more.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct Growth {
+    pub claim: String,
+    pub size: String,
+}
+
+/// The claims that are smaller than they are to be. Kubernetes resizes no claim that has no volume yet.
+pub(crate) fn decide(spec: &MqttBrokerSpec, names: &Names, observed: &Observed) -> Vec<Growth> {
+    let written = Some(spec.persistence.size.clone()).filter(|size| bytes(size).is_some());
+    let wanted = written.into_iter().chain(by_itself(spec, names, observed)).max_by_key(|size| bytes(size));
+    let Some(size) = wanted.filter(|_| spec.storage.is_none()) else { return Vec::new() };
+    let is_smaller = |claim: &PersistentVolumeClaim| asked(claim).is_some_and(|asked| bytes(asked) < bytes(&size));
+    storage::with_volumes(observed)
+        .filter(|(_, claim)| claim.metadata.deletion_timestamp.is_none() && is_smaller(claim))
+        .map(|(_, claim)| Growth { claim: claim.name_any(), size: size.clone() })
+        .collect()
+}
+
+/// `persistence.maxSize`, if the volumes have reached it.
+pub(crate) fn reached_max<'a>(spec: &'a MqttBrokerSpec, observed: &Observed) -> Option<&'a str> {
+    let max = spec.persistence.max_size.as_deref()?;
+    (storage::with_volumes(observed).filter_map(|(_, claim)| size(claim)).max()? >= bytes(max)?).then_some(max)
+}
+
+/// The size that volumes grow to by themselves. All follow the largest, since any broker may have to take over the shards of another.
+fn by_itself(spec: &MqttBrokerSpec, names: &Names, observed: &Observed) -> Option<String> {
+    let max = spec.persistence.max_size.as_ref()?;
+    let needed = |(ordinal, claim): (i32, &PersistentVolumeClaim)| {
+        let size = size(claim)?;
+        let fills = observed.nodes.get(&names.pod(ordinal)).is_some_and(|node| fills(node, size));
+        if fills { Some(size.saturating_mul(STEP_FACTOR)) } else { bytes(asked(claim)?) }
+    };
+    let needed = storage::with_volumes(observed).filter_map(needed).max()?;
+    Some(if needed < bytes(max)? { in_binary_units(needed) } else { max.clone() })
+}
+
+/// A storage driver may grant more than a claim asks for.
+fn size(claim: &PersistentVolumeClaim) -> Option<i128> {
+    asked(claim).into_iter().chain(granted(claim)).filter_map(bytes).max()
+}
+
+/// Whether a broker warns of a volume of this size.
+fn fills(node: &Node, size: i128) -> bool {
+    node.space.is_some_and(|space| {
+        let warns = space.fill_percent >= FILL_WARNING_PERCENT || node.storage.state == StorageState::Full;
+        warns && i128::from(space.size_bytes) * 100 >= size.saturating_mul(SEEN_PERCENT_MIN)
+    })
+}
+
+fn in_binary_units(bytes: i128) -> String {
+    let units = [(40, "Ti"), (30, "Gi"), (20, "Mi"), (10, "Ki")];
+    let exact = units.into_iter().find(|(shift, _)| bytes.trailing_zeros() >= *shift);
+    exact.map_or_else(|| bytes.to_string(), |(shift, unit)| format!("{}{unit}", bytes >> shift))
+}
