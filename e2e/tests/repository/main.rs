@@ -11,5 +11,6 @@ mod facade;
 mod ledger;
 mod operator_facade;
 mod plugin_files;
+mod plugin_volumes;
 mod release;
 mod soak;
