@@ -581,7 +581,9 @@ spec:
                 type: string
               verified:
                 default: false
-                description: Whether the file was read back and found whole. False again once a schedule has begun to delete it.
+                description: |-
+                  Whether the file was read back and found whole. False again once a schedule has begun to delete it, and while the
+                  volume that it was written to is gone.
                 type: boolean
             type: object
         required:
@@ -4420,11 +4422,19 @@ spec:
                     - Retain
                     - Delete
                     type: string
+                  maxSize:
+                    description: |-
+                      Lets the volumes grow by themselves up to this size: all double when one is 80 % full. The storage class must allow expansion.
+                      Unset, they grow only with `size`.
+                    maxLength: 32
+                    minLength: 1
+                    nullable: true
+                    type: string
                   size:
                     default: 1Gi
                     description: |-
-                      Size of each broker's volume. It can grow where the storage class allows it, never shrink: it may be lowered only to what
-                      the claims of the volumes ask for (`status.volumeSize`).
+                      Size of each broker's volume. It can grow where the storage class allows it, never shrink: after a lower value, the volumes
+                      keep their size (`status.volumeSize`), and new ones get as much.
                     maxLength: 32
                     minLength: 1
                     type: string
@@ -4432,12 +4442,17 @@ spec:
                     - message: persistence.size must be a positive quantity such as 1Gi
                       rule: isQuantity(self) && quantity(self).isGreaterThan(quantity('0'))
                   storageClassName:
-                    description: Storage class of the volumes. Defaults to the default class of the Kubernetes cluster.
+                    description: |-
+                      Storage class of the volumes. Defaults to the default class of the Kubernetes cluster. A change applies to new claims, and
+                      `kubectl mqtt replace-volumes` replaces the others.
                     maxLength: 253
                     minLength: 1
                     nullable: true
                     type: string
                 type: object
+                x-kubernetes-validations:
+                - message: 'persistence.maxSize must be a quantity of at least persistence.size: raise it, or remove it'
+                  rule: '!has(self.maxSize) || isQuantity(self.maxSize) && (!isQuantity(self.size) || !quantity(self.maxSize).isLessThan(quantity(self.size)))'
               podDisruptionBudget:
                 default:
                   enabled: true
@@ -5539,11 +5554,9 @@ spec:
             - message: 'version and image both name a tag or digest: leave it out of image, or leave version out'
               rule: '!has(self.version) || !has(self.image) || !self.image.matches(''(:[^/]+|@.+)$'')'
             - message: 'storage replaces the volumes: remove persistence'
-              rule: '!has(self.storage) || self.persistence.size == ''1Gi'' && self.persistence.deletionPolicy == ''Retain'' && !has(self.persistence.storageClassName)'
+              rule: '!has(self.storage) || self.persistence.size == ''1Gi'' && self.persistence.deletionPolicy == ''Retain'' && !has(self.persistence.storageClassName) && !has(self.persistence.maxSize)'
             - message: 'storage: brokers move between volumes and a database one after the other, and copy everything from the others: set replicas and replication.factor to 3 or more first'
               rule: has(self.storage) == has(oldSelf.storage) || self.replicas >= 3 && (!has(self.replication.factor) || self.replication.factor >= 3)
-            - message: 'persistence.storageClassName can''t change: volumes don''t move between classes, make a new MqttBroker to use another'
-              rule: has(self.storage) || has(oldSelf.storage) || has(self.persistence.storageClassName) == has(oldSelf.persistence.storageClassName) && (!has(self.persistence.storageClassName) || self.persistence.storageClassName == oldSelf.persistence.storageClassName)
           status:
             default:
               observedGeneration: -1
@@ -5571,7 +5584,7 @@ spec:
                 default: []
                 description: |-
                   The conditions `Ready`, `Available`, `Progressing`, `Degraded`, `FailoverReady`, `ConfigApplied` and `Paused`; and while they are
-                  true, `Exposed`, `Reconciling` and `Stalled`. With `restoreFrom`, also `Restored`.
+                  true, `Exposed`, `VolumesDiffer`, `Reconciling` and `Stalled`. With `restoreFrom`, also `Restored`.
                 items:
                   properties:
                     lastTransitionTime:
@@ -5733,7 +5746,7 @@ spec:
                 nullable: true
                 type: string
               volumeSize:
-                description: The most that a volume claim asks for. `persistence.size` can't be lowered below it.
+                description: The most that a volume claim asks for.
                 maxLength: 32
                 nullable: true
                 type: string
@@ -5747,8 +5760,6 @@ spec:
           rule: size(self.metadata.name) <= 52
         - message: 'metadata.name must begin with a letter and hold only a-z, 0-9 and ''-'': Services are named after it'
           rule: self.metadata.name.matches('^[a-z]([-a-z0-9]*[a-z0-9])?$')
-        - message: 'persistence.size is below what volumes were asked to have (status.volumeSize): volumes can''t shrink'
-          rule: has(self.spec.storage) || self.spec.persistence.size == oldSelf.spec.persistence.size || !has(self.status) || !has(self.status.volumeSize) || !isQuantity(self.spec.persistence.size) || !quantity(self.spec.persistence.size).isLessThan(quantity(self.status.volumeSize))
     served: true
     storage: true
     subresources:
@@ -6283,6 +6294,13 @@ spec:
                 minimum: 0.0
                 nullable: true
                 type: integer
+              secretDeletionPolicy:
+                description: What happens to a generated Secret when its user is deleted.
+                enum:
+                - Delete
+                - Retain
+                nullable: true
+                type: string
               serviceAccountRef:
                 description: |-
                   ServiceAccount whose tokens are the password; the broker needs `auth.serviceAccounts`. The user name is
@@ -6455,7 +6473,8 @@ rules:
   - apiGroups: ["apps"]
     resources: ["statefulsets"]
     verbs: ["get", "list", "watch", "create", "patch"]
-  # Its claim template can't be changed: it is deleted without its pods and made anew for another size, or for a move to or from a database.
+  # Its claim template can't be changed: it is deleted without its pods and made anew for another size or class, or for a move to or from a
+  # database.
   - apiGroups: ["apps"]
     resources: ["statefulsets"]
     verbs: ["delete"]
@@ -6497,7 +6516,7 @@ rules:
   - apiGroups: [""]
     resources: ["pods"]
     verbs: ["list", "watch", "patch", "delete"]
-  # Volume claims grow, and that of a broker that has left the cluster is deleted.
+  # Volume claims grow, and one whose broker has left the cluster, or that never had a volume, is deleted. Those of backups are watched.
   - apiGroups: [""]
     resources: ["persistentvolumeclaims"]
     verbs: ["list", "watch", "patch", "delete"]
@@ -6720,6 +6739,15 @@ spec:
               - ALL
             readOnlyRootFilesystem: true
             runAsNonRoot: true
+      tolerations:
+        - effect: NoExecute
+          key: node.kubernetes.io/not-ready
+          operator: Exists
+          tolerationSeconds: 5
+        - effect: NoExecute
+          key: node.kubernetes.io/unreachable
+          operator: Exists
+          tolerationSeconds: 5
 ---
 # Generated by the operator's tests with UPDATE_SNAPSHOTS=1; one fails when it is stale.
 apiVersion: admissionregistration.k8s.io/v1

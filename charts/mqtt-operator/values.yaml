@@ -25,10 +25,11 @@ brokerImage:
   tag: dev
   digest: ""
 
-# Secrets for the registry of the operator's image.
+# Secrets for the registry of the operator's image. They do not reach brokers, whose podTemplate names their own.
 imagePullSecrets: []
 
-# Number of operators. One is the leader, the others wait to take over.
+# Number of operators. One is the leader, the others wait to take over. They prefer different nodes, unless
+# affinity.podAntiAffinity or topologySpreadConstraints is set.
 replicas: 1
 
 # Namespaces that the operator manages. Empty: all namespaces, with a ClusterRole; otherwise a Role in each of these.
@@ -71,6 +72,7 @@ resources:
     memory: 256Mi
 
 nodeSelector: {}
+# The operator leaves a node that is not ready or unreachable after five seconds, unless these name that taint.
 tolerations: []
 affinity: {}
 topologySpreadConstraints: []
@@ -115,6 +117,7 @@ podMonitor:
 # Alerts, as a PrometheusRule. They need the Prometheus operator.
 alerts:
   enabled: false
+  # Those by which Prometheus selects rules. kube-prometheus-stack wants `release`, with the name of its own Helm release.
   labels: {}
   # Where the book of this project is served, such as https://docs.example.com/mqtt. Each alert then has a link to its paragraph
   # (runbook_url).

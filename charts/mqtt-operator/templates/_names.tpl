@@ -99,7 +99,8 @@ annotations:
 - apiGroups: ["apps"]
   resources: ["statefulsets"]
   verbs: ["get", "list", "watch", "create", "patch"]
-# Its claim template can't be changed: it is deleted without its pods and made anew for another size, or for a move to or from a database.
+# Its claim template can't be changed: it is deleted without its pods and made anew for another size or class, or for a move to or from a
+# database.
 - apiGroups: ["apps"]
   resources: ["statefulsets"]
   verbs: ["delete"]
@@ -141,7 +142,7 @@ annotations:
 - apiGroups: [""]
   resources: ["pods"]
   verbs: ["list", "watch", "patch", "delete"]
-# Volume claims grow, and that of a broker that has left the cluster is deleted.
+# Volume claims grow, and one whose broker has left the cluster, or that never had a volume, is deleted. Those of backups are watched.
 - apiGroups: [""]
   resources: ["persistentvolumeclaims"]
   verbs: ["list", "watch", "patch", "delete"]

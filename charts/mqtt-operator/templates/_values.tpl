@@ -40,6 +40,30 @@
 {{- with $secrets }}{{ uniq . | toYaml }}{{ end -}}
 {{- end }}
 
+{{/* The operator leaves a dead node after seconds instead of Kubernetes' five minutes, unless the user's tolerations name the taint. */}}
+{{- define "mqtt-operator.tolerations" -}}
+{{- $tolerations := .Values.tolerations | default list -}}
+{{- $named := list -}}
+{{- range $tolerations }}{{ $named = append $named .key }}{{ end -}}
+{{- range list "node.kubernetes.io/not-ready" "node.kubernetes.io/unreachable" -}}
+{{- if not (has . $named) -}}
+{{- $tolerations = append $tolerations (dict "key" . "operator" "Exists" "effect" "NoExecute" "tolerationSeconds" 5) -}}
+{{- end -}}
+{{- end -}}
+{{- toYaml $tolerations -}}
+{{- end }}
+
+{{/* Several operators prefer different nodes, unless the user spreads them. */}}
+{{- define "mqtt-operator.affinity" -}}
+{{- $affinity := deepCopy (.Values.affinity | default dict) -}}
+{{- if and (gt (int .Values.replicas) 1) (not $affinity.podAntiAffinity) (not .Values.topologySpreadConstraints) -}}
+{{- $others := dict "matchLabels" (include "mqtt-operator.selector" . | fromYaml) -}}
+{{- $apart := dict "weight" 100 "podAffinityTerm" (dict "topologyKey" "kubernetes.io/hostname" "labelSelector" $others) -}}
+{{- $_ := set $affinity "podAntiAffinity" (dict "preferredDuringSchedulingIgnoredDuringExecution" (list $apart)) -}}
+{{- end -}}
+{{- with $affinity }}{{ toYaml . }}{{ end -}}
+{{- end }}
+
 {{/* Takes a list of a switch and its default, for when it is unset. Gives "true" or nothing. */}}
 {{- define "mqtt-operator.isOn" -}}
 {{- if ternary (first .) (last .) (kindIs "bool" (first .)) }}true{{ end -}}

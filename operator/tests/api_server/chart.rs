@@ -27,6 +27,7 @@ fn the_chart_installs_where_people_are() {
     an_umbrella_chart_holds_it_twice(&server);
     no_role_is_aggregated_beyond_what_the_values_allow(&server);
     alerts_bring_the_metrics_of_the_operator(&server);
+    an_operator_outlives_its_node(&server);
 }
 
 fn namespace_admins_manage_brokers_and_viewers_read_them(server: &Server) {
@@ -181,6 +182,20 @@ fn no_role_is_aggregated_beyond_what_the_values_allow(server: &Server) {
         let found = (text.matches("aggregate-to-admin").count(), text.contains("resources: [\"mqttbrokers\"]"));
         assert_eq!(found, (roles, writes_brokers), "{values}");
     }
+}
+
+fn an_operator_outlives_its_node(server: &Server) {
+    let pod = |values: &str| rendered(server, "deployment", values)["spec"]["template"]["spec"].take();
+    let seconds = |pod: &Value| -> Vec<Value> {
+        pod["tolerations"].as_array().unwrap().iter().map(|one| one["tolerationSeconds"].clone()).collect()
+    };
+    let single = pod("");
+    assert_eq!((seconds(&single), &single["affinity"]), (vec![json!(5); 2], &Value::Null));
+    let own = "tolerations[0].key=node.kubernetes.io/unreachable,tolerations[0].tolerationSeconds=60";
+    let two = pod(&format!("--set 'replicas=2,{own}'"));
+    assert_eq!(seconds(&two), [60, 5]);
+    let apart = &two["affinity"]["podAntiAffinity"]["preferredDuringSchedulingIgnoredDuringExecution"][0];
+    assert_eq!(apart["podAffinityTerm"]["topologyKey"], "kubernetes.io/hostname");
 }
 
 fn alerts_bring_the_metrics_of_the_operator(server: &Server) {
