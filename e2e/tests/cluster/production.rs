@@ -12,7 +12,7 @@ use super::backups::PREPARATION;
 const PAGE: &str = "docs/src/production.md";
 const BLOCK_DEADLINE: Duration = Duration::from_secs(300);
 
-const CERTIFICATE: &str = "openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -days 90 -subj /CN=localhost \
+pub(super) const CERTIFICATE: &str = "openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -days 90 -subj /CN=localhost \
     -addext subjectAltName=DNS:localhost -keyout tls.key -out tls.crt 2>/dev/null";
 
 /// The cluster has no load balancer, so a forwarded port stands in for it.
@@ -35,7 +35,13 @@ namespace "messaging" deleted
 "#;
 
 pub(crate) async fn the_page_leads_to_a_drill(cluster: &Cluster) -> Result<()> {
-    let walk = Walk::of(PAGE, &(std::fs::read_to_string(root().join(PAGE))? + AS_A_DEVICE));
+    let walk = Walk::of(PAGE, &(page(cluster)? + AS_A_DEVICE));
     let bash = cluster.program("bash").env("CHECKOUT", root());
     walk.follow(bash, &format!("{PREPARATION}{CERTIFICATE}"), BLOCK_DEADLINE).await
+}
+
+/// The page with the version of this cluster's image, as its reader is told to set it.
+pub(super) fn page(cluster: &Cluster) -> Result<String> {
+    let (released, (_, pushed)) = (concat!("version: ", env!("CARGO_PKG_VERSION")), cluster.image("mqtt-broker"));
+    Ok(std::fs::read_to_string(root().join(PAGE))?.replace(released, &format!("version: {pushed}")))
 }

@@ -30,6 +30,7 @@ fn chart_images_and_manual_have_the_version_of_the_workspace() -> Result<()> {
         ("charts/mqtt-operator.yaml", &["app.kubernetes.io/version: "]),
         ("charts/mqtt-operator/README.md", &tags),
         ("docs/src/install.md", &tags),
+        ("docs/src/production.md", &["  version: "]),
         ("docs/src/operating/platforms.md", &["  version: "]),
     ] {
         let text = std::fs::read_to_string(root().join(file))?;
