@@ -22,6 +22,7 @@ mod neighbours;
 mod plugin;
 mod postgres;
 mod production;
+mod prune;
 mod queues;
 mod random;
 mod reading;
@@ -32,6 +33,7 @@ mod runner;
 mod scope;
 mod side;
 mod stop;
+mod storage_class;
 mod story;
 mod teams;
 mod upgrade;
@@ -183,6 +185,12 @@ static TESTS: &[Test] = &[
     }),
     Test("volumes_grow_and_drift_is_undone", CLUSTER, 120, Local, |on| {
         Box::pin(changes::volumes_grow_and_drift_is_undone(&on.cluster))
+    }),
+    Test("volumes_move_to_another_class_and_lose_nothing", CLUSTER, 900, Local, |on| {
+        Box::pin(storage_class::volumes_move_to_another_class(&on.cluster))
+    }),
+    Test("production_survives_a_prune_and_a_lost_backup_does_not_count", CLUSTER, 900, Local, |on| {
+        Box::pin(prune::production_survives_a_prune(&on.cluster))
     }),
     Test("a_paused_resource_is_left_alone_until_it_goes_on", CLUSTER, 180, Any, |on| {
         Box::pin(changes::a_paused_resource_is_left_alone(&on.cluster))
