@@ -42,6 +42,8 @@ spec:
     message: 'service.externalTrafficPolicy needs service.type NodePort or LoadBalancer: set it, or remove the policy'
   - expression: '!variables.isList || [variables.listeners].all(self, self.all(self, (has(self.service) ? [self.service] : []).all(self, self.type == ''LoadBalancer'' || !(has(self.loadBalancerClass) || has(self.loadBalancerSourceRanges)))))'
     message: 'service.loadBalancerClass and service.loadBalancerSourceRanges need service.type LoadBalancer: set it, or remove them'
+  - expression: '!variables.isList || [variables.listeners].all(self, self.all(self, (has(self.service) ? [self.service] : []).all(self, self.type == ''LoadBalancer'' || !has(self.loadBalancerIP))))'
+    message: 'service.loadBalancerIP needs service.type LoadBalancer: set it, or remove the address'
   - expression: '!variables.isList || [variables.listeners].all(self, self.all(self, (has(self.tls) ? [self.tls] : []).all(self, has(self.clientCA) || !(has(self.clientCertificates) || has(self.userFrom)))))'
     message: 'listeners: tls.clientCertificates and tls.userFrom need tls.clientCA, the authority of the clients'' certificates'
   - expression: '!variables.isList || [variables.listeners].all(self, self.all(self, (has(self.tls) ? [self.tls] : []).all(self, has(self.clientCA) || !has(self.revocationLists))))'

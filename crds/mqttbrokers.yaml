@@ -1034,8 +1034,8 @@ spec:
                       type: object
                     service:
                       description: |-
-                        A Service of its own for this listener, called `NAME-LISTENER`. Unset: the listener is part of the Service that `spec.service`
-                        describes.
+                        A Service of its own for this listener, called `NAME-LISTENER`; it keeps its name if the listener is renamed. Unset: the listener is
+                        part of the Service that `spec.service` describes.
                       nullable: true
                       properties:
                         annotations:
@@ -1085,6 +1085,14 @@ spec:
                           minLength: 1
                           nullable: true
                           type: string
+                        loadBalancerIP:
+                          description: |-
+                            Address that the load balancer is to have, where its provider takes one from this field and not from an annotation. Defaults to
+                            one that the provider chooses.
+                          maxLength: 64
+                          minLength: 1
+                          nullable: true
+                          type: string
                         loadBalancerSourceRanges:
                           description: Networks, such as `203.0.113.0/24`, whose clients the load balancer lets in. Defaults to all.
                           items:
@@ -1095,6 +1103,13 @@ spec:
                           minItems: 1
                           nullable: true
                           type: array
+                        sessionAffinity:
+                          description: '`ClientIP` leads all connections from one address to the same broker. Sessions do not need that. Defaults to `None`.'
+                          enum:
+                          - None
+                          - ClientIP
+                          nullable: true
+                          type: string
                         trafficDistribution:
                           description: |-
                             Which brokers clients inside the Kubernetes cluster are led to: those of the same zone (`PreferClose`, or `PreferSameZone` from
@@ -2436,6 +2451,14 @@ spec:
                     minLength: 1
                     nullable: true
                     type: string
+                  loadBalancerIP:
+                    description: |-
+                      Address that the load balancer is to have, where its provider takes one from this field and not from an annotation. Defaults to
+                      one that the provider chooses.
+                    maxLength: 64
+                    minLength: 1
+                    nullable: true
+                    type: string
                   loadBalancerSourceRanges:
                     description: Networks, such as `203.0.113.0/24`, whose clients the load balancer lets in. Defaults to all.
                     items:
@@ -2446,6 +2469,13 @@ spec:
                     minItems: 1
                     nullable: true
                     type: array
+                  sessionAffinity:
+                    description: '`ClientIP` leads all connections from one address to the same broker. Sessions do not need that. Defaults to `None`.'
+                    enum:
+                    - None
+                    - ClientIP
+                    nullable: true
+                    type: string
                   trafficDistribution:
                     description: |-
                       Which brokers clients inside the Kubernetes cluster are led to: those of the same zone (`PreferClose`, or `PreferSameZone` from
@@ -2470,6 +2500,8 @@ spec:
                   rule: self.type != 'ClusterIP' || !has(self.externalTrafficPolicy)
                 - message: 'service.loadBalancerClass and service.loadBalancerSourceRanges need service.type LoadBalancer: set it, or remove them'
                   rule: self.type == 'LoadBalancer' || !(has(self.loadBalancerClass) || has(self.loadBalancerSourceRanges))
+                - message: 'service.loadBalancerIP needs service.type LoadBalancer: set it, or remove the address'
+                  rule: self.type == 'LoadBalancer' || !has(self.loadBalancerIP)
               sessions:
                 description: Persistent sessions.
                 properties:

@@ -31,7 +31,7 @@ use self::{
     tell::{BridgeState, tell},
 };
 use crate::{
-    broker::{names::Names, observe::Observed, status::Outcome},
+    broker::{listeners::Listeners, names::Names, observe::Observed, status::Outcome},
     broker_client::{BrokerError, cluster_version},
     controller::Context,
     kubernetes::{readiness::Verdict, watched::fingerprint},
@@ -78,7 +78,8 @@ pub(crate) async fn look_after(
     }
     let reports = list(&names, observed, context).await;
     let cluster_id = cluster.map(|cluster| cluster.cluster_id.as_str());
-    let round = &Round { broker, observed, cluster_id, frozen, context };
+    let listeners = Listeners::find(&names, &broker.spec, observed);
+    let round = &Round { broker, observed, listeners, cluster_id, frozen, context };
     let (names, reports) = (&names, &reports);
     let states = stream::iter(judged).map(|(bridge, admitted)| async move {
         let name = BridgeNames::of(&bridge, names, cluster_id).in_broker;

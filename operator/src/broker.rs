@@ -22,6 +22,7 @@ pub(crate) mod status;
 // Facts about a cluster that several steps use.
 pub(crate) mod cluster_record;
 pub(crate) mod image;
+pub(crate) mod listeners;
 pub(crate) mod names;
 pub(crate) mod peer_pki;
 mod pod_ids;

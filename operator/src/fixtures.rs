@@ -118,7 +118,7 @@ pub(crate) fn nothing() -> Observed {
         user: None,
         users: Vec::new(),
         token_issuer: Err("nobody has asked".to_owned()),
-        client_ca: None,
+        server_certificates: BTreeMap::new(),
         certificates: BTreeMap::new(),
         disruption_budget: None,
         network_policy: None,

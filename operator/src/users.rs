@@ -7,6 +7,7 @@ mod certificates;
 mod children;
 mod confined;
 mod connections;
+mod endpoint;
 mod generated;
 mod hash_queue;
 mod hashes;
@@ -31,6 +32,7 @@ use tokio::task::AbortHandle;
 use self::hashes::Login;
 pub(crate) use self::{
     connections::{Connections, count, write as write_connections},
+    endpoint::{Endpoint, Endpoints, ServerCertificate},
     hashes::Hashes,
     judge::{Account, Refusal, admit, is_filter},
     password_secrets::is_name as is_secret_name,
@@ -38,7 +40,7 @@ pub(crate) use self::{
     tell::{tell, tell_orphans},
 };
 use crate::{
-    broker::{build::stored_rules, observe::Observed, reconcile::Error, validate::ValidBroker},
+    broker::{build::stored_rules, listeners::Listeners, observe::Observed, reconcile::Error, validate::ValidBroker},
     confinement,
     controller::Context,
     resources::MqttUser,
@@ -90,14 +92,14 @@ pub(crate) async fn look_after(
     let judged =
         judge::judge(broker, &context.caches.mqtt_users.of_broker(&broker.names), &stored_rules(&observed.users));
     let budget = &WriteBudget::default();
+    let listeners = &Listeners::find(&broker.names, &broker.spec, observed);
+    let endpoints = Endpoints { broker, listeners, observed, cluster_domain: &context.settings.cluster_domain };
     let can_confine = confinement::brokers_have(ClusterVersion::has_confinements, observed);
     let logins = stream::iter(judged).map(|(user, verdict)| async move {
         let namespace = user.metadata.namespace.as_deref().unwrap_or_default();
         let login = match verdict {
             Ok(_) if !can_confine && broker.spec.auth.confines(namespace) => Err(confinement::too_old(namespace)),
-            Ok(account) => {
-                login(&user, &account, broker, observed, budget, context).await?.map(|login| (account, login))
-            }
+            Ok(account) => login(&user, &account, endpoints, budget, context).await?.map(|login| (account, login)),
             Err(refusal) => Err(refusal),
         };
         Ok::<_, Error>((user, login))
@@ -109,11 +111,11 @@ pub(crate) async fn look_after(
 async fn login(
     user: &MqttUser,
     account: &Account,
-    broker: &ValidBroker,
-    observed: &Observed,
+    endpoints: Endpoints<'_>,
     budget: &WriteBudget,
     context: &Context,
 ) -> Result<Result<Login, Refusal>, Error> {
+    let Endpoints { broker, observed, .. } = endpoints;
     if user.spec.service_account_ref.is_some() {
         return Ok(match &observed.token_issuer {
             Ok(_) => Ok(Login::WithoutPassword),
@@ -130,5 +132,5 @@ async fn login(
     if let Some(secret) = &user.spec.password {
         return Ok(Ok(Login::Chosen(secret.clone())));
     }
-    Ok(generated::password(user, account, broker, observed, budget, context).await?.map(Login::Generated))
+    Ok(generated::password(user, account, endpoints, budget, context).await?.map(Login::Generated))
 }

@@ -144,6 +144,14 @@ spec:
                     nullable: true
                     type: integer
                 type: object
+              listener:
+                description: |-
+                  Name of the listener whose address the generated Secret has, with a host that its certificate covers. It does not keep the user
+                  from other listeners. Defaults to the first that needs no client certificate and no PROXY protocol, with TLS if there is one.
+                maxLength: 15
+                minLength: 1
+                nullable: true
+                type: string
               password:
                 description: |-
                   Secret with the password. Without it, the operator makes a password and puts it into a Secret that is called like this

@@ -1,9 +1,12 @@
 //! Where and as whom a bridge connects to its broker. Pure.
 
 use crate::{
-    broker::names::Names,
+    broker::{
+        listeners::{Listeners, Served},
+        names::Names,
+    },
     kubernetes::readiness::Verdict,
-    resources::{BridgeConnection, ClientCertificates, MqttBroker, Served},
+    resources::{BridgeConnection, ClientCertificates, MqttBroker},
     users,
 };
 
@@ -30,7 +33,12 @@ pub(super) struct Connection {
 }
 
 /// Chooses the login and the listener.
-pub(super) fn choose(broker: &MqttBroker, wanted: &BridgeConnection, domain: &str) -> Result<Connection, Verdict> {
+pub(super) fn choose(
+    broker: &MqttBroker,
+    listeners: &Listeners,
+    wanted: &BridgeConnection,
+    domain: &str,
+) -> Result<Connection, Verdict> {
     let (names, spec) = (Names::of(broker), &broker.spec);
     let has_certificate = wanted.certificate_secret.is_some();
     let login = if wanted.user.is_some() || has_certificate {
@@ -50,7 +58,7 @@ pub(super) fn choose(broker: &MqttBroker, wanted: &BridgeConnection, domain: &st
         return Ok(Connection { url, login, listener_secret: None, is_restricted: false });
     }
     let needs_tls = has_certificate || wanted.ca_secret.is_some();
-    let suits = |Served { listener, .. }: &Served<'_>| {
+    let suits = |Served { listener, .. }: &&Served| {
         let suits_tls = listener.tls.as_ref().map_or(!needs_tls, |tls| match tls.client_ca {
             Some(_) => has_certificate || tls.client_certificates == Some(ClientCertificates::Optional),
             None => !has_certificate,
@@ -60,14 +68,16 @@ pub(super) fn choose(broker: &MqttBroker, wanted: &BridgeConnection, domain: &st
             && listener.proxy_protocol.is_none()
             && (login != Login::Anonymous || spec.is_anonymous(listener))
     };
-    let is_restricted = |one: &Served<'_>| spec.network_policy.enabled && one.listener.from.is_some();
+    let is_restricted = |one: &Served| spec.network_policy.enabled && one.listener.from.is_some();
     // TLS comes first only with a certificate that is known to name the Service.
-    let rank = |one: &Served<'_>| match &one.listener.tls {
+    let rank = |one: &Served| match &one.listener.tls {
         Some(tls) if tls.issuer_ref.is_some() && tls.dns_names.is_empty() => 0,
         None => 1,
         Some(_) => 2,
     };
-    let Some(served) = spec.served().filter(suits).min_by_key(|one| (is_restricted(one), rank(one))) else {
+    // A running bridge is not moved to a listener that no pod serves yet.
+    let best = listeners.wanted().filter(suits).min_by_key(|one| (!one.is_published, is_restricted(one), rank(one)));
+    let Some(served) = best else {
         let message = format!(
             "{} has no listener of type mqtt or mqtts that takes this bridge without the PROXY protocol: add one, or give the bridge \
              the broker.certificateSecret that a listener demands",
@@ -75,24 +85,25 @@ pub(super) fn choose(broker: &MqttBroker, wanted: &BridgeConnection, domain: &st
         );
         return Err(Verdict::no("ListenerMissing", message));
     };
-    let Served { listener, service_port, .. } = served;
-    let (scheme, service) = (listener.type_.scheme(), names.listener_service(listener));
+    let listener = &served.listener;
     let tls = listener.tls.as_ref().filter(|_| wanted.ca_secret.is_none());
     Ok(Connection {
-        url: format!("{scheme}://{service}.{}.svc.{domain}:{service_port}", names.namespace),
+        url: format!("{}://{}:{}", listener.type_.scheme(), served.host(&names, domain), listener.service_port()),
         login,
         listener_secret: tls.map(|tls| tls.secret_name.clone()),
-        is_restricted: is_restricted(&served),
+        is_restricted: is_restricted(served),
     })
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::fixtures::broker;
+    use crate::fixtures::{Draft, broker};
 
     fn chosen(spec: &str, wanted: &str) -> Result<Connection, &'static str> {
-        choose(&broker(spec), &serde_yaml::from_str(wanted).unwrap(), "local").map_err(|verdict| verdict.reason)
+        let listeners = Draft::of(spec).plan.record.listeners;
+        choose(&broker(spec), &listeners, &serde_yaml::from_str(wanted).unwrap(), "local")
+            .map_err(|verdict| verdict.reason)
     }
 
     #[test]

@@ -18,7 +18,7 @@ use super::{
     state,
 };
 use crate::{
-    broker::{image, names::Names, observe::Observed},
+    broker::{image, listeners::Listeners, names::Names, observe::Observed},
     controller::Context,
     kubernetes::{readiness::Verdict, watched::named_broker},
     resources::{BRIDGE_CONTAINER, CA_KEY, MqttBridge, MqttBroker, MqttQueue, MqttUser, Side},
@@ -28,6 +28,7 @@ use crate::{
 pub(super) struct Round<'a> {
     pub broker: &'a MqttBroker,
     pub observed: &'a Observed,
+    pub listeners: Listeners,
     pub cluster_id: Option<&'a str>,
     /// Why nothing may change.
     pub frozen: Option<Verdict>,
@@ -47,7 +48,7 @@ impl Round<'_> {
             Some(_) => Some(self.named_queue(children)?),
             None => Some(self.own_queue(children).await?),
         };
-        let connection = &connection::choose(self.broker, &spec.broker, &settings.cluster_domain)?;
+        let connection = &connection::choose(self.broker, &self.listeners, &spec.broker, &settings.cluster_domain)?;
         let user = match connection.login {
             Login::Made => Some(self.user(children, queue.as_ref()).await?),
             Login::Given | Login::Anonymous => None,

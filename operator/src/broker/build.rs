@@ -2,7 +2,7 @@
 //!
 //! Only fields that matter are set. The API server adds its defaults to the others, which never count as differences.
 //! Deliberately absent: the API client, and the existing objects, except where a field cannot be changed
-//! (`stateful_set`).
+//! (`stateful_set`) or must suit older pods (`services`, `network_policy`).
 
 mod auth_section;
 mod certificates;
@@ -43,10 +43,10 @@ pub(crate) use self::{
         BYTES_MAX as USERS_BYTES_MAX, PREVIOUS_SEPARATOR, StoredUser, stored_rules, stored_users, stores_confinements,
         users_sha256,
     },
-    users::{BINDING_TYPE, binding_data},
+    users::{BINDING_TYPE, binding_data, binding_text},
 };
 use crate::{
-    broker::{observe::Observed, peer_pki::Credentials, plan::Plan, validate::ValidBroker},
+    broker::{listeners::Listeners, observe::Observed, peer_pki::Credentials, plan::Plan, validate::ValidBroker},
     kubernetes::{certificate::Certificate, pod_monitor::PodMonitor},
     resources::MqttBroker,
     settings::Settings,
@@ -68,6 +68,12 @@ pub(crate) struct BuildInput<'a> {
     pub settings: &'a Settings,
     /// The users besides the first one.
     pub accounts: &'a [Account],
+}
+
+impl BuildInput<'_> {
+    fn listeners(&self) -> &Listeners {
+        &self.plan.record.listeners
+    }
 }
 
 /// Built, but not applied yet.

@@ -9,7 +9,7 @@ use serde_json::json;
 
 use crate::{
     backups::restore::Stage,
-    broker::{legacy::LegacyPods, pod_ids::PodIds},
+    broker::{legacy::LegacyPods, listeners::Listeners, pod_ids::PodIds},
     resources::Storage,
 };
 
@@ -37,6 +37,8 @@ pub(crate) struct ClusterRecord {
     pub image: Option<String>,
     /// When `kubectl rollout restart` was last run, which is lost with a StatefulSet, too.
     pub restarted_at: Option<String>,
+    /// The pod ports and Services of its listeners.
+    pub listeners: Listeners,
     /// The user and group ids of its pods.
     pub pod_ids: PodIds,
     /// Its brokers get default CPU and memory. A cluster from before there were defaults may need more, and must not get a limit.
@@ -61,6 +63,7 @@ const IN_DATABASE: &str = "in-database";
 const DATABASE: &str = "database";
 const IMAGE: &str = "image";
 const RESTARTED_AT: &str = "restarted-at";
+const LISTENERS: &str = "listeners";
 const POD_IDS: &str = "pod-ids";
 const DEFAULT_RESOURCES: &str = "default-resources";
 const UNLIMITED_QUEUES: &str = "unlimited-queues";
@@ -90,6 +93,7 @@ impl ClusterRecord {
             database: text(DATABASE).and_then(|database| serde_json::from_str(&database).ok()),
             image: text(IMAGE),
             restarted_at: text(RESTARTED_AT),
+            listeners: text(LISTENERS).and_then(|listeners| serde_json::from_str(&listeners).ok()).unwrap_or_default(),
             pod_ids: text(POD_IDS).and_then(|ids| serde_json::from_str(&ids).ok()).unwrap_or_default(),
             default_resources: text(DEFAULT_RESOURCES).is_some(),
             unlimited_queues: text(UNLIMITED_QUEUES).is_some(),
@@ -129,6 +133,7 @@ impl ClusterRecord {
             database,
             image,
             restarted_at,
+            listeners,
             pod_ids,
             default_resources,
             unlimited_queues,
@@ -148,6 +153,7 @@ impl ClusterRecord {
             (DATABASE, database.as_ref().map(|database| json!(database).to_string())),
             (IMAGE, image.clone()),
             (RESTARTED_AT, restarted_at.clone()),
+            (LISTENERS, (!listeners.is_empty()).then(|| json!(listeners).to_string())),
             (POD_IDS, (*pod_ids != PodIds::Image).then(|| json!(pod_ids).to_string())),
             (DEFAULT_RESOURCES, default_resources.then(|| "true".to_owned())),
             (UNLIMITED_QUEUES, unlimited_queues.then(|| "true".to_owned())),

@@ -67,6 +67,9 @@ pub(crate) const BROKER_CONTAINER: &str = "mqtt-broker";
 /// The volume in which a broker finds [`ZONE_ANNOTATION`].
 pub(crate) const ZONE_VOLUME: &str = "mqtt-broker-zone";
 
+/// The longest name of a Service.
+pub(crate) const SERVICE_NAME_MAX: usize = 63;
+
 /// Into so many Secrets the users of a broker are divided at most.
 pub const USER_FILES_MAX: usize = 8;
 
@@ -135,7 +138,7 @@ impl Names {
         self.broker.clone()
     }
 
-    /// The Service through which clients reach a listener.
+    /// The Service that a new listener gets; see `listeners` for one that was renamed.
     pub(crate) fn listener_service(&self, listener: &Listener) -> String {
         match &listener.service {
             None => self.client_service(),

@@ -13,7 +13,7 @@ use std::{collections::BTreeMap, fmt::Debug, net::IpAddr, sync::Arc};
 use futures_util::future::{join_all, join3};
 use jiff::{SignedDuration, Timestamp};
 use k8s_openapi::{
-    ByteString, NamespaceResourceScope,
+    NamespaceResourceScope,
     api::{
         apps::v1::StatefulSet,
         core::v1::{ConfigMap, PersistentVolumeClaim, Pod, Secret, Service, ServiceAccount},
@@ -33,14 +33,14 @@ use crate::{
     backups::{Verdict, advice::Newest},
     broker::{
         names::{BROKER_LABEL, Names, USER_FILES_MAX, broker_of},
-        peer_pki::{Kept, admin_token, not_after},
+        peer_pki::{Kept, admin_token, certified_names, not_after},
         resize::Resize,
         validate::ValidBroker,
     },
     broker_client::{BrokerClient, BrokerError, Node, Reload, StorageState},
     kubernetes::{certificate::Certificate, kind::Kind, pod_monitor::PodMonitor, watched::Watched},
     resources::{Listener, MqttBridge, MqttBroker, MqttQueue, MqttUser, URL_KEY},
-    users::TokenIssuer,
+    users::{ServerCertificate, TokenIssuer},
 };
 
 pub(crate) use self::{
@@ -109,8 +109,8 @@ pub(crate) struct Observed {
     pub users: Vec<Option<Arc<Secret>>>,
     /// Who signs the tokens of ServiceAccounts, if the broker accepts them; or why that is not known.
     pub token_issuer: Result<TokenIssuer, String>,
-    /// The authority of the certificate that clients see, if its Secret has one.
-    pub client_ca: Option<ByteString>,
+    /// The certificates that clients see, by the name of their Secret.
+    pub server_certificates: BTreeMap<String, ServerCertificate>,
     /// When the certificates that clients see expire, by the name of their Secret.
     pub certificates: BTreeMap<String, Timestamp>,
     pub disruption_budget: Option<Arc<PodDisruptionBudget>>,
@@ -258,7 +258,7 @@ pub(crate) async fn observe(broker: &MqttBroker, caches: &Caches, client: &Broke
         user: cached(&caches.secrets, &names, &names.user_secret()),
         users: user_files(&caches.secrets, &names),
         token_issuer: Err("nobody has asked".to_owned()),
-        client_ca: None,
+        server_certificates: BTreeMap::new(),
         certificates: BTreeMap::new(),
         disruption_budget: cached(&caches.disruption_budgets, &names, &names.disruption_budget()),
         network_policy: cached(&caches.network_policies, &names, &names.network_policy()),
@@ -436,7 +436,6 @@ pub(crate) async fn look_for_named_secrets(
     client: &Client,
 ) -> Result<(), kube::Error> {
     let api: Api<Secret> = Api::namespaced(client.clone(), &broker.names.namespace);
-    let told = broker.spec.served_to_programs().and_then(|one| one.listener.tls.as_ref());
     for (name, keys) in broker.named_secrets() {
         let Some(found) = api.get_opt(&name).await? else {
             observed.missing_secrets.push(missing(broker, &name, observed.knows_certificates));
@@ -446,10 +445,6 @@ pub(crate) async fn look_for_named_secrets(
         for key in keys.iter().filter(|key| !data.contains_key(*key)) {
             observed.missing_secrets.push(lacks_key(&name, key));
         }
-        // Clients that get their user from the operator get the authority beside it.
-        if told.is_some_and(|tls| tls.secret_name == name) {
-            observed.client_ca = data.get("ca.crt").cloned();
-        }
         if let Some((secret, key)) = broker.spec.database().map(|(database, _)| database.url_secret.or(URL_KEY))
             && secret == name
         {
@@ -457,6 +452,10 @@ pub(crate) async fn look_for_named_secrets(
         }
         let certificate = data.get("tls.crt").filter(|_| keys.contains("tls.crt"));
         let certificate = certificate.and_then(|pem| std::str::from_utf8(&pem.0).ok());
+        if let Some(pem) = certificate {
+            let certificate = ServerCertificate { dns_names: certified_names(pem), ca: data.get("ca.crt").cloned() };
+            observed.server_certificates.insert(name.clone(), certificate);
+        }
         observed.certificates.extend(certificate.and_then(not_after).map(|end| (name, end)));
     }
     secret_folders::look_for(observed, broker, &api).await

@@ -82,15 +82,7 @@ impl PeerCertificates {
 
     /// Whether they have the DNS names of their pods in these cluster domains, and no others.
     fn have_names(&self, names: &Names, domains: &BTreeSet<String>) -> bool {
-        let certified = parsed(self.first(), |certificate| {
-            let alternatives = certificate.subject_alternative_name().ok()??;
-            let dns_name = |name: &GeneralName<'_>| match name {
-                GeneralName::DNSName(name) => Some((*name).to_owned()),
-                _ => None,
-            };
-            alternatives.value.general_names.iter().map(dns_name).collect::<Option<Vec<_>>>()
-        });
-        certified.flatten() == self.by_pod.keys().next().map(|pod| dns_names(pod, names, domains))
+        Some(certified_names(self.first())) == self.by_pod.keys().next().map(|pod| dns_names(pod, names, domains))
     }
 
     fn are_for(&self, keys: &ByPod) -> bool {
@@ -272,6 +264,19 @@ fn certificates(pem: &str) -> impl Iterator<Item = String> + '_ {
 fn parsed<T>(pem: &str, read: impl FnOnce(&x509_parser::certificate::X509Certificate<'_>) -> T) -> Option<T> {
     let pem = Pem::iter_from_buffer(pem.as_bytes()).next()?.ok()?;
     pem.parse_x509().ok().map(|certificate| read(&certificate))
+}
+
+/// The DNS names that a certificate is valid for.
+pub(crate) fn certified_names(pem: &str) -> Vec<String> {
+    let names = parsed(pem, |certificate| {
+        let alternatives = certificate.subject_alternative_name().ok()??;
+        let dns_name = |name: &GeneralName<'_>| match name {
+            GeneralName::DNSName(name) => Some((*name).to_owned()),
+            _ => None,
+        };
+        Some(alternatives.value.general_names.iter().filter_map(dns_name).collect())
+    });
+    names.flatten().unwrap_or_default()
 }
 
 /// When a certificate ends.

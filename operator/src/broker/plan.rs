@@ -148,6 +148,7 @@ pub(crate) fn plan(
     let image = wanted_image(&broker.spec, running, &settings.broker_image);
     record.image = Some(image.clone());
     record.restarted_at = stateful_set.and_then(asked_to_restart).map(str::to_owned).or(record.restarted_at.take());
+    record.listeners = record.listeners.follow(names, &broker.spec, observed);
     let places = Places::find(broker, observed, Some(&record));
     let moving = !places.to_move.is_empty();
     let restart_hash = restart_hash(broker, observed, &record, &image, peer_keys, moving, settings);

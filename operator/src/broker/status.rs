@@ -6,6 +6,7 @@
 mod conditions;
 mod diagnosis;
 mod faults;
+mod load_balancers;
 mod outage;
 mod refusal;
 mod space;
@@ -25,6 +26,7 @@ use crate::{
         apply::ApplyError,
         build::{Applied, Resources},
         cluster_record::ClusterRecord,
+        listeners::{Listeners, Served},
         names::{Names, OPERATOR},
         observe::{Observed, is_ready},
         plan::{Plan, storage},
@@ -33,7 +35,7 @@ use crate::{
     },
     broker_client::{Engine, StorageState},
     kubernetes::event::Event,
-    resources::{Binding, ListenerStatus, MqttBroker, MqttBrokerStatus, Served},
+    resources::{Binding, ListenerStatus, MqttBroker, MqttBrokerStatus},
     settings::Settings,
 };
 
@@ -106,6 +108,7 @@ pub(crate) fn status_of(
         Outcome::Applied { resources, .. } => resources.client_services.iter().collect(),
         _ => observed.client_services.values().map(|service| &**service).collect(),
     };
+    let listeners = Listeners::find(&names, &broker.spec, observed);
     let address = |served| address(&names, served, &services, settings);
     let listener = |served| listener(broker, served, address(served), observed);
 
@@ -132,8 +135,8 @@ pub(crate) fn status_of(
         storage: storage_words(broker, observed),
         stores: space::stores(broker, observed, &names),
         binding: broker.spec.auth.makes_users().then(|| Binding { name: names.user_secret() }),
-        endpoint: broker.spec.served().next().map(address),
-        listeners: broker.spec.served().map(listener).collect(),
+        endpoint: listeners.wanted().next().map(address),
+        listeners: listeners.wanted().map(listener).collect(),
         selector: Some(names.selector()),
     }
 }
@@ -225,22 +228,15 @@ fn storage_words(broker: &MqttBroker, observed: &Observed) -> Option<String> {
 }
 
 /// Where clients reach a listener: at the load balancer if there is one, otherwise by the name of the Service.
-fn address(names: &Names, served: Served<'_>, services: &[&Service], settings: &Settings) -> String {
-    let service = names.listener_service(served.listener);
-    let ingress = services.iter().find(|one| one.name_any() == service).and_then(|service| {
-        let balancer = service.status.as_ref()?.load_balancer.as_ref()?;
-        balancer.ingress.as_ref()?.first()
-    });
-    let balancer = ingress.and_then(|ingress| {
-        let ip = || ingress.ip.clone().map(|ip| if ip.contains(':') { format!("[{ip}]") } else { ip });
-        ingress.hostname.clone().or_else(ip)
-    });
-    let host = balancer.unwrap_or_else(|| format!("{service}.{}.svc.{}", names.namespace, settings.cluster_domain));
-    format!("{host}:{}", served.service_port)
+fn address(names: &Names, served: &Served, services: &[&Service], settings: &Settings) -> String {
+    let balancer =
+        services.iter().find(|one| one.name_any() == served.service).and_then(|one| load_balancers::host(one));
+    let host = balancer.unwrap_or_else(|| served.host(names, &settings.cluster_domain));
+    format!("{host}:{}", served.listener.service_port())
 }
 
-fn listener(broker: &MqttBroker, served: Served<'_>, address: String, observed: &Observed) -> ListenerStatus {
-    let listener = served.listener;
+fn listener(broker: &MqttBroker, served: &Served, address: String, observed: &Observed) -> ListenerStatus {
+    let listener = &served.listener;
     let (scheme, path) = (listener.type_.scheme(), listener.type_.path());
     let ends =
         listener.tls.iter().flat_map(|tls| tls.secret_names()).filter_map(|name| observed.certificates.get(name));

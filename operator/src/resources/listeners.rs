@@ -21,6 +21,12 @@ pub const RESERVED_LISTENER_NAMES: [&str; 3] = ["admin", "peers", "probes"];
 /// What lies between the ports of two listeners of the same type in a pod.
 const POD_PORT_STEP: i32 = 10;
 
+/// The pod ports of each type. Further ones of `ws` would be those of `mqtts`.
+const POD_PORTS_MAX: i32 = 80;
+
+// Pods of several edits may run at the same time, each with other listeners.
+const _: () = assert!(POD_PORTS_MAX as usize >= 4 * LISTENERS_MAX);
+
 /// An address at which clients connect.
 #[derive(Serialize, Deserialize, KubeSchema, Clone, Debug, PartialEq)]
 #[x_kube(
@@ -108,8 +114,8 @@ pub(crate) struct Listener {
     #[schemars(range(min = 1, max = 1_000_000_000_000i64))]
     pub bytes_per_second: Option<i64>,
 
-    /// A Service of its own for this listener, called `NAME-LISTENER`. Unset: the listener is part of the Service that `spec.service`
-    /// describes.
+    /// A Service of its own for this listener, called `NAME-LISTENER`; it keeps its name if the listener is renamed. Unset: the listener is
+    /// part of the Service that `spec.service` describes.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub service: Option<ClientService>,
 }
@@ -152,6 +158,19 @@ impl ListenerType {
             Self::Ws => 8083,
             Self::Wss => 8084,
         }
+    }
+
+    /// The ports that listeners of this type have in pods. They never depend on that of the Service, so that a change of the latter
+    /// restarts nobody.
+    pub(crate) fn pod_ports(self) -> impl Iterator<Item = i32> {
+        (0..POD_PORTS_MAX).map(move |index| self.default_port() + index * POD_PORT_STEP)
+    }
+
+    /// The type that a port of a pod is for.
+    pub(crate) fn of_pod_port(port: i32) -> Option<Self> {
+        [Self::Mqtt, Self::Mqtts, Self::Ws, Self::Wss]
+            .into_iter()
+            .find(|type_| type_.pod_ports().any(|own| own == port))
     }
 
     /// Whether it needs a certificate.
@@ -287,7 +306,9 @@ pub(crate) struct ProxyProtocol {
     validation = Rule::new("self.type != 'ClusterIP' || !has(self.externalTrafficPolicy)")
         .message("service.externalTrafficPolicy needs service.type NodePort or LoadBalancer: set it, or remove the policy"),
     validation = Rule::new("self.type == 'LoadBalancer' || !(has(self.loadBalancerClass) || has(self.loadBalancerSourceRanges))")
-        .message("service.loadBalancerClass and service.loadBalancerSourceRanges need service.type LoadBalancer: set it, or remove them")
+        .message("service.loadBalancerClass and service.loadBalancerSourceRanges need service.type LoadBalancer: set it, or remove them"),
+    validation = Rule::new("self.type == 'LoadBalancer' || !has(self.loadBalancerIP)")
+        .message("service.loadBalancerIP needs service.type LoadBalancer: set it, or remove the address")
 )]
 #[serde(rename_all = "camelCase")]
 pub(crate) struct ClientService {
@@ -313,6 +334,12 @@ pub(crate) struct ClientService {
     #[schemars(length(min = 1, max = 253))]
     pub load_balancer_class: Option<String>,
 
+    /// Address that the load balancer is to have, where its provider takes one from this field and not from an annotation. Defaults to
+    /// one that the provider chooses.
+    #[serde(default, rename = "loadBalancerIP", skip_serializing_if = "Option::is_none")]
+    #[schemars(length(min = 1, max = 64))]
+    pub load_balancer_ip: Option<String>,
+
     /// Networks, such as `203.0.113.0/24`, whose clients the load balancer lets in. Defaults to all.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 256), inner(length(min = 1, max = 64)))]
@@ -332,6 +359,19 @@ pub(crate) struct ClientService {
     /// all.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub traffic_distribution: Option<TrafficDistribution>,
+
+    /// `ClientIP` leads all connections from one address to the same broker. Sessions do not need that. Defaults to `None`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub session_affinity: Option<SessionAffinity>,
+}
+
+/// `ClientIP` leads all connections from one address to the same broker. Sessions do not need that. Defaults to `None`.
+#[derive(Serialize, Deserialize, JsonSchema, Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum SessionAffinity {
+    /// Any broker.
+    None,
+    /// The broker that the address had last.
+    ClientIP,
 }
 
 /// Type of a Service.
@@ -390,46 +430,48 @@ pub(crate) enum TrafficDistribution {
     PreferSameNode,
 }
 
-/// A listener with its ports.
-#[derive(Clone, Copy, Debug, PartialEq)]
-pub(crate) struct Served<'a> {
-    /// The listener.
-    pub listener: &'a Listener,
-    /// Its port in the pods.
-    pub pod_port: i32,
+impl Listener {
+    /// A listener without further settings.
+    pub(crate) fn new(name: &str, type_: ListenerType) -> Self {
+        Self {
+            name: name.to_owned(),
+            type_,
+            port: None,
+            node_port: None,
+            tls: None,
+            allow_anonymous: None,
+            from: None,
+            proxy_protocol: None,
+            origins: None,
+            trusted_proxies: None,
+            connections_max: None,
+            connections_per_second: None,
+            messages_per_second: None,
+            bytes_per_second: None,
+            service: None,
+        }
+    }
+
     /// Its port at the Service.
-    pub service_port: i32,
+    pub(crate) fn service_port(&self) -> i32 {
+        self.port.unwrap_or(self.type_.default_port())
+    }
+
+    /// Programs inside the Kubernetes cluster are told the first listener of the lowest rank: one that a user with a password can reach
+    /// without a load balancer, with TLS if possible.
+    pub(crate) fn rank_for_programs(&self) -> u8 {
+        let needs_certificate = self.tls.as_ref().is_some_and(|tls| {
+            tls.client_ca.is_some() && tls.client_certificates != Some(ClientCertificates::Optional)
+        });
+        match needs_certificate || self.proxy_protocol.is_some() {
+            false if self.type_.is_tls() => 0,
+            false => 1,
+            true => 2,
+        }
+    }
 }
 
 impl MqttBrokerSpec {
-    /// The listeners with their ports. A port in the pods never depends on that of the Service, so that a change of the latter
-    /// restarts nobody; names lead from one to the other.
-    pub(crate) fn served(&self) -> impl Iterator<Item = Served<'_>> + Clone {
-        self.listeners.iter().enumerate().map(|(index, listener)| {
-            let before = self.listeners[..index].iter().filter(|other| other.type_ == listener.type_);
-            let step = before.fold(0, |port, _| port + POD_PORT_STEP);
-            let default = listener.type_.default_port();
-            Served { listener, pod_port: default + step, service_port: listener.port.unwrap_or(default) }
-        })
-    }
-
-    /// The listener that programs inside the Kubernetes cluster are told: one that a user with a password can reach without a load
-    /// balancer, with TLS if possible.
-    pub(crate) fn served_to_programs(&self) -> Option<Served<'_>> {
-        let suits = |one: &Served<'_>| {
-            let tls = one.listener.tls.as_ref();
-            let optional = tls.is_none_or(|tls| {
-                tls.client_ca.is_none() || tls.client_certificates == Some(ClientCertificates::Optional)
-            });
-            optional && one.listener.proxy_protocol.is_none()
-        };
-        let is_tls = |one: &Served<'_>| one.listener.type_.is_tls();
-        self.served()
-            .find(|one| suits(one) && is_tls(one))
-            .or_else(|| self.served().find(suits))
-            .or_else(|| self.served().next())
-    }
-
     /// Whether a listener accepts clients without credentials.
     pub(crate) fn is_anonymous(&self, listener: &Listener) -> bool {
         listener.allow_anonymous.unwrap_or(self.auth.anonymous())
@@ -438,23 +480,7 @@ impl MqttBrokerSpec {
 
 /// What a resource without listeners has.
 pub(super) fn default_listeners() -> Vec<Listener> {
-    vec![Listener {
-        name: "mqtt".to_owned(),
-        type_: ListenerType::Mqtt,
-        port: None,
-        node_port: None,
-        tls: None,
-        allow_anonymous: None,
-        from: None,
-        proxy_protocol: None,
-        origins: None,
-        trusted_proxies: None,
-        connections_max: None,
-        connections_per_second: None,
-        messages_per_second: None,
-        bytes_per_second: None,
-        service: None,
-    }]
+    vec![Listener::new("mqtt", ListenerType::Mqtt)]
 }
 
 fn default_ca_key() -> String {

@@ -65,6 +65,12 @@ pub(crate) struct MqttUserSpec {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub secret_deletion_policy: Option<SecretDeletionPolicy>,
 
+    /// Name of the listener whose address the generated Secret has, with a host that its certificate covers. It does not keep the user
+    /// from other listeners. Defaults to the first that needs no client certificate and no PROXY protocol, with TLS if there is one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(min = 1, max = 15))]
+    pub listener: Option<String>,
+
     /// For how many seconds the previous password stays valid after a change. Lower or remove it to end that early. Defaults to 0.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 0, max = 31_536_000))]

@@ -6,16 +6,14 @@ use k8s_openapi::{ByteString, api::core::v1::Secret};
 use kube::{Api, ResourceExt, runtime::reflector::ObjectRef};
 
 use super::{
-    Account, Refusal, WriteBudget,
+    Account, Endpoints, Refusal, WriteBudget,
     children::{self, Owner},
 };
 use crate::{
     broker::{
-        build::{BINDING_TYPE, binding_data},
-        observe::Observed,
+        build::{BINDING_TYPE, binding_data, binding_text},
         peer_pki::new_token,
         reconcile::Error,
-        validate::ValidBroker,
         velero,
     },
     controller::Context,
@@ -28,11 +26,11 @@ use crate::{
 pub(super) async fn password(
     user: &MqttUser,
     account: &Account,
-    broker: &ValidBroker,
-    observed: &Observed,
+    endpoints: Endpoints<'_>,
     budget: &WriteBudget,
     context: &Context,
 ) -> Result<Result<Password, Refusal>, Error> {
+    let broker = endpoints.broker;
     let (name, namespace) = (user.name_any(), user.namespace().unwrap_or_default());
     let present = match context.caches.secrets.get(&ObjectRef::new(&name).within(&namespace)) {
         Some(cached) => Some(cached),
@@ -45,15 +43,21 @@ pub(super) async fn password(
     let present = present.as_deref();
     let is_orphan = match present.map(|secret| (secret, children::owner(secret, user, broker))) {
         None | Some((_, Owner::User)) => false,
-        Some((secret, Owner::Nobody)) if was_made_for(secret, user, account, broker) => true,
+        Some((secret, Owner::Nobody)) if was_made_for(secret, user, account, endpoints) => true,
         Some(_) => return Ok(Err(Refusal::name_taken(&name))),
     };
-    let known = present.and_then(|secret| text(secret, "password")).filter(|password| !password.is_empty());
+    let known = present.and_then(|secret| binding_text(secret, "password")).filter(|password| !password.is_empty());
     let password = match known {
         Some(password) => password.to_owned(),
         None => new_token()?,
     };
-    let data = binding_data(broker, &context.settings, observed.client_ca.as_ref(), &account.name, &password);
+    let chosen = user.spec.listener.as_deref();
+    let Some(endpoint) = endpoints.find(chosen, present.and_then(|secret| binding_text(secret, "host"))) else {
+        // Renaming a listener disconnects nobody: the Secret stays as it is.
+        let missing = || Refusal::listener_missing(broker, chosen.unwrap_or_default());
+        return Ok(known.map(|password| Password::generated(password.as_bytes())).ok_or_else(missing));
+    };
+    let data = binding_data(endpoint, &account.name, &password);
     let is_outdated = present.is_none_or(|secret| secret.data.as_ref() != Some(&data));
     let stays = user.spec.secret_deletion_policy == Some(SecretDeletionPolicy::Retain);
     let changes_owner =
@@ -76,16 +80,15 @@ pub(super) async fn password(
 
 /// Whether a Secret without an owner holds the password of this user at this broker. The name of a broker's first user is that of no
 /// other, so its Secret never does. A restore may have moved user and broker to another namespace, but only together.
-fn was_made_for(secret: &Secret, user: &MqttUser, account: &Account, broker: &ValidBroker) -> bool {
-    let of_broker = Some(broker.names.namespace.as_str());
-    let of_host = text(secret, "host").and_then(|host| host.split('.').nth(1));
+fn was_made_for(secret: &Secret, user: &MqttUser, account: &Account, endpoints: Endpoints<'_>) -> bool {
+    let of_broker = Some(endpoints.broker.names.namespace.as_str());
+    let leads_here = |host: &str| {
+        let own = endpoints.find(user.spec.listener.as_deref(), None);
+        host.split('.').nth(1) == of_broker || own.is_some_and(|own| own.host == host)
+    };
     secret.type_.as_deref() == Some(BINDING_TYPE)
-        && text(secret, "username") == Some(account.name.as_str())
-        && (user.metadata.namespace.as_deref() == of_broker || of_host == of_broker)
-}
-
-fn text<'a>(secret: &'a Secret, key: &str) -> Option<&'a str> {
-    std::str::from_utf8(&secret.data.as_ref()?.get(key)?.0).ok()
+        && binding_text(secret, "username") == Some(account.name.as_str())
+        && (user.metadata.namespace.as_deref() == of_broker || binding_text(secret, "host").is_some_and(leads_here))
 }
 
 fn binding(data: BTreeMap<String, ByteString>) -> Secret {

@@ -41,7 +41,7 @@ pub(crate) struct Account {
     pub rules: String,
     /// Says why they allow less than the resource does.
     pub narrowing: Option<String>,
-    /// Says why they are those that the brokers had before.
+    /// Says why they, or the address in the Secret, are as they were before.
     pub refused_edit: Option<Refusal>,
 }
 
@@ -112,6 +112,17 @@ impl Refusal {
     /// The Secret with the password can't be made.
     pub(super) fn not_written(error: &ApplyError) -> Self {
         Self::new("SecretNotWritten", error.to_string())
+    }
+
+    /// The user names a listener that the broker lacks.
+    pub(super) fn listener_missing(broker: &ValidBroker, listener: &str) -> Self {
+        let names: Vec<&str> = broker.spec.listeners.iter().map(|one| one.name.as_str()).collect();
+        let message = format!(
+            "{} has no listener {listener:?}: set listener to one of {}",
+            broker.names.broker,
+            names.join(", ")
+        );
+        Self::new("ListenerMissing", message)
     }
 
     /// The certificate can't be asked for.
@@ -197,7 +208,9 @@ fn account(broker: &ValidBroker, user: &MqttUser) -> Result<Account, Refusal> {
             format!("{name} keeps the name {username} for a device (auth.devices.userPrefixes): set another username");
         return Err(Refusal::new("UsernameTaken", message));
     }
-    Ok(Account { name: username, rules: rules(&user.spec)?, ..Account::default() })
+    let unknown = user.spec.listener.as_ref().filter(|name| broker.spec.listeners.iter().all(|one| one.name != **name));
+    let refused_edit = unknown.map(|listener| Refusal::listener_missing(broker, listener));
+    Ok(Account { name: username, rules: rules(&user.spec)?, refused_edit, ..Account::default() })
 }
 
 /// Whether brokers read the same name from a line of their files: they trim it, and remove a byte order mark.

@@ -117,6 +117,10 @@
   accepts: { spec: { replicas: 3, service: { type: LoadBalancer, loadBalancerSourceRanges: [10.0.0.0/8] } } }
   rejects: { spec: { replicas: 3, service: { type: NodePort, loadBalancerClass: fast } } }
   says: service.loadBalancerClass and service.loadBalancerSourceRanges need
+- rule: only load balancers have an address of their own
+  accepts: { spec: { replicas: 3, service: { type: LoadBalancer, loadBalancerIP: 203.0.113.7, sessionAffinity: ClientIP } } }
+  rejects: { spec: { replicas: 3, service: { type: NodePort, loadBalancerIP: 203.0.113.7 } } }
+  says: service.loadBalancerIP needs
 - rule: the tag is named once
   accepts: { spec: { replicas: 3, image: "registry.example:5000/mqtt-broker", version: 0.1.0 } }
   rejects: { spec: { replicas: 3, image: "registry.example:5000/mqtt-broker:0.1.0", version: 0.1.0 } }

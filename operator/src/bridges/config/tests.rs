@@ -19,7 +19,13 @@ fn config(spec: &Value) -> Config {
         spec: &bridge.spec,
         side: bridge.spec.side().unwrap(),
         names,
-        connection: &crate::bridges::connection::choose(&broker, &bridge.spec.broker, "local").unwrap(),
+        connection: &crate::bridges::connection::choose(
+            &broker,
+            &crate::fixtures::Draft::of("{}").plan.record.listeners,
+            &bridge.spec.broker,
+            "local",
+        )
+        .unwrap(),
         queue: Some(&names.queue),
         has_broker_ca: false,
         metrics_address: "0.0.0.0:9090".to_owned(),

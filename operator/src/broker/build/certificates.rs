@@ -2,21 +2,21 @@
 
 use super::{BuildInput, metadata};
 use crate::{
+    broker::listeners::Served,
     kubernetes::certificate::{Certificate, CertificateSpec},
-    resources::{ListenerTls, Served},
+    resources::ListenerTls,
 };
 
 pub(super) fn build(input: &BuildInput<'_>) -> Vec<Certificate> {
     if !input.observed.knows_certificates {
         return Vec::new();
     }
-    let spec = &input.broker.spec;
-    spec.served().filter_map(|one| certificate(input, one, one.listener.tls.as_ref()?)).collect()
+    input.listeners().wanted().filter_map(|one| certificate(input, one, one.listener.tls.as_ref()?)).collect()
 }
 
-fn certificate(input: &BuildInput<'_>, served: Served<'_>, tls: &ListenerTls) -> Option<Certificate> {
+fn certificate(input: &BuildInput<'_>, served: &Served, tls: &ListenerTls) -> Option<Certificate> {
     let names = &input.broker.names;
-    let service = names.listener_service(served.listener);
+    let service = served.service.clone();
     let inside = || {
         let full = format!("{service}.{}.svc", names.namespace);
         vec![
@@ -34,7 +34,7 @@ fn certificate(input: &BuildInput<'_>, served: Served<'_>, tls: &ListenerTls) ->
         issuer_ref: tls.issuer_ref.clone()?,
         further: Default::default(),
     };
-    let name = names.listener_certificate(served.listener);
+    let name = names.listener_certificate(&served.listener);
     let mut certificate = Certificate::new(&name, spec);
     certificate.metadata = metadata(input, name);
     Some(certificate)

@@ -17,6 +17,7 @@ use super::{
 };
 use crate::backups::restore::Stage;
 use crate::broker::cluster_record::ClusterRecord;
+use crate::broker::listeners::{Listeners, Served};
 use crate::broker::names::{ADMIN_PORT, Names, PEER_PORT, PROBE_PORT, READ_TOKEN_KEY};
 use crate::broker::peer_pki::CERTIFICATE_SUFFIX;
 use crate::broker::plan::storage;
@@ -24,8 +25,8 @@ use crate::broker_client::QueueLimits;
 use crate::confinement::{self, Confinement};
 use crate::kubernetes::quantity;
 use crate::resources::{
-    CA_KEY, ClientCertificates, Database, ListenerTls, LogFormat, MOVED_KEYS, MqttBrokerSpec, Presence, Served,
-    Sessions, TlsVersion, UserFrom,
+    CA_KEY, ClientCertificates, Database, ListenerTls, LogFormat, MOVED_KEYS, MqttBrokerSpec, Presence, Sessions,
+    TlsVersion, UserFrom,
 };
 use crate::settings::ListenOn;
 
@@ -136,7 +137,7 @@ fn content(input: &BuildInput<'_>) -> BTreeMap<String, Value> {
     if !input.broker.wants_database() || input.plan.moving {
         content.insert("data_dir".to_owned(), json!(DATA_DIR));
     }
-    content.insert("listeners".to_owned(), listeners(&input.broker.spec, listen_on));
+    content.insert("listeners".to_owned(), listeners(spec, input.listeners(), listen_on));
     if let Some(auth) = auth_section::build(input) {
         content.insert("auth".to_owned(), auth);
     }
@@ -255,8 +256,8 @@ fn queue_memory(spec: &MqttBrokerSpec) -> Option<i128> {
     spec.queues.memory_bytes.map(i128::from).or_else(share)
 }
 
-fn listeners(spec: &MqttBrokerSpec, listen_on: ListenOn) -> Value {
-    let listener = |served: Served<'_>| {
+fn listeners(spec: &MqttBrokerSpec, listeners: &Listeners, listen_on: ListenOn) -> Value {
+    let listener = |served: &Served| {
         let Served { listener, pod_port, .. } = served;
         let (scheme, path) = (listener.type_.scheme(), listener.type_.path());
         let proxy = listener.proxy_protocol.as_ref();
@@ -272,7 +273,7 @@ fn listeners(spec: &MqttBrokerSpec, listen_on: ListenOn) -> Value {
             ("bytes_per_second", listener.bytes_per_second.map(|max| json!(max))),
         ];
         let mut written = json!({
-            "url": format!("{scheme}://{}{path}", listen_on.at(pod_port)),
+            "url": format!("{scheme}://{}{path}", listen_on.at(*pod_port)),
             "allow_anonymous": spec.is_anonymous(listener),
         });
         for (key, value) in optional {
@@ -285,7 +286,7 @@ fn listeners(spec: &MqttBrokerSpec, listen_on: ListenOn) -> Value {
         }
         written
     };
-    spec.served().map(listener).collect()
+    listeners.wanted().map(listener).collect()
 }
 
 fn tls(tls: &ListenerTls) -> Value {

@@ -1,5 +1,9 @@
 //! Who may reach the pods: clients the ports of the listeners, the brokers' own pods the peer port, the operator and whoever collects
 //! metrics the admin port. On request, also what the pods may reach.
+//!
+//! One policy covers old and new pods. So while an outdated pod has a listener's port, the rule for that port is only ever narrowed.
+
+mod sources;
 
 use std::collections::BTreeMap;
 
@@ -10,10 +14,15 @@ use k8s_openapi::{
     },
     apimachinery::pkg::{apis::meta::v1::LabelSelector, util::intstr::IntOrString},
 };
+use kube::ResourceExt;
 
+use self::sources::{Sources, intersection};
 use super::{BuildInput, metadata};
 use crate::{
-    broker::names::{ADMIN_PORT, OPERATOR, PEER_PORT, PROBE_PORT},
+    broker::{
+        listeners::PodPorts,
+        names::{ADMIN_PORT, OPERATOR, PEER_PORT, PROBE_PORT, RESTART_HASH_ANNOTATION},
+    },
     settings::{ALL_NAMESPACES, Settings},
 };
 
@@ -24,7 +33,8 @@ const DNS_PORTS: [i32; 2] = [53, 5353];
 
 pub(super) fn build(input: &BuildInput<'_>) -> Option<NetworkPolicy> {
     let (names, wanted) = (&input.broker.names, &input.broker.spec.network_policy);
-    if !wanted.enabled {
+    let protects_old_pods = input.listeners().published().any(|one| allowed_by_old_pods(input, one.pod_port).is_some());
+    if !wanted.enabled && !protects_old_pods {
         return None;
     }
     let own_pods = LabelSelector { match_labels: Some(names.selector_labels()), ..LabelSelector::default() };
@@ -45,7 +55,7 @@ pub(super) fn build(input: &BuildInput<'_>) -> Option<NetworkPolicy> {
 fn ingress(input: &BuildInput<'_>, brokers: NetworkPolicyPeer) -> Vec<NetworkPolicyIngressRule> {
     let spec = &input.broker.spec;
     let rule = |ports: &[i32], from| NetworkPolicyIngressRule { from, ports: Some(with_protocol("TCP", ports)) };
-    let mut rules: Vec<_> = spec.served().map(|one| rule(&[one.pod_port], one.listener.from.clone())).collect();
+    let mut rules: Vec<_> = listener_sources(input).map(|(port, from)| rule(&[port], from)).collect();
     rules.extend([
         rule(&[PEER_PORT], Some(vec![brokers])),
         rule(&[ADMIN_PORT], administrators(input.settings, &spec.monitoring.api_readers)),
@@ -57,6 +67,34 @@ fn ingress(input: &BuildInput<'_>, brokers: NetworkPolicyPeer) -> Vec<NetworkPol
     rules
 }
 
+/// The pod ports of listeners that admit anybody, and whom. A removed listener is open only to the clients of its successor.
+fn listener_sources<'a>(input: &'a BuildInput<'a>) -> impl Iterator<Item = (i32, Sources)> + 'a {
+    let listeners = input.listeners();
+    let removed = listeners.published().filter(|one| one.is_removed);
+    let replaced = removed.filter_map(|one| Some((one.pod_port, listeners.successor(one)?)));
+    let ports = listeners.wanted().map(|one| (one.pod_port, one)).chain(replaced);
+    let sources = ports.map(|(port, one)| {
+        (port, intersection(&allowed_by_old_pods(input, port), &one.listener.from, &input.broker.names.namespace))
+    });
+    // To Kubernetes, an empty list means everybody.
+    sources.filter(|(_, from)| from.as_ref().is_none_or(|from| !from.is_empty()))
+}
+
+/// Whom the present policy admits to a port, if an outdated pod has that port. Otherwise everybody.
+fn allowed_by_old_pods(input: &BuildInput<'_>, port: i32) -> Sources {
+    let pods = input.observed.pods.iter().map(|(_, pod)| pod);
+    let mut outdated =
+        pods.filter(|pod| pod.annotations().get(RESTART_HASH_ANNOTATION) != Some(&input.plan.restart_hash));
+    let policy = input.observed.network_policy.as_ref().filter(|_| outdated.any(|pod| PodPorts::of(pod).has(port)))?;
+    let is_for = |rule: &NetworkPolicyIngressRule, port: i32| {
+        rule.ports.iter().flatten().any(|one| one.port == Some(IntOrString::Int(port)))
+    };
+    // The rules of listeners come first, and those of `extraIngress` last.
+    let rules = policy.spec.iter().flat_map(|spec| spec.ingress.iter().flatten());
+    let rule = rules.take_while(|rule| !is_for(rule, PEER_PORT)).find(|rule| is_for(rule, port));
+    rule.map_or(Some(Vec::new()), |rule| rule.from.clone())
+}
+
 /// Everybody whom one of the rules admits; `None` stands for all. A mesh hides from the policy which port a connection is for.
 fn all_sources(rules: &[NetworkPolicyIngressRule]) -> Option<Vec<NetworkPolicyPeer>> {
     let sources: Option<Vec<_>> = rules.iter().map(|rule| rule.from.clone()).collect();
@@ -66,14 +104,10 @@ fn all_sources(rules: &[NetworkPolicyIngressRule]) -> Option<Vec<NetworkPolicyPe
 /// The operator's pods, and all pods of the namespaces that may read metrics or the admin API. An operator outside of the Kubernetes
 /// cluster could come from anywhere.
 fn administrators(settings: &Settings, api_readers: &[String]) -> Option<Vec<NetworkPolicyPeer>> {
-    let labelled = |key: &str, value: &str| LabelSelector {
-        match_labels: Some(BTreeMap::from([(key.to_owned(), value.to_owned())])),
-        ..LabelSelector::default()
-    };
     let namespace = |name: &str| NetworkPolicyPeer {
         namespace_selector: Some(match name {
             ALL_NAMESPACES => LabelSelector::default(),
-            name => labelled("kubernetes.io/metadata.name", name),
+            name => named_namespace(name),
         }),
         ..NetworkPolicyPeer::default()
     };
@@ -83,6 +117,17 @@ fn administrators(settings: &Settings, api_readers: &[String]) -> Option<Vec<Net
     };
     let readers = settings.metrics_from.iter().chain(api_readers);
     Some(std::iter::once(operator).chain(readers.map(|name| namespace(name))).collect())
+}
+
+fn named_namespace(name: &str) -> LabelSelector {
+    labelled("kubernetes.io/metadata.name", name)
+}
+
+fn labelled(key: &str, value: &str) -> LabelSelector {
+    LabelSelector {
+        match_labels: Some(BTreeMap::from([(key.to_owned(), value.to_owned())])),
+        ..LabelSelector::default()
+    }
 }
 
 /// The other brokers, and DNS at any address: it may be a cache on the node.

@@ -1,5 +1,7 @@
 //! The Services: those for clients, and a headless one that gives each pod a DNS name.
 
+use std::collections::BTreeMap;
+
 use k8s_openapi::{
     api::core::v1::{Service, ServicePort, ServiceSpec},
     apimachinery::pkg::util::intstr::IntOrString,
@@ -9,8 +11,11 @@ use serde::Serialize;
 
 use super::{BuildInput, metadata};
 use crate::{
-    broker::names::{ADMIN_PORT, PEER_PORT},
-    resources::{ClientService, ListenerType, Served},
+    broker::{
+        listeners::{PodPorts, Served},
+        names::{ADMIN_PORT, PEER_PORT},
+    },
+    resources::{ListenerType, ServiceType},
 };
 
 /// Publishes pods that are not ready too, since brokers must find each other to become ready.
@@ -31,15 +36,13 @@ pub(super) fn peers(input: &BuildInput<'_>) -> Service {
 
 /// One for the listeners that share it, if any do, one for each other listener, and one for readers of the admin API.
 pub(super) fn clients(input: &BuildInput<'_>) -> Vec<Service> {
-    let names = &input.broker.names;
-    let spec = &input.broker.spec;
-    let (own, shared): (Vec<_>, Vec<_>) = spec.served().partition(|one| one.listener.service.is_some());
-    let shared = (!shared.is_empty()).then(|| for_clients(input, names.client_service(), &spec.service, &shared));
-    let own = own.iter().filter_map(|one| {
-        let wanted = one.listener.service.as_ref()?;
-        Some(for_clients(input, names.listener_service(one.listener), wanted, std::slice::from_ref(one)))
-    });
-    shared.into_iter().chain(own).chain(spec.monitoring.has_api_readers().then(|| admin(input))).collect()
+    let mut by_service: BTreeMap<&str, Vec<&Served>> = BTreeMap::new();
+    for one in input.listeners().published() {
+        by_service.entry(&one.service).or_default().push(one);
+    }
+    let pods = PodPorts::all(input.observed);
+    let services = by_service.into_iter().map(|(name, listeners)| for_clients(input, name, &listeners, &pods));
+    services.chain(input.broker.spec.monitoring.has_api_readers().then(|| admin(input))).collect()
 }
 
 /// Unlike the headless Service, it leads only to ready brokers.
@@ -56,16 +59,21 @@ fn admin(input: &BuildInput<'_>) -> Service {
     }
 }
 
-fn for_clients(input: &BuildInput<'_>, name: String, wanted: &ClientService, listeners: &[Served<'_>]) -> Service {
-    let mut metadata = metadata(input, name);
+fn for_clients(input: &BuildInput<'_>, name: &str, listeners: &[&Served], pods: &[PodPorts]) -> Service {
+    let own = listeners.first().and_then(|one| one.listener.service.as_ref());
+    let wanted = own.unwrap_or(&input.broker.spec.service);
+    let mut metadata = metadata(input, name.to_owned());
     metadata.annotations = (!wanted.annotations.is_empty()).then(|| wanted.annotations.clone());
     // The operator's labels take precedence, since it finds the object by them.
     let labels = metadata.labels.take().into_iter().flatten();
     metadata.labels = Some(wanted.labels.clone().into_iter().chain(labels).collect());
     let ports = listeners.iter().map(|one| ServicePort {
+        name: Some(one.listener.name.clone()),
+        port: one.listener.service_port(),
+        target_port: Some(one.target(pods)),
         app_protocol: Some(app_protocol(one.listener.type_).to_owned()),
-        node_port: one.listener.node_port,
-        ..port(&one.listener.name, one.service_port, &one.listener.name)
+        node_port: node_port(input, one).filter(|_| wanted.type_ != ServiceType::ClusterIP),
+        ..ServicePort::default()
     });
     Service {
         metadata,
@@ -75,14 +83,27 @@ fn for_clients(input: &BuildInput<'_>, name: String, wanted: &ClientService, lis
             ports: Some(ports.collect()),
             external_traffic_policy: wanted.external_traffic_policy.as_ref().and_then(word),
             load_balancer_class: wanted.load_balancer_class.clone(),
+            load_balancer_ip: wanted.load_balancer_ip.clone(),
             load_balancer_source_ranges: wanted.load_balancer_source_ranges.clone(),
             ip_families: wanted.ip_families.as_ref().map(|families| families.iter().filter_map(word).collect()),
             ip_family_policy: wanted.ip_family_policy.as_ref().and_then(word),
             traffic_distribution: wanted.traffic_distribution.as_ref().and_then(word),
+            session_affinity: wanted.session_affinity.as_ref().and_then(word),
             ..ServiceSpec::default()
         }),
         ..Service::default()
     }
+}
+
+/// Kubernetes keeps the node port that it has chosen while the name or the number of a port stays. It is asked to when both change.
+fn node_port(input: &BuildInput<'_>, served: &Served) -> Option<i32> {
+    let chosen = || {
+        let present = input.observed.client_services.get(&served.service)?.spec.as_ref()?.ports.as_ref()?;
+        let named = |name: &String| present.iter().find(|port| port.name.as_ref() == Some(name));
+        let before = named(&served.listener.name).is_none().then(|| served.former_names.iter().find_map(named))??;
+        before.node_port.filter(|_| before.port != served.listener.service_port())
+    };
+    served.listener.node_port.or_else(chosen)
 }
 
 /// The resource has the same words as Kubernetes' API.

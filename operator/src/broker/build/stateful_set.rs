@@ -170,7 +170,9 @@ fn container(input: &BuildInput<'_>) -> Container {
         args: Some(vec!["--config".to_owned(), format!("{CONFIG_DIR}/{CONFIG_FILE}")]),
         env: Some(environment(input)),
         ports: Some(
-            spec.served()
+            input
+                .listeners()
+                .wanted()
                 .map(|one| port(&one.listener.name, one.pod_port))
                 .chain([port("peers", PEER_PORT), port("admin", ADMIN_PORT), port("probes", PROBE_PORT)])
                 .collect(),

@@ -107,6 +107,8 @@ listeners:
     labels: {pool: b}
     externalTrafficPolicy: Local
     loadBalancerClass: example.com/fast
+    loadBalancerIP: 203.0.113.7
+    sessionAffinity: ClientIP
     loadBalancerSourceRanges: [203.0.113.0/24]
     ipFamilyPolicy: PreferDualStack
     ipFamilies: [IPv6]

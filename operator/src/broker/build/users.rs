@@ -7,7 +7,7 @@ use k8s_openapi::{ByteString, api::core::v1::Secret};
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 
 use super::{BuildInput, secrets::with_the_volumes};
-use crate::{broker::validate::ValidBroker, settings::Settings};
+use crate::users::{Endpoint, Endpoints};
 
 /// Type of a Secret for a client.
 pub(crate) const BINDING_TYPE: &str = "servicebinding.io/mqtt";
@@ -20,47 +20,42 @@ pub(super) fn binding(input: &BuildInput<'_>) -> Option<Secret> {
     if !broker.spec.auth.makes_users() {
         return None;
     }
-    let (ca, password) = (input.observed.client_ca.as_ref(), &input.credentials.user_password);
+    let endpoints = Endpoints {
+        broker,
+        listeners: input.listeners(),
+        observed: input.observed,
+        cluster_domain: &input.settings.cluster_domain,
+    };
+    let endpoint =
+        endpoints.find(None, input.observed.user.as_deref().and_then(|secret| binding_text(secret, "host")))?;
     Some(Secret {
         metadata: with_the_volumes(input, broker.names.user_secret()),
         type_: Some(BINDING_TYPE.to_owned()),
-        data: Some(binding_data(broker, input.settings, ca, &broker.names.broker, password)),
+        data: Some(binding_data(endpoint, &broker.names.broker, &input.credentials.user_password)),
         ..Secret::default()
     })
 }
 
 /// What a client of a broker needs to connect as a user.
-pub(crate) fn binding_data(
-    broker: &ValidBroker,
-    settings: &Settings,
-    ca: Option<&ByteString>,
-    user: &str,
-    password: &str,
-) -> BTreeMap<String, ByteString> {
-    let names = &broker.names;
-    let listener = broker.spec.served_to_programs();
-    let service = listener.map_or_else(|| names.client_service(), |one| names.listener_service(one.listener));
-    let host = format!("{service}.{}.svc.{}", names.namespace, settings.cluster_domain);
-    let mut content = vec![
+pub(crate) fn binding_data(endpoint: Endpoint, user: &str, password: &str) -> BTreeMap<String, ByteString> {
+    let Endpoint { type_, host, port, ca } = endpoint;
+    let (scheme, path, escaped) = (type_.scheme(), type_.path(), utf8_percent_encode(user, ESCAPED));
+    let content = [
         ("type", "mqtt".to_owned()),
         ("provider", "mqttbroker.dev".to_owned()),
         ("username", user.to_owned()),
         ("password", password.to_owned()),
+        ("uri", format!("{scheme}://{escaped}:{password}@{host}:{port}{path}")),
+        ("port", port.to_string()),
+        ("host", host),
     ];
-    if let Some(listener) = listener {
-        let port = listener.service_port;
-        let (scheme, path) = (listener.listener.type_.scheme(), listener.listener.type_.path());
-        let user = utf8_percent_encode(user, ESCAPED);
-        content.push(("uri", format!("{scheme}://{user}:{password}@{host}:{port}{path}")));
-        content.push(("port", port.to_string()));
-    }
-    content.push(("host", host));
-    let mut data: BTreeMap<String, ByteString> =
-        content.into_iter().map(|(key, value)| (key.to_owned(), ByteString(value.into_bytes()))).collect();
-    if let (Some(true), Some(ca)) = (listener.map(|one| one.listener.type_.is_tls()), ca) {
-        data.insert("ca.crt".to_owned(), ca.clone());
-    }
-    data
+    let content = content.map(|(key, value)| (key.to_owned(), ByteString(value.into_bytes())));
+    content.into_iter().chain(ca.map(|ca| ("ca.crt".to_owned(), ca))).collect()
+}
+
+/// One value of such a Secret.
+pub(crate) fn binding_text<'a>(secret: &'a Secret, key: &str) -> Option<&'a str> {
+    std::str::from_utf8(&secret.data.as_ref()?.get(key)?.0).ok()
 }
 
 #[cfg(test)]
@@ -69,7 +64,7 @@ mod tests {
     use base64::{Engine as _, engine::general_purpose::STANDARD};
 
     use super::*;
-    use crate::fixtures::Draft;
+    use crate::{fixtures::Draft, users::ServerCertificate};
 
     fn text(secret: &Secret, key: &str) -> Option<String> {
         Some(String::from_utf8(secret.data.as_ref()?.get(key)?.0.clone()).unwrap())
@@ -102,7 +97,8 @@ mod tests {
         let mut draft = Draft::of(
             "{listeners: [{name: a, type: mqtt}, {name: b, type: mqtts, service: {}, tls: {secretName: a}}]}",
         );
-        draft.observed.client_ca = Some(ByteString(b"authority".to_vec()));
+        let certificate = ServerCertificate { dns_names: Vec::new(), ca: Some(ByteString(b"authority".to_vec())) };
+        draft.observed.server_certificates.insert("a".to_owned(), certificate);
         let user = draft.build().user.unwrap();
         assert!(
             text(&user, "uri").unwrap().ends_with("@mqtt-b.ns.svc.cluster.local:8883")

@@ -4,6 +4,7 @@ mod backups;
 mod bridges;
 mod confinement;
 mod database;
+mod endpoints;
 mod maintenance;
 mod many_users;
 mod message_queues;

@@ -10,7 +10,7 @@ use mqtt_admin_api::cluster::{Cluster, MemberState};
 use super::{
     Outcome,
     diagnosis::{self, Diagnosis},
-    faults, outage, refusal, space, survival, volumes,
+    faults, load_balancers, outage, refusal, space, survival, volumes,
 };
 use crate::{
     backups::restore::{self, Stage},
@@ -86,7 +86,7 @@ pub(super) fn conditions(
         })
         .collect();
     say_stopped(&mut states, broker, observed);
-    states.insert(0, (condition::READY, ready(&states, faults::critical(observed, now))));
+    states.insert(0, (condition::READY, ready(&states, faults::critical(observed, now), outcome)));
     states.extend(exposed(broker).map(|state| (condition::EXPOSED, state)));
     say_volumes_differ(&mut states, broker, observed);
     states.extend(for_kstatus(&states));
@@ -166,7 +166,7 @@ fn unless_it_passes(
 }
 
 /// For tools that know no other condition.
-fn ready(states: &[(&str, ConditionState)], fault: Option<Diagnosis>) -> ConditionState {
+fn ready(states: &[(&str, ConditionState)], fault: Option<Diagnosis>, outcome: &Outcome) -> ConditionState {
     if let Some((_, failed)) = states.iter().find(|(_, state)| state.reason == restore::FAILED) {
         return ConditionState::no(failed.reason, failed.message.clone());
     }
@@ -176,8 +176,19 @@ fn ready(states: &[(&str, ConditionState)], fault: Option<Diagnosis>) -> Conditi
     let fault = fault.map(|Diagnosis { reason, message }| ConditionState::no(reason, message));
     match lacks("False").or(fault.as_ref()).or_else(|| lacks("Unknown")) {
         Some(state) => state.clone(),
-        None => ConditionState::yes("AsAskedFor", "clients are served, and every broker runs what the resource says"),
+        // It stays true, since a wait for it would never end where Kubernetes has no load balancers.
+        None => match pending_load_balancers(outcome) {
+            Some(message) => ConditionState::yes("LoadBalancerPending", message),
+            None => {
+                ConditionState::yes("AsAskedFor", "clients are served, and every broker runs what the resource says")
+            }
+        },
     }
+}
+
+fn pending_load_balancers(outcome: &Outcome) -> Option<String> {
+    let Outcome::Applied { resources, .. } = outcome else { return None };
+    load_balancers::pending(&resources.client_services)
 }
 
 /// Helm and Flux wait while `Reconciling` is true, also where `Ready` stays true during a change, and give up at `Stalled`.
@@ -246,13 +257,18 @@ fn progressing(
                 ConditionState::yes(restore.reason, restore.message.clone())
             }
             (_, Some(waiting)) => ConditionState::yes(waiting.reason, with_words(&waiting.message, observed)),
-            (_, None) => settled_unless_resizing(broker, observed, degraded),
+            (_, None) => settled_unless_resizing(broker, observed, outcome, degraded),
         },
     }
 }
 
 /// The operator has nothing left to do, but a storage driver may.
-fn settled_unless_resizing(broker: &MqttBroker, observed: &Observed, degraded: &ConditionState) -> ConditionState {
+fn settled_unless_resizing(
+    broker: &MqttBroker,
+    observed: &Observed,
+    outcome: &Outcome,
+    degraded: &ConditionState,
+) -> ConditionState {
     let mut unanswered = None;
     for resize in resize::all(observed, observed.at) {
         match resize {
@@ -263,10 +279,8 @@ fn settled_unless_resizing(broker: &MqttBroker, observed: &Observed, degraded: &
     // `kubectl get -o wide` shows this message.
     let fault = (degraded.status == "True").then(|| format!("nothing to change, but degraded: {}", degraded.reason));
     let difference = volumes::difference(broker, observed).map(|difference| difference.message);
-    ConditionState::no(
-        "Settled",
-        fault.or(difference).or(unanswered).unwrap_or_else(|| "everything is as asked for".to_owned()),
-    )
+    let lack = fault.or(difference).or(unanswered).or_else(|| pending_load_balancers(outcome));
+    ConditionState::no("Settled", lack.unwrap_or_else(|| "everything is as asked for".to_owned()))
 }
 
 fn degraded(broker: &MqttBroker, observed: &Observed, outcome: &Outcome, now: Timestamp) -> ConditionState {

@@ -364,6 +364,23 @@ listeners:
 }
 
 #[test]
+fn a_load_balancer_without_an_address_is_named_and_holds_up_no_wait() {
+    for (status, reason) in
+        [("{}", "LoadBalancerPending"), ("{loadBalancer: {ingress: [{hostname: a}]}}", "AsAskedFor")]
+    {
+        let mut situation = Situation::at_rest();
+        let Outcome::Applied { resources, .. } = &mut situation.outcome else { unreachable!() };
+        **resources = Draft::of("{service: {type: LoadBalancer}}").applied();
+        resources.client_services[0].status = Some(serde_yaml::from_str(status).unwrap());
+        assert_eq!(situation.letters(), "RApdFCh");
+        assert_eq!(situation.condition(condition::READY).0, format!("True {reason}"));
+        for type_ in [condition::READY, condition::PROGRESSING] {
+            assert_eq!(situation.condition(type_).1.contains("Service mqtt has no address"), status == "{}");
+        }
+    }
+}
+
+#[test]
 fn an_expired_certificate_is_told() {
     let mut situation = Situation::at_rest();
     situation.observed.certificates.insert("a".to_owned(), now());

@@ -1,12 +1,14 @@
 //! The rules of the listeners and their Services. Deliberately absent: what the API server checks when it gets a Service.
 
-use crate::resources::{
-    ClientService, LISTENER_NAME_MAX, LISTENERS_MAX, Listener, ListenerTls, MqttBrokerSpec, RESERVED_LISTENER_NAMES,
-    ServiceType, UserFrom,
-};
+use std::net::IpAddr;
 
-/// The longest name of a Service.
-const SERVICE_NAME_MAX: usize = 63;
+use crate::{
+    broker::names::SERVICE_NAME_MAX,
+    resources::{
+        ClientService, LISTENER_NAME_MAX, LISTENERS_MAX, Listener, ListenerTls, MqttBrokerSpec,
+        RESERVED_LISTENER_NAMES, ServiceType, UserFrom,
+    },
+};
 
 /// Checks the listeners of the resource with this name.
 pub(super) fn check(broker: &str, spec: &MqttBrokerSpec, report: &mut impl FnMut(&str, String)) {
@@ -15,16 +17,16 @@ pub(super) fn check(broker: &str, spec: &MqttBrokerSpec, report: &mut impl FnMut
         report("spec.listeners", message);
     }
     check_service("spec.service", &spec.service, report);
-    for (index, one) in spec.served().enumerate() {
-        let listener = one.listener;
+    for (index, listener) in spec.listeners.iter().enumerate() {
+        let port = listener.service_port();
         let field = format!("spec.listeners[{index}]");
-        let before = || spec.served().take(index);
-        check_name(&field, listener, before().any(|other| other.listener.name == listener.name), report);
+        let before = || spec.listeners.iter().take(index);
+        check_name(&field, listener, before().any(|other| other.name == listener.name), report);
         let shares_service = |other: &Listener| other.service.is_none() && listener.service.is_none();
-        if !(1..=65535).contains(&one.service_port) {
-            report(&format!("{field}.port"), format!("is {}, must be from 1 to 65535", one.service_port));
-        } else if before().any(|other| other.service_port == one.service_port && shares_service(other.listener)) {
-            let message = format!("is {}, as another listener's: give each a port or a service", one.service_port);
+        if !(1..=65535).contains(&port) {
+            report(&format!("{field}.port"), format!("is {port}, must be from 1 to 65535"));
+        } else if before().any(|other| other.service_port() == port && shares_service(other)) {
+            let message = format!("is {port}, as another listener's: give each a port or a service");
             report(&format!("{field}.port"), message);
         }
         check_tls(&field, listener, report);
@@ -108,6 +110,14 @@ fn check_service(field: &str, service: &ClientService, report: &mut impl FnMut(&
     if service.external_traffic_policy.is_some() && service.type_ == ServiceType::ClusterIP {
         let message = "needs type NodePort or LoadBalancer: set it, or remove the policy";
         report(&format!("{field}.externalTrafficPolicy"), message.to_owned());
+    }
+    if let Some(address) = &service.load_balancer_ip {
+        let field = format!("{field}.loadBalancerIP");
+        if service.type_ != ServiceType::LoadBalancer {
+            report(&field, "needs type LoadBalancer: set it, or remove the address".to_owned());
+        } else if address.parse::<IpAddr>().is_err() {
+            report(&field, format!("is {address:?}, must be an IP address such as 203.0.113.7"));
+        }
     }
     let for_balancers = service.load_balancer_class.is_some() || service.load_balancer_source_ranges.is_some();
     if for_balancers && service.type_ != ServiceType::LoadBalancer {

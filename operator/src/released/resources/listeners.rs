@@ -325,23 +325,22 @@ pub struct Served<'a> {
 }
 
 impl MqttBrokerSpec {
-    /// The listeners with their ports. A port in the pods never depends on that of the Service, so that a change of the latter
+    /// The listeners with the ports that a new cluster gives them. A port in the pods never depends on that of the Service, so that a change of the latter
     /// restarts nobody; names lead from one to the other.
     pub fn served(&self) -> impl Iterator<Item = Served<'_>> + Clone {
-        let ports: Vec<_> = self.to_working().served().map(|one| (one.pod_port, one.service_port)).collect();
-        self.listeners.iter().zip(ports).map(|(listener, (pod_port, service_port))| Served {
-            listener,
-            pod_port,
-            service_port,
+        let working = self.to_working().listeners;
+        self.listeners.iter().enumerate().map(move |(index, listener)| {
+            let type_ = working[index].type_;
+            let before = working[..index].iter().filter(|other| other.type_ == type_).count();
+            let pod_port = type_.pod_ports().nth(before).unwrap_or_default();
+            Served { listener, pod_port, service_port: working[index].service_port() }
         })
     }
 
     /// The listener that programs inside the Kubernetes cluster are told: one that a user with a password can reach without a load
     /// balancer, with TLS if possible.
     pub fn served_to_programs(&self) -> Option<Served<'_>> {
-        let working = self.to_working();
-        let chosen = working.served_to_programs()?;
-        self.served().nth(working.served().position(|one| one == chosen)?)
+        self.served().min_by_key(|one| one.listener.to_working().rank_for_programs())
     }
 
     /// Whether a listener accepts clients without credentials.

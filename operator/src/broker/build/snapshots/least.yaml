@@ -114,6 +114,7 @@ apiVersion: v1
 kind: Secret
 data:
   image: bG9jYWxob3N0L21xdHQtYnJva2VyOmRldg==
+  listeners: W3siZm9ybWVyTmFtZXMiOltdLCJpc1B1Ymxpc2hlZCI6dHJ1ZSwiaXNSZW1vdmVkIjpmYWxzZSwibGlzdGVuZXIiOnsiYWxsb3dBbm9ueW1vdXMiOmZhbHNlLCJuYW1lIjoibXF0dCIsInR5cGUiOiJtcXR0In0sInBvZFBvcnQiOjE4ODMsInNlcnZpY2UiOiJtcXR0In1d
   resource: dWlkLW1xdHQ=
   token: dG9rZW4=
   unlimited-queues: dHJ1ZQ==

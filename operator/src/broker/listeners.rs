@@ -1,0 +1,140 @@
+//! The listeners as the network has them: each with the pod port and the Service that it keeps through edits of the resource.
+//!
+//! Pods outlive the resource that they were made from, so a pod port means one listener for as long as any pod has it. A new listener
+//! joins its Service when a pod serves it. A removed one leaves when a pod works without it, so that reverting a failed edit finds the
+//! load balancer unchanged. Pure. Deliberately absent: the objects (`build::services`, `build::network_policy`).
+
+mod identity;
+mod pod_ports;
+
+use std::collections::BTreeSet;
+
+use k8s_openapi::apimachinery::pkg::util::intstr::IntOrString;
+use serde::{Deserialize, Serialize};
+
+pub(crate) use self::pod_ports::PodPorts;
+use crate::{
+    broker::{cluster_record::ClusterRecord, names::Names, observe::Observed},
+    resources::{Listener, MqttBrokerSpec},
+};
+
+/// The listeners of the resource in its order, followed by removed ones that pods or Services still have.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+pub(crate) struct Listeners(Vec<Served>);
+
+/// A listener with its place in the network.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub(crate) struct Served {
+    /// Its settings. `allow_anonymous` is unset only if they are unknown, because an earlier release has made the pods.
+    pub listener: Listener,
+    /// Its port in the pods.
+    pub pod_port: i32,
+    /// The name of its Service.
+    pub service: String,
+    /// What older pods call its port.
+    pub former_names: BTreeSet<String>,
+    /// Its Service has a port for it.
+    pub is_published: bool,
+    /// The resource no longer has it.
+    pub is_removed: bool,
+}
+
+impl Listeners {
+    /// The listeners of a resource, from those in the stored cluster record.
+    pub(crate) fn find(names: &Names, spec: &MqttBrokerSpec, observed: &Observed) -> Self {
+        let record = observed.cluster_record.as_deref().and_then(ClusterRecord::read);
+        record.unwrap_or_default().listeners.follow(names, spec, observed)
+    }
+
+    /// What becomes of these listeners with the present resource and pods.
+    pub(crate) fn follow(&self, names: &Names, spec: &MqttBrokerSpec, observed: &Observed) -> Self {
+        let all = PodPorts::all(observed);
+        let known = identity::with_unrecorded(&self.0, &all, names, observed);
+        let serving: Vec<&PodPorts> = all.iter().filter(|pod| pod.is_serving).collect();
+
+        let mut wanted = identity::assign(spec, &known, &all, names, observed);
+        for one in &mut wanted {
+            one.former_names.retain(|name| all.iter().any(|pod| pod.name_of(one.pod_port) == Some(name)));
+            one.is_published |= serving.is_empty() || serving.iter().any(|pod| pod.has(one.pod_port));
+        }
+
+        let removed = known.into_iter().filter(|one| wanted.iter().all(|other| other.pod_port != one.pod_port));
+        let removed = removed.filter_map(|one| {
+            let is_in_pods = all.iter().any(|pod| pod.has(one.pod_port));
+            let works_without =
+                |pod: &&PodPorts| !pod.has(one.pod_port) && wanted.iter().all(|other| pod.has(other.pod_port));
+            // A single broker's old pod is gone before the new one has proved itself.
+            let has_pods = all.iter().any(|pod| !pod.is_template && pod.has(one.pod_port));
+            let is_published = one.is_published
+                && one.listener.allow_anonymous.is_some()
+                && (has_pods || one.is_removed && spec.replicas > 0)
+                && !serving.iter().any(works_without)
+                && !wanted.iter().any(|other| other.is_published && other.displaces(&one));
+            (is_in_pods || is_published).then_some(Served { is_published, is_removed: true, ..one })
+        });
+        let removed: Vec<Served> = removed.collect();
+        Self([wanted, removed].concat())
+    }
+
+    pub(crate) fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+
+    /// Those of the resource.
+    pub(crate) fn wanted(&self) -> impl Iterator<Item = &Served> + Clone {
+        self.0.iter().filter(|one| !one.is_removed)
+    }
+
+    /// Those that have a port in a Service.
+    pub(crate) fn published(&self) -> impl Iterator<Item = &Served> + Clone {
+        self.0.iter().filter(|one| one.is_published)
+    }
+
+    /// Those from which the operator chooses for a client. No client is moved to a listener that no pod serves yet, if there is another.
+    pub(crate) fn for_clients(&self) -> impl Iterator<Item = &Served> + Clone {
+        let has_published = self.wanted().any(|one| one.is_published);
+        self.wanted().filter(move |one| one.is_published || !has_published)
+    }
+
+    /// The listener of the resource that takes over the name or the address of a removed one.
+    pub(crate) fn successor(&self, removed: &Served) -> Option<&Served> {
+        self.wanted().find(|one| one.listener.name == removed.listener.name || one.has_address_of(removed))
+    }
+}
+
+impl Served {
+    /// The `targetPort` of its Service. A name leads only to pods that have the listener; the number is for the time in which pods
+    /// disagree on the name.
+    pub(crate) fn target(&self, pods: &[PodPorts]) -> IntOrString {
+        let name = &self.listener.name;
+        let is_name_ambiguous = !self.former_names.is_empty()
+            || pods.iter().any(|pod| pod.port_of(name).is_some_and(|port| port != self.pod_port));
+        // Release 0.5 moved ports, and may have left its roll unfinished.
+        let mut names = pods.iter().filter_map(|pod| pod.name_of(self.pod_port));
+        let is_number_ambiguous = names.any(|other| other != name && !self.former_names.contains(other));
+        match is_name_ambiguous && !is_number_ambiguous {
+            true => IntOrString::Int(self.pod_port),
+            false => IntOrString::String(name.clone()),
+        }
+    }
+
+    /// The DNS name of its Service.
+    pub(crate) fn host(&self, names: &Names, cluster_domain: &str) -> String {
+        format!("{}.{}.svc.{cluster_domain}", self.service, names.namespace)
+    }
+
+    fn has_address_of(&self, other: &Self) -> bool {
+        self.service == other.service && self.listener.service_port() == other.listener.service_port()
+    }
+
+    /// Whether Kubernetes would refuse Services with the ports of both.
+    fn displaces(&self, other: &Self) -> bool {
+        self.has_address_of(other)
+            || self.service == other.service && self.listener.name == other.listener.name
+            || self.listener.node_port.is_some() && self.listener.node_port == other.listener.node_port
+    }
+}
+
+#[cfg(test)]
+mod tests;
