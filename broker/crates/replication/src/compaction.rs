@@ -115,6 +115,10 @@ pub(super) struct Compactor {
 }
 
 impl Compactor {
+    pub(super) fn is_running(&self) -> bool {
+        self.is_running.get()
+    }
+
     /// Whether entries must pass [`Compactor::throttle`].
     pub(super) fn throttles(&self, log: &GroupLog) -> bool {
         // The control group writes little, and every lease depends on it.

@@ -72,6 +72,11 @@ pub struct Group<S: StateMachine> {
     inner: Rc<Inner<S>>,
 }
 
+/// Whether many consumed queue segments on a tight store wait for a write or a snapshot that is under way, and so will soon be removed.
+pub fn is_freeing_segments<S: StateMachine>(group: &Group<S>) -> bool {
+    group.inner.replica.is_freeing_segments()
+}
+
 impl<S: StateMachine> Clone for Group<S> {
     fn clone(&self) -> Self {
         Group { inner: self.inner.clone() }

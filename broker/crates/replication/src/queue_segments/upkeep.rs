@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use futures_util::future::join3;
 use mqtt_model::queue_segment::SegmentId;
-use mqtt_storage::Pressure;
+use mqtt_storage::{Fill, Pressure};
 use tokio::time::{Instant, sleep, timeout_at};
 
 use super::fetching::FetchError;
@@ -31,6 +31,8 @@ const SNAPSHOT_PAUSE: Duration = Duration::from_secs(1);
 const RETRY_PAUSE: Duration = Duration::from_secs(5);
 /// On a tight store, a snapshot may write so many times the bytes that it frees.
 const TIGHT_SNAPSHOT_COST: u64 = 8;
+/// The consumed segments of a replica are a burden from one part in so many of the store on.
+const CONSUMED_PARTS: u64 = 32;
 
 /// Runs until the segments are closed.
 pub(crate) async fn keep_up<S: StateMachine>(replica: Weak<Replica<S>>, segments: Rc<QueueSegments>) {
@@ -128,6 +130,19 @@ impl<S: StateMachine> Replica<S> {
             sweep.again_at(now + SNAPSHOT_PAUSE);
         }
         sweep
+    }
+
+    /// See [`is_freeing_segments`](crate::is_freeing_segments).
+    pub(crate) fn is_freeing_segments(&self) -> bool {
+        let segments = &self.parts.snapshots.segments;
+        let unwritten_bytes = segments.unwritten_bytes().unwrap_or(0);
+        let is_burdened = |fill: Fill| {
+            let file_bytes: u64 = segments.files.list().iter().map(|id| u64::from(id.bytes)).sum();
+            (file_bytes + unwritten_bytes).saturating_sub(segments.state_bytes.get()) > fill.size_bytes / CONSUMED_PARTS
+        };
+        (unwritten_bytes > 0 || self.compactor.is_running())
+            && segments.is_tight()
+            && segments.log.fill().is_some_and(is_burdened)
     }
 }
 

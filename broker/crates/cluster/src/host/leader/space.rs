@@ -3,7 +3,10 @@
 
 mod survey;
 
+use std::time::Duration;
+
 use mqtt_model::cluster_version::ClusterVersion;
+use mqtt_replication::is_freeing_segments;
 use mqtt_shard::space::holders::{HolderUsage, Scope, has_holder_rule, holder_usage};
 use mqtt_shard::space::quota::{QuotaCommand, Quotas};
 use mqtt_shard::space::{SessionSizes, SpaceCommand};
@@ -17,6 +20,9 @@ use crate::host::space::{Instructions, Report, ScopeReport, ShardLimits};
 
 /// The index of the store's watch.
 const STORE: usize = 0;
+/// The pause before a postponed compaction is considered again.
+const COMPACTION_RETRY: Duration = Duration::from_millis(20);
+const COMPACT: Command = Command::Space(SpaceCommand::Compact);
 
 pub(super) struct Reporting {
     /// That of the store, and then one for each of `quotas`.
@@ -26,6 +32,8 @@ pub(super) struct Reporting {
     survey: Survey,
     /// They follow the next entry.
     unnumbered: Vec<Command>,
+    /// A timer will consider a compaction again.
+    has_postponed_compaction: bool,
 }
 
 /// The reports and commands for one scope.
@@ -47,8 +55,8 @@ struct Watch {
 
 impl Default for Reporting {
     fn default() -> Reporting {
-        let (quotas, ticks, survey, unnumbered) = Default::default();
-        Reporting { watches: vec![Watch::default()], quotas, ticks, survey, unnumbered }
+        let (quotas, ticks, survey, unnumbered, has_postponed_compaction) = Default::default();
+        Reporting { watches: vec![Watch::default()], quotas, ticks, survey, unnumbered, has_postponed_compaction }
     }
 }
 
@@ -174,14 +182,30 @@ impl Leader {
         let in_force = || self.read(|state| ShardLimits::in_force(state, quota_of(index)));
         let limits = limits.filter(|new| in_force().is_none_or(|old| new.differ_from(&old)));
         let mut commands = Vec::from_iter(limits.into_iter().flat_map(|limits| limits.into_commands(&watch.scope)));
+        let orders = Vec::from_iter(orders.iter().filter(|order| **order != COMPACT || self.may_compact()).cloned());
         let watch = &mut self.space.watches[index];
         watch.unreported_bytes_max = Some(unreported_bytes_max);
         let has_orders = orders != watch.fruitless && !orders.is_empty();
-        watch.fruitless = orders.to_vec();
         commands.extend(orders.iter().filter(|_| has_orders).cloned());
+        watch.fruitless = orders;
         if !commands.is_empty() {
             self.propose_space_commands(index, commands, has_orders);
         }
+    }
+
+    /// A compaction takes space until a snapshot frees its sources, so a series of them must not outrun the snapshots.
+    fn may_compact(&mut self) -> bool {
+        let may_compact = !is_freeing_segments(&self.group);
+        if !may_compact && !std::mem::replace(&mut self.space.has_postponed_compaction, true) {
+            self.spawn(async move |leader| {
+                tokio::time::sleep(COMPACTION_RETRY).await;
+                leader.with(|leader| {
+                    leader.space.has_postponed_compaction = false;
+                    leader.follow_plans(&[Scope::Store]);
+                });
+            });
+        }
+        may_compact
     }
 
     /// The answer to the last command stands for all. Unnumbered commands have no answer, and are applied before it.

@@ -10,6 +10,7 @@ mod queues;
 pub(super) mod quota;
 mod reserves;
 
+use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
 use mqtt_model::faults::{self, Bug};
@@ -41,6 +42,8 @@ const HELD_TO_FREE_BESIDE_RESERVES: u64 = 6;
 const HELD_TO_FREE_IN_QUOTA: u64 = 15;
 /// Less garbage in a shard is worth a compaction only if the store needs the room.
 const GARBAGE_BYTES_MIN: u64 = SEGMENT_BYTES as u64 / 2;
+/// The new segments of the shards that compact at the same time take the headroom, or one part in so many of the limit.
+const COMPACTING_PARTS: u64 = 8;
 
 /// What the shards of a store have to do.
 pub(super) struct Plan {
@@ -213,14 +216,18 @@ impl<'r> Rule<'r> {
         Outlook { percent, used_bytes, limit_bytes: self.limit, left_bytes, largest: self.queues.largest.clone() }
     }
 
-    /// A shard compacts if most of it is garbage, or if the store needs the room and the shard has more than the mean.
+    /// A shard compacts if most of it is garbage, or if the store needs the room and the shard has more than the mean. In a small
+    /// store they take turns, those with most garbage first.
     fn compactions(&self, garbage: u64) -> Orders {
         let is_needed = garbage > self.step().max(self.headroom.max(0) as u64 / 2);
-        let compacting = self.reports.iter().filter(|(_, Report { usage, .. })| {
+        let mut compacting = Vec::from_iter(self.reports.iter().filter(|(_, Report { usage, .. })| {
             usage.garbage_bytes > usage.live_bytes + GARBAGE_BYTES_MIN
                 || (is_needed && usage.garbage_bytes * self.reports.len() as u64 >= garbage)
-        });
-        compacting.map(|(shard, _)| (*shard, Command::Space(SpaceCommand::Compact))).collect()
+        }));
+        compacting.sort_by_key(|(_, report)| Reverse(report.usage.garbage_bytes));
+        let room_bytes = (self.limit / COMPACTING_PARTS).max(self.headroom.max(0) as u64);
+        compacting.truncate((room_bytes as usize / SEGMENT_BYTES).max(1));
+        compacting.into_iter().map(|(shard, _)| (*shard, Command::Space(SpaceCommand::Compact))).collect()
     }
 
     /// The first way to take space back that is left, if there is no headroom.

@@ -116,6 +116,21 @@ fn k14_garbage_is_compacted_and_drops_nothing() {
 }
 
 #[test]
+fn k14_the_shards_of_a_small_store_compact_in_turn() {
+    for (limit, compacting) in [(12, vec![1]), (32, vec![1, 2]), (LIMIT, vec![0, 1, 2])] {
+        let mut stores = Stores::default();
+        let capacity = Capacity { now_bytes: limit * MIB, alone_bytes: limit * MIB, state: StoreState::Open };
+        NODES.into_iter().for_each(|node| stores.announced(node, capacity));
+        for (shard, garbage) in [(0, 1), (1, 3), (2, 2)] {
+            let mut report = sessions(&[limit / 3 - 1]);
+            report.usage.garbage_bytes = (limit + garbage) * MIB;
+            stores.has(shard, report);
+        }
+        assert_eq!(Vec::from_iter(stores.all_orders().iter().map(|(shard, _)| *shard)), compacting, "{limit} MiB");
+    }
+}
+
+#[test]
 fn k14_a_foreign_file_on_one_node_drops_nothing_however_the_queues_grow() {
     let mut stores = stores();
     stores.leave(NODES[2], 200);
