@@ -195,7 +195,9 @@ fn count_refusal(outcome: &Outcome, counters: &mut Counters) -> Explained {
     match outcome {
         Outcome::Refused(Refusal::Quota) => {
             counters.refused_session_quota += 1;
-            ReasonCode::QUOTA_EXCEEDED.with_reason("the broker has the maximum of sessions or wills (queues.per_shard)")
+            ReasonCode::QUOTA_EXCEEDED.with_reason(
+                "the broker has the maximum of sessions or wills (queues.per_shard), or no room for so large a will in a full store",
+            )
         }
         Outcome::Refused(Refusal::Shortage) => {
             counters.refused_session_quota += 1;
