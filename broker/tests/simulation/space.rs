@@ -129,12 +129,6 @@ fn draw_steps(rng: &mut StdRng) -> Vec<Step> {
     }
     // Whatever has been counted wrongly shows once the store is full.
     steps.extend([Step::Fill(BACK_END, 65), Step::Commands]);
-    steps
-}
-
-/// The same, and more once the store is full.
-fn draw_longer_steps(rng: &mut StdRng) -> Vec<Step> {
-    let mut steps = draw_steps(rng);
     for _ in 0..STEPS_WHEN_FULL {
         let percent = rng.random_range(2..12);
         steps.push(match rng.random_range(0..7) {
@@ -175,15 +169,6 @@ fn run(seed: u64, steps: &[Step]) {
 fn every_drop_and_refusal_follows_the_rule() {
     try_all("space::every_drop_and_refusal_follows_the_rule", 3, |seed| {
         run(seed, &draw_steps(&mut StdRng::seed_from_u64(!seed)));
-    });
-}
-
-/// Seeds 35 and 820001 fail because forgotten sessions lose more than the judge allows, and seed 3 because a store is full for a moment.
-#[test]
-#[ignore = "e2e/soak simulation"]
-fn the_rule_holds_while_clients_use_a_full_store() {
-    try_all("space::the_rule_holds_while_clients_use_a_full_store", 3, |seed| {
-        run(seed, &draw_longer_steps(&mut StdRng::seed_from_u64(!seed)));
     });
 }
 

@@ -58,6 +58,8 @@ pub(super) struct Judge {
     has_broadcast: bool,
     /// Absent sessions that drop their oldest messages are forgotten.
     pub forgets: bool,
+    /// What readers have taken since the last look.
+    read_bytes: usize,
     /// At most so much is in sessions that are no queue of the run.
     pub stray_bytes: usize,
     pub drops: usize,
@@ -105,6 +107,7 @@ impl Judge {
             last,
             has_broadcast: false,
             forgets: false,
+            read_bytes: 0,
             stray_bytes: 0,
             drops: 0,
             refusals: 0,
@@ -140,6 +143,7 @@ impl Judge {
     pub(super) fn read(&mut self, queue: Queue, received: &BTreeSet<u64>) {
         let account = self.accounts.iter_mut().find(|account| account.queue == queue).expect("a queue of the run");
         let (owed, sent) = (std::mem::take(&mut account.owed).len(), std::mem::take(&mut account.sent));
+        self.read_bytes += owed * queue.payload_bytes(self.shape);
         assert_eq!(received.difference(&sent).next(), None, "{queue:?} got a message again, or one of another queue");
         assert!(received.len() >= owed, "{queue:?} got {} of {owed} messages", received.len());
     }
@@ -162,7 +166,7 @@ impl Judge {
             violations
                 .extend(against_refusal.map(|why| format!("{queue:?} refused {refused} at {size} bytes, but {why}")));
         }
-        (self.last, self.has_broadcast) = (look, false);
+        (self.last, self.has_broadcast, self.read_bytes) = (look, false, 0);
         assert!(violations.is_empty(), "{violations:#?}\n{}", self.describe());
         for (account, change) in self.accounts.iter_mut().zip(changes) {
             account.owed.drain(..change.dropped);
@@ -204,9 +208,9 @@ impl Judge {
     fn against_drop(&self, change: &Change, all: &[Change], look: &Look, has_new_data: bool) -> Option<&'static str> {
         let floor = self.room_bytes() / FLOOR_PARTS;
         let pays_as_largest = !change.is_forgotten && !change.drops_for_others;
-        let dropped: usize = all.iter().map(|other| other.dropped * other.queue.payload_bytes(self.shape)).sum();
-        let left = (self.taken_bytes() + 2 * self.unneeded_bytes(look)).saturating_sub(dropped);
-        let is_excessive = left < self.room_bytes() / 100 * RELIEVED_PERCENT && !self.has_shared_messages();
+        let freed = self.live_bytes() - self.live_bytes_without(|index| all[index].dropped);
+        let left = self.taken_bytes() + self.read_bytes + 2 * self.unneeded_bytes(look) - freed;
+        let is_excessive = left < self.room_bytes() / 100 * RELIEVED_PERCENT;
         let objection = first_of([
             (!has_new_data, "nothing was published"),
             (change.queue.overflow() == Overflow::Refuse, "its policy is to refuse"),
@@ -261,19 +265,21 @@ impl Judge {
         self.live_bytes() + retained.map(|account| account.owed.len() * self.shape.payload_bytes).sum::<usize>()
     }
 
-    /// A message that several queues have frees nothing until the last has dropped it.
-    fn has_shared_messages(&self) -> bool {
-        self.accounts.iter().any(|account| account.broadcasts() > 0 && account.owed.len() > self.shape.messages(5))
+    fn live_bytes(&self) -> usize {
+        self.live_bytes_without(|_| 0)
     }
 
-    /// What a store must hold. A broadcast counts once in each shard.
-    fn live_bytes(&self) -> usize {
-        let mut broadcasts: Vec<usize> = self.accounts.iter().map(Account::broadcasts).collect();
+    /// What a store must hold if the queue with each index lacks so many of its oldest messages. A broadcast counts once in each shard.
+    fn live_bytes_without(&self, oldest: impl Fn(usize) -> usize) -> usize {
+        let (mut own_bytes, mut broadcasts) = (0, Vec::new());
+        for (index, account) in self.accounts.iter().enumerate() {
+            let shared = account.broadcasts_behind(oldest(index));
+            own_bytes += (account.owed.len() - oldest(index) - shared) * account.queue.payload_bytes(self.shape);
+            broadcasts.push(shared);
+        }
         broadcasts.sort_unstable();
-        let own =
-            |account: &Account| (account.owed.len() - account.broadcasts()) * account.queue.payload_bytes(self.shape);
         let copies: usize = broadcasts.iter().rev().take(self.shape.shards.into()).sum();
-        self.accounts.iter().map(own).sum::<usize>() + copies * self.shape.payload_bytes + self.stray_bytes
+        own_bytes + copies * self.shape.payload_bytes + self.stray_bytes
     }
 
     fn unneeded_bytes(&self, look: &Look) -> usize {
@@ -297,12 +303,12 @@ impl Account {
             offered: (now.unread + dropped + self.refused) * bytes,
             size: now.unread * bytes,
             steady: steady * bytes,
-            private: steady.min(self.owed.len() - self.broadcasts()) * bytes,
+            private: steady.min(self.owed.len() - self.broadcasts_behind(0)) * bytes,
         }
     }
 
-    fn broadcasts(&self) -> usize {
-        self.owed.iter().filter(|message| message.to.is_none()).count()
+    fn broadcasts_behind(&self, oldest: usize) -> usize {
+        self.owed.iter().skip(oldest).filter(|message| message.to.is_none()).count()
     }
 }
 
