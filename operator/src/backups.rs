@@ -6,6 +6,7 @@
 
 pub(crate) mod advice;
 mod backup;
+mod brokers_pod;
 mod cron;
 mod job;
 mod job_state;

@@ -21,11 +21,13 @@ pub(crate) mod status;
 
 // Facts about a cluster that several steps use.
 pub(crate) mod cluster_record;
+mod history;
 pub(crate) mod image;
 pub(crate) mod listeners;
 pub(crate) mod names;
 pub(crate) mod peer_pki;
 mod pod_ids;
+mod pod_life;
 mod resize;
 
 // Resources that need care: those of release 0.1, those of another operator, and those that are being restored.

@@ -9,9 +9,9 @@ use kube::{
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 
-pub(super) use super::job_state::{State, state};
+pub(super) use super::job_state::State;
 use super::{
-    beside, count_write, needs,
+    beside, brokers_pod, count_write, job_state, needs,
     pod::{self, CONTAINER, Task, USAGE_EXIT_CODE, Verb},
 };
 use crate::{
@@ -67,6 +67,19 @@ fn task_hash(task: Task<'_>) -> String {
     content_hash::of(&Value::Array(parts.into_iter().filter(|part| !part.is_null()).collect()))
 }
 
+/// What has become of a Job. Its template can't be changed, so one that is hindered is deleted when the brokers' pod changes, for its
+/// owner to make it again.
+pub(super) async fn state(job: &Job, context: &Context) -> Result<State, kube::Error> {
+    let state = job_state::state(job, context).await?;
+    if !matches!(state, State::Hindered(_)) || !brokers_pod::has_changed(job, context) {
+        return Ok(state);
+    }
+    if job.metadata.deletion_timestamp.is_none() {
+        delete(job, context).await?;
+    }
+    Ok(State::Running(format!("Job {} is made again, since the pods of the brokers have changed", job.name_any())))
+}
+
 /// Deletes a Job. Its name stays taken until its pods have ended.
 pub(super) async fn delete(job: &Job, context: &Context) -> Result<(), kube::Error> {
     count_write("Job", beside::<Job>(job, context).delete(&job.name_any(), &DeleteParams::foreground()).await, context)
@@ -82,7 +95,7 @@ pub(super) async fn prepare(
     let Names { broker, namespace } = task.broker;
     let set = context.caches.stateful_sets.get(&ObjectRef::new(&task.broker.stateful_set()).within(namespace));
     let no_brokers = || format!("MqttBroker {broker} is missing or has no pods: make it, or see its status");
-    let brokers = set.as_ref().and_then(|set| set.spec.as_ref()?.template.spec.as_ref()).ok_or_else(no_brokers)?;
+    let brokers = &brokers_pod::find(task.broker, context).ok_or_else(no_brokers)?;
     let container = brokers.containers.iter().find(|one| one.name == BROKER_CONTAINER).ok_or_else(no_brokers)?;
     let ready = set.as_ref().and_then(|set| set.status.as_ref()?.ready_replicas).unwrap_or(0);
     if task.verb == Verb::Backup && ready == 0 {
@@ -108,7 +121,8 @@ pub(super) async fn prepare(
     from_json(json!({
         "metadata": {
             "name": name(owner, task.verb), "namespace": namespace, "labels": pod::labels(task.broker),
-            "annotations": { TASK_ANNOTATION: task_hash(task) }, "ownerReferences": [reference(owner)],
+            "annotations": { TASK_ANNOTATION: task_hash(task), brokers_pod::ANNOTATION: brokers_pod::hash(brokers) },
+            "ownerReferences": [reference(owner)],
         },
         "spec": {
             "backoffLimit": retries, "activeDeadlineSeconds": timeout_seconds, "ttlSecondsAfterFinished": repeat_seconds,

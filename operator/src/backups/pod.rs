@@ -79,9 +79,12 @@ fn folder_of(written: &Option<String>) -> Option<&str> {
     written.as_deref().map(|folder| folder.trim_end_matches('/')).filter(|folder| !folder.is_empty())
 }
 
+/// On a Job and its pods: the name of the `MqttBroker`.
+pub(super) const BROKER_LABEL: &str = "mqttbroker.dev/backup-of";
+
 /// The labels of the pods of all Jobs for a broker.
 pub(super) fn labels(broker: &Names) -> BTreeMap<&'static str, &str> {
-    [("app.kubernetes.io/name", "mqtt-backup"), ("mqttbroker.dev/backup-of", &broker.broker)].into()
+    [("app.kubernetes.io/name", "mqtt-backup"), (BROKER_LABEL, &broker.broker)].into()
 }
 
 /// The template of a Job, from the brokers' `pod` and their `container` in it.

@@ -30,7 +30,7 @@ pub(crate) use self::{
 use crate::{
     broker::{
         build::{Applied, Prepared, Resources},
-        names::{APPLIED_HASH_ANNOTATION, BROKER_LABEL, OPERATOR},
+        names::{APPLIED_HASH_ANNOTATION, BROKER_LABEL, OPERATOR, WATCH_SELECTOR},
         observe::Observed,
         plan::storage::is_same_template,
         validate::ValidBroker,
@@ -45,7 +45,7 @@ use crate::{
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum ApplyError {
     /// The API server has refused the request or cannot be reached.
-    #[error("{kind} {name} cannot be written: {}", api_error::in_words(source))]
+    #[error("{kind} {name} cannot be written: {}{}", api_error::in_words(source), exemption(kind, source))]
     Api { kind: String, name: String, source: Box<kube::Error> },
     /// Another object has the name.
     #[error("{kind} {name} exists and does not belong to this MqttBroker: delete or rename one of them")]
@@ -83,6 +83,17 @@ impl ApplyError {
             },
             _ => None,
         }
+    }
+}
+
+/// The remedy if an admission policy refuses the disruption budget. Stock policies forbid one that allows no eviction.
+fn exemption(kind: &str, error: &kube::Error) -> String {
+    match error {
+        kube::Error::Api(status) if kind == "PodDisruptionBudget" && status.message.contains("denied") => format!(
+            "; the budget has maxUnavailable: 0 while a broker is away or catches up, so a policy against that must exempt budgets with \
+             the label {WATCH_SELECTOR}"
+        ),
+        _ => String::new(),
     }
 }
 

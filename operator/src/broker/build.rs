@@ -38,7 +38,9 @@ use kube::Resource;
 
 pub(crate) use self::{
     config_map::{CONFIG_DIR, CONFIG_FILE, SIZE_FILE, names_in_database},
+    disruption_budget::without_plan as budget_without_plan,
     pod_patch::drop_deletions,
+    spread::ZONES_MIN,
     user_files::{
         BYTES_MAX as USERS_BYTES_MAX, PREVIOUS_SEPARATOR, StoredUser, stored_rules, stored_users, stores_confinements,
         users_sha256,

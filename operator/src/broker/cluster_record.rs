@@ -9,7 +9,7 @@ use serde_json::json;
 
 use crate::{
     backups::restore::Stage,
-    broker::{legacy::LegacyPods, listeners::Listeners, pod_ids::PodIds},
+    broker::{history::History, legacy::LegacyPods, listeners::Listeners, pod_ids::PodIds},
     resources::Storage,
 };
 
@@ -35,6 +35,8 @@ pub(crate) struct ClusterRecord {
     pub database: Option<Storage>,
     /// The image of its brokers. A StatefulSet that is made again must not restart them with the operator's default.
     pub image: Option<String>,
+    /// What its brokers have been ready with.
+    pub history: History,
     /// When `kubectl rollout restart` was last run, which is lost with a StatefulSet, too.
     pub restarted_at: Option<String>,
     /// The pod ports and Services of its listeners.
@@ -62,6 +64,7 @@ const CLUSTER_ID: &str = "cluster-id";
 const IN_DATABASE: &str = "in-database";
 const DATABASE: &str = "database";
 const IMAGE: &str = "image";
+const HISTORY: &str = "history";
 const RESTARTED_AT: &str = "restarted-at";
 const LISTENERS: &str = "listeners";
 const POD_IDS: &str = "pod-ids";
@@ -92,6 +95,7 @@ impl ClusterRecord {
                 .collect(),
             database: text(DATABASE).and_then(|database| serde_json::from_str(&database).ok()),
             image: text(IMAGE),
+            history: text(HISTORY).and_then(|history| serde_json::from_str(&history).ok()).unwrap_or_default(),
             restarted_at: text(RESTARTED_AT),
             listeners: text(LISTENERS).and_then(|listeners| serde_json::from_str(&listeners).ok()).unwrap_or_default(),
             pod_ids: text(POD_IDS).and_then(|ids| serde_json::from_str(&ids).ok()).unwrap_or_default(),
@@ -132,6 +136,7 @@ impl ClusterRecord {
             in_database,
             database,
             image,
+            history,
             restarted_at,
             listeners,
             pod_ids,
@@ -152,6 +157,7 @@ impl ClusterRecord {
             (IN_DATABASE, Some(ordinals.join(",")).filter(|ordinals| !ordinals.is_empty())),
             (DATABASE, database.as_ref().map(|database| json!(database).to_string())),
             (IMAGE, image.clone()),
+            (HISTORY, (*history != History::default()).then(|| json!(history).to_string())),
             (RESTARTED_AT, restarted_at.clone()),
             (LISTENERS, (!listeners.is_empty()).then(|| json!(listeners).to_string())),
             (POD_IDS, (*pod_ids != PodIds::Image).then(|| json!(pod_ids).to_string())),

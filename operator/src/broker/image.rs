@@ -1,13 +1,17 @@
 //! Which image the broker of a pod was made to run. Admission webhooks put containers before it and rewrite its image, so neither its
 //! position nor the text of a pod's image tells.
 
+use jiff::Timestamp;
 use k8s_openapi::api::{
     apps::v1::StatefulSet,
     core::v1::{Pod, PodSpec},
 };
 use kube::ResourceExt;
 
-use crate::broker::names::{BROKER_CONTAINER, IMAGE_ANNOTATION, RESTART_HASH_ANNOTATION};
+use crate::broker::{
+    names::{BROKER_CONTAINER, IMAGE_ANNOTATION, RESTART_HASH_ANNOTATION},
+    pod_life::has_been_ready,
+};
 
 /// The image of the broker's container.
 pub(crate) fn of_spec(pod: &PodSpec) -> Option<&String> {
@@ -29,4 +33,14 @@ pub(crate) fn of_pod<'a>(pod: &'a Pod, set: Option<&'a StatefulSet>) -> Option<&
     };
     let annotated = pod.annotations().get(IMAGE_ANNOTATION);
     annotated.or_else(|| of_stateful_set(set.filter(is_of)?)).or_else(|| of_spec(pod.spec.as_ref()?))
+}
+
+/// The image of the oldest pod that has been ready. During a roll that is the previous one, until the last pod is replaced.
+pub(crate) fn in_service<'a>(
+    pods: impl Iterator<Item = &'a Pod>,
+    set: Option<&'a StatefulSet>,
+    now: Timestamp,
+) -> Option<&'a String> {
+    let served = pods.filter(|pod| has_been_ready(pod, now));
+    of_pod(served.min_by_key(|pod| pod.creation_timestamp().map(|made| made.0))?, set)
 }

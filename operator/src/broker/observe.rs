@@ -45,7 +45,7 @@ use crate::{
 
 pub(crate) use self::{
     since::{Memory, Since},
-    warnings::{last_warning, look_for_warnings, waits_for_containers},
+    warnings::{last_warning, look_for_warnings, pull_error, waits_for_containers},
 };
 
 /// The caches of one controller.

@@ -14,6 +14,9 @@ pub(crate) mod restart;
 pub(crate) mod rollout;
 pub(crate) mod scale;
 pub(crate) mod storage;
+pub(crate) mod surplus;
+mod unready;
+pub(crate) mod version;
 
 use std::sync::Arc;
 
@@ -32,14 +35,15 @@ use self::{
     places::Places,
     rollout::{PodView, RolloutStep, RolloutView},
     scale::{ClaimView, ScaleStep, ScaleView},
+    unready::Worth,
 };
 use crate::{
     broker::{
         cluster_record::ClusterRecord,
-        image,
         legacy::LegacyPods,
         names::{CLUSTER_ID_ANNOTATION, RESTART_HASH_ANNOTATION, RESTORE_ANNOTATION},
         observe::{Observed, is_ready},
+        pod_life::{Life, has_been_ready, ready_since},
         validate::ValidBroker,
     },
     kubernetes::content_hash,
@@ -54,6 +58,8 @@ pub(crate) struct Plan {
     pub replicas: i32,
     /// The image of all brokers.
     pub image: String,
+    /// Why that is not the image which the resource leads to.
+    pub refused_downgrade: Option<String>,
     /// What is to be remembered of the cluster.
     pub record: ClusterRecord,
     /// The StatefulSet gives its pods volumes.
@@ -144,8 +150,10 @@ pub(crate) fn plan(
 ) -> Plan {
     let names = &broker.names;
     let stateful_set = observed.stateful_set.as_deref();
-    let running = stateful_set.and_then(image::of_stateful_set).or(record.image.as_ref());
-    let image = wanted_image(&broker.spec, running, &settings.broker_image);
+    if let Ok(cluster) = observed.known_cluster() {
+        record.history.cluster_version = cluster.cluster_version;
+    }
+    let (image, refused_downgrade) = version::decide(&broker.spec, observed, &record, &settings.broker_image);
     record.image = Some(image.clone());
     record.restarted_at = stateful_set.and_then(asked_to_restart).map(str::to_owned).or(record.restarted_at.take());
     record.listeners = record.listeners.follow(names, &broker.spec, observed);
@@ -210,11 +218,20 @@ pub(crate) fn plan(
         .collect();
     let template_seen = stateful_set.is_some_and(|set| template_seen(set, &restart_hash));
     let missing = observed.missing_secrets.first().map(String::as_str);
-    let rollout = rollout::decide(&RolloutView { pods: &pods, replicas, template_seen, missing, cluster });
+    let (has_worked, surplus) =
+        (record.history.has_worked(&restart_hash), &surplus::ordinals(names, observed, replicas));
+    let rollout =
+        rollout::decide(&RolloutView { pods: &pods, replicas, surplus, template_seen, has_worked, missing, cluster });
 
     if rollout == RolloutStep::Settled && replicas > 0 {
         // Newer brokers that are ready have no data of that release.
         record.legacy_pods.take_if(|pods| !pods.have_image(&image));
+        if let Ok(cluster) = observed.known_cluster() {
+            record.history.note(&restart_hash, &image, cluster.cluster_version_max);
+        }
+        if !version::names_image(&broker.spec) && refused_downgrade.is_none() {
+            record.history.unnamed_image = Some(image.clone());
+        }
     }
 
     let (mut step, waiting) = combine(broker, observed, scale, rollout, &pods, &claims);
@@ -236,6 +253,7 @@ pub(crate) fn plan(
     Plan {
         replicas,
         image,
+        refused_downgrade,
         record,
         volumes,
         claim_size,
@@ -394,26 +412,6 @@ fn claim_patches(broker: &ValidBroker, observed: &Observed, record: &ClusterReco
         .collect()
 }
 
-/// The image for the brokers. If the resource names none, running brokers keep theirs: an operator with another default
-/// must not restart them.
-fn wanted_image(spec: &MqttBrokerSpec, running: Option<&String>, default: &str) -> String {
-    match (&spec.image, &spec.version) {
-        (Some(image), None) => image.clone(),
-        (Some(image), Some(version)) => format!("{image}:{version}"),
-        (None, Some(version)) => format!("{}:{version}", repository(default)),
-        (None, None) => running.map_or(default, String::as_str).to_owned(),
-    }
-}
-
-/// An image without its tag or digest. A colon before the last slash belongs to the port of the registry.
-fn repository(image: &str) -> &str {
-    let image = image.split('@').next().unwrap_or(image);
-    match image.rfind(':') {
-        Some(colon) if !image[colon..].contains('/') => &image[..colon],
-        _ => image,
-    }
-}
-
 /// Scaling comes first. While scaling has to wait, a broken and outdated pod may still be replaced, since it may be the
 /// reason for the wait.
 fn combine(
@@ -522,7 +520,20 @@ fn pod_view(
         && observed.stateful_set.as_deref().is_some_and(|set| !places::gives_volumes(set))
         && places.to_move.is_empty();
     let goes_back = places::is_needed_on_volume(broker, observed, ordinal);
+    let life = Life::of(pod, observed.at);
+    // What a running broker need not restart for, such as `spread`, may be just what keeps another from running.
+    let is_stuck = matches!(life, Life::NeverStarted | Life::CrashLoop)
+        && observed.stateful_set.as_deref().is_some_and(|set| is_of_other_revision(pod, set));
+    let worth = match life {
+        _ if is_over || goes_back => Worth::Nothing,
+        Life::NeverStarted => Worth::Nothing,
+        _ if !has_been_ready(pod, observed.at) => Worth::NeverReady,
+        Life::CrashLoop => Worth::Crashing,
+        Life::Starting | Life::Steady => Worth::Running,
+    };
     PodView {
+        worth,
+        steady: life == Life::Steady,
         leads: member.map_or(0, |member| member.shards_led),
         ordinal,
         version: pod.resource_version().unwrap_or_default(),
@@ -533,6 +544,7 @@ fn pod_view(
         current: !is_over
             && !holds_volume
             && !goes_back
+            && !is_stuck
             && pod.annotations().get(RESTART_HASH_ANNOTATION).is_some_and(|hash| hash == restart_hash),
         terminating: pod.metadata.deletion_timestamp.is_some(),
         name,
@@ -545,10 +557,10 @@ fn is_newly_ready(pod: &Pod, spec: &MqttBrokerSpec, observed: &Observed) -> bool
     wait.is_positive() && ready_since(pod).is_some_and(|since| observed.at.duration_since(since) < wait)
 }
 
-/// When the readiness of a pod has last changed.
-pub(crate) fn ready_since(pod: &Pod) -> Option<jiff::Timestamp> {
-    let mut conditions = pod.status.iter().flat_map(|status| status.conditions.iter().flatten());
-    Some(conditions.find(|one| one.type_ == "Ready")?.last_transition_time.as_ref()?.0)
+/// Whether the template of a pod differs from that of the StatefulSet in any field, as the StatefulSet's controller sees it.
+fn is_of_other_revision(pod: &Pod, set: &StatefulSet) -> bool {
+    let latest = set.status.as_ref().and_then(|status| status.update_revision.as_ref());
+    pod.labels().get("controller-revision-hash").zip(latest).is_some_and(|(own, latest)| own != latest)
 }
 
 fn replicas(stateful_set: &StatefulSet) -> Option<i32> {

@@ -9,11 +9,7 @@ use kube::Resource;
 use mqtt_admin_api::rebalance::{self, Balance, RebalanceRun, RebalanceSettings, RunState};
 
 use crate::{
-    broker::{
-        observe::Observed,
-        plan::{Step, ready_since},
-        status::Outcome,
-    },
+    broker::{observe::Observed, plan::Step, pod_life::ready_since, status::Outcome},
     broker_client::BrokerError,
     controller::Context,
     kubernetes::event::Event,

@@ -2,6 +2,7 @@
 //!
 //! This file has their order. Its modules make the requests around the pure steps.
 
+mod budget;
 mod inputs;
 mod objects;
 mod step;
@@ -34,7 +35,7 @@ use crate::{
         rebalance,
         rival::{self, Rival},
         status::{self, Outcome},
-        validate::{ValidBroker, permit, validate},
+        validate::{ValidBroker, is_paused, permit, validate},
     },
     controller::Context,
     kubernetes::event::Event,
@@ -89,6 +90,9 @@ async fn take_steps(broker: Arc<MqttBroker>, context: Arc<Context>) -> Result<Ac
         },
     };
 
+    if !matches!(outcome, Outcome::Applied { .. }) && !is_paused(&broker) {
+        budget::follow_health(&broker, &observed, &context).await;
+    }
     volumes::look_after(&broker, &mut observed, &outcome, &context).await;
 
     let mut broker = broker;

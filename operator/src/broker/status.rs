@@ -8,6 +8,7 @@ mod diagnosis;
 mod faults;
 mod load_balancers;
 mod outage;
+mod placement;
 mod refusal;
 mod space;
 mod survival;

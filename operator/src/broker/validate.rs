@@ -33,6 +33,8 @@ use crate::{
 
 /// Greatest number of shards.
 const SHARDS_MAX: i32 = 256;
+/// No container starts with a lower limit of memory.
+const MEMORY_LIMIT_BYTES_MIN: i128 = 1 << 20;
 
 /// A valid `MqttBroker`.
 #[derive(Clone, Debug)]
@@ -161,9 +163,14 @@ pub(crate) fn validate(broker: &Arc<MqttBroker>) -> Result<ValidBroker, Invalid>
         uid,
         spec: MqttBrokerSpec { replicas: spec.replicas.min(REPLICAS_MAX), ..spec.clone() },
         leaves_database: false,
-        paused: broker.annotations().get(PAUSED_ANNOTATION).is_some_and(|value| value == "true"),
+        paused: is_paused(broker),
         begin_anew: broker.annotations().get(BEGIN_ANEW_ANNOTATION).cloned(),
     })
+}
+
+/// Whether the operator may only write the status of a resource, valid or not.
+pub(crate) fn is_paused(broker: &MqttBroker) -> bool {
+    broker.annotations().get(PAUSED_ANNOTATION).is_some_and(|value| value == "true")
 }
 
 /// Checks what depends on the operator: what its settings let a resource ask for. Whoever may write an `MqttBroker` shall get no other
@@ -211,6 +218,16 @@ fn check_amounts(spec: &MqttBrokerSpec, report: &mut impl FnMut(&str, String)) {
                 report(&format!("spec.resources.{list}.{name}"), message);
             }
         }
+    }
+    // A limit of 0 is none, and a request may be as small as it likes.
+    if let Some(limit) = spec.resources.limits.get("memory").map(ToString::to_string)
+        && quantity::milli(&limit).is_some_and(|milli| (1..MEMORY_LIMIT_BYTES_MIN * 1000).contains(&milli))
+    {
+        let message = format!(
+            "is {limit}, with which no broker starts: a plain number means bytes and m thousandths of a byte, so write mebibytes \
+             as in 512Mi"
+        );
+        report("spec.resources.limits.memory", message);
     }
 }
 
@@ -277,7 +294,7 @@ fn is_duration(text: &str) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::fixtures::{settings, valid};
+    use crate::fixtures::{broker, settings, valid};
 
     fn refusals(spec: &str, settings: &Settings) -> Vec<String> {
         let refused = permit(&valid(spec), settings).err();
@@ -291,6 +308,19 @@ mod tests {
         let mut example: serde_json::Value = serde_yaml::from_str(example).unwrap();
         example["spec"]["image"] = "i".into();
         assert_eq!(valid(&example["spec"].to_string()).spec.listeners.len(), 3);
+    }
+
+    #[test]
+    fn a_memory_limit_in_the_wrong_unit_is_refused_and_what_runs_is_not() {
+        let refusal = |resources: &str| validate(&broker(&format!("{{resources: {resources}}}"))).err();
+        for limit in ["512m", "512"] {
+            let refusal = refusal(&format!("{{limits: {{memory: {limit}}}}}")).unwrap().to_string();
+            let names_it = refusal.starts_with(&format!("spec.resources.limits.memory: is {limit},"));
+            assert!(names_it && refusal.ends_with("512Mi"), "{refusal}");
+        }
+        for runs in ["{limits: {memory: 1288490188800m}}", "{limits: {memory: 0}}", "{requests: {memory: 512m}}"] {
+            assert_eq!(refusal(runs), None, "{runs}");
+        }
     }
 
     #[test]

@@ -39,6 +39,9 @@ pub(super) const RESOURCE: &str = "/apis/mqttbroker.dev/v1alpha1/namespaces/ns/m
 
 /// An image that never becomes ready.
 const BAD_IMAGE: &str = "bad";
+/// When every pod has started, and when its readiness has changed if it has.
+const STARTED: &str = "2026-03-01T11:59:50Z";
+const CHANGED: &str = "2026-03-01T11:59:55Z";
 
 pub(super) struct World {
     pub(super) random: SmallRng,
@@ -497,7 +500,9 @@ impl World {
                     "containers": [{"name": "mqtt-broker", "image": container["image"], "env": container["env"]}], "volumes": volumes,
                 },
                 "status": {
-                    "phase": "Running", "podIP": address(ordinal), "conditions": [{"type": "Ready", "status": "False"}],
+                    "phase": if container["image"] == BAD_IMAGE { "Pending" } else { "Running" },
+                    "podIP": address(ordinal), "startTime": STARTED,
+                    "conditions": [{"type": "Ready", "status": "False", "lastTransitionTime": STARTED}],
                 },
             });
             let volume = self.place(&name, &object).unwrap_or_default();
@@ -634,4 +639,5 @@ fn is_ready_json(pod: &Value) -> bool {
 
 fn set_ready(pod: &mut Value, ready: bool) {
     pod["status"]["conditions"][0]["status"] = json!(if ready { "True" } else { "False" });
+    pod["status"]["conditions"][0]["lastTransitionTime"] = json!(CHANGED);
 }

@@ -3,7 +3,7 @@
 //!
 //! Kubernetes counts ready pods, and a broker is ready before it has caught up. So the budget is lowered as soon as a broker is away,
 //! and raised only when the brokers say that it is in sync: it is already closed when the pod becomes ready, however late the operator
-//! sees that.
+//! sees that. It follows the members, so it needs neither a valid resource nor the pods of a scale-out that do not start.
 
 use k8s_openapi::{
     api::{
@@ -15,10 +15,50 @@ use k8s_openapi::{
 use kube::ResourceExt;
 
 use super::{BuildInput, metadata};
-use crate::broker::{
-    observe::{Observed, is_ready},
-    plan::{Step, rollout::unfit_to_lose_one},
+use crate::{
+    broker::{
+        cluster_record::ClusterRecord,
+        names::Names,
+        observe::{Observed, is_ready},
+        plan::{Step, rollout::unfit_to_lose_one, surplus},
+    },
+    resources::{MqttBroker, MqttBrokerSpec},
 };
+
+/// What the budget follows from.
+struct BudgetView<'a> {
+    names: &'a Names,
+    /// It need not be valid.
+    spec: &'a MqttBrokerSpec,
+    observed: &'a Observed,
+    /// The pods that Kubernetes expects.
+    replicas: i32,
+    is_founded: bool,
+    /// The operator is about to delete a pod.
+    replaces_pod: bool,
+}
+
+/// The budget of a resource that is not carried out, if it is to have another `maxUnavailable`, and that number.
+pub(crate) fn without_plan<'a>(broker: &MqttBroker, observed: &'a Observed) -> Option<(&'a PodDisruptionBudget, i32)> {
+    let is_own = |budget: &&PodDisruptionBudget| {
+        budget.owner_references().iter().any(|owner| Some(&owner.uid) == broker.metadata.uid.as_ref())
+    };
+    let budget = observed.disruption_budget.as_deref().filter(is_own)?;
+    let record = observed.cluster_record.as_deref().and_then(ClusterRecord::read);
+    let wanted = max_unavailable(&BudgetView {
+        names: &Names::of(broker),
+        spec: &broker.spec,
+        observed,
+        replicas: expected_pods(observed)?,
+        is_founded: record.is_some_and(|record| record.cluster_id.is_some()) || observed.known_cluster().is_ok(),
+        replaces_pod: false,
+    });
+    (present(observed) != Some(wanted)).then_some((budget, wanted))
+}
+
+fn expected_pods(observed: &Observed) -> Option<i32> {
+    observed.stateful_set.as_ref()?.spec.as_ref()?.replicas
+}
 
 /// `maxUnavailable` of the budget that exists.
 fn present(observed: &Observed) -> Option<i32> {
@@ -30,46 +70,49 @@ fn present(observed: &Observed) -> Option<i32> {
 
 /// Copies that every shard can lose and keep its majority. The brokers may not have as many yet as the resource asks for; while
 /// nobody can say, what was said last holds.
-fn spare_copies(input: &BuildInput<'_>) -> i32 {
-    let observed = input.observed;
-    let copies = observed.cluster.as_ref().ok().filter(|cluster| cluster.initialised);
+fn spare_copies(view: &BudgetView<'_>, said_last: Option<i32>) -> i32 {
+    let copies = view.observed.cluster.as_ref().ok().filter(|cluster| cluster.initialised);
     let copies = copies.and_then(|cluster| i32::try_from(cluster.replication_factor?).ok());
-    let wanted = input.broker.spec.replication.factor.unwrap_or(3);
-    let spare = copies.map(|copies| (copies - 1) / 2).or_else(|| present(observed)).unwrap_or(1);
-    spare.min((wanted - 1) / 2)
+    let wanted = view.spec.replication.factor.unwrap_or(3);
+    let spare = copies.map(|copies| (copies - 1) / 2).or(said_last).unwrap_or(1);
+    spare.min(wanted.saturating_sub(1) / 2)
 }
 
 /// How many pods may be unavailable now, counting those that already are.
-fn max_unavailable(input: &BuildInput<'_>) -> i32 {
-    let (observed, plan) = (input.observed, input.plan);
-    let spare = spare_copies(input).max(1);
+fn max_unavailable(view: &BudgetView<'_>) -> i32 {
+    let observed = view.observed;
+    let surplus = i32::try_from(surplus::ordinals(view.names, observed, view.replicas).len()).unwrap_or(0);
+    let members = view.replicas - surplus;
+    let said_last = present(observed).map(|evictable| evictable - surplus);
+    let spare = spare_copies(view, said_last).max(1);
+    let limit = view.spec.pod_disruption_budget.max_unavailable.unwrap_or(spare).clamp(1, spare);
     // Without a cluster there is nothing to protect, and an operator that can't reach the brokers must not block drains for ever.
-    if plan.record.cluster_id.is_none() || observed.since.is_long_silent {
-        return spare;
+    if !view.is_founded || observed.since.is_long_silent {
+        return limit;
     }
     // The operator's own deletion does not ask the budget, so an eviction at the same moment would take a second broker.
-    if matches!(plan.step, Step::ReplacePod { .. }) {
+    if view.replaces_pod {
         return 0;
     }
     let lacking = |counts: &dyn Fn(&Pod) -> bool| {
-        let counted = observed.pods.iter().filter(|(ordinal, pod)| *ordinal < plan.replicas && counts(pod));
-        plan.replicas - i32::try_from(counted.count()).unwrap_or(plan.replicas)
+        let counted = observed.pods.iter().filter(|(ordinal, pod)| *ordinal < view.replicas && counts(pod));
+        (members - i32::try_from(counted.count()).unwrap_or(members)).max(0)
     };
     let is_blocked = |pod: &Pod| observed.blocked_brokers().any(|(name, _)| *name == pod.name_any());
     let unsound = lacking(&|pod| is_ready(pod) && !is_blocked(pod));
     let by_brokers = match observed.known_cluster() {
-        Ok(cluster) if unfit_to_lose_one(cluster, plan.replicas).is_none() => spare,
+        Ok(cluster) if unfit_to_lose_one(cluster, members).is_none() => spare,
         Ok(cluster) => {
             cluster.survives.as_ref().and_then(|one| i32::try_from(one.nodes).ok()).unwrap_or(0).min(spare - 1)
         }
         // A lost answer changes nothing.
-        Err(_) if unsound == 0 => present(observed).unwrap_or(0),
+        Err(_) if unsound == 0 => said_last.unwrap_or(0),
         Err(_) => 0,
     };
     match by_brokers.min(spare - unsound) {
         ..=0 => 0,
         // Kubernetes subtracts all pods that are not ready. Those that run may be ready before the next reconcile.
-        may_fail => (may_fail + lacking(&is_running)).min(spare),
+        may_fail => (may_fail + lacking(&is_running)).min(limit) + surplus,
     }
 }
 
@@ -80,11 +123,19 @@ fn is_running(pod: &Pod) -> bool {
 
 pub(super) fn build(input: &BuildInput<'_>) -> Option<PodDisruptionBudget> {
     let broker = input.broker;
-    let wanted = &broker.spec.pod_disruption_budget;
-    if broker.spec.replicas == 1 || !wanted.enabled {
+    let (observed, plan) = (input.observed, input.plan);
+    if broker.spec.replicas == 1 || !broker.spec.pod_disruption_budget.enabled {
         return None;
     }
-    let evictable = wanted.max_unavailable.unwrap_or(i32::MAX).max(1).min(max_unavailable(input));
+    let evictable = max_unavailable(&BudgetView {
+        names: &broker.names,
+        spec: &broker.spec,
+        observed,
+        // The StatefulSet is written after the budget, and may be refused.
+        replicas: expected_pods(observed).map_or(plan.replicas, |expected| expected.min(plan.replicas)),
+        is_founded: plan.record.cluster_id.is_some(),
+        replaces_pod: matches!(plan.step, Step::ReplacePod { .. }),
+    });
     Some(PodDisruptionBudget {
         metadata: metadata(input, broker.names.disruption_budget()),
         spec: Some(PodDisruptionBudgetSpec {

@@ -11,7 +11,7 @@ use crate::{broker::names::ZONE_LABEL, resources::Spreading};
 const NODE_LABEL: &str = "kubernetes.io/hostname";
 /// With fewer zones, one of them has a majority. The scheduler counts only zones that have a node, so without this number it would be
 /// content with one.
-const ZONES_MIN: i32 = 3;
+pub(crate) const ZONES_MIN: i32 = 3;
 
 pub(super) fn affinity(input: &BuildInput<'_>) -> Affinity {
     let term = PodAffinityTerm {

@@ -15,8 +15,12 @@ use crate::broker::names::Names;
 
 /// Events of one object that are read at most. Kubernetes counts repeated ones in one Event.
 const EVENTS_MAX: u32 = 100;
+/// How the Event of a failed pull begins.
+const PULL_FAILED: &str = "Failed to pull image ";
+/// How the message of a container begins between two pulls.
+const PULL_BACK_OFF: &str = "Back-off pulling image ";
 
-/// The latest warning about each pod that is missing or whose containers are not created, by the pod's name.
+/// The latest warning about each pod that is missing, or whose containers are not created or lack their image, by the pod's name.
 pub(crate) async fn look_for_warnings(
     observed: &mut Observed,
     names: &Names,
@@ -46,8 +50,30 @@ pub(crate) async fn look_for_warnings(
         let last = events.into_iter().rev().find(is_warning).and_then(|event| event.message);
         warnings.extend(last.map(|said| (pod.name_any(), said)));
     }
+    for (_, pod) in observed.pods.iter().filter(|(_, pod)| hides_pull_error(pod)) {
+        let mut said = events_of(pod.uid(), &api).await?.into_iter().rev().filter_map(|event| event.message);
+        warnings.extend(said.find(|said| said.starts_with(PULL_FAILED)).map(|said| (pod.name_any(), said)));
+    }
     observed.warnings = warnings;
     Ok(())
+}
+
+/// The error of a failed pull, without what the kubelet puts before it in an Event or between two pulls.
+pub(crate) fn pull_error(said: &str) -> Option<&str> {
+    let Some(quoted) = said.strip_prefix(PULL_FAILED).or_else(|| said.strip_prefix(PULL_BACK_OFF)) else {
+        return Some(said);
+    };
+    let (_image, error) = quoted.split_once("\": ")?;
+    Some(error.trim_start_matches("ErrImagePull: "))
+}
+
+/// Between two pulls, older kubelets have the error only in an Event.
+fn hides_pull_error(pod: &Pod) -> bool {
+    let containers = pod.status.iter().flat_map(|status| {
+        status.init_container_statuses.iter().flatten().chain(status.container_statuses.iter().flatten())
+    });
+    let mut said = containers.filter_map(|container| container.state.as_ref()?.waiting.as_ref()?.message.as_deref());
+    said.any(|said| pull_error(said).is_none())
 }
 
 /// What the latest Event of an object says, if that is a warning and can be read.

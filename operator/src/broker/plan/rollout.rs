@@ -2,11 +2,13 @@
 //!
 //! The StatefulSet does not replace pods by itself (`OnDelete`). The operator replaces one pod at a time, highest
 //! ordinal first but pods that lead many shards last, and only while the cluster can lose one and load balancers know the others. A new pod that does not
-//! become ready stops the update. A pod that is outdated and not ready is replaced at once, so that correcting the
-//! resource is enough to continue. A broker that moves to another place for its state begins there with nothing, so it waits until
-//! everything has three copies. Deliberately absent: the reason why a pod is outdated (`restart`), and what a place is (`places`).
+//! become ready stops the update. A broker that moves to another place for its state begins there with nothing, so it waits until
+//! everything has three copies. Deliberately absent: the reason why a pod is outdated (`restart`), what a place is (`places`), and
+//! which of the pods that are not ready may go (`unready`).
 
 use mqtt_admin_api::cluster::{Cluster, MemberState};
+
+use super::unready::{self, Worth};
 
 /// A pod, with the facts that matter for an update.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -18,6 +20,10 @@ pub(crate) struct PodView {
     pub ready: bool,
     /// It has been ready for less than `minReadySeconds`: load balancers may not know it yet.
     pub newly_ready: bool,
+    /// Its broker stays up, ready or not.
+    pub steady: bool,
+    /// What would be lost with it while it is not ready.
+    pub worth: Worth,
     /// The pod has the current template.
     pub current: bool,
     /// Its broker has its state where the resource says.
@@ -37,8 +43,12 @@ pub(crate) struct RolloutView<'a> {
     pub pods: &'a [PodView],
     /// The wanted number of pods.
     pub replicas: i32,
+    /// The ordinals of the pods that have never joined and do not start.
+    pub surplus: &'a [i32],
     /// The StatefulSet's controller has seen the current template.
     pub template_seen: bool,
+    /// All brokers have been ready with the current template before, as when an edit is reverted.
+    pub has_worked: bool,
     /// A problem with a Secret without which new pods cannot start.
     pub missing: Option<&'a str>,
     /// The cluster, or why no broker could be asked.
@@ -71,22 +81,21 @@ pub(crate) fn decide(view: &RolloutView<'_>) -> RolloutStep {
     let mut pods: Vec<&PodView> = view.pods.iter().filter(|pod| pod.ordinal < view.replicas).collect();
     pods.sort_by_key(|pod| std::cmp::Reverse(pod.ordinal));
 
+    if let Some(pod) = unready::to_replace(view, &pods) {
+        return RolloutStep::Replace { pod: pod.name.clone(), version: pod.version.clone(), moves: false };
+    }
     if let Some(pod) = pods.iter().find(|pod| pod.terminating) {
         return wait(format!("waiting for {} to end and start again", pod.name));
     }
     if let Some(missing) = view.missing {
         return wait(missing.to_owned());
     }
-    let broken = pods.iter().find(|pod| !pod.current && !pod.ready);
-    if let (Some(pod), true) = (broken, view.template_seen) {
-        return RolloutStep::Replace { pod: pod.name.clone(), version: pod.version.clone(), moves: false };
-    }
     let there = i32::try_from(pods.len()).unwrap_or(i32::MAX);
     if there < view.replicas {
         return wait(format!("waiting for {} of {} pods to be made", view.replicas - there, view.replicas));
     }
-    if let Some(pod) = pods.iter().find(|pod| !pod.ready) {
-        return wait(format!("waiting for {} to become ready", pod.name));
+    if let Some(awaited) = unready::awaited(view, &pods) {
+        return wait(awaited);
     }
     // In this order, since Kubernetes makes a pod only if those before it have the volumes that they are to have.
     if let Some(pod) = pods.iter().rev().find(|pod| !pod.moved) {
@@ -183,6 +192,8 @@ mod tests {
             version: format!("version-{ordinal}"),
             ready: marks.contains('r'),
             newly_ready: marks.contains('n'),
+            steady: true,
+            worth: Worth::NeverReady,
             current: marks.contains('c'),
             moved: !marks.contains('m'),
             answers: !marks.contains('s'),
@@ -203,7 +214,11 @@ mod tests {
 
     fn decide_for(marks: &[&str], replicas: i32, cluster: Result<&Cluster, &str>) -> RolloutStep {
         let pods: Vec<PodView> = marks.iter().zip(0..).map(|(marks, ordinal)| pod(ordinal, marks)).collect();
-        decide(&RolloutView { pods: &pods, replicas, template_seen: true, missing: None, cluster })
+        decide(&RolloutView { replicas, ..view(&pods, cluster) })
+    }
+
+    fn view<'a>(pods: &'a [PodView], cluster: Result<&'a Cluster, &'a str>) -> RolloutView<'a> {
+        RolloutView { pods, replicas: 1, surplus: &[], template_seen: true, has_worked: false, missing: None, cluster }
     }
 
     #[test]
@@ -262,15 +277,6 @@ mod tests {
             ("which is not needed of the one that goes", &["r", "rn", "rc"], 3, Ok(&healthy), replace(1)),
             ("nor at the end", &["rcn", "rc", "rc"], 3, Ok(&healthy), RolloutStep::Settled),
             ("then the next", &["r", "r", "rc"], 3, Ok(&healthy), replace(1)),
-            (
-                "a broken new pod stops the roll",
-                &["r", "r", "c"],
-                3,
-                Ok(&unready),
-                wait("waiting for mqtt-2 to become ready"),
-            ),
-            ("a broken pod is replaced once the resource is corrected", &["r", "r", ""], 3, Ok(&unready), replace(2)),
-            ("and while brokers are silent", &["", "", ""], 3, Err("silent"), replace(2)),
             (
                 "shards lack replicas",
                 &["r", "r", "rc"],
@@ -345,13 +351,7 @@ mod tests {
         let healthy = healthy();
         for marks in ["r", ""] {
             let pods = [pod(0, marks)];
-            let step = decide(&RolloutView {
-                pods: &pods,
-                replicas: 1,
-                template_seen: false,
-                missing: None,
-                cluster: Ok(&healthy),
-            });
+            let step = decide(&RolloutView { template_seen: false, ..view(&pods, Ok(&healthy)) });
             assert!(matches!(step, RolloutStep::Wait { .. }), "{step:?}");
         }
     }
@@ -362,7 +362,7 @@ mod tests {
         let missing = Some("Secret certificate is missing");
         for marks in ["r", ""] {
             let pods = [pod(0, marks)];
-            let view = RolloutView { pods: &pods, replicas: 1, template_seen: true, missing, cluster: Ok(&healthy) };
+            let view = RolloutView { missing, ..view(&pods, Ok(&healthy)) };
             assert_eq!(decide(&view), RolloutStep::Wait { message: "Secret certificate is missing".to_owned() });
         }
     }

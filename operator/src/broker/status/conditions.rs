@@ -10,15 +10,16 @@ use mqtt_admin_api::cluster::{Cluster, MemberState};
 use super::{
     Outcome,
     diagnosis::{self, Diagnosis},
-    faults, load_balancers, outage, refusal, space, survival, volumes,
+    faults, load_balancers, outage, placement, refusal, space, survival, volumes,
 };
 use crate::{
     backups::restore::{self, Stage},
     broker::{
         names::{Names, RESTART_HASH_ANNOTATION},
         observe::{Observed, is_ready},
-        plan::{VOLUMES_LOST, places::has_volume},
+        plan::{VOLUMES_LOST, places::has_volume, version::names_image},
         resize::{self, Resize},
+        validate::is_paused,
     },
     broker_client::{Node, Reload},
     kubernetes::event::Event,
@@ -27,6 +28,11 @@ use crate::{
 
 /// The reason while brokers have not read their new configuration file yet, although no pod has to be replaced.
 const RELOADING: &str = "Reloading";
+
+/// The reason while the brokers keep their image, since the cluster version is too new for the one that the resource leads to.
+const DOWNGRADE_REFUSED: &str = "DowngradeRefused";
+/// The reason while the brokers run what the resource says, but not where it says.
+const NOT_SPREAD: &str = "NotSpread";
 
 /// Why the resource is available.
 const SERVED: &str = "BrokersReady";
@@ -174,7 +180,8 @@ fn ready(states: &[(&str, ConditionState)], fault: Option<Diagnosis>, outcome: &
     let needed = || states.iter().filter(|(type_, _)| needed.contains(type_)).map(|(_, state)| state);
     let lacks = |status: &str| needed().find(|state| state.status == status);
     let fault = fault.map(|Diagnosis { reason, message }| ConditionState::no(reason, message));
-    match lacks("False").or(fault.as_ref()).or_else(|| lacks("Unknown")) {
+    let not_spread = || needed().find(|state| state.reason == NOT_SPREAD);
+    match lacks("False").or(fault.as_ref()).or_else(|| lacks("Unknown")).or_else(not_spread) {
         Some(state) => state.clone(),
         // It stays true, since a wait for it would never end where Kubernetes has no load balancers.
         None => match pending_load_balancers(outcome) {
@@ -324,7 +331,13 @@ fn degraded(broker: &MqttBroker, observed: &Observed, outcome: &Outcome, now: Ti
     let lasts = observed.since.unanswered.is_some_and(|since| now.duration_since(since) >= PASSING);
     let silent =
         faults::unknown(observed).filter(|_| lasts).map(|message| Diagnosis { reason: "BrokersSilent", message });
-    let fault = space::shortage(broker, observed, &names).or_else(|| faults::present(observed)).or(silent);
+    let downgrade = match outcome {
+        Outcome::Applied { plan, .. } => plan.refused_downgrade.clone(),
+        _ => None,
+    };
+    let downgrade = downgrade.map(|message| Diagnosis { reason: DOWNGRADE_REFUSED, message });
+    let fault =
+        space::shortage(broker, observed, &names).or_else(|| faults::present(observed)).or(silent).or(downgrade);
     let otherwise = match (fault, faults::expiring(observed)) {
         (Some(Diagnosis { reason, message }), _) => ConditionState::yes(reason, message),
         (None, Some(Diagnosis { reason, message })) => ConditionState::no(reason, message),
@@ -355,7 +368,10 @@ fn diagnoses(broker: &MqttBroker, observed: &Observed, now: Timestamp) -> Vec<Di
         pod.is_some_and(|(_, pod)| !has_volume(pod)) && node.is_some_and(is_in_database)
     };
     let warning = |pod: &str| observed.warnings.get(pod).map(String::as_str);
-    let claims = observed.claims.iter().filter(|(ordinal, _)| !waits_for_pod(*ordinal));
+    // Most classes bind a claim only when its pod has a node.
+    let waits_for_node =
+        |ordinal: i32| observed.pods.iter().any(|(of, pod)| *of == ordinal && diagnosis::fits_no_node(pod));
+    let claims = observed.claims.iter().filter(|(ordinal, _)| !waits_for_pod(*ordinal) && !waits_for_node(*ordinal));
     let claims = claims.filter_map(|(_, claim)| diagnosis::of_claim(claim, now));
     let refused = observed.missing_pods().into_iter().filter_map(|ordinal| {
         let pod = names.pod(ordinal);
@@ -366,6 +382,7 @@ fn diagnoses(broker: &MqttBroker, observed: &Observed, now: Timestamp) -> Vec<Di
         let node = observed.nodes.get(&name);
         let claim = names.claim(*ordinal);
         diagnosis::of(pod, &claim, warning(&name), now)
+            .map(|found| placement::with_cause(&broker.spec, found))
             .or_else(|| {
                 diagnosis::of_storage(&name, Some(&*claim).filter(|_| !node.is_some_and(is_in_database)), node?)
             })
@@ -380,8 +397,8 @@ fn diagnoses(broker: &MqttBroker, observed: &Observed, now: Timestamp) -> Vec<Di
         Resize::Running(_) | Resize::Unanswered(_) => None,
     });
     lost.into_iter()
-        .chain(claims)
         .chain(refused)
+        .chain(claims)
         .chain(pods)
         .chain(resizes)
         .chain(volumes::full_at_max(broker, observed))
@@ -501,6 +518,9 @@ fn config_applied(
     // Brokers that cannot report their configuration are not waited for.
     let behind = |reload: &&Reload| reload.config_sha256.as_ref().is_some_and(|read| read != config_sha256);
     let behind = observed.reloads.values().filter(behind).count();
+    if let Some(why) = plan.refused_downgrade.as_ref().filter(|_| names_image(&broker.spec)) {
+        return ConditionState::no(DOWNGRADE_REFUSED, why);
+    }
     if plan.moving {
         return ConditionState::no("Outstanding", "not all brokers have their state where the resource says");
     }
@@ -525,12 +545,16 @@ fn config_applied(
             let state = ConditionState::unknown("BrokersSilent", words);
             unless_it_passes(observed.since.unanswered, (before, "AllCurrent"), now, state)
         }
-        None => ConditionState::yes("AllCurrent", "all brokers run what the resource says"),
+        None => match placement::not_followed(&broker.spec, observed) {
+            // Nothing is outstanding, so whoever waits for the resource must not wait for this.
+            Some(words) => ConditionState::yes(NOT_SPREAD, words),
+            None => ConditionState::yes("AllCurrent", "all brokers run what the resource says"),
+        },
     }
 }
 
 fn paused(broker: &MqttBroker) -> ConditionState {
-    if broker.annotations().get(PAUSED_ANNOTATION).is_some_and(|value| value == "true") {
+    if is_paused(broker) {
         return ConditionState::yes("Annotated", format!("remove the annotation {PAUSED_ANNOTATION} to go on"));
     }
     ConditionState::no("NotAnnotated", "")

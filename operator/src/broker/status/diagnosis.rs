@@ -13,14 +13,15 @@ use kube::ResourceExt;
 use crate::{
     broker::{
         names::ADMIN_PORT,
-        observe::{Observed, is_ready, waits_for_containers},
+        observe::{Observed, is_ready, pull_error, waits_for_containers},
+        pod_life::HARMLESS_WAITS,
     },
     broker_client::{Engine, Node, StorageState},
     resources::MqttBroker,
 };
 
-/// Reasons for waiting that are a normal part of a start.
-const HARMLESS_WAITS: [&str; 2] = ["ContainerCreating", "PodInitializing"];
+/// The reason of a pod for which the scheduler finds no node.
+pub(super) const UNSCHEDULABLE: &str = "Unschedulable";
 /// Reasons for waiting for an image. They alternate while Kubernetes tries again.
 const IMAGE_WAITS: [&str; 5] =
     ["ErrImagePull", "ImagePullBackOff", "ErrImageNeverPull", "InvalidImageName", "ImageInspectError"];
@@ -73,7 +74,7 @@ pub(super) fn of(pod: &Pod, claim: &str, warning: Option<&str>, now: Timestamp) 
         let what = if container.name == "mqtt-broker" { name.clone() } else { format!("{} of {name}", container.name) };
         (what, container)
     });
-    let of_containers = initial.chain(containers).find_map(|(what, container)| of_container(&what, container));
+    let of_containers = initial.chain(containers).find_map(|(what, container)| of_container(&what, container, warning));
     of_containers.or_else(|| {
         let since = status.start_time.as_ref().filter(|_| waits_for_containers(pod))?;
         let said = warning.filter(|_| now.duration_since(since.0) >= CREATION_PATIENCE)?;
@@ -123,7 +124,14 @@ fn of_unscheduled(pod: &Pod, claim: &str, condition: &PodCondition) -> Diagnosis
     let message = format!("{name} can't be placed on a node: {why}");
     let bound = ["volume node affinity", "PersistentVolume's node affinity"].iter().any(|words| why.contains(words));
     let message = if bound { format!("{message}; {}", replacement(pod, claim)) } else { message };
-    Diagnosis { reason: "Unschedulable", message }
+    Diagnosis { reason: UNSCHEDULABLE, message }
+}
+
+/// Whether the scheduler finds no node for a pod, and does not blame its volume.
+pub(super) fn fits_no_node(pod: &Pod) -> bool {
+    let unscheduled = condition(pod, "PodScheduled").filter(|condition| condition.status == "False");
+    let why = unscheduled.and_then(|condition| condition.message.as_deref()).map(str::to_lowercase);
+    why.is_some_and(|why| !why.contains("volume") && !why.contains("storage"))
 }
 
 /// How a broker is replaced whose volume is on a node that never returns.
@@ -136,15 +144,21 @@ fn replacement(pod: &Pod, claim: &str) -> String {
     )
 }
 
-fn of_container(what: &str, container: &ContainerStatus) -> Option<Diagnosis> {
+fn of_container(what: &str, container: &ContainerStatus, warning: Option<&str>) -> Option<Diagnosis> {
     let state = container.state.as_ref();
     let waiting = state.and_then(|state| state.waiting.as_ref());
     let reason = waiting.and_then(|waiting| waiting.reason.as_deref()).unwrap_or_default();
     if IMAGE_WAITS.contains(&reason) {
         let image = &container.image;
+        let error = waiting.and_then(|waiting| waiting.message.as_deref()).and_then(pull_error);
+        let error = error.or_else(|| pull_error(warning?)).map(|error| format!(": {}", one_line(error)));
         return Some(Diagnosis {
             reason: "ImagePull",
-            message: format!("{what} does not start: its image {image} can't be had, correct image or version"),
+            message: format!(
+                "{what} does not start, its image {image} can't be pulled{}; correct image or version, or name a pull secret in \
+                 podTemplate.spec.imagePullSecrets",
+                error.unwrap_or_default()
+            ),
         });
     }
     // The diagnosis is the same whether the container waits or is just starting again, until it is ready.
@@ -334,14 +348,6 @@ mod tests {
                 Some(("Unschedulable", "mqtt-2 can't be placed on a node: 0/3 nodes are available")),
             ),
             (
-                container("state: {waiting: {reason: ImagePullBackOff, message: 'Back-off'}}"),
-                Some(("ImagePull", "mqtt-2 does not start: its image i can't be had, correct image or version")),
-            ),
-            (
-                container("state: {waiting: {reason: ErrImagePull, message: 'no such image'}}"),
-                Some(("ImagePull", "mqtt-2 does not start: its image i can't be had, correct image or version")),
-            ),
-            (
                 container("state: {waiting: {reason: CrashLoopBackOff}}, lastState: {terminated: {exitCode: 2}}"),
                 Some(("Crashing", "mqtt-2 does not stay up: its last run ended with exit code 2")),
             ),
@@ -363,6 +369,25 @@ mod tests {
         for (status, diagnosis) in cases {
             let found = judge(&pod(&status));
             assert_eq!(found.as_ref().map(|found| (found.reason, found.message.as_str())), diagnosis, "{status}");
+        }
+    }
+
+    #[test]
+    fn a_failed_pull_is_told_in_the_words_of_the_registry_while_kubernetes_tries_again() {
+        let told = "mqtt-2 does not start, its image i can't be pulled: 401 Unauthorized; correct image or version, or name a pull \
+                    secret in podTemplate.spec.imagePullSecrets";
+        for (reason, message, event) in [
+            ("ErrImagePull", "401 Unauthorized", None),
+            ("ImagePullBackOff", r#"Back-off pulling image "i": ErrImagePull: 401 Unauthorized"#, None),
+            (
+                "ImagePullBackOff",
+                r#"Back-off pulling image "i""#,
+                Some(r#"Failed to pull image "i": 401 Unauthorized"#),
+            ),
+        ] {
+            let pod = pod(&container(&format!("state: {{waiting: {{reason: {reason}, message: '{message}'}}}}")));
+            let found = of(&pod, "", event, now()).unwrap();
+            assert_eq!((found.reason, found.message.as_str()), ("ImagePull", told), "{message}");
         }
     }
 

@@ -1,5 +1,6 @@
 //! The truth table of the conditions; and the status of a resource at rest must equal the previous one.
 
+mod causes;
 mod outages;
 mod waiting;
 

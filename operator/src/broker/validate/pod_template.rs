@@ -35,6 +35,7 @@ const SPEC: Rule = Fields(&[
     ("initContainers", Each(&CONTAINER)),
     ("nodeSelector", Any),
     ("priorityClassName", If(is_no_system_class)),
+    ("readinessGates", Any),
     ("schedulerName", Any),
     ("securityContext", POD_SECURITY),
     ("terminationGracePeriodSeconds", Any),
@@ -55,6 +56,7 @@ const CONTAINER: Rule = Fields(&[
     ("name", Any),
     ("ports", Each(&Fields(&[("containerPort", Any), ("name", Any), ("protocol", Any)]))),
     ("readinessProbe", PROBE),
+    ("resizePolicy", Any),
     ("resources", Any),
     ("restartPolicy", Any),
     ("securityContext", CONTAINER_SECURITY),
@@ -112,7 +114,22 @@ const POD_SECURITY: Rule = Fields(&[
     ("runAsUser", If(is_not_root)),
     ("seccompProfile", SECCOMP),
     ("supplementalGroups", Any),
+    ("sysctls", Each(&Fields(&[("name", If(is_safe_sysctl)), ("value", Any)]))),
 ]);
+
+/// Those that the Pod Security Standards allow: they affect nothing outside of the pod.
+const SAFE_SYSCTLS: [&str; 10] = [
+    "kernel.shm_rmid_forced",
+    "net.ipv4.ip_local_port_range",
+    "net.ipv4.ip_local_reserved_ports",
+    "net.ipv4.ip_unprivileged_port_start",
+    "net.ipv4.ping_group_range",
+    "net.ipv4.tcp_fin_timeout",
+    "net.ipv4.tcp_keepalive_intvl",
+    "net.ipv4.tcp_keepalive_probes",
+    "net.ipv4.tcp_keepalive_time",
+    "net.ipv4.tcp_syncookies",
+];
 
 const CONTAINER_SECURITY: Rule = Fields(&[
     ("allowPrivilegeEscalation", If(is_false)),
@@ -143,6 +160,10 @@ fn is_not_root(value: &Value) -> bool {
 /// Pods of the classes `system-…` push all others off their nodes.
 fn is_no_system_class(value: &Value) -> bool {
     !value.as_str().is_some_and(|name| name.starts_with("system-"))
+}
+
+fn is_safe_sysctl(name: &Value) -> bool {
+    name.as_str().is_some_and(|name| SAFE_SYSCTLS.contains(&name))
 }
 
 fn drops_all(value: &Value) -> bool {
@@ -310,6 +331,7 @@ mod tests {
                 "{metadata: {annotations: {container.apparmor.security.beta.kubernetes.io/a: unconfined}}}",
                 "metadata.annotations",
             ),
+            ("{spec: {securityContext: {sysctls: [{name: kernel.msgmax}]}}}", "spec.securityContext.sysctls[0].name"),
             ("{metadata: {ownerReferences: []}}", "metadata.ownerReferences"),
         ];
         for (yaml, field) in rows {
@@ -325,13 +347,15 @@ spec:
   priorityClassName: high
   affinity: null
   tolerations: [{key: dedicated, operator: Exists}]
-  securityContext: {runAsUser: null, runAsGroup: {$patch: delete}, fsGroup: 1000}
+  securityContext: {runAsUser: null, runAsGroup: {$patch: delete}, fsGroup: 1000, sysctls: [{name: net.ipv4.tcp_keepalive_time, value: '60'}]}
+  readinessGates: [{conditionType: example.com/in-load-balancer}]
   volumes: [{name: spare, emptyDir: {medium: Memory}}]
   initContainers: [{name: prepare, image: tool, command: [prepare]}]
   containers:
   - name: mqtt-broker
     env: [{name: A, value: b}]
     readinessProbe: {timeoutSeconds: 5}
+    resizePolicy: [{resourceName: memory, restartPolicy: NotRequired}]
     volumeMounts: [{name: spare, mountPath: /spare}]
 ";
         assert_eq!(refused(&patch(allowed)), []);

@@ -5,11 +5,15 @@ mod volumes;
 use jiff::SignedDuration;
 
 use super::*;
-use crate::broker::names::{IMAGE_ANNOTATION, RESTART_HASH_ANNOTATION};
+use crate::{
+    broker::names::{IMAGE_ANNOTATION, RESTART_HASH_ANNOTATION},
+    resources::PAUSED_ANNOTATION,
+};
 
 const SET: &str = "/apis/apps/v1/namespaces/ns/statefulsets/mqtt";
 const PODS: &str = "/api/v1/namespaces/ns/pods";
 const CLAIMS: &str = "/api/v1/namespaces/ns/persistentvolumeclaims";
+const BUDGET: &str = "/apis/policy/v1/namespaces/ns/poddisruptionbudgets/mqtt";
 const POLICY: &str = "/apis/networking.k8s.io/v1/namespaces/ns/networkpolicies/mqtt";
 
 /// Three brokers at rest, whose pods and claims the API server has, too.
@@ -93,14 +97,14 @@ async fn a_stopped_cluster_keeps_everything_says_so_and_resumes_with_all_members
 async fn new_claims_have_the_present_size_and_no_pod_is_replaced_for_it() {
     let mut stage = running("{}").await;
     // The brokers are older than the operator's default image, and were restarted once.
+    Arc::get_mut(&mut stage.context).unwrap().settings.broker_image = "newer".to_owned();
     stage.server.change(SET, |set| {
-        let template = &mut set["spec"]["template"];
-        template["spec"]["containers"][0]["image"] = json!("older");
-        template["metadata"]["annotations"]["kubectl.kubernetes.io/restartedAt"] = json!("yesterday");
+        set["spec"]["template"]["metadata"]["annotations"]["kubectl.kubernetes.io/restartedAt"] = json!("yesterday");
     });
     stage.writers.sync(&stage.server);
     stage.reconcile().await.unwrap();
     let before = set(&stage)["template"].take();
+    assert_eq!(before["spec"]["containers"][0]["image"], settings().broker_image);
     change_pods(&stage, |pod| pod["metadata"]["annotations"] = before["metadata"]["annotations"].clone());
     stage.server.take_requests();
 
@@ -133,6 +137,44 @@ async fn a_resize_that_runs_or_fails_is_not_settled() {
         assert!(message(&stage, "Progressing").starts_with("data-mqtt-1 has 512Mi and asks for 1Gi"));
         assert_eq!(stage.condition("Degraded").1, degraded);
     }
+}
+
+#[tokio::test]
+async fn the_budget_follows_the_brokers_while_the_resource_is_invalid_unless_it_is_paused() {
+    let mut stage = running("{}").await;
+    let budget_with = async |stage: &mut Stage, behind: u32| {
+        stage.cluster.lock().unwrap()["shards"]["under_replicated"] = json!(behind);
+        stage.cluster.lock().unwrap()["failover_ready"] = json!(behind == 0);
+        change(stage, "{config: {cluster: {}}}").await;
+        stage.server.get(BUDGET).unwrap()["spec"]["maxUnavailable"].take()
+    };
+    assert_eq!(budget_with(&mut stage, 1).await, 0);
+    assert_eq!(stage.reconcile().await.unwrap(), Action::requeue(RECOVERING_INTERVAL));
+    assert_eq!(budget_with(&mut stage, 0).await, 1);
+    assert_eq!(written(&stage), Vec::<String>::new());
+
+    Arc::make_mut(&mut stage.broker).annotations_mut().insert(PAUSED_ANNOTATION.to_owned(), "true".to_owned());
+    assert_eq!(budget_with(&mut stage, 1).await, 1);
+}
+
+#[tokio::test]
+async fn an_image_that_is_too_old_for_the_cluster_version_reaches_no_pod() {
+    let mut stage = running("{image: old}").await;
+    Arc::make_mut(&mut stage.broker).spec.image = Some("new".to_owned());
+    stage.reconcile().await.unwrap();
+    let template = set(&stage)["template"].take();
+    change_pods(&stage, |pod| pod["metadata"]["annotations"] = template["metadata"]["annotations"].clone());
+    for key in ["cluster_version", "cluster_version_max"] {
+        stage.cluster.lock().unwrap()[key] = json!(7);
+    }
+    settle(&mut stage).await;
+    stage.server.take_requests();
+
+    change(&mut stage, "{image: old}").await;
+    assert_eq!(written(&stage), Vec::<String>::new());
+    assert_eq!(stage.condition("Ready"), ("False".to_owned(), "DowngradeRefused".to_owned()));
+    assert_eq!(stage.condition("Available").0, "True");
+    assert!(message(&stage, "Degraded").contains("can't go back to old"), "{}", message(&stage, "Degraded"));
 }
 
 #[tokio::test]

@@ -67,6 +67,36 @@ async fn a_schedule_is_ready_from_its_first_verified_backup_until_the_next_could
 }
 
 #[tokio::test]
+async fn a_job_has_the_image_in_service_and_is_made_again_if_it_hangs_on_a_reverted_edit() {
+    let mut stage = Stage::with_ready_brokers().await;
+    let edit = async |stage: &mut Stage, spec: &str| {
+        Arc::make_mut(&mut stage.broker).spec = broker(spec).spec.clone();
+        stage.reconcile().await.unwrap();
+        stage
+            .server
+            .change("/apis/apps/v1/namespaces/ns/statefulsets/mqtt", |set| set["status"]["readyReplicas"] = json!(3));
+        stage.writers.sync(&stage.server);
+    };
+    edit(&mut stage, "{image: wrong, imagePullPolicy: Always}").await;
+    stage.add_backup(json!({"s3": {"bucket": "b"}}));
+    stage.backup("once").await;
+    let image =
+        |stage: &Stage| ["image", "imagePullPolicy"].map(|key| stage.pod_of_job()["containers"][0][key].clone());
+    assert_eq!(image(&stage), ["i", "Always"]);
+    stage.give_job_a_pod(in_state(json!({"waiting": {"message": "no registry"}})));
+    assert!(said(&stage.backup("once").await).starts_with("False JobHindered"));
+
+    edit(&mut stage, "{image: i}").await;
+    assert!(said(&stage.backup("once").await).contains("is made again"));
+    stage.backup("once").await;
+    assert_eq!(image(&stage), ["i", "IfNotPresent"]);
+
+    stage.give_job_a_pod(in_state(json!({"running": {}})));
+    edit(&mut stage, "{image: i, imagePullPolicy: Always}").await;
+    assert!(said(&stage.backup("once").await).ends_with("runs"), "one that runs stays");
+}
+
+#[tokio::test]
 async fn a_backup_that_runs_for_ever_is_overdue() {
     let stage = Stage::with_ready_brokers().await;
     stage.add_schedule(7);
