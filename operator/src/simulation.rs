@@ -6,6 +6,7 @@
 mod brokers;
 mod by_watches;
 mod deletions;
+mod edits;
 mod manual;
 mod queues;
 mod world;

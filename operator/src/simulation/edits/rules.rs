@@ -1,0 +1,91 @@
+//! The rules of the manual's page on changes. They judge by what the model knows, never by what the planner has made of it.
+
+use std::sync::Arc;
+
+use jiff::SignedDuration;
+use k8s_openapi::api::apps::v1::StatefulSet;
+
+use super::{
+    kubernetes::Kubernetes,
+    pod::{ModelPod, Process, Template},
+};
+use crate::{
+    broker::plan::{Plan, Step},
+    resources::{MqttBrokerStatus, condition},
+};
+
+/// After this time, a pod without a node must not hold the budget any more.
+const SURPLUS_AGE: SignedDuration = SignedDuration::from_secs(15);
+
+/// What the brokers ran before an edit.
+pub(super) struct Before(Arc<Template>);
+
+impl Before {
+    pub(super) fn of(kubernetes: &Kubernetes) -> Self {
+        Self(kubernetes.pods[&0].template.clone())
+    }
+}
+
+fn replaced<'a>(kubernetes: &'a Kubernetes, plan: &Plan) -> Option<&'a ModelPod> {
+    let Step::ReplacePod { pod, .. } = &plan.step else { return None };
+    kubernetes.pods.values().find(|one| one.name == *pod)
+}
+
+/// Rule 1, for pods that have served.
+pub(super) fn what_runs_stays(kubernetes: &Kubernetes, plan: &Plan) {
+    let Some(pod) = replaced(kubernetes, plan).filter(|pod| pod.readiness_changed.is_some()) else { return };
+    let name = &pod.name;
+    if pod.is_ready {
+        return assert!(kubernetes.is_in_sync(), "rule 1: {name} goes while it is needed: {kubernetes}");
+    }
+    let has_worked = kubernetes.have_worked.contains(&plan.restart_hash);
+    let is_new =
+        |pod: &&ModelPod| kubernetes.template.as_ref().is_some_and(|new| new.revision == pod.template.revision);
+    let new_pod_fails =
+        kubernetes.pods.range(..kubernetes.members).map(|(_, pod)| pod).filter(is_new).any(|pod| !pod.runs());
+    let may_go = if pod.runs() { has_worked && !new_pod_fails } else { has_worked || !new_pod_fails };
+    assert!(may_go, "rule 1: {name} goes before its replacement has worked: {kubernetes}");
+}
+
+/// Rule 1, for pods that never started. They go one in a step, and after a change of the number of pods.
+pub(super) fn what_never_started_is_replaced(kubernetes: &Kubernetes, plan: &Plan, wanted: &StatefulSet) {
+    let wanted = &wanted.spec.as_ref().unwrap().template;
+    let is_seen = kubernetes.template.as_ref().is_some_and(|template| template.content == *wanted);
+    let is_scaling = plan.replicas != kubernetes.replicas() || matches!(plan.step, Step::DropClaim { .. });
+    let is_due =
+        |pod: &ModelPod| pod.process == Process::NeverStarted && !pod.is_terminating && pod.template.content != *wanted;
+    if is_seen && !is_scaling && kubernetes.pods.values().any(is_due) {
+        let is_replaced = replaced(kubernetes, plan).is_some_and(is_due);
+        assert!(is_replaced, "rule 1: a pod that never started keeps its template: {kubernetes}");
+    }
+}
+
+/// Rule 2, at rest.
+pub(super) fn a_revert_is_complete(Before(before): &Before, kubernetes: &Kubernetes, status: &MqttBrokerStatus) {
+    if before.cluster_version_max() < kubernetes.needs.cluster_version {
+        let reason = &status.condition(condition::DEGRADED).unwrap().reason;
+        let says_why = status.is_true(condition::AVAILABLE) && reason == "DowngradeRefused";
+        return assert!(says_why, "rule 2: the status says {reason} of a revert that can't be: {kubernetes}");
+    }
+    let runs_it = |pod: &ModelPod| {
+        pod.template.version() == before.version() && pod.template.restart_hash() == before.restart_hash()
+    };
+    assert!(kubernetes.pods.values().all(runs_it), "rule 2: the brokers ran {}: {kubernetes}", before.version());
+}
+
+/// Rule 4, after each reconcile.
+pub(super) fn the_budget_follows_the_members(kubernetes: &Kubernetes) {
+    if kubernetes.members < 3 {
+        return;
+    }
+    let allowed = kubernetes.evictions_allowed().unwrap();
+    let is_old = |pod: &ModelPod| !pod.is_terminating && kubernetes.now.duration_since(pod.made) >= SURPLUS_AGE;
+    let is_scaling =
+        (kubernetes.members..kubernetes.replicas()).any(|ordinal| !kubernetes.pods.get(&ordinal).is_some_and(is_old));
+    let expected = match (kubernetes.is_in_sync(), is_scaling) {
+        (true, false) => 1..=1,
+        (true, true) => 0..=1,
+        (false, _) => 0..=0,
+    };
+    assert!(expected.contains(&allowed), "rule 4: the budget allows {allowed} evictions: {kubernetes}");
+}
