@@ -28,6 +28,7 @@ mod random;
 mod reading;
 mod rest;
 mod restore;
+mod reverts;
 mod rules;
 mod runner;
 mod scope;
@@ -182,6 +183,12 @@ static TESTS: &[Test] = &[
     }),
     Test("a_bad_image_stops_the_roll_and_a_good_one_mends_it", CLUSTER, 300, Local, |on| {
         Box::pin(changes::a_bad_image_stops_the_roll(&on.cluster))
+    }),
+    Test("a_stopped_roll_outlasts_a_network_fault_and_its_revert_is_complete", CLUSTER, 480, Local, |on| {
+        Box::pin(reverts::a_stopped_roll_outlasts_a_network_fault(&on.cluster))
+    }),
+    Test("a_pod_that_never_started_follows_every_field", CLUSTER, 360, Local, |on| {
+        Box::pin(reverts::a_pod_that_never_started_follows_every_field(&on.cluster))
     }),
     Test("volumes_grow_and_drift_is_undone", CLUSTER, 120, Local, |on| {
         Box::pin(changes::volumes_grow_and_drift_is_undone(&on.cluster))

@@ -2,6 +2,7 @@
 //!
 //! `UPGRADE_FROM` names another release than the last. `e2e/releases/images` builds its images, with its name as their tag.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
@@ -41,13 +42,17 @@ pub(crate) async fn the_previous_release_is_upgraded(cluster: &Cluster) -> Resul
     };
     ledger.more(200, TRAFFIC_DEADLINE).await?;
 
-    let before = broker.pod_identities().await?;
+    let (before, ports_before) = (broker.pod_identities().await?, ports(&broker).await?);
     upgrade_operator(cluster, tag).await?;
     has_cluster_version(&broker, &previous_version).await?;
     broker.available(3, TRAFFIC_DEADLINE).await?;
-    ensure!(broker.pod_identities().await? == before, "the operator's upgrade has restarted a broker");
-
+    // Only the new operator can have seen this edit, so what is compared is its work.
     broker.patch(&json!({ "upgrade": { "finalize": "Manual", "settleSeconds": 5 } })).await?;
+    broker.says("Progressing", "False", "Settled", TRAFFIC_DEADLINE).await?;
+    ensure!(broker.pod_identities().await? == before, "the operator's upgrade has restarted a broker");
+    let ports = ports(&broker).await?;
+    ensure!(ports == ports_before, "the operator's upgrade has moved ports from {ports_before:?} to {ports:?}");
+
     roll_to(&image).await?;
     has_cluster_version(&broker, &previous_version).await?;
     roll_to(&previous_image).await?;
@@ -90,6 +95,23 @@ pub(crate) async fn the_previous_release_is_upgraded(cluster: &Cluster) -> Resul
     Ok(())
 }
 
+/// Each port of each Service with its address, and the port of a new pod that it leads to.
+async fn ports(broker: &Resource<'_>) -> Result<BTreeSet<String>> {
+    let sets = broker.owned("statefulset").await?;
+    let of_pod = sets.first().and_then(|set| set.pointer("/spec/template/spec/containers/0/ports")?.as_array());
+    let of_pod = of_pod.context("the pod template has no ports")?;
+    let mut ports = BTreeSet::new();
+    for service in broker.owned("service").await? {
+        let (name, address) = (&service["metadata"]["name"], &service["spec"]["clusterIP"]);
+        for port in service["spec"]["ports"].as_array().into_iter().flatten() {
+            let target = of_pod.iter().find(|one| [&one["name"], &one["containerPort"]].contains(&&port["targetPort"]));
+            let target = target.with_context(|| format!("no pod has the target of {port} of Service {name}"))?;
+            ports.insert(format!("{name} {address}:{} to {}", port["port"], target["containerPort"]));
+        }
+    }
+    Ok(ports)
+}
+
 /// Replaces what the demo has installed with the previous release's definitions, operator and three brokers.
 async fn install_previous(cluster: &Cluster, release: Release, image: &str) -> Result<()> {
     let installation = Installation::on(cluster);
@@ -123,7 +145,13 @@ async fn install_previous(cluster: &Cluster, release: Release, image: &str) -> R
     cluster.kubectl(["create", "namespace", NAMESPACE]).output().await?;
     let resources = json!({ "requests": { "cpu": "50m", "memory": "64Mi" } });
     let broker = installation.resource();
-    broker.apply(&json!({ "image": image, "persistence": { "size": "256Mi" }, "resources": resources })).await?;
+    let listeners = json!([
+        { "name": "mqtt", "type": "mqtt" }, { "name": "web", "type": "ws" }, { "name": "inner", "type": "mqtt", "port": 1884 },
+    ]);
+    let persistence = json!({ "size": "256Mi" });
+    broker
+        .apply(&json!({ "image": image, "listeners": listeners, "persistence": persistence, "resources": resources }))
+        .await?;
     broker.available(3, ROLL_DEADLINE).await
 }
 
