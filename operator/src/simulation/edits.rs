@@ -2,7 +2,8 @@
 //!
 //! An episode begins at rest. Good and bad edits, reverts, network faults, crashes, evictions and restarts of the operator follow at
 //! random, and `rules` are asserted after each step. Then the faults end, the resource is reverted or mended, and the brokers must
-//! come to run it. Deliberately absent: the API server and its faults (`manual`).
+//! come to run it. Deliberately absent: the API server and its faults (`manual`), and the rule for the network, which has its own
+//! random edits in `broker::listeners`.
 
 mod kubernetes;
 mod pod;
@@ -20,8 +21,9 @@ use crate::{
     broker::{
         build::{BuildInput, budget_without_plan, build},
         cluster_record::ClusterRecord,
+        names::Names,
         observe::Memory,
-        plan::{Plan, finalization, founding::FoundingStep, plan},
+        plan::{Plan, finalization, founding::FoundingStep, growth, plan},
         status::{Outcome, status_of},
         validate::validate,
     },
@@ -138,6 +140,10 @@ impl Run {
         let (broker, settings, kubernetes) = (self.spec.resource(), &settings(), &mut self.kubernetes);
         let mut observed = kubernetes.observe();
         observed.since = self.memory.compare("", &observed, observed.at);
+        for growth in growth::decide(&broker.spec, &Names::of(&*broker), &observed) {
+            kubernetes.grow(&growth);
+        }
+        rules::volumes_grow_regardless(kubernetes, &self.spec);
         let Ok(valid) = validate(&broker) else {
             if let Some((_, max_unavailable)) = budget_without_plan(&broker, &observed) {
                 kubernetes.patch_budget(max_unavailable);

@@ -21,16 +21,17 @@ use crate::{
         },
         resize::Resize,
         status::Outcome,
+        validate::is_paused,
     },
     controller::Context,
     kubernetes::{api_error, event::Event},
-    resources::{MqttBroker, PAUSED_ANNOTATION},
+    resources::MqttBroker,
 };
 
 /// Notes in `observed` what became of each request for more space. What fails is tried again by the next reconcile.
 pub(super) async fn look_after(broker: &MqttBroker, observed: &mut Observed, outcome: &Outcome, context: &Context) {
     // The outcome of an invalid resource does not tell.
-    if broker.annotations().get(PAUSED_ANNOTATION).is_some_and(|value| value == "true") {
+    if is_paused(broker) {
         return;
     }
     let names = Names::of(broker);

@@ -7,7 +7,10 @@ use std::{
 };
 
 use jiff::{SignedDuration, Timestamp};
-use k8s_openapi::{api::apps::v1::StatefulSetStatus, apimachinery::pkg::util::intstr::IntOrString};
+use k8s_openapi::{
+    api::apps::v1::StatefulSetStatus,
+    apimachinery::pkg::{api::resource::Quantity, util::intstr::IntOrString},
+};
 use kube::ResourceExt;
 use mqtt_admin_api::cluster::{Cluster, Survives};
 use rand::{Rng, rngs::SmallRng};
@@ -18,7 +21,7 @@ use crate::{
         build::{Prepared, Resources},
         names::CLUSTER_ID_ANNOTATION,
         observe::Observed,
-        plan::{Plan, Step},
+        plan::{Plan, Step, growth::Growth},
     },
     broker_client::Node,
     fixtures::{healthy_cluster, nothing, now},
@@ -186,6 +189,12 @@ impl Kubernetes {
     pub(super) fn patch_budget(&mut self, max_unavailable: i32) {
         let budget = Arc::make_mut(self.objects.disruption_budget.as_mut().unwrap());
         budget.spec.as_mut().unwrap().max_unavailable = Some(IntOrString::Int(max_unavailable));
+    }
+
+    pub(super) fn grow(&mut self, growth: &Growth) {
+        let (_, claim) = self.objects.claims.iter_mut().find(|(_, claim)| claim.name_any() == growth.claim).unwrap();
+        let resources = Arc::make_mut(claim).spec.as_mut().unwrap().resources.as_mut().unwrap();
+        resources.requests = Some([("storage".to_owned(), Quantity(growth.size.clone()))].into());
     }
 
     pub(super) fn take_step(&mut self, plan: &Plan) {

@@ -8,9 +8,10 @@ use k8s_openapi::api::apps::v1::StatefulSet;
 use super::{
     kubernetes::Kubernetes,
     pod::{ModelPod, Process, Template},
+    spec::Spec,
 };
 use crate::{
-    broker::plan::{Plan, Step},
+    broker::plan::{Plan, Step, storage},
     resources::{MqttBrokerStatus, condition},
 };
 
@@ -71,6 +72,14 @@ pub(super) fn a_revert_is_complete(Before(before): &Before, kubernetes: &Kuberne
         pod.template.version() == before.version() && pod.template.restart_hash() == before.restart_hash()
     };
     assert!(kubernetes.pods.values().all(runs_it), "rule 2: the brokers ran {}: {kubernetes}", before.version());
+}
+
+/// Rule 4, whatever the pods do and whether or not the resource is valid.
+pub(super) fn volumes_grow_regardless(kubernetes: &Kubernetes, spec: &Spec) {
+    for (ordinal, claim) in &kubernetes.objects.claims {
+        let asked = storage::asked(claim).and_then(storage::bytes).unwrap();
+        assert!(asked >= i128::from(spec.volume_gib) << 30, "rule 4: claim {ordinal} does not grow: {kubernetes}");
+    }
 }
 
 /// Rule 4, after each reconcile.

@@ -24,6 +24,7 @@ pub(super) const HANGS_LATER: &str = "hangs-later";
 pub(super) struct Spec {
     pub(super) version: Option<&'static str>,
     pub(super) memory_gib: u32,
+    pub(super) volume_gib: u32,
     /// There is a node for each member, and none for a further pod.
     pub(super) replicas: i32,
     /// No node has a zone.
@@ -37,18 +38,27 @@ impl Spec {
     /// One that works.
     pub(super) fn first(replicas: i32, random: &mut SmallRng) -> Self {
         let version = random.random::<bool>().then_some("one");
-        Self { version, memory_gib: 1, replicas, requires_zones: false, always_pulls: false, is_invalid: false }
+        Self {
+            version,
+            memory_gib: 1,
+            volume_gib: 1,
+            replicas,
+            requires_zones: false,
+            always_pulls: false,
+            is_invalid: false,
+        }
     }
 
     /// Changes one field, for better or worse.
     pub(super) fn edit(&mut self, members: i32, random: &mut SmallRng) {
         let versions = ["two", NEXT, NEXT, MISSING, MISSING, CRASHES, HANGS, CRASHES_LATER, HANGS_LATER];
-        match random.random_range(0..12) {
+        match random.random_range(0..13) {
             0..6 => self.version = versions.get(random.random_range(0..=versions.len())).copied(),
             6 => self.memory_gib += 1,
             7 => self.replicas = if self.replicas == members { members + 1 } else { members },
             8 => self.requires_zones ^= true,
             9 => self.always_pulls ^= true,
+            10 => self.volume_gib += 1,
             _ => self.is_invalid ^= true,
         }
     }
@@ -58,6 +68,7 @@ impl Spec {
             "version": self.version,
             "replicas": self.replicas,
             "resources": {"limits": {"memory": format!("{}Gi", self.memory_gib)}},
+            "persistence": {"size": format!("{}Gi", self.volume_gib)},
             "spread": {"nodes": "Required", "zones": if self.requires_zones { "Required" } else { "Preferred" }},
             "imagePullPolicy": if self.always_pulls { "Always" } else { "IfNotPresent" },
             "config": if self.is_invalid { json!({"cluster": {}}) } else { json!({}) },
