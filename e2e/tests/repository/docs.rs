@@ -206,7 +206,7 @@ fn the_settings_of_the_scripts_overwrite_no_variable_of_the_tests() {
 }
 
 /// Capitalized words in the operator's sources that are not reasons.
-const NO_REASONS: [&str; 39] = [
+const NO_REASONS: [&str; 41] = [
     "Always",
     "Bound",
     "ClusterIP",
@@ -223,6 +223,7 @@ const NO_REASONS: [&str; 39] = [
     "ImageInspectError",
     "ImagePullBackOff",
     "InvalidImageName",
+    "LoadBalancer",
     "MqttBroker",
     "MqttQueue",
     "Namespace",
@@ -233,6 +234,7 @@ const NO_REASONS: [&str; 39] = [
     "Pending",
     "PersistentVolumeClaim",
     "Pod",
+    "PodDisruptionBudget",
     "PodInitializing",
     "PodScheduled",
     "Ready",
@@ -446,6 +448,7 @@ fn commands_that_need_a_cluster_name_what_there_is() {
         "service",
         "namespace",
         "deployment",
+        "statefulset",
         "crd",
         "events",
     ];
