@@ -17,6 +17,9 @@ use crate::{
     resources::MqttUser,
 };
 
+/// On an object outside the namespace of its broker: that namespace.
+pub(super) const BROKER_NAMESPACE_ANNOTATION: &str = "mqttbroker.dev/broker-namespace";
+
 /// Whose an object is that is called like a user.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Owner {
@@ -78,6 +81,8 @@ fn metadata<K: Child>(present: Option<&K>, user: &MqttUser, broker: &ValidBroker
         name: Some(user.name_any()),
         namespace: user.namespace(),
         labels: Some(broker.names.selector_labels()),
+        annotations: (user.metadata.namespace.as_ref() != Some(&broker.names.namespace))
+            .then(|| [(BROKER_NAMESPACE_ANNOTATION.to_owned(), broker.names.namespace.clone())].into()),
         // The API server refuses the write if the object is no longer the one that was judged.
         resource_version: present.and_then(ResourceExt::resource_version),
         ..ObjectMeta::default()

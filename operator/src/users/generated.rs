@@ -7,13 +7,14 @@ use kube::{Api, ResourceExt, runtime::reflector::ObjectRef};
 
 use super::{
     Account, Endpoints, Refusal, WriteBudget,
-    children::{self, Owner},
+    children::{self, BROKER_NAMESPACE_ANNOTATION, Owner},
 };
 use crate::{
     broker::{
         build::{BINDING_TYPE, binding_data, binding_text},
         peer_pki::new_token,
         reconcile::Error,
+        validate::ValidBroker,
         velero,
     },
     controller::Context,
@@ -43,7 +44,7 @@ pub(super) async fn password(
     let present = present.as_deref();
     let is_orphan = match present.map(|secret| (secret, children::owner(secret, user, broker))) {
         None | Some((_, Owner::User)) => false,
-        Some((secret, Owner::Nobody)) if was_made_for(secret, user, account, endpoints) => true,
+        Some((secret, Owner::Nobody)) if was_made_for(secret, user, account, broker) => true,
         Some(_) => return Ok(Err(Refusal::name_taken(&name))),
     };
     let known = present.and_then(|secret| binding_text(secret, "password")).filter(|password| !password.is_empty());
@@ -80,15 +81,14 @@ pub(super) async fn password(
 
 /// Whether a Secret without an owner holds the password of this user at this broker. The name of a broker's first user is that of no
 /// other, so its Secret never does. A restore may have moved user and broker to another namespace, but only together.
-fn was_made_for(secret: &Secret, user: &MqttUser, account: &Account, endpoints: Endpoints<'_>) -> bool {
-    let of_broker = Some(endpoints.broker.names.namespace.as_str());
-    let leads_here = |host: &str| {
-        let own = endpoints.find(user.spec.listener.as_deref(), None);
-        host.split('.').nth(1) == of_broker || own.is_some_and(|own| own.host == host)
-    };
+fn was_made_for(secret: &Secret, user: &MqttUser, account: &Account, broker: &ValidBroker) -> bool {
+    let of_broker = Some(broker.names.namespace.as_str());
+    // A Secret of release 0.5 has no annotation, and always the host of a Service.
+    let of_host = || binding_text(secret, "host")?.split('.').nth(1);
+    let of_secret = secret.annotations().get(BROKER_NAMESPACE_ANNOTATION).map(String::as_str).or_else(of_host);
     secret.type_.as_deref() == Some(BINDING_TYPE)
         && binding_text(secret, "username") == Some(account.name.as_str())
-        && (user.metadata.namespace.as_deref() == of_broker || binding_text(secret, "host").is_some_and(leads_here))
+        && (user.metadata.namespace.as_deref() == of_broker || of_secret == of_broker)
 }
 
 fn binding(data: BTreeMap<String, ByteString>) -> Secret {

@@ -11,6 +11,11 @@ fn value(stage: &Stage, secret: &str, key: &str) -> String {
     String::from_utf8(STANDARD.decode(encoded.as_str().unwrap()).unwrap()).unwrap()
 }
 
+fn certify(stage: &Stage, host: &str) {
+    let pem = rcgen::generate_simple_self_signed([host.to_owned()]).unwrap().cert.pem();
+    stage.make("ns/secrets/tls", "Secret", json!({"data": {"tls.crt": STANDARD.encode(pem), "tls.key": ""}}));
+}
+
 async fn settle(stage: &mut Stage) {
     stage.writers.sync(&stage.server);
     for _ in 0..3 {
@@ -21,8 +26,7 @@ async fn settle(stage: &mut Stage) {
 #[tokio::test]
 async fn a_user_gets_a_certified_host_or_its_listener_and_keeps_its_password_when_that_is_renamed() {
     let mut stage = Stage::new(SPEC).await;
-    let pem = rcgen::generate_simple_self_signed(["mqtt.example.com".to_owned()]).unwrap().cert.pem();
-    stage.make("ns/secrets/tls", "Secret", json!({"data": {"tls.crt": STANDARD.encode(pem), "tls.key": ""}}));
+    certify(&stage, "mqtt.example.com");
     for (name, spec) in [("sensors", "{}"), ("backend", "{listener: inside}")] {
         stage.make(&format!("ns/mqttusers/{name}"), "MqttUser", json!(*user(name, spec)));
     }
@@ -41,4 +45,17 @@ async fn a_user_gets_a_certified_host_or_its_listener_and_keeps_its_password_whe
     let ready = stage.object("ns/mqttusers/backend")["status"]["conditions"][0].take();
     assert_eq!(ready["reason"], "ListenerMissing");
     assert!(ready["message"].as_str().unwrap().ends_with("one of renamed, devices"), "{ready}");
+}
+
+#[tokio::test]
+async fn a_retained_secret_in_another_namespace_follows_the_name_in_the_certificate() {
+    let mut stage = Stage::new(&format!("{SPEC}\nauth: {{allowedNamespaces: [team]}}")).await;
+    let mut ann = json!(*user("ann", "{secretDeletionPolicy: Retain}"));
+    ann["spec"]["brokerRef"]["namespace"] = json!("ns");
+    stage.make("team/mqttusers/ann", "MqttUser", ann);
+    for host in ["mqtt.example.com", "mqtt.example.org"] {
+        certify(&stage, host);
+        settle(&mut stage).await;
+        assert_eq!(stage.object("team/secrets/ann")["data"]["host"], STANDARD.encode(host));
+    }
 }
