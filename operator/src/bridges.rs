@@ -4,6 +4,7 @@
 //! A bridge gets its queues and its user as `MqttQueue`s and an `MqttUser`. Deliberately absent: a finalizer. The garbage collector
 //! deletes what a bridge owns, `queues` keeps the messages of a queue that goes in this way, and [`leftovers`] deletes its status.
 
+mod brokers_pod;
 mod build;
 mod children;
 mod config;

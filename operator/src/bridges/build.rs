@@ -1,22 +1,23 @@
-//! The objects of a bridge as they should be, without their metadata. Pure.
+//! The objects of a bridge as they should be, without their names, labels and owner. Pure.
 
 use std::collections::BTreeMap;
 
-use k8s_openapi::api::core::v1::PodSpec;
 use serde_json::{Value, json};
 
 use super::{
+    brokers_pod::{self, BrokersPod},
     config::{BROKER_CA_FILE, Config, FOLDER, SecretFile},
     names::BridgeNames,
     rights,
 };
 use crate::{
-    broker::names::{BROKER_CONTAINER, RESTART_HASH_ANNOTATION},
+    broker::names::RESTART_HASH_ANNOTATION,
     kubernetes::{content_hash, quantity},
     resources::{
         Access, Amount, BRIDGE_CONTAINER, MqttBridgeSpec, MqttUser, Permission, Resources, Side, literal_variable,
         loads_code,
     },
+    users::is_filter,
 };
 
 const PROGRAM: &str = "/usr/local/bin/mqtt-bridge";
@@ -71,7 +72,9 @@ pub(super) fn user(spec: &MqttBridgeSpec, names: &BridgeNames, filters: &[String
     let mut allow: Vec<_> = published.map(|topic| Permission { topic, access: Access::Publish }).collect();
     allow.extend(filters.iter().map(|filter| Permission { topic: filter.clone(), access: Access::Subscribe }));
     let earlier = before.into_iter().flat_map(|user| &user.spec.allow);
-    allow.extend(earlier.filter(|rule| rule.access == Access::Subscribe && !filters.contains(&rule.topic)).cloned());
+    // A filter that the brokers refuse has stored nothing, and would keep the user invalid after it was corrected.
+    let earlier = earlier.filter(|rule| rule.access == Access::Subscribe && is_filter(&rule.topic));
+    allow.extend(earlier.filter(|rule| !filters.contains(&rule.topic)).cloned());
     allow.truncate(RULES_MAX);
     json!({ "spec": { "brokerRef": spec.broker_ref, "username": names.user(), "allow": allow } })
 }
@@ -87,8 +90,8 @@ impl Program<'_> {
         json!({ "data": data })
     }
 
-    /// One pod with this image. It runs on the nodes of the `brokers` if it is in their namespace. The error is about `podTemplate`.
-    pub(super) fn deployment(&self, image: &str, brokers: &PodSpec, is_beside_brokers: bool) -> Result<Value, String> {
+    /// One pod with the image of the `brokers`. It runs on their nodes if it is in their namespace. The error is about `podTemplate`.
+    pub(super) fn deployment(&self, brokers: &BrokersPod, is_beside_brokers: bool) -> Result<Value, String> {
         let variables = Vec::from_iter(self.spec.pod_template.variables());
         if let Some(variable) =
             variables.iter().find(|variable| loads_code(&variable.name) || variable.name.starts_with("OPENSSL_"))
@@ -100,13 +103,12 @@ impl Program<'_> {
         });
         let sources: Vec<Value> =
             std::iter::once(json!({ "configMap": { "name": self.names.child() } })).chain(secrets).collect();
-        let broker = brokers.containers.iter().find(|container| container.name == BROKER_CONTAINER);
         let placed = is_beside_brokers.then_some(brokers);
         let memory_limit = if self.spec.side().is_some_and(Side::is_kafka) { KAFKA_MEMORY_LIMIT } else { MEMORY_LIMIT };
         let container = json!({
             "name": BRIDGE_CONTAINER,
-            "image": image,
-            "imagePullPolicy": broker.and_then(|broker| broker.image_pull_policy.as_ref()),
+            "image": brokers.image,
+            "imagePullPolicy": brokers.image_pull_policy,
             "command": [PROGRAM, "--config", format!("{FOLDER}/{CONFIG_FILE}")],
             "env": (!variables.is_empty()).then(|| Value::from_iter(variables.into_iter().map(literal_variable))),
             "ports": [{ "name": "metrics", "containerPort": METRICS_PORT }],
@@ -122,7 +124,7 @@ impl Program<'_> {
         let leaves_dead_node = DEAD_NODE_TAINTS.map(|key| {
             json!({ "key": key, "operator": "Exists", "effect": "NoExecute", "tolerationSeconds": DEAD_NODE_SECONDS })
         });
-        let of_brokers = placed.into_iter().flat_map(|pod| pod.tolerations.iter().flatten()).map(|one| json!(one));
+        let of_brokers = placed.into_iter().flat_map(|pod| &pod.tolerations).map(|one| json!(one));
         let pod = json!({
             "automountServiceAccountToken": false,
             "enableServiceLinks": false,
@@ -138,13 +140,16 @@ impl Program<'_> {
         let mut template =
             json!({ "metadata": { "labels": self.names.labels(), "annotations": annotations }, "spec": pod });
         self.spec.pod_template.apply(&mut template)?;
-        Ok(json!({ "spec": {
+        let spec = json!({
             "replicas": 1,
             // Two pods would take each other's client ids.
             "strategy": { "type": "Recreate" },
             "selector": { "matchLabels": self.names.labels() },
             "template": template,
-        } }))
+        });
+        Ok(
+            json!({ "metadata": { "annotations": { brokers_pod::ANNOTATION: json!(brokers).to_string() } }, "spec": spec }),
+        )
     }
 }
 

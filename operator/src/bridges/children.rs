@@ -97,9 +97,12 @@ impl Children<'_> {
             "apiVersion": MqttBridge::api_version(&()), "kind": MqttBridge::kind(&()),
             "name": self.names.resource, "uid": self.bridge.uid(), "controller": true,
         });
+        let hash = content_hash::of(&object);
+        let mut annotations = object["metadata"]["annotations"].take();
+        annotations[APPLIED_HASH_ANNOTATION] = json!(hash);
         object["metadata"] = json!({
             "name": name, "namespace": self.bridge.namespace(), "labels": self.names.labels(), "ownerReferences": [owner],
-            "annotations": { APPLIED_HASH_ANNOTATION: content_hash::of(&object) },
+            "annotations": annotations,
         });
         (object["apiVersion"], object["kind"]) = (json!(K::api_version(&())), json!(K::kind(&())));
         serde_json::to_value(serde_json::from_value::<K>(object)?)

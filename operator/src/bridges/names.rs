@@ -90,10 +90,23 @@ pub(crate) fn is_of_bridge(object: &impl Resource) -> bool {
 /// What tells a bridge from those of the same name that other brokers have, also in other Kubernetes clusters. The status keeps it, so that
 /// sessions, offsets and positions at the other side outlast a broker that is restored or founded anew.
 fn suffix(bridge: &MqttBridge, cluster_id: Option<&str>) -> Option<String> {
-    let kept = || Some(bridge.status.as_ref()?.remote_id.as_ref()?.rsplit_once('_')?.1.to_owned());
+    let kept = || bridge.status.as_ref()?.default_id_suffix.clone().or_else(|| last_suffix(bridge));
     let needs_one = !matches!(bridge.spec.side(), None | Some(Side::ToPostgres(_) | Side::ToHttp(_)));
     let hashed = || Some(format!("{:.SUFFIX_DIGITS$}", content_hash::of(&json!(cluster_id.filter(|_| needs_one)?))));
     bridge.spec.id_suffix.clone().or_else(kept).or_else(hashed)
+}
+
+/// The generated suffix that `idSuffix` replaces. The status keeps it meanwhile, so that removing the field goes back to it.
+pub(super) fn replaced_suffix(bridge: &MqttBridge) -> Option<String> {
+    let chosen = bridge.spec.id_suffix.as_ref()?;
+    let is_generated = |suffix: &String| {
+        suffix != chosen && suffix.len() == SUFFIX_DIGITS && suffix.bytes().all(|digit| digit.is_ascii_hexdigit())
+    };
+    bridge.status.as_ref()?.default_id_suffix.clone().or_else(|| last_suffix(bridge).filter(is_generated))
+}
+
+fn last_suffix(bridge: &MqttBridge) -> Option<String> {
+    Some(bridge.status.as_ref()?.remote_id.as_ref()?.rsplit_once('_')?.1.to_owned())
 }
 
 /// A member gets the messages of every queue with its group's name, so the group has one that no worker would choose.

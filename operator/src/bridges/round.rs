@@ -4,12 +4,13 @@ use std::sync::Arc;
 
 use k8s_openapi::api::{
     apps::v1::Deployment,
-    core::v1::{ConfigMap, Pod, PodSpec, Secret},
+    core::v1::{ConfigMap, Pod, Secret},
 };
 use kube::{Api, ResourceExt, api::ListParams};
 use mqtt_admin_api::bridges::Bridge;
 
 use super::{
+    brokers_pod::BrokersPod,
     build::{self, METRICS_PORT, Program},
     children::{Children, unreadable},
     config::{self, Config, SecretFile},
@@ -18,10 +19,10 @@ use super::{
     state,
 };
 use crate::{
-    broker::{image, listeners::Listeners, names::Names, observe::Observed},
+    broker::{listeners::Listeners, names::Names, observe::Observed},
     controller::Context,
     kubernetes::{readiness::Verdict, watched::named_broker},
-    resources::{BRIDGE_CONTAINER, CA_KEY, MqttBridge, MqttBroker, MqttQueue, MqttUser, Side},
+    resources::{CA_KEY, MqttBridge, MqttBroker, MqttQueue, MqttUser, Side},
 };
 
 /// A round with brokers that have answered.
@@ -147,24 +148,12 @@ impl Round<'_> {
         let name = &children.names.child();
         let config_map = children.get::<ConfigMap>(name, None).await?;
         let deployment = children.get::<Deployment>(name, None).await?;
-        let (image, brokers) =
-            self.image(deployment.as_ref()).ok_or_else(|| Verdict::unknown("they have no StatefulSet"))?;
-        let desired = program.deployment(&image, brokers, children.bridge.namespace() == self.broker.namespace());
+        let brokers = BrokersPod::find(self.observed, deployment.as_ref());
+        let brokers = brokers.ok_or_else(|| Verdict::unknown("they have no StatefulSet"))?;
+        let desired = program.deployment(&brokers, children.bridge.namespace() == self.broker.namespace());
         let desired = desired.map_err(|message| Verdict::no("Invalid", message))?;
         children.put(name, config_map, program.config_map()).await?;
         children.put(name, deployment, desired).await
-    }
-
-    /// The image for a bridge, and the brokers' pod template. A bridge follows a new image only when all brokers have it, so that a
-    /// wrong one stops no bridge.
-    fn image(&self, present: Option<&Deployment>) -> Option<(String, &PodSpec)> {
-        let set = self.observed.stateful_set.as_deref()?;
-        let template = set.spec.as_ref()?.template.spec.as_ref()?;
-        let wanted = image::of_spec(template)?;
-        let is_rolling = self.observed.pods.iter().any(|(_, pod)| image::of_pod(pod, Some(set)) != Some(wanted));
-        let containers = present.and_then(|present| Some(&present.spec.as_ref()?.template.spec.as_ref()?.containers));
-        let own = containers.into_iter().flatten().find(|container| container.name == BRIDGE_CONTAINER);
-        Some((own.and_then(|own| own.image.as_ref()).filter(|_| is_rolling).unwrap_or(wanted).clone(), template))
     }
 }
 

@@ -8,7 +8,10 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::{Condition, Time};
 use kube::Resource;
 use mqtt_admin_api::bridges::Bridge;
 
-use super::{CONCURRENCY, names::BridgeNames};
+use super::{
+    CONCURRENCY,
+    names::{BridgeNames, replaced_suffix},
+};
 use crate::{
     broker::{
         names::Names,
@@ -66,6 +69,7 @@ fn status(
         observed_generation: bridge.metadata.generation,
         status_topic: Some(names.status_topic()),
         remote_id: names.remote_id,
+        default_id_suffix: replaced_suffix(bridge),
         backlog: backlog.map(u64::cast_signed),
         oldest_message_time: readiness::oldest_message_time(oldest_age, backlog, oldest_before, now),
         last_error: reported.and_then(|status| status.last_error.as_deref()).map(one_line),

@@ -264,6 +264,10 @@ pub(crate) struct MqttBridgeStatus {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub remote_id: Option<String>,
 
+    /// The generated suffix that the bridge had before `idSuffix` was set. Removing `idSuffix` goes back to it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub default_id_suffix: Option<String>,
+
     /// The other side, in the bridge's own words and without credentials. That of an inbound bridge begins with `from`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub target: Option<String>,

@@ -1,5 +1,7 @@
 //! `MqttBridge`s, with brokers that keep a catalog of queues and the reports of bridges.
 
+mod reverts;
+
 use axum::extract::Query;
 use mqtt_admin_api::retained::{Matching, RetainedBatch};
 
