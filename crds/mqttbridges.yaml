@@ -1572,6 +1572,10 @@ spec:
                 x-kubernetes-list-map-keys:
                 - type
                 x-kubernetes-list-type: map
+              defaultIdSuffix:
+                description: The generated suffix that the bridge had before `idSuffix` was set. Removing `idSuffix` goes back to it.
+                nullable: true
+                type: string
               lastError:
                 description: The bridge's last error, which may have passed.
                 nullable: true

@@ -15,6 +15,7 @@ mod confinement;
 mod definitions;
 pub(crate) mod deprecated;
 mod devices;
+mod inherited_metadata;
 mod issuer;
 mod listeners;
 mod load_balancers;
@@ -34,8 +35,8 @@ mod user;
 
 pub(crate) use self::{
     access::*, availability::*, backup::*, backup_job::*, behaviour::*, bridge::*, config::*, confinement::*,
-    devices::*, issuer::*, listeners::*, login::*, monitoring::*, network::*, pod_template::*, queue::*, rebalance::*,
-    secret_key::*, spread::*, status::*, storage::*, upgrade::*, user::*,
+    devices::*, inherited_metadata::*, issuer::*, listeners::*, login::*, monitoring::*, network::*, pod_template::*,
+    queue::*, rebalance::*, secret_key::*, spread::*, status::*, storage::*, upgrade::*, user::*,
 };
 
 // These have public paths.
@@ -279,6 +280,11 @@ pub(crate) struct MqttBrokerSpec {
     #[serde(default, skip_serializing_if = "serde_json::Map::is_empty")]
     #[schemars(schema_with = "config::schema")]
     pub config: serde_json::Map<String, serde_json::Value>,
+
+    /// Labels and annotations for every object that the operator makes for this broker, its users, its bridges and its backups. The
+    /// operator's own keys, and fields such as `service.labels`, take precedence. A change restarts no broker.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub inherited_metadata: InheritedMetadata,
 
     /// Merge patch for the pod template (`metadata` and `spec`), for settings without a field of their own. Lists of
     /// named elements are merged by name, and `$patch: delete` removes a value. The broker's container is called `mqtt-broker`.

@@ -577,6 +577,22 @@ spec:
                 - IfNotPresent
                 - Never
                 type: string
+              inheritedMetadata:
+                description: |-
+                  Labels and annotations for every object that the operator makes for this broker, its users, its bridges and its backups. The
+                  operator's own keys, and fields such as `service.labels`, take precedence. A change restarts no broker.
+                properties:
+                  annotations:
+                    additionalProperties:
+                      type: string
+                    description: Up to 64 annotations, of 64 KiB together.
+                    type: object
+                  labels:
+                    additionalProperties:
+                      type: string
+                    description: Up to 64 labels.
+                    type: object
+                type: object
               limits:
                 description: Limits of each client and connection. A change reaches the brokers while they run, but for `peerBatchesMax`.
                 properties:

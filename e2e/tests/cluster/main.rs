@@ -18,6 +18,7 @@ mod foundation;
 mod install;
 mod ipv6;
 mod issuer;
+mod listeners;
 mod neighbours;
 mod plugin;
 mod postgres;
@@ -120,6 +121,9 @@ static TESTS: &[Test] = &[
     ),
     Test("listeners_come_and_go_with_their_services", CLUSTER, 300, Any, |on| {
         Box::pin(access::listeners_come_and_go_with_their_services(&on.cluster))
+    }),
+    Test("listeners_are_renamed_and_inserted_under_load_and_labels_restart_nobody", CLUSTER, 600, Any, |on| {
+        Box::pin(listeners::the_network_follows_the_pods(&on.cluster))
     }),
     Test("a_listener_gets_its_certificate_from_an_issuer", CLUSTER, 300, Any, |on| {
         Box::pin(issuer::a_listener_gets_its_certificate_from_an_issuer(&on.cluster))

@@ -3,7 +3,7 @@
 use k8s_openapi::api::{batch::v1::Job, networking::v1::NetworkPolicy};
 use kube::{
     ResourceExt,
-    api::{DeleteParams, PostParams},
+    api::{DeleteParams, Patch, PatchParams, PostParams},
     runtime::reflector::ObjectRef,
 };
 use serde::de::DeserializeOwned;
@@ -18,7 +18,7 @@ use crate::{
     broker::names::{ADMIN_PORT, BROKER_CONTAINER, Names},
     controller::{Child, Context},
     kubernetes::{api_error, content_hash},
-    resources::JobSettings,
+    resources::{InheritedMetadata, JobSettings},
 };
 
 /// On a Job: the hash of its storage, file and settings.
@@ -106,6 +106,8 @@ pub(super) async fn prepare(
     if let Some(written) = task.pod_template {
         written.apply(&mut template)?;
     }
+    let inherited = inherited_from(task.broker, context);
+    inherited.add_to_json(&mut template);
     // The Job of a backup stays until its result is in the status.
     let (retries, timeout_seconds, repeat_seconds) = match task.verb {
         Verb::Backup => (BACKUP_RETRIES, timeout_seconds, None),
@@ -118,7 +120,7 @@ pub(super) async fn prepare(
         { "action": "Ignore", "onPodConditions": [{ "type": "DisruptionTarget", "status": "True" }] },
         { "action": "FailJob", "onExitCodes": { "containerName": CONTAINER, "operator": "In", "values": [USAGE_EXIT_CODE] } },
     ]);
-    from_json(json!({
+    let mut job = json!({
         "metadata": {
             "name": name(owner, task.verb), "namespace": namespace, "labels": pod::labels(task.broker),
             "annotations": { TASK_ANNOTATION: task_hash(task), brokers_pod::ANNOTATION: brokers_pod::hash(brokers) },
@@ -129,7 +131,15 @@ pub(super) async fn prepare(
             "podReplacementPolicy": "Failed", "podFailurePolicy": { "rules": failure_rules },
             "template": template,
         },
-    }))
+    });
+    inherited.add_to_json(&mut job);
+    from_json(job)
+}
+
+/// The labels and annotations that a broker passes on, as its StatefulSet has them.
+pub(super) fn inherited_from(broker: &Names, context: &Context) -> InheritedMetadata {
+    let set = context.caches.stateful_sets.get(&ObjectRef::new(&broker.stateful_set()).within(&broker.namespace));
+    set.map(|set| InheritedMetadata::of(&set.metadata)).unwrap_or_default()
 }
 
 /// Starts a Job for a broker, unless it exists.
@@ -148,7 +158,7 @@ async fn admit(broker: &Names, context: &Context) -> Result<(), String> {
     };
     // No broker has a dot in its name.
     let name = format!("{}.backups", broker.network_policy());
-    let policy: NetworkPolicy = from_json(json!({
+    let mut policy: NetworkPolicy = from_json(json!({
         "metadata": { "name": name, "namespace": broker.namespace, "ownerReferences": [reference(&*own)] },
         "spec": {
             "podSelector": { "matchLabels": broker.selector_labels() },
@@ -159,7 +169,16 @@ async fn admit(broker: &Names, context: &Context) -> Result<(), String> {
             }],
         },
     }))?;
-    let made = beside::<NetworkPolicy>(&policy, context).create(&PostParams::default(), &policy).await;
+    let (api, inherited) = (beside::<NetworkPolicy>(&policy, context), inherited_from(broker, context));
+    inherited.add_to(&mut policy.metadata);
+    let made = match api.get_opt(&name).await.map(|present| present.map(|one| inherited.changes_for(&one.metadata))) {
+        Ok(None) => api.create(&PostParams::default(), &policy).await,
+        Ok(Some(changes)) if changes.is_empty() => return Ok(()),
+        Ok(Some(changes)) => {
+            api.patch(&name, &PatchParams::default(), &Patch::Merge(json!({ "metadata": changes }))).await
+        }
+        Err(error) => Err(error),
+    };
     count_write("NetworkPolicy", made, context)
         .map_err(|error| format!("NetworkPolicy {name} can't be made: {}", api_error::in_words(&error)))
 }

@@ -207,6 +207,9 @@ async fn make(
     let mut backup = MqttBackup::new(&name(schedule, time), backup_spec(schedule));
     backup.metadata.namespace = schedule.namespace();
     backup.labels_mut().insert(SCHEDULE_LABEL.to_owned(), schedule.name_any());
+    let broker =
+        Names { broker: schedule.spec.broker_ref.name.clone(), namespace: schedule.namespace().unwrap_or_default() };
+    job::inherited_from(&broker, context).add_to(&mut backup.metadata);
     let made = beside::<MqttBackup>(schedule, context).create(&PostParams::default(), &backup).await;
     count_write("MqttBackup", made, context).map_err(|error| {
         Verdict::no("BackupRefused", format!("an MqttBackup can't be made: {}", api_error::in_words(&error)))

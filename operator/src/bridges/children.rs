@@ -16,13 +16,15 @@ use crate::{
     },
     controller::{Child, Context},
     kubernetes::{api_error, content_hash, readiness::Verdict},
-    resources::MqttBridge,
+    resources::{InheritedMetadata, MqttBridge},
 };
 
 /// The objects of one bridge.
 pub(super) struct Children<'a> {
     pub bridge: &'a MqttBridge,
     pub names: &'a BridgeNames,
+    /// That of its broker.
+    pub inherited: &'a InheritedMetadata,
     /// Why nothing may change.
     pub frozen: Option<&'a Verdict>,
     pub context: &'a Context,
@@ -67,7 +69,11 @@ impl Children<'_> {
         let refused = |why: String| Verdict::no("ApplyFailed", format!("{kind} {name} can't be written: {why}"));
         let mut desired = self.complete::<K>(name, content).map_err(|error| refused(error.to_string()))?;
         let version = match present {
-            Some(present) if is_as_wanted(&desired, &json!(present)) => return Ok(present),
+            Some(present)
+                if is_as_wanted(&desired, &json!(present)) && self.inherited.changes_for(present.meta()).is_empty() =>
+            {
+                return Ok(present);
+            }
             present => present.and_then(|present| present.resource_version()),
         };
         if let Some(frozen) = self.frozen {
@@ -104,6 +110,7 @@ impl Children<'_> {
             "name": name, "namespace": self.bridge.namespace(), "labels": self.names.labels(), "ownerReferences": [owner],
             "annotations": annotations,
         });
+        self.inherited.add_to_json(&mut object);
         (object["apiVersion"], object["kind"]) = (json!(K::api_version(&())), json!(K::kind(&())));
         serde_json::to_value(serde_json::from_value::<K>(object)?)
     }

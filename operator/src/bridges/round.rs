@@ -42,7 +42,8 @@ impl Round<'_> {
         let (spec, settings, host) = (&bridge.spec, &self.context.settings, Names::of(self.broker));
         let side = side_of(bridge)?;
         let names = &BridgeNames::of(bridge, &host, self.cluster_id);
-        let children = &Children { bridge, names, frozen: self.frozen.as_ref(), context: self.context };
+        let inherited = &self.broker.spec.inherited_metadata;
+        let children = &Children { bridge, names, inherited, frozen: self.frozen.as_ref(), context: self.context };
 
         let queue = match spec.from.queue {
             _ if side.is_inbound() => None,
@@ -151,7 +152,8 @@ impl Round<'_> {
         let brokers = BrokersPod::find(self.observed, deployment.as_ref());
         let brokers = brokers.ok_or_else(|| Verdict::unknown("they have no StatefulSet"))?;
         let desired = program.deployment(&brokers, children.bridge.namespace() == self.broker.namespace());
-        let desired = desired.map_err(|message| Verdict::no("Invalid", message))?;
+        let mut desired = desired.map_err(|message| Verdict::no("Invalid", message))?;
+        children.inherited.add_to_json(&mut desired["spec"]["template"]);
         children.put(name, config_map, program.config_map()).await?;
         children.put(name, deployment, desired).await
     }

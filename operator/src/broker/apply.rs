@@ -312,6 +312,8 @@ impl Applier<'_> {
         let json = |object: &K| {
             serde_json::to_value(object).map_err(|source| ApplyError::Serialise { kind: kind.clone(), source })
         };
+        // Here, so that no kind of object is missed.
+        self.broker.spec.inherited_metadata.add_to(desired.meta_mut());
         let hash = content_hash::of(&json(&desired)?);
         desired.annotations_mut().insert(APPLIED_HASH_ANNOTATION.to_owned(), hash.clone());
         let desired_json = json(&desired)?;

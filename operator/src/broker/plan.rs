@@ -68,6 +68,8 @@ pub(crate) struct Plan {
     pub claim_size: String,
     /// Their storage class; none for the default.
     pub claim_class: Option<String>,
+    /// The StatefulSet may be replaced now, for another claim template.
+    pub may_replace_set: bool,
     /// Brokers have yet to move between volumes and a database: pods need both.
     pub moving: bool,
     /// What volume claims are to say about themselves.
@@ -258,6 +260,7 @@ pub(crate) fn plan(
         volumes,
         claim_size,
         claim_class,
+        may_replace_set: may_replace,
         moving,
         claim_patches,
         restart_hash,

@@ -3,6 +3,7 @@
 //! This file has their order. Its modules make the requests around the pure steps.
 
 mod budget;
+mod inherited;
 mod inputs;
 mod objects;
 mod step;
@@ -138,11 +139,13 @@ async fn carry_out(
     let files = Files { config_sha256: config_sha256.clone(), users_sha256: users_sha256(&prepared.users) };
     objects::check_config(&prepared, observed, credentials, context).await?;
 
-    let (resources, failures) = objects::apply(prepared, &files, valid, observed, context).await?;
+    let (resources, mut failures) = objects::apply(prepared, &files, valid, observed, context).await?;
     observed.users_wait =
         users::tell(&users, broker, observed, files.users_sha256.as_deref().unwrap_or_default(), context).await;
     users::count(&users, valid, observed, context).await;
     objects::patch_claims(&plan, valid, context).await?;
+    failures
+        .extend(Box::pin(inherited::patch_pods_and_claims(&resources.stateful_set, valid, observed, context)).await);
     report::record_changes(broker, valid, &plan, renews_certificates, observed, context).await;
 
     observed.restore = backups::restore::look_after(broker, &plan, observed, context).await;

@@ -7,6 +7,7 @@ mod bounds;
 mod config;
 mod confinement;
 mod devices;
+mod inherited_metadata;
 mod listeners;
 mod login;
 mod network;
@@ -134,6 +135,7 @@ pub(crate) fn validate(broker: &Arc<MqttBroker>) -> Result<ValidBroker, Invalid>
     check_image(spec, &mut report);
     listeners::check(&name, spec, &mut report);
     devices::check(spec, &mut report);
+    inherited_metadata::check(&spec.inherited_metadata, &mut report);
     network::check(spec, &mut report);
     storage::check(spec, &mut report);
     queues::check(&spec.queues, &mut report);

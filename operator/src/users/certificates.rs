@@ -45,7 +45,9 @@ pub(super) async fn ask_for(
             }
         };
         let is_as_wanted = CertificateSpec { further: Default::default(), ..present.spec.clone() } == wanted;
-        if is_as_wanted && !(is_orphan && children::may_adopt::<Certificate>(user, broker, context) && budget.take()) {
+        let needs_metadata = is_orphan && children::may_adopt::<Certificate>(user, broker, context)
+            || !children::has_inherited(present, broker);
+        if is_as_wanted && !(needs_metadata && budget.take()) {
             return Ok(());
         }
     }

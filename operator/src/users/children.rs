@@ -40,6 +40,11 @@ pub(super) fn owner(object: &impl Resource, user: &MqttUser, broker: &ValidBroke
     }
 }
 
+/// Whether an object has the labels and annotations that the broker passes on.
+pub(super) fn has_inherited(object: &impl Resource, broker: &ValidBroker) -> bool {
+    broker.spec.inherited_metadata.changes_for(object.meta()).is_empty()
+}
+
 /// Whether it is worth a request to give an object of this kind its owner.
 pub(super) fn may_adopt<K: Child>(user: &MqttUser, broker: &ValidBroker, context: &Context) -> bool {
     !context.owner_refusals.is_refused(&owned::<K>(user, broker))
@@ -77,7 +82,7 @@ pub(super) async fn write_to_stay<K: Child + Serialize>(
 }
 
 fn metadata<K: Child>(present: Option<&K>, user: &MqttUser, broker: &ValidBroker) -> ObjectMeta {
-    ObjectMeta {
+    let mut metadata = ObjectMeta {
         name: Some(user.name_any()),
         namespace: user.namespace(),
         labels: Some(broker.names.selector_labels()),
@@ -86,7 +91,9 @@ fn metadata<K: Child>(present: Option<&K>, user: &MqttUser, broker: &ValidBroker
         // The API server refuses the write if the object is no longer the one that was judged.
         resource_version: present.and_then(ResourceExt::resource_version),
         ..ObjectMeta::default()
-    }
+    };
+    broker.spec.inherited_metadata.add_to(&mut metadata);
+    metadata
 }
 
 async fn apply<K: Child + Serialize>(object: &K, force: bool, context: &Context) -> Result<(), ApplyError> {

@@ -59,7 +59,8 @@ pub(super) async fn password(
         return Ok(known.map(|password| Password::generated(password.as_bytes())).ok_or_else(missing));
     };
     let data = binding_data(endpoint, &account.name, &password);
-    let is_outdated = present.is_none_or(|secret| secret.data.as_ref() != Some(&data));
+    let is_outdated =
+        present.is_none_or(|secret| secret.data.as_ref() != Some(&data) || !children::has_inherited(secret, broker));
     let stays = user.spec.secret_deletion_policy == Some(SecretDeletionPolicy::Retain);
     let changes_owner =
         if stays { !is_orphan } else { is_orphan && children::may_adopt::<Secret>(user, broker, context) };

@@ -115,6 +115,7 @@ fn template(input: &BuildInput<'_>) -> PodTemplateSpec {
     metadata.annotations.get_or_insert_default().extend(restart_hash.unwrap_or_default());
     let restore = input.plan.record.restore_mark().map(|mark| (RESTORE_ANNOTATION.to_owned(), mark.clone()));
     metadata.annotations.get_or_insert_default().extend(restore);
+    input.broker.spec.inherited_metadata.add_to(metadata);
     template
 }
 

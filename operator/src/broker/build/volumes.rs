@@ -12,7 +12,6 @@ use k8s_openapi::{
     },
     apimachinery::pkg::{api::resource::Quantity, apis::meta::v1::ObjectMeta},
 };
-use kube::ResourceExt;
 
 use super::{
     BuildInput, annotation,
@@ -29,7 +28,7 @@ use crate::{
         peer_pki::KEY_SUFFIX,
         plan::storage,
     },
-    resources::MqttBrokerSpec,
+    resources::{InheritedMetadata, MqttBrokerSpec},
     users::KEYS_KEY,
 };
 
@@ -174,7 +173,7 @@ fn mount(name: &str, path: &str, read_only: bool) -> VolumeMount {
     }
 }
 
-/// The volume claim template. It cannot be changed after creation, so the existing one is kept. For another size or class, `apply`
+/// The volume claim template. It cannot be changed after creation, so the existing one is kept. For another size, class or metadata, `apply`
 /// replaces the StatefulSet.
 pub(super) fn claim(input: &BuildInput<'_>) -> PersistentVolumeClaim {
     let stateful_set = input.observed.stateful_set.as_ref();
@@ -185,17 +184,8 @@ pub(super) fn claim(input: &BuildInput<'_>) -> PersistentVolumeClaim {
     let class = input.plan.claim_class.as_deref();
     let is_for_class = stateful_set.is_some_and(|set| storage::template_class(set, class) == class);
     let class = present.filter(|_| is_for_class).map_or(class, storage::class).map(str::to_owned);
-    let lineage = match present {
-        Some(present) => present.annotations().get(LINEAGE_ANNOTATION),
-        None => Some(&input.plan.record.token),
-    };
     PersistentVolumeClaim {
-        metadata: ObjectMeta {
-            name: Some(DATA_VOLUME.to_owned()),
-            labels: Some(present.map_or_else(|| input.broker.names.selector_labels(), |claim| claim.labels().clone())),
-            annotations: lineage.and_then(|token| annotation(LINEAGE_ANNOTATION, token.clone())),
-            ..ObjectMeta::default()
-        },
+        metadata: claim_metadata(input, present),
         spec: Some(PersistentVolumeClaimSpec {
             access_modes: Some(vec!["ReadWriteOnce".to_owned()]),
             storage_class_name: class,
@@ -206,5 +196,22 @@ pub(super) fn claim(input: &BuildInput<'_>) -> PersistentVolumeClaim {
             ..PersistentVolumeClaimSpec::default()
         }),
         ..PersistentVolumeClaim::default()
+    }
+}
+
+fn claim_metadata(input: &BuildInput<'_>, present: Option<&PersistentVolumeClaim>) -> ObjectMeta {
+    let mut wanted = ObjectMeta {
+        name: Some(DATA_VOLUME.to_owned()),
+        labels: Some(input.broker.names.selector_labels()),
+        annotations: annotation(LINEAGE_ANNOTATION, input.plan.record.token.clone()),
+        ..ObjectMeta::default()
+    };
+    input.broker.spec.inherited_metadata.add_to(&mut wanted);
+    let stays = |present: &&ObjectMeta| !input.plan.may_replace_set || InheritedMetadata::is_same_in(present, &wanted);
+    match present.map(|claim| &claim.metadata).filter(stays) {
+        Some(present) => {
+            ObjectMeta { labels: present.labels.clone(), annotations: present.annotations.clone(), ..wanted }
+        }
+        None => wanted,
     }
 }

@@ -11,7 +11,7 @@ use crate::{
         observe::Observed,
     },
     kubernetes::quantity,
-    resources::Persistence,
+    resources::{InheritedMetadata, Persistence},
 };
 
 /// The size for the claim template: a new broker copies the data of the others, so it gets no less than they have. Another size than the
@@ -53,7 +53,11 @@ pub(crate) fn template_class<'a>(set: &'a StatefulSet, wanted: Option<&str>) -> 
 
 /// Whether two StatefulSets make the same claims.
 pub(crate) fn is_same_template(one: &StatefulSet, other: &StatefulSet) -> bool {
-    template_size(one) == template_size(other) && template(one).and_then(class) == template(other).and_then(class)
+    let mut templates = template(one).into_iter().zip(template(other));
+    template_size(one) == template_size(other)
+        && templates.all(|(one, other)| {
+            class(one) == class(other) && InheritedMetadata::is_same_in(&one.metadata, &other.metadata)
+        })
 }
 
 /// The claims that an earlier template has made, and that still wait for a volume which the present one would not ask for. They hold

@@ -1,5 +1,6 @@
 //! Backups, schedules and restores. The tests play Kubernetes' part in Jobs.
 
+mod inherited_metadata;
 mod presence;
 mod pruning;
 mod restore;
