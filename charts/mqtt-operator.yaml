@@ -2776,6 +2776,10 @@ spec:
                 x-kubernetes-list-map-keys:
                 - type
                 x-kubernetes-list-type: map
+              defaultIdSuffix:
+                description: The generated suffix that the bridge had before `idSuffix` was set. Removing `idSuffix` goes back to it.
+                nullable: true
+                type: string
               lastError:
                 description: The bridge's last error, which may have passed.
                 nullable: true
@@ -3403,6 +3407,22 @@ spec:
                 - IfNotPresent
                 - Never
                 type: string
+              inheritedMetadata:
+                description: |-
+                  Labels and annotations for every object that the operator makes for this broker, its users, its bridges and its backups. The
+                  operator's own keys, and fields such as `service.labels`, take precedence. A change restarts no broker.
+                properties:
+                  annotations:
+                    additionalProperties:
+                      type: string
+                    description: Up to 64 annotations, of 64 KiB together.
+                    type: object
+                  labels:
+                    additionalProperties:
+                      type: string
+                    description: Up to 64 labels.
+                    type: object
+                type: object
               limits:
                 description: Limits of each client and connection. A change reaches the brokers while they run, but for `peerBatchesMax`.
                 properties:
@@ -3860,8 +3880,8 @@ spec:
                       type: object
                     service:
                       description: |-
-                        A Service of its own for this listener, called `NAME-LISTENER`. Unset: the listener is part of the Service that `spec.service`
-                        describes.
+                        A Service of its own for this listener, called `NAME-LISTENER`; it keeps its name if the listener is renamed. Unset: the listener is
+                        part of the Service that `spec.service` describes.
                       nullable: true
                       properties:
                         annotations:
@@ -3911,6 +3931,14 @@ spec:
                           minLength: 1
                           nullable: true
                           type: string
+                        loadBalancerIP:
+                          description: |-
+                            Address that the load balancer is to have, where its provider takes one from this field and not from an annotation. Defaults to
+                            one that the provider chooses.
+                          maxLength: 64
+                          minLength: 1
+                          nullable: true
+                          type: string
                         loadBalancerSourceRanges:
                           description: Networks, such as `203.0.113.0/24`, whose clients the load balancer lets in. Defaults to all.
                           items:
@@ -3921,6 +3949,13 @@ spec:
                           minItems: 1
                           nullable: true
                           type: array
+                        sessionAffinity:
+                          description: '`ClientIP` leads all connections from one address to the same broker. Sessions do not need that. Defaults to `None`.'
+                          enum:
+                          - None
+                          - ClientIP
+                          nullable: true
+                          type: string
                         trafficDistribution:
                           description: |-
                             Which brokers clients inside the Kubernetes cluster are led to: those of the same zone (`PreferClose`, or `PreferSameZone` from
@@ -5262,6 +5297,14 @@ spec:
                     minLength: 1
                     nullable: true
                     type: string
+                  loadBalancerIP:
+                    description: |-
+                      Address that the load balancer is to have, where its provider takes one from this field and not from an annotation. Defaults to
+                      one that the provider chooses.
+                    maxLength: 64
+                    minLength: 1
+                    nullable: true
+                    type: string
                   loadBalancerSourceRanges:
                     description: Networks, such as `203.0.113.0/24`, whose clients the load balancer lets in. Defaults to all.
                     items:
@@ -5272,6 +5315,13 @@ spec:
                     minItems: 1
                     nullable: true
                     type: array
+                  sessionAffinity:
+                    description: '`ClientIP` leads all connections from one address to the same broker. Sessions do not need that. Defaults to `None`.'
+                    enum:
+                    - None
+                    - ClientIP
+                    nullable: true
+                    type: string
                   trafficDistribution:
                     description: |-
                       Which brokers clients inside the Kubernetes cluster are led to: those of the same zone (`PreferClose`, or `PreferSameZone` from
@@ -5296,6 +5346,8 @@ spec:
                   rule: self.type != 'ClusterIP' || !has(self.externalTrafficPolicy)
                 - message: 'service.loadBalancerClass and service.loadBalancerSourceRanges need service.type LoadBalancer: set it, or remove them'
                   rule: self.type == 'LoadBalancer' || !(has(self.loadBalancerClass) || has(self.loadBalancerSourceRanges))
+                - message: 'service.loadBalancerIP needs service.type LoadBalancer: set it, or remove the address'
+                  rule: self.type == 'LoadBalancer' || !has(self.loadBalancerIP)
               sessions:
                 description: Persistent sessions.
                 properties:
@@ -6261,6 +6313,14 @@ spec:
                     nullable: true
                     type: integer
                 type: object
+              listener:
+                description: |-
+                  Name of the listener whose address the generated Secret has, with a host that its certificate covers. It does not keep the user
+                  from other listeners. Defaults to the first that needs no client certificate and no PROXY protocol, with TLS if there is one.
+                maxLength: 15
+                minLength: 1
+                nullable: true
+                type: string
               password:
                 description: |-
                   Secret with the password. Without it, the operator makes a password and puts it into a Secret that is called like this
@@ -6793,6 +6853,8 @@ spec:
     message: 'service.externalTrafficPolicy needs service.type NodePort or LoadBalancer: set it, or remove the policy'
   - expression: '!variables.isList || [variables.listeners].all(self, self.all(self, (has(self.service) ? [self.service] : []).all(self, self.type == ''LoadBalancer'' || !(has(self.loadBalancerClass) || has(self.loadBalancerSourceRanges)))))'
     message: 'service.loadBalancerClass and service.loadBalancerSourceRanges need service.type LoadBalancer: set it, or remove them'
+  - expression: '!variables.isList || [variables.listeners].all(self, self.all(self, (has(self.service) ? [self.service] : []).all(self, self.type == ''LoadBalancer'' || !has(self.loadBalancerIP))))'
+    message: 'service.loadBalancerIP needs service.type LoadBalancer: set it, or remove the address'
   - expression: '!variables.isList || [variables.listeners].all(self, self.all(self, (has(self.tls) ? [self.tls] : []).all(self, has(self.clientCA) || !(has(self.clientCertificates) || has(self.userFrom)))))'
     message: 'listeners: tls.clientCertificates and tls.userFrom need tls.clientCA, the authority of the clients'' certificates'
   - expression: '!variables.isList || [variables.listeners].all(self, self.all(self, (has(self.tls) ? [self.tls] : []).all(self, has(self.clientCA) || !has(self.revocationLists))))'
