@@ -36,7 +36,7 @@ const STAGED: [(Bug, fn(u64)); 27] = [
     (Bug::KeepHistory, space::everything_in_one_store),
     (Bug::SkipPreVote, links::a_node_that_flaps),
     (Bug::SkipProbation, links::a_node_that_flaps),
-    (Bug::DropFromSmaller, space::holders_that_cannot_shrink),
+    (Bug::DropFromSmaller, space::a_small_queue_beside_a_large_holder),
     (Bug::OverfillDeadLetters, space::dead_letters_beyond_the_store),
     (Bug::RefuseReplacements, space::holders_that_cannot_shrink),
     (Bug::HideCopies, space::live_clients_beside_absent_ones),

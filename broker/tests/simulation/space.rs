@@ -249,3 +249,14 @@ fn absent_sessions_stop_no_live_client() {
 pub(crate) fn dead_letters_beyond_the_store(seed: u64) {
     run(seed, &[Step::Fill(BACK_END, 10), Step::Reject(130), Step::Commands]);
 }
+
+/// A queue that may drop grows beyond the floor, beside a far larger one that cannot shrink.
+pub(crate) fn a_small_queue_beside_a_large_holder(seed: u64) {
+    run(seed, &[Step::Fill(JOBS, 50), Step::Fill(BACK_END, 30)]);
+}
+
+#[test]
+#[ignore = "e2e/test simulation"]
+fn no_queue_drops_for_a_far_larger_holder() {
+    try_all("space::no_queue_drops_for_a_far_larger_holder", 1, a_small_queue_beside_a_large_holder);
+}
