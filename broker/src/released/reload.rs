@@ -87,7 +87,7 @@ impl Reloader {
         let after = inner.policy.borrow().clone();
         let mut policy = Policy::from(&*after);
         // Otherwise each reload would wrap the same server in two more adapters.
-        if before.server.as_ref().map(Arc::as_ptr) == after.server.as_ref().map(Arc::as_ptr) {
+        if before.sources.login_server().map(Arc::as_ptr) == after.sources.login_server().map(Arc::as_ptr) {
             policy.server.clone_from(&self.policy.borrow().server);
         }
         self.tokens.store(&inner.tokens);

@@ -62,7 +62,7 @@ fn caller(shared: &Shared, request: &Request) -> Result<Caller, Response> {
         }
         // Who names a user must get that user's rules, also where no token is needed.
         _ if publishes && request.headers().contains_key(header::AUTHORIZATION) => {
-            let takes_tokens = !shared.node.auth.clone().policy().issuers.is_empty();
+            let takes_tokens = shared.node.auth.sources().has_issuers();
             mqtt_user(request, takes_tokens).ok_or_else(no_publisher)
         }
         ([], _) if shared.node.allow_anonymous => Ok(Caller::Administrator),

@@ -16,6 +16,7 @@
 //! rule are denied, and a `deny` rule takes precedence over all others, with the one exception that [`AclMode`] describes. No rule
 //! reaches beyond the [`Confinement`] of a user.
 
+mod allowed;
 mod confinement;
 mod devices;
 mod file;
@@ -29,13 +30,15 @@ use mqtt_model::protocol::parse_filter;
 use mqtt_runtime::rate::UserLimits;
 use serde::Deserialize;
 
+use self::allowed::AllowedFilters;
+pub(crate) use self::allowed::Exception;
 pub use self::confinement::Confinement;
 use self::confinement::Confinements;
 pub use self::devices::DeviceRules;
 pub(crate) use self::ordered::{Effect, OrderedRules};
 pub use self::read_rules::read_rules;
-pub(crate) use self::rule::Access;
 use self::rule::Rule;
+pub(crate) use self::rule::{Access, covers, overlaps};
 use super::lines::Warning;
 
 /// An error in an access control list.
@@ -65,17 +68,29 @@ pub struct Client<'a> {
 pub struct Granted {
     rules: Vec<Rule>,
     ordered: OrderedRules,
+    pub(crate) allowed: AllowedFilters,
 }
 
 impl Granted {
     /// Parses rules such as `readwrite home/#`; `None` if one is invalid.
     pub fn parse(rules: &[&str]) -> Option<Granted> {
         let rules = rules.iter().map(|rule| Rule::parse(rule.trim(), true).ok());
-        Some(Granted { rules: rules.collect::<Option<_>>()?, ordered: OrderedRules::default() })
+        Some(Granted { rules: rules.collect::<Option<_>>()?, ..Granted::copy_of(None) })
     }
 
     pub(crate) fn ordered(ordered: OrderedRules) -> Granted {
-        Granted { rules: Vec::new(), ordered }
+        Granted { ordered, ..Granted::copy_of(None) }
+    }
+
+    /// The rules of a login, to which one connection adds its filters.
+    pub(crate) fn copy_of(login: Option<&Granted>) -> Granted {
+        let (rules, ordered) = login.map(|login| (login.rules.clone(), login.ordered.clone())).unwrap_or_default();
+        Granted { rules, ordered, allowed: AllowedFilters::default() }
+    }
+
+    /// Their memory, roughly.
+    pub(crate) fn bytes(&self) -> usize {
+        self.rules.iter().chain(self.ordered.all()).map(|rule| size_of::<Rule>() + rule.filter.len()).sum()
     }
 }
 
@@ -174,7 +189,8 @@ impl Acl {
         let readable = self.rules_of(client).filter(|rule| rule.access.allows(Access::Read));
         let readable = readable.chain(client.granted.into_iter().flat_map(|granted| granted.ordered.readable()));
         let mut parts = readable.filter_map(|rule| rule.intersection(client, filter));
-        parts.any(|part| self.allows(client, Access::Read, &part, |deny| deny.covers(client, &part)))
+        client.granted.is_some_and(|granted| granted.allowed.contains(filter))
+            || parts.any(|part| self.allows(client, Access::Read, &part, |deny| deny.covers(client, &part)))
     }
 
     /// Whether one rule allows all of `asked`, and no `deny` rule that takes precedence `applies`.
@@ -193,7 +209,10 @@ impl Acl {
         match of_user.iter().any(allows) {
             true if self.mode == AclMode::Mosquitto => true,
             by_user => {
-                (by_user || of_connection.chain(&self.patterns).any(allows)) && !self.patterns.iter().any(denies)
+                let by_source =
+                    || wanted == Access::Read && client.granted.is_some_and(|granted| granted.allowed.cover(asked));
+                (by_user || of_connection.chain(&self.patterns).any(allows) || by_source())
+                    && !self.patterns.iter().any(denies)
             }
         }
     }

@@ -1,4 +1,4 @@
-//! Authenticates a CONNECT. A new authentication back end is added here and in the configuration, and nowhere else.
+//! Authenticates a CONNECT. What neither a certificate nor the password file decides at once goes through the sources.
 
 use std::net::IpAddr;
 use std::sync::Arc;
@@ -8,9 +8,8 @@ use tokio::sync::oneshot;
 use tokio::time::Instant;
 
 use super::checking::{Checked, Verdict};
-use super::passwords::Proofs;
 use super::scram::{Exchange, METHOD, ScramError, ScramVerifier};
-use super::server::Question;
+use super::sources::{Entry, Kind, Purpose, Subject};
 use super::{AuthHandle, Policy, tokens};
 
 /// The credentials of a CONNECT.
@@ -32,6 +31,14 @@ pub struct Claim<'a> {
     pub password: &'a [u8],
     /// Bytes of the CONNECT that are stored while it waits.
     pub bytes: usize,
+    /// What sources are told, if more is known than the above.
+    pub subject: Option<&'a Arc<Subject>>,
+}
+
+impl Claim<'_> {
+    fn subject(&self) -> Arc<Subject> {
+        self.subject.cloned().unwrap_or_else(|| Arc::new(Subject::new(self.user, self.client_id, self.address)))
+    }
 }
 
 /// The result of a CONNECT's authentication so far.
@@ -62,7 +69,7 @@ impl AuthHandle {
             return AuthResult::Accepted(Some(user.clone()));
         }
         if let Some((method, data)) = claim.method {
-            let words = match (method, &policy.passwords, policy.issuers.is_empty()) {
+            let words = match (method, &policy.passwords, !policy.sources.has_issuers()) {
                 (METHOD, Some(_), _) => {
                     return match data.map(|first| exchange(policy, first)) {
                         None => AuthResult::Method,
@@ -72,7 +79,7 @@ impl AuthHandle {
                 }
                 (tokens::METHOD, _, false) => {
                     return match data {
-                        Some(token) => self.check_token(policy, token, claim.address, claim.bytes, now),
+                        Some(token) => self.check_token(policy, token, claim.subject(), claim.bytes),
                         None => {
                             let words = "send the token as the Authentication Data of CONNECT";
                             AuthResult::Refused(ReasonCode::NOT_AUTHORIZED.with_reason(words))
@@ -86,25 +93,12 @@ impl AuthHandle {
             };
             return AuthResult::Refused(ReasonCode::BAD_AUTHENTICATION_METHOD.with_reason(words));
         }
-        // A token names its user itself, so MQTT 5.0 needs no user name.
-        let unnamed = !policy.issuers.is_empty() && !claim.password.is_empty();
-        // Some firmware always sends the field, so an empty name is none. The login server may still know the client by something else.
-        let is_for_server = policy.server.is_some() && !(claim.anonymous && claim.password.is_empty());
-        let named = claim.user.filter(|user| !user.is_empty() || is_for_server);
-        match named.or(unnamed.then_some("")) {
-            Some(user) if policy.has_users() => {
-                let proofs = policy.passwords.as_ref().map(|passwords| passwords.proofs_of(user)).unwrap_or_default();
-                let server = policy.server.as_ref().map(|server| {
-                    let (user, client_id, password) = (user.into(), claim.client_id.into(), Vec::new());
-                    (server.clone(), Question { user, client_id, address: claim.address, password })
-                });
-                let proofs = Proofs { issuers: policy.issuers.clone(), server, ..proofs };
-                match self.checker.check(claim.address, user, proofs, claim.password, claim.bytes, now) {
-                    Checked::Right => AuthResult::Accepted(Some(user.into())),
-                    Checked::Wait(answer) => AuthResult::Pending { user: user.into(), answer },
-                    Checked::Busy => AuthResult::Refused(busy()),
-                }
-            }
+        match name_to_check(policy, &claim) {
+            Some(user) if policy.has_users() => match self.check_password(policy, user, &claim, now) {
+                Checked::Right => AuthResult::Accepted(Some(user.into())),
+                Checked::Wait(answer) => AuthResult::Pending { user: user.into(), answer },
+                Checked::Busy => AuthResult::Refused(busy()),
+            },
             _ if claim.anonymous => AuthResult::Accepted(None),
             None => {
                 let why = "the broker accepts no anonymous clients: send a user name and a password";
@@ -114,17 +108,21 @@ impl AuthHandle {
         }
     }
 
+    fn check_password(&self, policy: &Policy, user: &str, claim: &Claim<'_>, now: Instant) -> Checked {
+        let proofs = policy.passwords.as_ref().map(|passwords| passwords.proofs_of(user)).unwrap_or_default();
+        if !policy.sources.has_other_users() {
+            return self.checker.check(claim.address, user, proofs, claim.password, claim.bytes, now);
+        }
+        let is_of_file = proofs.own.is_some() && policy.sources.begins_with_password_file();
+        if is_of_file && self.checker.recognizes((claim.address, user), proofs.clone(), claim.password, now) {
+            return Checked::Right;
+        }
+        policy.sources.log_in(&self.checker, claim.subject(), claim.password, Purpose::Password(proofs), claim.bytes)
+    }
+
     /// Has a signed token checked that came as Authentication Data.
-    pub fn check_token(
-        &self,
-        policy: &Policy,
-        token: &[u8],
-        address: Option<IpAddr>,
-        bytes: usize,
-        now: Instant,
-    ) -> AuthResult {
-        let proofs = Proofs { issuers: policy.issuers.clone(), ..Proofs::default() };
-        match self.checker.check(address, "", proofs, token, bytes, now) {
+    pub fn check_token(&self, policy: &Policy, token: &[u8], subject: Arc<Subject>, bytes: usize) -> AuthResult {
+        match policy.sources.log_in(&self.checker, subject, token, Purpose::Token, bytes) {
             Checked::Wait(answer) => AuthResult::Pending { user: "".into(), answer },
             Checked::Right | Checked::Busy => AuthResult::Refused(busy()),
         }
@@ -163,6 +161,21 @@ impl AuthHandle {
     }
 }
 
+/// The user name under which a CONNECT is checked; `None` if it is an anonymous one.
+fn name_to_check<'a>(policy: &Policy, claim: &Claim<'a>) -> Option<&'a str> {
+    let wants_login = !(claim.anonymous && claim.password.is_empty());
+    let may_know_it = |entry: &Arc<Entry>| match entry.settings.kind {
+        Kind::PasswordFile(_) => false,
+        // A token names its user itself, so MQTT 5.0 needs no user name.
+        Kind::Jwt(_) => !claim.password.is_empty(),
+        Kind::LoginServer(_) => wants_login && claim.user.is_some(),
+        // A server may know the client by its id or its certificate.
+        _ => wants_login,
+    };
+    // Some firmware always sends the field, so an empty name is none.
+    claim.user.filter(|user| !user.is_empty()).or_else(|| policy.sources.of_logins().any(may_know_it).then_some(""))
+}
+
 /// Starts an exchange with the client's first message.
 ///
 /// # Errors
@@ -188,6 +201,7 @@ impl ScramError {
     }
 }
 
-fn busy() -> Explained {
+/// The refusal of a client whose password cannot wait.
+pub fn busy() -> Explained {
     ReasonCode::SERVER_BUSY.with_reason("too many passwords are waiting to be checked; try again in a moment")
 }

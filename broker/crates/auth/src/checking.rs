@@ -10,7 +10,7 @@ mod memory;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::net::{IpAddr, Ipv6Addr};
 use std::sync::{Arc, Condvar, Mutex, PoisonError};
-use std::time::{Duration, SystemTime, UNIX_EPOCH};
+use std::time::Duration;
 
 use aws_lc_rs::{hmac, rand};
 use mqtt_model::flow::{Amount, FairShare, Queue as _, RoundRobin};
@@ -21,13 +21,12 @@ use tokio::time::Instant;
 use self::memory::{Memory, Outcome};
 use super::passwords::{Passwords, Previous, Proofs};
 use super::scram::array;
-use super::server::{Answer, Question};
-use super::tokens::{self, Login, MissingKey, Refusal};
+use super::tokens::Login;
 use super::verified::{Page, VerifiedPasswords};
 use crate::limits::{
     CHECK_COPIES_MAX, CHECK_DELAY_MAX, CHECK_DELAY_MIN, CHECK_FAILURES_FREE, CHECK_FAILURES_KNOWN_MAX,
     CHECK_FAILURES_REMEMBERED, CHECK_NAME_BYTES_MAX, CHECK_PENDING_PER_USER_MAX, CHECK_QUEUE_BYTES_MAX,
-    CHECK_QUEUE_MAX,
+    CHECK_QUEUE_MAX, SOURCE_LOGINS_MAX,
 };
 
 /// The least time between two searches of a full queue for clients that have gone.
@@ -47,17 +46,47 @@ pub enum Checked {
 /// The result of a check.
 #[derive(Debug)]
 pub enum Verdict {
-    /// The password is wrong. If it is a token, this says why; for the log alone, because a client must not learn it.
-    Wrong(&'static str),
+    /// The password is not that of the password file.
+    Wrong,
     /// The password is correct, or the delay is over.
     Right,
-    /// The password is a valid token, or the login server accepts it; either names the user.
+    /// A source accepts the client, and names the user.
     Login(Box<Login>),
-    /// The login server does not answer, or the keys for the token cannot be fetched.
-    Unavailable,
+    /// No source accepts it. Their names and reasons are for the log alone, because a client must not learn them.
+    Refused(Vec<(Arc<str>, &'static str)>),
+    /// This source does not answer, and no other accepts the client.
+    Outage(Arc<str>),
+    /// The check could not be made for lack of resources.
+    Busy,
+}
+
+/// What a thread does in a client's turn.
+pub(crate) enum Task {
+    /// Decides a login by the password file.
+    Login,
+    /// Compares with a hash of the password file. Another source may still accept the login, so no failure is counted.
+    FileHash,
+    /// The same with a hash of another source.
+    ForeignHash,
+    /// Runs a function.
+    Run(Box<dyn FnOnce() + Send>),
+}
+
+/// The place of a login that goes through the sources.
+pub(crate) struct Reservation {
+    shared: Arc<Shared>,
+    address: Option<IpAddr>,
+    amount: Amount,
+}
+
+impl Drop for Reservation {
+    fn drop(&mut self) {
+        lock(&self.shared.reservations).subtract(&self.address, self.amount);
+    }
 }
 
 /// The threads, the queue, and the memory of correct and wrong passwords.
+#[derive(Clone)]
 pub struct PasswordChecker {
     shared: Arc<Shared>,
     has_threads: bool,
@@ -67,12 +96,14 @@ struct Shared {
     memory: Memory,
     queue: Mutex<Queue>,
     work: Condvar,
+    reservations: Mutex<FairShare<Option<IpAddr>>>,
 }
 
 struct Job {
     client: ClientKey,
     /// The check; `None` if the client only waits for its delay to end.
     check: Option<Check>,
+    task: Task,
     bytes: usize,
     answer: oneshot::Sender<Verdict>,
 }
@@ -133,7 +164,12 @@ impl PasswordChecker {
 
     /// A checker without threads, which checks nothing.
     pub fn idle() -> PasswordChecker {
-        let shared = Shared { memory: Memory::new(), queue: Mutex::default(), work: Condvar::new() };
+        let shared = Shared {
+            memory: Memory::new(),
+            queue: Mutex::default(),
+            work: Condvar::new(),
+            reservations: Mutex::default(),
+        };
         PasswordChecker { shared: Arc::new(shared), has_threads: false }
     }
 
@@ -147,23 +183,74 @@ impl PasswordChecker {
         bytes: usize,
         now: Instant,
     ) -> Checked {
+        // Both are in the CONNECT, which waits, and in the check.
+        self.submit((peer, user), proofs, password, Task::Login, bytes + 2 * (user.len() + password.len()), now)
+    }
+
+    /// Whether a password of the password file is known to be correct.
+    pub(crate) fn recognizes(
+        &self,
+        client: (Option<IpAddr>, &str),
+        proofs: Proofs,
+        password: &[u8],
+        now: Instant,
+    ) -> bool {
+        self.unless_recognized(client, proofs, password, now).is_none()
+    }
+
+    /// Queues a task, unless the password is known to match.
+    pub(crate) fn submit(
+        &self,
+        client: (Option<IpAddr>, &str),
+        proofs: Proofs,
+        password: &[u8],
+        task: Task,
+        bytes: usize,
+        now: Instant,
+    ) -> Checked {
+        let check = self.unless_recognized(client, proofs, password, now);
+        check.map_or(Checked::Right, |check| self.enqueue(client.0, client.1, Some(check), task, bytes, now))
+    }
+
+    fn unless_recognized(
+        &self,
+        (peer, user): (Option<IpAddr>, &str),
+        proofs: Proofs,
+        password: &[u8],
+        now: Instant,
+    ) -> Option<Check> {
         let tag = self.shared.memory.tag(user, &proofs, password);
         let check = Check { user: user.into(), proofs, password: password.to_vec(), tag };
         if self.shared.memory.recognizes(client_key(peer, user), &check, now) {
             self.shared.memory.note_login(&check);
-            return Checked::Right;
+            return None;
         }
-        // Both are in the CONNECT, which waits, and in the check.
-        self.enqueue(peer, user, Some(check), bytes + 2 * (user.len() + password.len()), now)
+        Some(check)
+    }
+
+    /// `None` if too many logins wait for sources, of all clients or of this address.
+    pub(crate) fn reserve(&self, peer: Option<IpAddr>, bytes: usize) -> Option<Reservation> {
+        let (address, amount) = (peer.map(client_network), Amount::item(bytes));
+        let mut reservations = lock(&self.shared.reservations);
+        reservations.has_room(&address, amount, Amount { items: SOURCE_LOGINS_MAX, bytes: CHECK_QUEUE_BYTES_MAX }).then(
+            || {
+                reservations.add(address, amount);
+                Reservation { shared: self.shared.clone(), address, amount }
+            },
+        )
+    }
+
+    /// Whether the client has to wait because of its wrong passwords.
+    pub(crate) fn is_delayed(&self, peer: Option<IpAddr>, user: &str, now: Instant) -> bool {
+        lock(&self.shared.queue).failures.may_try_at(&client_key(peer, user), now) > now
     }
 
     /// Asks when a user may be authenticated in another way. [`Checked::Right`] means now.
     pub fn turn(&self, peer: Option<IpAddr>, user: &str, bytes: usize, now: Instant) -> Checked {
-        let client = client_key(peer, user);
-        if lock(&self.shared.queue).failures.may_try_at(&client, now) <= now {
+        if !self.is_delayed(peer, user, now) {
             return Checked::Right;
         }
-        self.enqueue(peer, user, None, bytes, now)
+        self.enqueue(peer, user, None, Task::Login, bytes, now)
     }
 
     /// Records that the authentication of a user has failed without a check here.
@@ -207,12 +294,20 @@ impl PasswordChecker {
         queue.per_address.total().items.saturating_sub(queue.delayed.len()) as u64
     }
 
-    fn enqueue(&self, peer: Option<IpAddr>, user: &str, check: Option<Check>, bytes: usize, now: Instant) -> Checked {
+    fn enqueue(
+        &self,
+        peer: Option<IpAddr>,
+        user: &str,
+        check: Option<Check>,
+        task: Task,
+        bytes: usize,
+        now: Instant,
+    ) -> Checked {
         if !self.has_threads {
             return Checked::Busy;
         }
         let (answer, wait) = oneshot::channel();
-        let job = Job { client: client_key(peer, user), check, bytes, answer };
+        let job = Job { client: client_key(peer, user), check, task, bytes, answer };
         if !lock(&self.shared.queue).put(job, now) {
             return Checked::Busy;
         }
@@ -241,7 +336,7 @@ impl Shared {
 
 fn work(shared: &Arc<Shared>) {
     loop {
-        let Job { client, check, bytes, answer } = next(shared);
+        let Job { client, check, task, answer, .. } = next(shared);
         let Some(check) = check else {
             let _ = answer.send(Verdict::Right);
             continue;
@@ -250,73 +345,32 @@ fn work(shared: &Arc<Shared>) {
         if answer.is_closed() {
             continue;
         }
-        let (verdict, missing_key) = judge(shared, &check);
-        let Check { proofs, password, tag, .. } = check;
-        let (shared, address) = (shared.clone(), client.0);
-        let finish = Box::new(move |verdict: Verdict| {
-            // These threads have no runtime, and simulations do not use them.
-            let now = Instant::now();
-            match verdict {
-                Verdict::Right => shared.memory.note_right(client.0, tag, now),
-                Verdict::Wrong(_) => lock(&shared.queue).failures.add(client, now),
-                // Its time is limited.
-                Verdict::Login(_) | Verdict::Unavailable => {}
+        let is_right = match task {
+            Task::Run(work) => {
+                work();
+                true
             }
-            let _ = answer.send(verdict);
-        });
-        match missing_key {
-            None => conclude(verdict, proofs, password, finish),
-            Some(missing_key) => {
-                let resume = move |is_up_to_date| {
-                    conclude(judge_again(&proofs, &password, is_up_to_date), proofs, password, finish);
-                };
-                missing_key.wait(address, bytes, Box::new(resume));
-            }
-        }
+            task => judge(shared, client, &check, &task),
+        };
+        let _ = answer.send(if is_right { Verdict::Right } else { Verdict::Wrong });
     }
 }
 
-/// A token that is not valid is checked as a password, too, so that its refusal takes as long as any other.
-fn judge(shared: &Shared, check: &Check) -> (Verdict, Option<MissingKey>) {
-    let Refusal { why, missing_key } = match judge_token(&check.proofs, &check.password) {
-        Ok(login) => return (Verdict::Login(Box::new(login)), None),
-        Err(refusal) => refusal,
-    };
-    match shared.memory.verify(check, Instant::now()) {
-        Outcome::Wrong => return (Verdict::Wrong(why), missing_key),
+/// These threads have no runtime, and simulations do not use them, so they read the real time.
+fn judge(shared: &Shared, client: ClientKey, check: &Check, task: &Task) -> bool {
+    match shared.memory.verify(check, !matches!(task, Task::ForeignHash), Instant::now()) {
+        Outcome::Wrong => {
+            if matches!(task, Task::Login) {
+                lock(&shared.queue).failures.add(client, Instant::now());
+            }
+            return false;
+        }
         Outcome::NewProof => shared.accept_proven(std::slice::from_ref(&check.user)),
         Outcome::Right => {}
     }
     shared.memory.note_login(check);
-    (Verdict::Right, None)
-}
-
-/// Judges a token whose key was missing.
-fn judge_again(proofs: &Proofs, token: &[u8], has_current_keys: bool) -> Verdict {
-    match judge_token(proofs, token) {
-        Ok(login) => Verdict::Login(Box::new(login)),
-        Err(refusal) if refusal.missing_key.is_some() && !has_current_keys => Verdict::Unavailable,
-        Err(refusal) => Verdict::Wrong(refusal.why),
-    }
-}
-
-#[expect(clippy::disallowed_methods, reason = "tokens have wall time, and simulations have no such threads")]
-fn judge_token(proofs: &Proofs, password: &[u8]) -> Result<Login, Refusal> {
-    let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default().as_secs();
-    tokens::login(&proofs.issuers, password, now).unwrap_or_else(|| Err("".into()))
-}
-
-/// Asks the login server, if there is one, about what nothing else has accepted.
-fn conclude(verdict: Verdict, proofs: Proofs, password: Vec<u8>, finish: Answer) {
-    let (Verdict::Wrong(_) | Verdict::Unavailable, Some((server, question))) = (&verdict, proofs.server) else {
-        return finish(verdict);
-    };
-    let answer = move |decided| match (verdict, decided) {
-        // The token may still be valid.
-        (Verdict::Unavailable, Verdict::Wrong(_)) => finish(Verdict::Unavailable),
-        (_, decided) => finish(decided),
-    };
-    server.asker.ask(Question { password, ..question }, Box::new(answer));
+    shared.memory.note_right(client.0, check.tag, Instant::now());
+    true
 }
 
 /// Waits for the next job.
@@ -605,7 +659,7 @@ mod tests {
     fn job(address: Option<&str>, user: &str) -> (Job, oneshot::Receiver<Verdict>) {
         let (answer, wait) = oneshot::channel();
         let client = (address.map(|address| client_network(address.parse().unwrap())), user.into());
-        (Job { client, check: None, bytes: 1, answer }, wait)
+        (Job { client, check: None, task: Task::Login, bytes: 1, answer }, wait)
     }
 
     fn is_empty(queue: &Queue) -> bool {

@@ -1,29 +1,30 @@
 //! Authentication and authorization of clients: only decisions. This module interprets password files and access
 //! control lists; the code that starts and reloads a node reads them.
 //!
-//! Deliberately absent: packets, sockets, and waiting, except in [`PasswordChecker`], whose threads are the only place
-//! where slow hashes are computed.
+//! Deliberately absent: packets, and the sockets of clients. Nothing here makes a worker wait: slow hashes are computed on the threads
+//! of [`PasswordChecker`], and servers are asked on that of [`sources`].
 
 mod acl;
 mod authenticate;
 mod checking;
 pub mod limits;
 mod lines;
-pub mod login_server;
 mod passwords;
 mod scram;
-mod server;
+pub mod sources;
 mod tokens;
 #[doc(hidden)]
 pub mod verified;
 
 use std::fmt;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 pub use acl::{Acl, AclError, AclMode, Client, Grant, Granted};
 #[doc(hidden)]
 pub use acl::{Confinement, DeviceRules, read_rules};
-pub use authenticate::{AuthResult, Claim, exchange};
+pub use authenticate::{AuthResult, Claim, busy, exchange};
 pub use checking::{Checked, PasswordChecker, Verdict};
 #[doc(hidden)]
 pub use lines::line_count;
@@ -35,8 +36,9 @@ pub use passwords::{PasswordError, Passwords, Proofs, Verifier, hash_password, w
 #[doc(hidden)]
 pub use passwords::{WrittenPassword, check_user_name, generate_password, without_previous, without_users};
 pub use scram::{Exchange, METHOD as SCRAM_METHOD, ScramError, ScramVerifier};
-pub use server::{Answer, AskLogin, LoginServer, LoginServerSettings, Question};
-pub use tokens::{Algorithm, Issuer, IssuerSettings, KeySet, KeySource, Login, METHOD as TOKEN_METHOD};
+use sources::Sources;
+pub use sources::login_server::LoginServerSettings;
+pub use tokens::{Algorithm, Issuer, IssuerSettings, KeySet, KeySource, Login, METHOD as TOKEN_METHOD, Waivers};
 use tokio::sync::watch;
 
 use crate::limits::{ClientLimits, ConsumerStall};
@@ -44,15 +46,18 @@ use crate::limits::{ClientLimits, ConsumerStall};
 /// Why a subscription is refused although the client may read some of its topics.
 pub const PARTLY_READABLE: &str = "the client may read only a part of the filter; a shared subscription, or any with auth.acl_mode: strict, needs all of it";
 
+/// Why a login has failed, for administrators only.
+pub const WRONG_PASSWORD: &str = "wrong password for a user of the password file";
+/// The same for another name.
+pub const UNKNOWN_USER: &str = "unknown user, who is not in the password file";
+
 /// The rules for clients. Replaced as a whole when files change.
 #[derive(Debug, Default)]
 pub struct Policy {
     /// The password file; `None`: clients have no passwords.
     pub passwords: Option<Arc<Passwords>>,
-    /// The issuers whose signed tokens are accepted as passwords.
-    pub issuers: Arc<[Arc<Issuer>]>,
-    /// The server that decides about all other logins.
-    pub server: Option<Arc<LoginServer>>,
+    /// The sources of logins and rights.
+    pub sources: Sources,
     /// The access control list; `None`: every client may publish and subscribe to every topic.
     pub acl: Option<Arc<Acl>>,
     /// The limits of clients.
@@ -149,21 +154,22 @@ impl Policy {
         }
     }
 
-    /// Whether the author of a will or of a retained message may still publish to its topic. What a token or the login server allows is
-    /// known only while the client is connected, so messages of users who are in no file stay, unless a `deny` rule covers their topic.
+    /// Whether the author of a will or of a retained message may still publish to its topic. What a source allows is known only while
+    /// the client is connected, so messages that one may have allowed stay, unless a `deny` rule of the access control list covers them.
     pub fn may_keep(&self, author: Client<'_>, topic: &str) -> bool {
-        let by_token = || {
+        let by_login = || {
             let Some(user) = author.user else { return false };
             let is_in_a_file = self.passwords.as_ref().is_some_and(|passwords| passwords.contains(user))
                 || self.acl.as_ref().is_some_and(|acl| acl.knows(user));
-            let grants =
-                self.server.is_some() || self.issuers.iter().any(|issuer| issuer.settings.rules_claim.is_some());
-            grants
-                && !is_in_a_file
-                && !is_reserved(topic)
+            let has_rules = |issuer: &Arc<Issuer>| issuer.settings.rules_claim.is_some();
+            !is_in_a_file && (self.sources.login_server().is_some() || self.sources.issuers().any(has_rules))
+        };
+        let by_source = || {
+            (self.sources.access.checks_topics || by_login())
+                && (!is_reserved(topic) || is_bridge_state(author.client_id, topic))
                 && !self.acl.as_ref().is_some_and(|acl| acl.denies(author, topic))
         };
-        self.allow_revoked_publishers || self.may_publish(author, topic) || by_token()
+        self.allow_revoked_publishers || self.may_publish(author, topic) || by_source()
     }
 
     /// Whether a will may be published: its author must also still be a user.
@@ -174,14 +180,17 @@ impl Policy {
 
     /// Whether clients can prove who they are with a user name and a password.
     pub fn has_users(&self) -> bool {
-        self.passwords.is_some() || !self.issuers.is_empty() || self.server.is_some()
+        self.passwords.is_some() || self.sources.has_other_users()
     }
 
-    /// Whether a client that has connected with a valid token, or by the login server, may stay connected.
+    /// Whether a client that has connected by a source other than the password file may stay connected.
     pub fn accepts(&self, login: &Login) -> bool {
-        let Some(issuer) = &login.issuer else { return self.server.is_some() };
+        let Some(issuer) = &login.issuer else {
+            let is_there = |name| self.sources.of_logins().any(|entry| entry.settings.name == name);
+            return login.source.clone().map_or_else(|| self.sources.login_server().is_some(), is_there);
+        };
         let issuer = &issuer.settings.issuer;
-        self.issuers.iter().any(|known| {
+        self.sources.issuers().any(|known| {
             known.settings.issuer == *issuer
                 && (!known.settings.known_users || self.acl.as_ref().is_some_and(|acl| acl.knows(&login.user)))
         })
@@ -211,24 +220,34 @@ pub fn is_bridge_state(client_id: &str, topic: &str) -> bool {
     named == Some(client_id)
 }
 
+/// The time since 1970.
+#[expect(
+    clippy::disallowed_methods,
+    reason = "tokens and answers of servers have wall time, and simulations have neither"
+)]
+fn wall_time() -> Duration {
+    SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default()
+}
+
 /// A worker's access to the policy.
 #[derive(Clone)]
 pub struct AuthHandle {
     policy: watch::Receiver<Arc<Policy>>,
     checker: Arc<PasswordChecker>,
     limited_users: Arc<LimitedUsers>,
+    cache_clears: Arc<AtomicU64>,
 }
 
 impl AuthHandle {
     /// Follows the changes of `policy`.
     pub fn new(policy: watch::Receiver<Arc<Policy>>, checker: Arc<PasswordChecker>) -> AuthHandle {
-        AuthHandle { policy, checker, limited_users: Arc::default() }
+        AuthHandle { policy, checker, limited_users: Arc::default(), cache_clears: Arc::default() }
     }
 
     /// Accepts every client.
     pub fn open(limits: ClientLimits) -> AuthHandle {
         let (_, policy) = watch::channel(Arc::new(Policy { limits, ..Policy::default() }));
-        AuthHandle { policy, checker: Arc::new(PasswordChecker::idle()), limited_users: Arc::default() }
+        AuthHandle::new(policy, Arc::new(PasswordChecker::idle()))
     }
 
     /// The policy in force.
@@ -243,8 +262,26 @@ impl AuthHandle {
 
     /// Whether the password file is the only source of users, and does not have this one.
     pub fn is_removed(&self, user: &str) -> bool {
-        let Policy { passwords, issuers, server, .. } = &**self.policy.borrow();
-        issuers.is_empty() && server.is_none() && passwords.as_ref().is_some_and(|passwords| !passwords.contains(user))
+        let Policy { passwords, sources, .. } = &**self.policy.borrow();
+        !sources.has_other_users() && passwords.as_ref().is_some_and(|passwords| !passwords.contains(user))
+    }
+
+    /// The sources in force.
+    pub fn sources(&self) -> Sources {
+        self.policy.borrow().sources.clone()
+    }
+
+    /// Forgets what sources have answered about a user, or about all. Returns the number of answers.
+    pub fn clear_caches(&self, user: Option<&str>) -> usize {
+        let count = self.sources().clear_caches(user);
+        self.cache_clears.fetch_add(1, Ordering::Release);
+        count
+    }
+
+    /// How often that was done. Connections then drop their copies of the answers.
+    #[inline]
+    pub fn cache_clears(&self) -> u64 {
+        self.cache_clears.load(Ordering::Acquire)
     }
 
     /// Whether the policy has changed since the last [`AuthHandle::policy`].

@@ -178,16 +178,17 @@ pub(crate) const PROOFS_PAGE_BYTES_MAX: usize = 256 << 10;
 
 /// Public keys of an issuer of tokens. A larger set is refused, and the previous one stays in force.
 pub const TOKEN_KEYS_MAX: usize = 32;
+/// Bytes of an issuer's key set. A larger one is refused, and the previous one stays in force.
+pub const TOKEN_KEYS_BYTES_MAX: usize = 256 << 10;
 /// Rules in a token. With more, the token is refused.
 pub const TOKEN_RULES_MAX: usize = 64;
 /// Bytes of a user name in a token. With more, the token is refused.
 pub const TOKEN_USER_BYTES_MAX: usize = 256;
-/// Requests to the login server at the same time. One address may have no more than it leaves to others. Beyond it, CONNECT is
-/// refused: 0x88 Server unavailable.
+/// Requests to the server of `auth.http` at the same time. Further logins wait.
 pub const LOGIN_QUESTIONS_MAX: usize = 256;
-/// Bytes of an answer of the login server; same policy.
+/// Bytes of an answer of the login server. Beyond it, CONNECT is refused: 0x88 Server unavailable.
 pub const LOGIN_ANSWER_BYTES_MAX: usize = 16 << 10;
-/// Bytes of its answers that are remembered. At the limit, the oldest are forgotten.
+/// Bytes of the cached answers of one source. At the limit, the oldest are forgotten.
 pub const LOGIN_ANSWERS_BYTES_MAX: usize = 32 << 20;
 /// The pause after a request for the keys of an issuer that a token has caused or that has failed, whatever tokens clients send.
 pub const TOKEN_KEYS_PAUSE: Duration = Duration::from_secs(5);
@@ -196,6 +197,44 @@ pub const TOKEN_KEYS_PAUSE: Duration = Duration::from_secs(5);
 pub const TOKEN_WAITING_BYTES_MAX: usize = 32 << 20;
 /// Each of these logins counts for at least so many bytes.
 pub const TOKEN_WAITING_BYTES_MIN: usize = 8 << 10;
+
+/// Elements of `auth.sources`.
+pub const SOURCES_MAX: usize = 16;
+/// Logins that go through the sources at the same time, within [`CHECK_QUEUE_BYTES_MAX`]. One address may have no more than it leaves
+/// to others. Beyond it, CONNECT is refused: 0x89 Server busy.
+pub(crate) const SOURCE_LOGINS_MAX: usize = 65_536;
+/// Bytes of the answer of an HTTP source. A larger one is no answer.
+pub(crate) const SOURCE_ANSWER_BYTES_MAX: usize = 64 << 10;
+/// Bytes of the rows of a query; same policy.
+pub(crate) const SOURCE_ROWS_BYTES_MAX: usize = 2 << 20;
+/// Rules in one list; same policy.
+pub(crate) const SOURCE_RULES_MAX: usize = 10_000;
+/// Bytes of a compiled regular expression in a rule; same policy.
+pub(crate) const RULE_REGEX_BYTES_MAX: usize = 4 << 20;
+/// How long a login waits for a source that is failing, before later sources are asked too.
+pub(crate) const SOURCE_GRACE: Duration = Duration::from_millis(250);
+/// For how long credentials that a source has denied stay denied during its outage.
+pub(crate) const SOURCE_DENIAL_AGE_MAX: Duration = Duration::from_secs(86_400);
+/// How often the server of a source is probed while it gets no request.
+pub(crate) const SOURCE_PROBE_INTERVAL: Duration = Duration::from_secs(10);
+/// The same during its outage.
+pub(crate) const SOURCE_PROBE_INTERVAL_IN_OUTAGE: Duration = Duration::from_secs(2);
+/// How long a failed request counts as an outage if no other follows, and the server can be reached.
+pub(crate) const SOURCE_FAILURE_SHOWN: Duration = Duration::from_secs(60);
+/// Bytes of the error of a source that are shown.
+pub(crate) const SOURCE_ERROR_BYTES_MAX: usize = 400;
+/// For how long the check of a topic is repeated while its source fails. Then the client is disconnected: 0x89 Server busy.
+pub(crate) const TOPIC_CHECK_RETRY_TIME: Duration = Duration::from_secs(5);
+/// The pause before the first repetition. It doubles with each.
+pub(crate) const TOPIC_CHECK_RETRY_PAUSE: Duration = Duration::from_millis(250);
+/// Filters of one client that are checked at the same time.
+pub(crate) const TOPIC_CHECKS_PER_CLIENT_MAX: usize = 8;
+/// Bytes of the decisions about topics that one connection keeps. At the limit, it forgets them.
+pub(crate) const CONNECTION_DECISIONS_BYTES_MAX: usize = 128 << 10;
+/// How long it keeps one at most.
+pub(crate) const CONNECTION_DECISION_AGE_MAX: Duration = Duration::from_secs(300);
+/// Ended subscriptions whose queued messages a connection may still read, beside one for each that it has.
+pub(crate) const ENDED_SUBSCRIPTIONS_KEPT: usize = 16;
 
 // Limits that depend on each other.
 const _: () = {

@@ -20,8 +20,6 @@ pub(crate) use self::previous::Previous;
 pub use self::previous::{WrittenPassword, without_previous};
 use super::lines::{Warning, entries, lines};
 use super::scram::{ScramDecoys, ScramVerifier};
-use super::server::{LoginServer, Question};
-use super::tokens::Issuer;
 use crate::limits::FAST_ITERATIONS_MAX;
 
 /// Bytes of the salt of a new hash.
@@ -73,14 +71,10 @@ struct User {
     previous: Option<Arc<Previous>>,
 }
 
-/// The hashes and issuers that a password is checked against. A refusal takes equally long for all user names, whether or not
+/// The hashes that a password is checked against. A refusal takes equally long for all user names, whether or not
 /// the user exists, even if the file has different kinds of hashes.
 #[derive(Clone, Debug, Default)]
 pub struct Proofs {
-    /// The issuers whose signed tokens are accepted in place of a password.
-    pub issuers: Arc<[Arc<Issuer>]>,
-    /// The server that decides if nothing else does, and the question without the password.
-    pub server: Option<(Arc<LoginServer>, Question)>,
     /// The user's hash; `None` if there is no such user.
     pub own: Option<Arc<Verifier>>,
     /// The user's previous password, while it is valid.
@@ -338,7 +332,11 @@ impl Cost {
 }
 
 impl Verifier {
-    fn parse(proof: &str) -> Option<Verifier> {
+    pub(crate) fn parse(proof: &str) -> Option<Verifier> {
+        // mosquitto-go-auth's name for the same function.
+        if let Some(rest) = proof.strip_prefix("PBKDF2$") {
+            return Verifier::parse(&format!("$pbkdf2-{rest}"));
+        }
         if proof.starts_with("$argon2id$") {
             return Argon2Hash::parse(proof).map(|_| Verifier::Argon2(proof.into()));
         }
@@ -424,7 +422,9 @@ impl Argon2Hash {
         let head = PasswordHash::new(head.trim_end_matches('$')).ok().filter(|head| head.salt.is_none())?;
         let version = head.version.map_or(Ok(Version::default()), Version::try_from).ok()?;
         let function = Argon2::new(Algorithm::Argon2id, version, Params::try_from(&head).ok()?);
-        let (salt, hash) = (STANDARD_NO_PAD.decode(salt).ok()?, STANDARD_NO_PAD.decode(hash).ok()?);
+        // mosquitto-go-auth pads both.
+        let decode = |text: &str| STANDARD_NO_PAD.decode(text.trim_end_matches('=')).ok();
+        let (salt, hash) = (decode(salt)?, decode(hash)?);
         (hash.len() >= ARGON2_HASH_BYTES_MIN).then_some(Argon2Hash { function, salt, hash })
     }
 
@@ -443,7 +443,7 @@ fn split_entry(line: &str) -> Option<(&str, &str)> {
 /// Names the kind of a hash that cannot be used.
 fn why_unreadable(hash: &str) -> &'static str {
     match hash.split('$').collect::<Vec<_>>()[..] {
-        ["PBKDF2", _, ..] => "the hash is mosquitto-go-auth's PBKDF2, which is not supported",
+        ["PBKDF2", _, ..] => "the hash is mosquitto-go-auth's PBKDF2, but damaged, or its salt is not in Base64",
         ["", "2" | "2x", ..] => "the hash is bcrypt of the faulty versions $2$ and $2x$, which are not supported",
         ["", "2a" | "2b" | "2y", ..] => "the bcrypt hash is damaged or cut short, or its cost is not from 4 to 14",
         ["", "sha1" | "sha256" | "sha384" | "sha512", ..] => {

@@ -14,7 +14,7 @@ use std::task::Waker;
 
 pub(crate) use input::{Chunk, Input};
 pub(crate) use layout::{Content, Form, Layouts, Piece, packet_bytes};
-use mqtt_auth::{Acl, Client, Exchange, Login, Verdict};
+use mqtt_auth::{Acl, Client, Exchange, Granted, Login, Verdict};
 use mqtt_model::identity::{ClientId, ConnectionId, Map, Principal};
 use mqtt_model::protocol::ReasonCode;
 use mqtt_model::sparse::{EmptyValue, Sparse};
@@ -29,6 +29,7 @@ use crate::client_log::Happened;
 use crate::listener::{ConnectionInfo, ConnectionPermit};
 use crate::session::{Opening, Session};
 use crate::transport::{ClientAddress, Stream};
+use crate::worker::topic_checks::TopicChecks;
 
 /// Identifies a connection within its worker.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -109,6 +110,8 @@ pub(crate) struct Extras {
     pub will_topic: Option<Box<str>>,
     /// The signed token with which the client has connected.
     pub token: Option<Box<Token>>,
+    /// What the sources of rights have decided; only with `auth.sources`.
+    pub topic_checks: Option<Box<TopicChecks>>,
     /// Only of a user with limits.
     pub limited: Option<Box<LimitedConnection>>,
     /// The large PUBLISH that is next has waited for room, and is admitted.
@@ -124,6 +127,17 @@ pub(crate) struct Token {
     pub ends_at_ms: u64,
 }
 
+impl Extras {
+    /// The client's rules beside those of the access control list.
+    #[inline]
+    pub(crate) fn granted(&self) -> Option<&Granted> {
+        match &self.topic_checks {
+            Some(checks) => Some(checks.rights.granted()),
+            None => self.token.as_ref()?.login.granted.as_deref(),
+        }
+    }
+}
+
 impl EmptyValue for Extras {
     const EMPTY: &'static Self = &Extras {
         verdict: None,
@@ -133,6 +147,7 @@ impl EmptyValue for Extras {
         denied: None,
         will_topic: None,
         token: None,
+        topic_checks: None,
         limited: None,
         is_admitted: false,
     };
@@ -157,6 +172,8 @@ pub(crate) enum ProofStep {
         /// Receives whether the password is correct.
         answer: oneshot::Receiver<Verdict>,
     },
+    /// The client is authenticated, and a source is asked about its will.
+    Will,
     /// A SCRAM exchange; `None` before the client's first message.
     Scram(Option<Box<Exchange>>),
     /// The client's proof has arrived, and is judged after a delay.
@@ -216,6 +233,8 @@ pub(crate) enum State {
 pub(crate) enum Pause {
     /// A password, token or SCRAM proof is being checked.
     Authentication,
+    /// A source of rights is asked about a topic.
+    Source,
     /// CONNECT waits for the client's shard.
     Opening,
     /// Too many publishes are unacknowledged, or the next one waits for them.
@@ -323,7 +342,7 @@ impl Connection {
 
     /// The client with this id, for questions about its rights.
     pub(crate) fn client_with<'a>(&'a self, client_id: &'a str) -> Client<'a> {
-        let granted = self.extras.token.as_ref().and_then(|token| token.login.granted.as_deref());
+        let granted = self.extras.granted();
         Client { user: self.user.as_deref(), client_id, granted }
     }
 

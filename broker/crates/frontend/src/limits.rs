@@ -306,6 +306,8 @@ pub(crate) const HANDSHAKE_CLOSE_POLL: Duration = Duration::from_secs(1);
 
 /// How long a client waits for its password to be checked before it is refused: 0x89 Server busy.
 pub const CHECK_TIMEOUT_MS: u64 = 30_000;
+/// Filters of one packet that a worker compares with the rules of `auth.sources` itself. More go to the sources' thread.
+pub(crate) const FILTERS_DECIDED_AT_ONCE_MAX: usize = 16;
 
 /// The longest time for which a client is not read because of its rate. Then one packet is read, so that a client far beyond it
 /// still has its PINGREQ answered.

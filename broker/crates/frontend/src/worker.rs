@@ -34,6 +34,7 @@ mod slow_handshakes;
 mod subscribe;
 mod tcp_keepalive;
 mod timeouts;
+pub(crate) mod topic_checks;
 
 use std::cell::RefCell;
 use std::future::poll_fn;

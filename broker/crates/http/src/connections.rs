@@ -27,7 +27,7 @@ use super::socket::TcpConnector;
 use super::{single, tls};
 
 /// Connections to one server that are kept without a request.
-const IDLE_MAX: usize = 8;
+pub(super) const IDLE_MAX: usize = 8;
 /// How long a proxy may take to accept a connection.
 const PROXY_CONNECT_TIMEOUT: Duration = Duration::from_secs(3);
 /// How long a probe waits for the server to close its side.
@@ -48,11 +48,12 @@ pub(super) struct Connections {
 
 impl Connections {
     /// Connections to servers that `config` trusts.
-    pub(super) fn new(config: &ClientConfig) -> Result<Connections> {
-        let tunnelled = |proxy: &'static Proxy| anyhow::Ok((proxy, client(secured(config.clone(), tunnel(proxy)?))));
+    pub(super) fn new(config: &ClientConfig, idle_max: usize) -> Result<Connections> {
+        let tunnelled =
+            |proxy: &'static Proxy| anyhow::Ok((proxy, client(secured(config.clone(), tunnel(proxy)?), idle_max)));
         Ok(Connections {
             config: config.clone(),
-            direct: client(secured(config.clone(), TcpConnector::new(None))),
+            direct: client(secured(config.clone(), TcpConnector::new(None)), idle_max),
             tunnelled: PROXIES.https.as_ref().map(tunnelled).transpose()?,
             forwarded: PROXIES.http.as_ref().map(|proxy| connector_to(proxy).map(|to| (proxy, to))).transpose()?,
         })
@@ -161,9 +162,9 @@ fn secured<C>(config: ClientConfig, connector: C) -> HttpsConnector<C> {
     HttpsConnectorBuilder::new().with_tls_config(config).https_or_http().enable_http1().wrap_connector(connector)
 }
 
-fn client<C: Connect + Clone>(connector: C) -> Client<C, Body> {
+fn client<C: Connect + Clone>(connector: C, idle_max: usize) -> Client<C, Body> {
     Client::builder(TokioExecutor::new())
         .pool_timer(TokioTimer::new())
-        .pool_max_idle_per_host(IDLE_MAX)
+        .pool_max_idle_per_host(idle_max)
         .build(connector)
 }

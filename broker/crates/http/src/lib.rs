@@ -34,6 +34,14 @@ const BEGINNING_TIMEOUT: Duration = Duration::from_secs(1);
 /// A client for one server.
 pub struct HttpClient(Connections);
 
+/// Like [`HttpClient::with_tls`], for so many requests at a time, whose connections are all kept for the next ones.
+///
+/// # Errors
+/// If TLS cannot be set up for a proxy.
+pub fn pooled_client(config: &ClientConfig, requests_max: usize) -> Result<HttpClient> {
+    Connections::new(config, requests_max).map(HttpClient)
+}
+
 impl HttpClient {
     /// A client that trusts these certificate authorities; without any, those that the system trusts.
     ///
@@ -48,7 +56,7 @@ impl HttpClient {
     /// # Errors
     /// If TLS cannot be set up for a proxy.
     pub fn with_tls(config: &ClientConfig) -> Result<HttpClient> {
-        Connections::new(config).map(HttpClient)
+        pooled_client(config, connections::IDLE_MAX)
     }
 
     /// A client for addresses without TLS: it needs no certificate authority, and trusts none.

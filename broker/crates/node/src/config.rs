@@ -5,6 +5,7 @@
 //! value and the remedy. Deliberately absent: whether a named host, certificate or directory exists; that shows when it
 //! is used.
 
+mod auth_sources;
 mod credentials;
 mod devices;
 mod earlier_names;
@@ -24,6 +25,7 @@ mod warnings;
 
 use std::path::{Path, PathBuf};
 
+pub use auth_sources::AuthSources;
 #[doc(hidden)]
 pub use devices::Devices;
 pub use error::ConfigError;
@@ -128,6 +130,8 @@ pub struct Config {
     pub jwt: Vec<IssuerSettings>,
     /// The server that decides about logins that neither a password nor a token decides.
     pub login_server: Option<LoginServerSettings>,
+    /// The further sources of logins and rights.
+    pub auth_sources: AuthSources,
     /// The log filter; `None`: the default.
     pub log_filter: Option<String>,
     /// The format of the log.
@@ -313,8 +317,7 @@ impl Config {
     pub(crate) fn policy(&self) -> Policy {
         Policy {
             passwords: None,
-            issuers: [].into(),
-            server: None,
+            sources: Default::default(),
             acl: None,
             limits: self.limits.clone(),
             consumer_stall: self.consumer_stall,
@@ -347,13 +350,14 @@ impl Config {
         let replication = file.replication.unwrap_or_default();
         let limits = file.limits.unwrap_or_default();
         let auth = file.auth.unwrap_or_default();
-        let password_file = run.password_file.clone().or(auth.password_file);
+        let password_file = run.password_file.clone().or(auth.password_file.clone());
         let user = credentials.user(password_file.as_deref())?;
         let has_passwords = password_file.is_some() || user.is_some();
+        let auth_sources = AuthSources::new(&auth, has_passwords)?;
         let jwt = login::issuers(auth.jwt.unwrap_or_default())?;
         let login_server =
             auth.http.map(|http| login::server(http, auth.ignored_rule_fields.unwrap_or_default())).transpose()?;
-        let has_users = has_passwords || !jwt.is_empty() || login_server.is_some();
+        let has_users = has_passwords || !jwt.is_empty() || login_server.is_some() || auth_sources.has_users();
         let trusted_proxies = proxies::networks("trusted_proxies", &file.trusted_proxies.unwrap_or_default())?;
         let urls =
             if run.listen.is_empty() && file.listeners.is_none() { run.default_listen.as_slice() } else { &run.listen };
@@ -383,6 +387,7 @@ impl Config {
             client_id: client_id_rule(auth.client_id, authenticates)?,
             jwt,
             login_server,
+            auth_sources,
             acl_file: run.acl_file.clone().or(auth.acl_file),
             acl_mode: auth.acl_mode.unwrap_or_default(),
             log_format: file.log.as_ref().map(|log| log.format).unwrap_or_default(),

@@ -16,8 +16,8 @@ pub(crate) use mqtt_storage::limits::QUEUE_MEMORY_BYTES_MAX;
 /// Threads that check passwords; each needs about 20 MiB during a check.
 pub const CHECK_THREADS_MAX: usize = 4;
 
-/// Bytes of an issuer's key set. A larger one is refused, and the previous one stays in force.
-pub const TOKEN_KEYS_BYTES_MAX: usize = 256 << 10;
+pub use mqtt_auth::limits::TOKEN_KEYS_BYTES_MAX;
+
 /// How long a server may take to send the keys of an issuer.
 pub const TOKEN_KEYS_TIMEOUT: Duration = Duration::from_secs(10);
 

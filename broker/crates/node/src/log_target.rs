@@ -7,7 +7,7 @@ use tracing_subscriber::filter::ParseError;
 const PATHS: [(&str, &str); 24] = [
     ("mqtt_admin_api", "mqtt_broker::admin_api"),
     ("mqtt_admin", "mqtt_broker::admin"),
-    ("mqtt_auth::login_server", "mqtt_broker::login_server"),
+    ("mqtt_auth::sources::gate::health", "mqtt_broker::login_server"),
     ("mqtt_auth", "mqtt_broker::auth"),
     ("mqtt_bridge", "mqtt_broker::bridge"),
     ("mqtt_client", "mqtt_broker::mqtt_client"),

@@ -15,7 +15,7 @@ use std::time::Duration;
 
 use anyhow::{Context as _, Result};
 use mqtt_admin::{AdminState, Monitor, Probe};
-use mqtt_auth::{AuthHandle, PasswordChecker, Policy, login_server};
+use mqtt_auth::{AuthHandle, PasswordChecker, Policy};
 use mqtt_cluster::control::state::{RUN_BITS, process};
 use mqtt_cluster::links::net::alone::AloneNet;
 use mqtt_cluster::links::net::tls::{TlsFiles, TlsNet};
@@ -409,11 +409,11 @@ pub fn check_files(config: &Config) -> Result<()> {
 
 fn policy(config: &Config) -> Result<Policy> {
     let acl = config.acl_file.as_deref().map(crate::reload::read_acl).transpose().context("auth.acl_file")?;
+    let sources = crate::reload::sources_at_start(config)?;
     Ok(Policy {
         passwords: crate::reload::passwords_at_start(config)?,
-        issuers: crate::reload::issuers(&config.jwt).context("auth.jwt")?,
-        server: config.login_server.clone().map(login_server::connect).transpose().context("auth.http")?,
-        acl: crate::reload::acl_in_force(config, acl),
+        acl: crate::reload::acl_in_force(config, &sources, acl),
+        sources,
         ..config.policy()
     })
 }

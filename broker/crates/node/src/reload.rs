@@ -8,6 +8,7 @@
 mod changes;
 mod issuer_keys;
 mod passwords;
+mod sources;
 #[cfg(test)]
 mod tests;
 mod text;
@@ -22,7 +23,8 @@ use arc_swap::ArcSwapOption;
 pub use mqtt_admin::ReloadRequest;
 use mqtt_admin::Tokens;
 pub use mqtt_admin_api::settings::Report;
-use mqtt_auth::{Acl, Issuer, IssuerSettings, KeySet, KeySource, Passwords, Policy, Warning, login_server};
+use mqtt_auth::sources::Sources;
+use mqtt_auth::{Acl, Issuer, Passwords, Policy, Warning};
 use mqtt_frontend::listener::ListenerState;
 use mqtt_runtime::bounded_file;
 use mqtt_runtime::limits::REVOCATION_FILES_MAX;
@@ -33,10 +35,11 @@ use tokio::time::{MissedTickBehavior, interval};
 
 pub(crate) use self::passwords::at_start as passwords_at_start;
 pub use self::passwords::of_user as passwords_of_user;
+pub(crate) use self::sources::at_start as sources_at_start;
 use self::text::Text;
 use crate::config::flags::Run;
 use crate::config::{Admin, Config, Source, Stamp, source};
-use crate::limits::{TOKEN_KEYS_BYTES_MAX, VALUE_FILE_BYTES_MAX};
+use crate::limits::VALUE_FILE_BYTES_MAX;
 
 /// Interval at which files are checked. A changed file is read when it looks the same twice, so that a file is not read
 /// while it is being written.
@@ -124,7 +127,8 @@ impl Reloader {
         let mut last = Report { config_sha256: self.config.source.as_ref().and_then(Source::sha256), ..self.report() };
         let mut followed: Vec<Weak<Issuer>> = Vec::new();
         loop {
-            issuer_keys::follow(&self.policy.borrow().issuers, &mut followed);
+            issuer_keys::follow(self.policy.borrow().sources.issuers(), &mut followed);
+            self.policy.borrow().sources.start_probing();
             let asked = tokio::select! {
                 request = requests.recv() => match request {
                     Some(ReloadRequest::Reload(answer)) => Some(answer),
@@ -189,33 +193,8 @@ impl Reloader {
             policy.acl = read.as_ref().ok().cloned().or(before.acl.clone());
             note(&mut report, "auth.acl_file".to_owned(), read);
         }
-        let issuers = self.config.jwt.iter().map(|settings| {
-            let known = before.issuers.iter().find(|known| known.settings == *settings).cloned();
-            let issuer = known.unwrap_or_else(|| {
-                let issuer = Issuer::new(settings.clone());
-                let same_keys = before.issuers.iter().find(|known| known.settings.keys == settings.keys);
-                if let Some(same) = same_keys {
-                    issuer.set_keys(same.keys());
-                }
-                Arc::new(issuer)
-            });
-            if let KeySource::File(path) = &settings.keys {
-                let read = read_keys(path).map(|keys| issuer.set_keys(Arc::new(keys)));
-                note(&mut report, format!("keys of {}", settings.issuer), read);
-            }
-            issuer
-        });
-        policy.issuers = issuers.collect();
-        if let Some(settings) = &self.config.login_server {
-            let known = before.server.as_ref().filter(|known| known.settings == *settings).cloned();
-            let server = match known {
-                Some(known) => known.asker.reload().map(|()| known),
-                None => login_server::connect(settings.clone()),
-            };
-            policy.server = server.as_ref().ok().cloned().or(before.server.clone());
-            note(&mut report, "auth.http".to_owned(), server);
-        }
-        policy.acl = acl_in_force(&self.config, policy.acl);
+        policy.sources = sources::reload(&self.config, &before.sources, &mut report);
+        policy.acl = acl_in_force(&self.config, &policy.sources, policy.acl);
         self.policy.send_replace(Arc::new(policy));
         if let Some(admin) = &self.config.admin {
             let files = [
@@ -272,11 +251,8 @@ impl Reloader {
         parts.extend(lists.flat_map(|path| bounded_file::parts(path, REVOCATION_FILES_MAX).unwrap_or_default()));
         let mut files: BTreeSet<&PathBuf> = parts.iter().collect();
         files.extend(&self.run.config);
-        files.extend(config.login_server.iter().flat_map(|server| &server.ca_file));
-        files.extend(config.jwt.iter().filter_map(|settings| match &settings.keys {
-            KeySource::File(path) => Some(path),
-            KeySource::Url { .. } => None,
-        }));
+        let sources = config.all_sources();
+        files.extend(sources.iter().flat_map(|source| source.kind.files()));
         if let Some(admin) = &config.admin {
             files.extend(admin.token_file.iter().chain(&admin.read_token_file));
         }
@@ -325,36 +301,17 @@ fn log_warnings(path: &Path, text: &Text, warnings: &[Warning]) {
     }
 }
 
-/// The issuers of tokens, with the keys that are in files.
-///
-/// # Errors
-/// If a file cannot be read or is invalid; the error names it.
-pub(crate) fn issuers(all: &[IssuerSettings]) -> Result<Arc<[Arc<Issuer>]>> {
-    let issuer = |settings: &IssuerSettings| {
-        let issuer = Issuer::new(settings.clone());
-        if let KeySource::File(path) = &settings.keys {
-            issuer.set_keys(Arc::new(read_keys(path)?));
-        }
-        Ok(Arc::new(issuer))
-    };
-    all.iter().map(issuer).collect()
-}
-
-/// The list that was read, in the configured mode. If tokens, the login server or devices have rules, then what no rule allows is
+/// The list that was read, in the configured mode. If sources or devices have rules, then what no rule allows is
 /// denied, also without a file.
-pub(crate) fn acl_in_force(config: &Config, read: Option<Arc<Acl>>) -> Option<Arc<Acl>> {
-    let tokens_have_rules = config.jwt.iter().any(|settings| settings.rules_claim.is_some());
-    let has_rules = tokens_have_rules || config.login_server.is_some() || config.devices.is_some();
+pub(crate) fn acl_in_force(config: &Config, sources: &Sources, read: Option<Arc<Acl>>) -> Option<Arc<Acl>> {
+    let tokens_have_rules = sources.issuers().any(|issuer| issuer.settings.rules_claim.is_some());
+    let has_rules = tokens_have_rules
+        || sources.login_server().is_some()
+        || sources.access.checks_topics
+        || config.devices.is_some();
     let acl = read.or_else(|| has_rules.then(Arc::default))?;
     let devices = config.devices.as_ref().map(|devices| devices.rules.clone()).unwrap_or_default();
     Some(Arc::new(Arc::unwrap_or_clone(acl).with_mode(config.acl_mode).with_devices(devices)))
-}
-
-/// Reads the public keys of an issuer.
-fn read_keys(path: &Path) -> Result<KeySet> {
-    let name = path.display();
-    let text = settings_file::read_to_string(path, TOKEN_KEYS_BYTES_MAX as u64).with_context(|| name.to_string())?;
-    KeySet::parse(text.as_bytes()).map_err(|error| anyhow::anyhow!("{name}: {error}"))
 }
 
 /// Reads a token of the admin API.

@@ -4,6 +4,7 @@ use std::net::IpAddr;
 use std::sync::Arc;
 
 use mqtt_auth as inner;
+use mqtt_auth::sources::{LoginReply, Purpose, Subject};
 use mqtt_auth::verified::{Page, Position};
 use tokio::sync::{oneshot, watch};
 use tokio::time::Instant;
@@ -71,7 +72,13 @@ impl PasswordChecker {
         bytes: usize,
         now: Instant,
     ) -> Checked {
-        self.inner.check(peer, user, proofs.into(), password, bytes, now).into()
+        let (server, question) = proofs.server.clone().unzip();
+        let sources = super::policy::sources(&proofs.issuers, true, server);
+        if !sources.has_other_users() {
+            return self.inner.check(peer, user, proofs.into(), password, bytes, now).into();
+        }
+        let subject = question.map_or_else(|| Subject::new(Some(user), "", peer), |question| question.subject());
+        sources.log_in(&self.inner, subject.into(), password, Purpose::Password(proofs.into()), bytes).into()
     }
 
     /// Asks when a user may be authenticated in another way. [`Checked::Right`] means now.
@@ -176,18 +183,24 @@ impl From<inner::Checked> for Checked {
 impl From<inner::Verdict> for Verdict {
     fn from(verdict: inner::Verdict) -> Self {
         variants!(verdict: inner::Verdict => Verdict {
-            Wrong(why), Right;
+            Right;
+            inner::Verdict::Wrong => Verdict::Wrong(""),
+            inner::Verdict::Refused(reasons) => {
+                let is_of_file = |why: &&str| [inner::WRONG_PASSWORD, inner::UNKNOWN_USER].contains(why);
+                Verdict::Wrong(reasons.iter().map(|(_, why)| *why).find(|why| !is_of_file(why)).unwrap_or_default())
+            },
             inner::Verdict::Login(login) => Verdict::Login(Box::new((*login).into())),
             _ => Verdict::Unavailable,
         })
     }
 }
 
-impl From<Verdict> for inner::Verdict {
+impl From<Verdict> for LoginReply {
     fn from(verdict: Verdict) -> Self {
-        variants!(verdict: Verdict => inner::Verdict {
-            Wrong(why), Right, Unavailable;
-            Verdict::Login(login) => inner::Verdict::Login(Box::new((*login).into())),
+        variants!(verdict: Verdict => LoginReply {
+            Right, Unavailable;
+            Verdict::Wrong(why) => LoginReply::Denied(why),
+            Verdict::Login(login) => LoginReply::Accepted(Box::new((*login).into())),
         })
     }
 }

@@ -128,9 +128,11 @@ impl AuthHandle {
         token: &[u8],
         address: Option<IpAddr>,
         bytes: usize,
-        now: Instant,
+        _now: Instant,
     ) -> AuthResult {
-        self.inner.check_token(&policy.inner(), token, address, bytes, now).into()
+        self.inner
+            .check_token(&policy.inner(), token, inner::sources::Subject::new(None, "", address).into(), bytes)
+            .into()
     }
 
     /// Like [`Exchange::finish`], and counts a login with the previous password.

@@ -115,8 +115,6 @@ impl Proofs {
 impl From<Proofs> for inner::Proofs {
     fn from(proofs: Proofs) -> Self {
         let mut inner = proofs.inner;
-        inner.issuers = proofs.issuers.iter().map(|issuer| issuer.inner()).collect();
-        inner.server = proofs.server.map(|(server, question)| (server.inner(), question.into()));
         inner.own = proofs.own;
         inner
     }

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use mqtt_auth::sources::{Entry, Sources};
 use mqtt_auth::{self as inner, Acl, Client, ClientIdRule, Confinement, Exchange, ScramError};
 use mqtt_model::identity::Principal;
 use mqtt_model::shared_subscription::Strategy;
@@ -117,8 +118,7 @@ impl Policy {
             edge_packet_bytes_max, strategy, allow_control_characters, allow_revoked_publishers,
             copy_per_subscription_identifier;
             passwords: self.passwords.as_ref().map(|passwords| passwords.inner.clone()),
-            issuers: self.issuers.iter().map(|issuer| issuer.inner()).collect(),
-            server: self.server.clone().map(LoginServer::inner),
+            sources: sources(&self.issuers, self.passwords.is_some(), self.server.clone()),
             limits: self.limits.clone().over(Default::default()),
             acl: self.acl.clone(),
             client_id: self.client_id.clone(),
@@ -128,14 +128,22 @@ impl Policy {
     }
 }
 
+/// The list of the sources that these types know.
+pub(super) fn sources(issuers: &[Arc<Issuer>], has_passwords: bool, server: Option<Arc<LoginServer>>) -> Sources {
+    let issuers = issuers.iter().map(|issuer| Entry::of_issuer(issuer.inner()));
+    let entries =
+        issuers.chain(has_passwords.then(Entry::of_password_file)).chain(server.map(LoginServer::inner)).collect();
+    Sources { entries, ..Sources::default() }
+}
+
 impl From<&inner::Policy> for Policy {
     fn from(policy: &inner::Policy) -> Self {
         fields!(policy => Self {
             edge_packet_bytes_max, strategy, allow_control_characters, allow_revoked_publishers,
             copy_per_subscription_identifier;
             passwords: policy.passwords.clone().map(Passwords::of),
-            issuers: policy.issuers.iter().map(Issuer::of).collect(),
-            server: policy.server.clone().map(LoginServer::of),
+            issuers: policy.sources.issuers().map(Issuer::of).collect(),
+            server: policy.sources.login_server().cloned().map(LoginServer::of),
             limits: policy.limits.clone().into(),
             acl: policy.acl.clone(),
             client_id: policy.client_id.clone(),

@@ -7,7 +7,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::Result;
+use futures_util::future::LocalBoxFuture;
 use mqtt_auth as inner;
+use mqtt_auth::sources::{Attempt, Entry, Gate, Kind, LoginReply, Role, Source, SourceSettings, Subject};
+use tokio::sync::oneshot;
 
 use super::checking::Verdict;
 use crate::released::convert::fields;
@@ -87,7 +90,9 @@ impl fmt::Debug for LoginServer {
 /// # Errors
 /// If a certificate or the token cannot be read.
 pub fn connect(settings: LoginServerSettings) -> Result<Arc<LoginServer>> {
-    inner::login_server::connect(settings.over(inner::LoginServerSettings::default())).map(LoginServer::of)
+    let entry = Entry::open(SourceSettings::of_login_server(settings.over(inner::LoginServerSettings::default())))?;
+    entry.reload()?;
+    Ok(LoginServer::of(entry))
 }
 
 impl LoginServerSettings {
@@ -101,22 +106,39 @@ impl LoginServerSettings {
 }
 
 impl LoginServer {
-    pub(super) fn of(inner: Arc<inner::LoginServer>) -> Arc<LoginServer> {
-        Arc::new(LoginServer { settings: inner.settings.clone().into(), asker: Box::new(Adapter(inner)) })
+    pub(super) fn of(inner: Arc<Entry>) -> Arc<LoginServer> {
+        let settings =
+            if let Kind::LoginServer(settings) = &inner.settings.kind { settings.clone() } else { Default::default() };
+        Arc::new(LoginServer { settings: settings.into(), asker: Box::new(Adapter(inner)) })
     }
 
-    pub(super) fn inner(self: Arc<Self>) -> Arc<inner::LoginServer> {
+    pub(super) fn inner(self: Arc<Self>) -> Arc<Entry> {
         let settings = self.settings.clone().over(inner::LoginServerSettings::default());
-        Arc::new(inner::LoginServer { settings, asker: Box::new(Adapter(self)) })
+        Entry::new(SourceSettings::of_login_server(settings), Box::new(Adapter(self)))
     }
 }
 
 /// Asks a released server through the inner trait, or an inner one through the released trait.
 struct Adapter<S>(Arc<S>);
 
-impl inner::AskLogin for Adapter<LoginServer> {
-    fn ask(&self, question: inner::Question, answer: inner::Answer) {
-        self.0.asker.ask(question.into(), Box::new(|verdict| answer(verdict.into())));
+impl Source for Adapter<LoginServer> {
+    fn role(&self) -> Role {
+        Role { logins: true, topics: false, is_remote: true }
+    }
+
+    fn log_in<'a>(&'a self, attempt: &'a Attempt, _: &'a Gate) -> LocalBoxFuture<'a, LoginReply> {
+        let (subject, (sender, verdict)) = (&attempt.subject, oneshot::channel());
+        let client_id = if subject.is_assigned { "" } else { &subject.client_id }.into();
+        let question = Question {
+            user: subject.username().into(),
+            client_id,
+            address: subject.ip(),
+            password: attempt.password.clone(),
+        };
+        let server = self.0.clone();
+        // As on the threads that check passwords, the program's code is outside of any task.
+        tokio::task::spawn_blocking(move || server.asker.ask(question, Box::new(|verdict| drop(sender.send(verdict)))));
+        Box::pin(async { verdict.await.map_or(LoginReply::Unavailable, Into::into) })
     }
 
     fn reload(&self) -> Result<()> {
@@ -124,13 +146,24 @@ impl inner::AskLogin for Adapter<LoginServer> {
     }
 }
 
-impl AskLogin for Adapter<inner::LoginServer> {
+impl AskLogin for Adapter<Entry> {
     fn ask(&self, question: Question, answer: Answer) {
-        self.0.asker.ask(question.into(), Box::new(|verdict| answer(verdict.into())));
+        let sources = inner::sources::Sources { entries: [self.0.clone()].into(), ..Default::default() };
+        // The caller counts wrong passwords and bounds its logins, so this checker has nothing to do.
+        let (checker, purpose) =
+            (inner::PasswordChecker::idle(), inner::sources::Purpose::Password(inner::Proofs::default()));
+        let inner::Checked::Wait(verdict) =
+            sources.log_in(&checker, question.subject().into(), &question.password, purpose, 0)
+        else {
+            return answer(Verdict::Unavailable);
+        };
+        crate::released::inline_task::spawn(
+            async move { answer(verdict.await.map_or(Verdict::Unavailable, Into::into)) },
+        );
     }
 
     fn reload(&self) -> Result<()> {
-        self.0.asker.reload()
+        self.0.reload()
     }
 }
 
@@ -142,14 +175,8 @@ impl From<inner::LoginServerSettings> for LoginServerSettings {
     }
 }
 
-impl From<inner::Question> for Question {
-    fn from(question: inner::Question) -> Self {
-        fields!(question => Self { user, client_id, address, password })
-    }
-}
-
-impl From<Question> for inner::Question {
-    fn from(question: Question) -> Self {
-        fields!(question => Self { user, client_id, address, password; ..Self::default() })
+impl Question {
+    pub(super) fn subject(&self) -> Subject {
+        Subject::new(Some(&self.user), &self.client_id, self.address)
     }
 }

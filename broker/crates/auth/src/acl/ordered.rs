@@ -5,10 +5,10 @@ use super::Client;
 use super::rule::{Access, Rule};
 
 /// A list of such rules.
-#[derive(Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct OrderedRules(Vec<OrderedRule>);
 
-#[derive(Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 struct OrderedRule {
     rule: Rule,
     effect: Effect,
@@ -65,6 +65,10 @@ impl OrderedRules {
     /// The rules that decide whether a message may be read, in order.
     pub(super) fn about_reading(&self) -> impl Iterator<Item = &Rule> {
         self.about(Access::Read).filter(|one| one.effect != Effect::DenyFilter).map(|one| &one.rule)
+    }
+
+    pub(super) fn all(&self) -> impl Iterator<Item = &Rule> {
+        self.0.iter().map(|one| &one.rule)
     }
 
     fn about(&self, wanted: Access) -> impl Iterator<Item = &OrderedRule> {

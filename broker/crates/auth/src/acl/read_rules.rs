@@ -17,8 +17,11 @@ impl ReadRuleSource for Acl {
     }
 }
 
-/// The rules of a client within its confinement; `None` if they are too large.
+/// The rules of a client within its confinement; `None` if they are too large, or grow with each filter that a source allows.
 pub fn read_rules(acl: &Acl, client: Client<'_>) -> Option<ReadRules> {
+    if client.granted.is_some_and(|granted| !granted.allowed.is_empty()) {
+        return None;
+    }
     let of_login = client.granted.into_iter().flat_map(|granted| {
         denying(&granted.rules).chain(allowing(&granted.rules)).chain(granted.ordered.about_reading())
     });

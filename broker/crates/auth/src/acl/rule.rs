@@ -124,44 +124,52 @@ impl Rule {
 
     /// Whether this rule covers everything that `asked` (a topic or a filter) matches.
     pub(super) fn covers(&self, client: Client<'_>, asked: &str) -> bool {
-        let Some(filter) = self.filter_for(client) else { return false };
-        let (mut rule, mut levels) = (filter.split('/'), asked.split('/'));
-        let mut is_first = true;
-        loop {
-            let (own, asked) = (rule.next(), levels.next());
-            // [MQTT-4.7.2-1]
-            let reserved = is_first && asked.is_some_and(|level| level.starts_with('$'));
-            is_first = false;
-            match (own, asked) {
-                (Some("#"), _) => return !reserved,
-                (None, None) => return true,
-                (None, _) | (_, None) | (_, Some("#")) => return false,
-                (Some("+"), Some(_)) if !reserved => {}
-                (Some(own), Some(asked)) if own == asked && own != "+" => {}
-                _ => return false,
-            }
-        }
+        self.filter_for(client).is_some_and(|filter| covers(&filter, asked))
     }
 
-    /// Whether there is a topic that both filters match.
+    /// Whether there is a topic that both the rule and `asked` match.
     pub(super) fn overlaps(&self, client: Client<'_>, asked: &str) -> bool {
-        let Some(filter) = self.filter_for(client) else { return false };
-        let (mut rule, mut levels) = (filter.split('/'), asked.split('/'));
-        let mut is_first = true;
-        loop {
-            let (own, asked) = (rule.next(), levels.next());
-            let is_reserved = |level: Option<&str>| is_first && level.is_some_and(|level| level.starts_with('$'));
-            match (own, asked) {
-                (Some("#"), asked) => return !is_reserved(asked),
-                (own, Some("#")) => return !is_reserved(own),
-                (None, None) => return true,
-                (None, _) | (_, None) => return false,
-                (Some("+"), asked) if !is_reserved(asked) => {}
-                (own, Some("+")) if !is_reserved(own) => {}
-                (own, asked) if own == asked => {}
-                _ => return false,
-            }
-            is_first = false;
+        self.filter_for(client).is_some_and(|filter| overlaps(&filter, asked))
+    }
+}
+
+/// Whether a filter covers everything that `asked` (a topic or a filter) matches.
+pub(crate) fn covers(filter: &str, asked: &str) -> bool {
+    let (mut rule, mut levels) = (filter.split('/'), asked.split('/'));
+    let mut is_first = true;
+    loop {
+        let (own, asked) = (rule.next(), levels.next());
+        // [MQTT-4.7.2-1]
+        let reserved = is_first && asked.is_some_and(|level| level.starts_with('$'));
+        is_first = false;
+        match (own, asked) {
+            (Some("#"), _) => return !reserved,
+            (None, None) => return true,
+            (None, _) | (_, None) | (_, Some("#")) => return false,
+            (Some("+"), Some(_)) if !reserved => {}
+            (Some(own), Some(asked)) if own == asked && own != "+" => {}
+            _ => return false,
         }
+    }
+}
+
+/// Whether there is a topic that both filters match.
+pub(crate) fn overlaps(filter: &str, asked: &str) -> bool {
+    let (mut rule, mut levels) = (filter.split('/'), asked.split('/'));
+    let mut is_first = true;
+    loop {
+        let (own, asked) = (rule.next(), levels.next());
+        let is_reserved = |level: Option<&str>| is_first && level.is_some_and(|level| level.starts_with('$'));
+        match (own, asked) {
+            (Some("#"), asked) => return !is_reserved(asked),
+            (own, Some("#")) => return !is_reserved(own),
+            (None, None) => return true,
+            (None, _) | (_, None) => return false,
+            (Some("+"), asked) if !is_reserved(asked) => {}
+            (own, Some("+")) if !is_reserved(own) => {}
+            (own, asked) if own == asked => {}
+            _ => return false,
+        }
+        is_first = false;
     }
 }

@@ -42,6 +42,8 @@ struct Attempts {
 struct Hashing {
     running: BTreeSet<Tag>,
     wrong: Recent<Tag>,
+    /// Passwords that match a hash outside of the password file, which bounds the proofs.
+    right: Recent<Tag>,
 }
 
 /// A set that keeps its members for [`CHECKED_REMEMBERED`].
@@ -142,11 +144,11 @@ impl Memory {
     /// Hashes a password, unless the result is known or another thread is about to know it.
     ///
     /// A password that contradicts a proof is hashed too: a faster refusal would tell that the user exists.
-    pub(super) fn verify(&self, check: &Check, now: Instant) -> Outcome {
+    pub(super) fn verify(&self, check: &Check, is_of_file: bool, now: Instant) -> Outcome {
         let Check { user, proofs, password, tag } = check;
         let waited = self.hashed.wait_while(lock(&self.hashing), |hashing| hashing.running.contains(tag));
         let mut hashing = waited.unwrap_or_else(PoisonError::into_inner);
-        if self.proves(check) {
+        if self.proves(check) || self.key.is_some() && hashing.right.contains(tag, now) {
             return Outcome::Right;
         }
         if self.key.is_some() && hashing.wrong.contains(tag, now) {
@@ -157,7 +159,7 @@ impl Memory {
 
         let (outcome, was_slow) = match proofs.find(password, |_| true) {
             Some(hash) if hash.is_fast() => (Outcome::Right, false),
-            Some(hash) if self.verified.add(user, hash, password) => (Outcome::NewProof, true),
+            Some(hash) if is_of_file && self.verified.add(user, hash, password) => (Outcome::NewProof, true),
             Some(_) => (Outcome::Right, true),
             None => (Outcome::Wrong, proofs.hashes().any(|hash| !hash.is_fast())),
         };
@@ -167,6 +169,8 @@ impl Memory {
         hashing.running.remove(tag);
         if was_slow && matches!(outcome, Outcome::Wrong) {
             hashing.wrong.add(*tag, now);
+        } else if was_slow && !is_of_file {
+            hashing.right.add(*tag, now);
         }
         self.hashed.notify_all();
         outcome

@@ -8,14 +8,22 @@ use serde_json::{Map, Value};
 use super::{Issuer, IssuerSettings, Login};
 use crate::acl::Granted;
 use crate::limits::{TOKEN_RULES_MAX, TOKEN_USER_BYTES_MAX};
+use crate::sources::rules::{RuleAction, TopicRules};
+use crate::sources::{LoginRights, Values};
 
 pub(super) type Claims = Map<String, Value>;
 
 /// The login that these claims grant at this time, in seconds since 1970, if the issuer has signed them.
-pub(super) fn login(issuer: &Arc<Issuer>, claims: &Claims, now: u64) -> Result<Login, &'static str> {
+pub(super) fn login(
+    issuer: &Arc<Issuer>,
+    claims: &Claims,
+    client: Values<'_>,
+    now: u64,
+) -> Result<Login, &'static str> {
     let settings = &issuer.settings;
     let is_for_us = |name: &Value| name.as_str().is_some_and(|name| settings.audience.iter().any(|own| own == name));
     match audience(settings, claims) {
+        _ if settings.waivers.audience => {}
         Some(Value::Array(names)) if names.iter().any(is_for_us) => {}
         Some(name) if is_for_us(name) => {}
         Some(_) => return Err("the token is for another audience than auth.jwt[].audience"),
@@ -24,7 +32,9 @@ pub(super) fn login(issuer: &Arc<Issuer>, claims: &Claims, now: u64) -> Result<L
     // The standard allows fractions.
     let seconds = |name: &str| Some(claims.get(name)?.as_f64()? as u64);
     let skew = settings.clock_skew.as_secs();
-    let ends = seconds("exp").ok_or("the token never expires, which is not accepted: it needs the claim exp")?;
+    let never = (settings.waivers.expiry && !claims.contains_key("exp")).then_some(u64::MAX);
+    let ends =
+        seconds("exp").or(never).ok_or("the token never expires, which is not accepted: it needs the claim exp")?;
     let left = ends.saturating_add(skew).saturating_sub(now);
     if left == 0 {
         return Err("the token has expired");
@@ -33,19 +43,58 @@ pub(super) fn login(issuer: &Arc<Issuer>, claims: &Claims, now: u64) -> Result<L
         return Err("the token is not valid yet");
     }
 
+    for (path, wanted) in &settings.claims {
+        // A client without a user name does not match a claim that is empty.
+        let wanted = wanted.render_with(|placeholder| client.get(placeholder));
+        if !find(claims, path).zip(wanted).is_some_and(|(claim, wanted)| has_value(claim, &wanted)) {
+            return Err("a claim of the token is missing, or differs from its value in `claims`");
+        }
+    }
+    let user = if settings.is_user_of_connect { client.subject.claimed_user() } else { user(settings, claims)?.into() };
+    let rules = settings.rules_claim.as_ref().and_then(|path| find(claims, path)).filter(|rules| !rules.is_null());
+    let invalid = "the token's rules are neither one such as \"read a/#\" nor a list of such, or they are too many";
+    Ok(Login {
+        user: format!("{}{user}", settings.user_prefix).into(),
+        valid_for: if settings.waivers.disconnect { Duration::MAX } else { Duration::from_secs(left) },
+        granted: rules.map(|rules| granted(rules).map(Arc::new).ok_or(invalid)).transpose()?,
+        issuer: Some(issuer.clone()),
+        source: None,
+        rights: rights(settings, claims)
+            .ok_or("the token's claim of publish_claim, subscribe_claim or acl_claim is invalid")?
+            .shared(),
+        has_verified_username: settings.user_prefix.is_empty() && settings.is_user_of_connect
+            || settings.is_token_in_username,
+    })
+}
+
+fn user<'c>(settings: &IssuerSettings, claims: &'c Claims) -> Result<&'c str, &'static str> {
     let user = find(claims, &settings.user_claim).and_then(Value::as_str);
     let user = user.filter(|name| !name.is_empty() && !name.contains(char::is_control));
     let user = user.ok_or("the token has no user name in the claim of auth.jwt[].user_claim")?;
     if user.len() > TOKEN_USER_BYTES_MAX {
         return Err("the token's user name is too long");
     }
-    let rules = settings.rules_claim.as_ref().and_then(|path| find(claims, path)).filter(|rules| !rules.is_null());
-    let invalid = "the token's rules are neither one such as \"read a/#\" nor a list of such, or they are too many";
-    Ok(Login {
-        user: format!("{}{user}", settings.user_prefix).into(),
-        valid_for: Duration::from_secs(left),
-        granted: rules.map(|rules| granted(rules).map(Arc::new).ok_or(invalid)).transpose()?,
-        issuer: Some(issuer.clone()),
+    Ok(user)
+}
+
+fn has_value(claim: &Value, wanted: &str) -> bool {
+    match claim {
+        Value::String(text) => text == wanted,
+        Value::Array(all) => all.iter().any(|one| one == wanted),
+        Value::Number(_) | Value::Bool(_) => wanted == claim.to_string().as_str(),
+        Value::Null | Value::Object(_) => false,
+    }
+}
+
+fn rights(settings: &IssuerSettings, claims: &Claims) -> Option<LoginRights> {
+    let claim = |path: &Option<String>| path.as_ref().and_then(|path| find(claims, path)).unwrap_or(&Value::Null);
+    let mut rules = TopicRules::default();
+    rules.extend_from_acl(claim(&settings.acl_claim), &[]).ok()?;
+    rules.extend_from_filters(RuleAction::Publish, claim(&settings.publish_claim)).ok()?;
+    rules.extend_from_filters(RuleAction::Subscribe, claim(&settings.subscribe_claim)).ok()?;
+    Some(match settings.acl_claim {
+        Some(_) => LoginRights::of_fields(claims, rules),
+        None => LoginRights { rules, ..LoginRights::default() },
     })
 }
 

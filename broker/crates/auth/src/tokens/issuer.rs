@@ -77,6 +77,11 @@ impl Issuer {
         self.missed.clone()
     }
 
+    /// Whether the last request for the keys has failed.
+    pub(crate) fn has_failed(&self) -> bool {
+        lock(&self.waiting).failed_at.is_some()
+    }
+
     /// A request for the keys begins.
     pub fn begin_fetch(&self) {
         let mut waiting = lock(&self.waiting);

@@ -2,7 +2,8 @@ use mqtt_test_support::token::{TokenKey, encode, key_set};
 use serde_json::json;
 
 use super::*;
-use crate::limits::{TOKEN_RULES_MAX, TOKEN_USER_BYTES_MAX, TOKEN_WAITING_BYTES_MAX};
+use crate::limits::{TOKEN_KEYS_MAX, TOKEN_RULES_MAX, TOKEN_USER_BYTES_MAX, TOKEN_WAITING_BYTES_MAX};
+use crate::sources::Subject;
 use crate::{Acl, Client};
 
 const NOW: u64 = 1_800_000_000;
@@ -19,6 +20,7 @@ fn settings() -> IssuerSettings {
         rules_claim: Some("mqtt".to_owned()),
         known_users: false,
         clock_skew: Duration::from_secs(30),
+        ..IssuerSettings::default()
     }
 }
 
@@ -26,6 +28,10 @@ fn issuer(settings: IssuerSettings, keys: &str) -> Arc<Issuer> {
     let issuer = Issuer::new(settings);
     issuer.set_keys(Arc::new(KeySet::parse(keys.as_bytes()).unwrap()));
     Arc::new(issuer)
+}
+
+fn login([issuer]: &[Arc<Issuer>; 1], token: &[u8], now: u64) -> Option<Result<Login, Refusal>> {
+    super::login(issuer, token, Values::of(&Subject::new(Some("ann"), "door", None)), now)
 }
 
 fn claims() -> Value {
@@ -115,7 +121,6 @@ fn a_hostile_token_is_refused_and_the_reason_is_known() {
     for password in ["", "secret", "a.b.c", "..", &format!("{good}.x.y"), "eyJhbGciOiJub25lIn0.W10."] {
         assert!(login(&issuers, password.as_bytes(), NOW).is_none(), "{password:?} is not a token");
     }
-    assert!(login(&[], good.as_bytes(), NOW).is_none());
 }
 
 #[test]

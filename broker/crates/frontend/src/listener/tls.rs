@@ -7,6 +7,7 @@ mod selection;
 use std::sync::Arc;
 
 use anyhow::{Result, ensure};
+use mqtt_auth::sources::CertificateNames;
 use mqtt_runtime::pem;
 use mqtt_runtime::x509::common_name;
 use mqtt_runtime::x509::validity::{Role, Validity};
@@ -126,6 +127,23 @@ fn user_of(certificate: &[u8], from: UserFrom) -> Option<Arc<str>> {
         }
     };
     name.filter(|name| !name.is_empty()).map(Arc::from)
+}
+
+/// The names of a certificate, for the sources of logins and rights.
+pub(crate) fn certificate_names(certificate: &[u8]) -> Option<CertificateNames> {
+    let (_, certificate) = X509Certificate::from_der(certificate).ok()?;
+    let attribute = |attribute: &x509_parser::x509::AttributeTypeAndValue<'_>| {
+        let name = x509_parser::objects::oid2abbrev(attribute.attr_type(), x509_parser::objects::oid_registry());
+        let mut text = name.map_or_else(|_| attribute.attr_type().to_id_string(), str::to_owned) + "=";
+        for character in attribute.as_str().unwrap_or_default().chars() {
+            text.extend(",+\"\\<>;".contains(character).then_some('\\').into_iter().chain([character]));
+        }
+        text
+    };
+    let mut parts =
+        Vec::from_iter(certificate.subject().iter().map(|part| Vec::from_iter(part.iter().map(attribute)).join("+")));
+    parts.reverse();
+    Some(CertificateNames { common_name: common_name(&certificate).unwrap_or_default(), subject: parts.join(",") })
 }
 
 #[cfg(test)]

@@ -19,6 +19,10 @@ impl ClientAddress {
     }
 }
 
+pub(crate) fn socket_address(address: ClientAddress) -> SocketAddr {
+    SocketAddr::new(address.ip(), u16::from_ne_bytes(address.port))
+}
+
 impl From<SocketAddr> for ClientAddress {
     fn from(address: SocketAddr) -> ClientAddress {
         let ip = match address.ip() {
@@ -31,7 +35,7 @@ impl From<SocketAddr> for ClientAddress {
 
 impl fmt::Display for ClientAddress {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        SocketAddr::new(self.ip(), u16::from_ne_bytes(self.port)).fmt(f)
+        socket_address(*self).fmt(f)
     }
 }
 

@@ -1,16 +1,20 @@
 //! What an authenticated client may publish and subscribe to, and what follows from a new policy. `mqtt_auth` makes the decisions.
 
+use std::sync::Arc;
+
+use mqtt_auth::sources::{Action, Decider, Decision, TopicRequest};
 use mqtt_auth::{Client, Grant, PARTLY_READABLE, Policy, is_reserved, read_rules};
 use mqtt_model::identity::ClientId;
 use mqtt_model::message::Subscription;
-use mqtt_model::protocol::{ReasonCode, parse_filter};
+use mqtt_model::protocol::{Explained, ReasonCode, parse_filter};
 use mqtt_pages::{BRIDGE_ID_PREFIX, Partition};
 use mqtt_shard::bus::ToCluster;
 
 use super::observe::events::Who;
+use super::topic_checks::TopicChecks;
 use super::{Core, Ending};
 use crate::client_log::Happened;
-use crate::connection::{Connection, ConnectionKey, State};
+use crate::connection::{Connection, ConnectionKey, Extras, Pause, State};
 use crate::session::Reader;
 
 impl Core {
@@ -21,6 +25,9 @@ impl Core {
             return true;
         }
         let Some(connection) = self.connections.get(key) else { return false };
+        if let Some(checks) = &connection.extras.topic_checks {
+            return checks.may_publish;
+        }
         if let Some(verdict) = &connection.extras.verdict
             && verdict.0 == topic
         {
@@ -41,9 +48,9 @@ impl Core {
     }
 
     /// Whether the client of a session may have a subscription. If it may read only a part of it, each of its messages is checked from
-    /// now on; no subscription may be routed without this call.
-    pub(crate) fn authorize_subscription(&mut self, key: ConnectionKey, subscription: &str) -> bool {
-        let grant = self.grant(key, subscription);
+    /// now on; no subscription may be routed without this call. `None` if a source would have to be asked, as after a reload.
+    pub(crate) fn authorize_subscription(&mut self, key: ConnectionKey, request: TopicRequest<'_>) -> Option<bool> {
+        let grant = self.grant_with_sources(key, request)?;
         if grant == Grant::Part
             && let Some(connection) = self.connections.get(key)
         {
@@ -52,7 +59,47 @@ impl Core {
                 self.store_read_rules(key);
             }
         }
-        grant != Grant::Nothing
+        Some(grant != Grant::Nothing)
+    }
+
+    fn grant_with_sources(&mut self, key: ConnectionKey, request: TopicRequest<'_>) -> Option<Grant> {
+        let connection = self.connections.get(key)?;
+        let has_stored_rules = connection.extras.read_rules.is_some();
+        if let (Some(TopicChecks { rights, .. }), Some(acl)) = (connection.topic_checks(), &self.policy.acl) {
+            let decision = rights.decide(&self.policy, request)?;
+            if !decision.allows {
+                // A filter that is allowed does not allow the narrower ones that a source denies.
+                return Some(acl.grant(rights.subject().client(), request.topic));
+            }
+            if rights.add_subscription(request, decision) && has_stored_rules {
+                self.store_read_rules(key);
+            }
+        }
+        Some(self.grant(key, request.topic))
+    }
+
+    /// The decision about a topic or filter of the current packet, unless it is that of the access control list.
+    pub(crate) fn source_decision(&self, key: ConnectionKey, request: TopicRequest<'_>) -> Option<Decision> {
+        let rights = &self.connections.at(key.slot)?.extras.topic_checks.as_ref()?.rights;
+        let is_publish = request.action == Action::Publish;
+        let decision = if is_publish { rights.last_publish(request) } else { rights.decide(&self.policy, request) };
+        decision.filter(|decision| decision.by != Decider::Acl)
+    }
+
+    /// Logs a denied topic or filter, with the source and the rule that deny it.
+    #[cold]
+    pub(crate) fn log_denial(&mut self, key: ConnectionKey, request: TopicRequest<'_>, why: Explained) {
+        let happened =
+            if request.action == Action::Publish { Happened::PublishDenied } else { Happened::SubscribeDenied };
+        match self.source_decision(key, request).filter(|decision| !decision.allows) {
+            Some(decision) => self.log_denied_as(key, happened, (why.reason, &decision), request.topic),
+            None => self.log_denied(key, happened, why, request.topic),
+        }
+    }
+
+    pub(crate) fn disconnect_for_denial(&mut self, key: ConnectionKey) {
+        let words = "the client may not use this topic, and auth.disconnect_on_denial is set";
+        self.disconnect(key.slot, ReasonCode::NOT_AUTHORIZED.with_reason(words));
     }
 
     /// Tells the shard of a persistent session which messages to keep out of its queue. The shard forgets that at the next CONNECT.
@@ -66,7 +113,8 @@ impl Core {
     }
 
     /// Counts and logs a refused subscription.
-    pub(crate) fn deny_subscription(&mut self, key: ConnectionKey, subscription: &str) {
+    pub(crate) fn deny_subscription(&mut self, key: ConnectionKey, request: TopicRequest<'_>) {
+        let subscription = request.topic;
         self.connections.counters.subscriptions_denied += 1;
         let filter = parse_filter(subscription).map_or(subscription, |parsed| parsed.filter);
         let client = self.connections.get(key).and_then(|connection| connection.client());
@@ -77,7 +125,10 @@ impl Core {
             _ if is_partly_readable => PARTLY_READABLE,
             _ => "",
         };
-        self.log_denied(key, Happened::SubscribeDenied, ReasonCode::NOT_AUTHORIZED.with_reason(words), subscription);
+        self.log_denial(key, request, ReasonCode::NOT_AUTHORIZED.with_reason(words));
+        if self.policy.sources.access.disconnects_on_denial {
+            self.disconnect_for_denial(key);
+        }
     }
 
     /// Removes subscriptions of a stored session that its client may no longer have.
@@ -86,7 +137,9 @@ impl Core {
         self.connections.counters.subscriptions_denied += denied.len() as u64;
         let why = ReasonCode::NOT_AUTHORIZED.with_reason("the session has lost a subscription");
         let who = Who { client_id: &client_id, ..Who::default() };
-        self.log(key.slot, Happened::SubscribeDenied, who, why, &first.filter);
+        let decision = self.source_decision(key, TopicRequest::subscribe(&first.filter, first.options.qos));
+        let words = decision.map_or_else(|| why.to_string(), |decision| format!("{why}: {decision}"));
+        self.log_as(key.slot, Happened::SubscribeDenied, who, (why.reason, &words), &first.filter);
         let connection = self.id_of(key);
         // The answer to this token is ignored.
         let token = self.ids.token();
@@ -107,7 +160,7 @@ impl Core {
         self.connections.limits = self.policy.limits.clone();
         self.connections.copy_per_identifier = self.policy.copy_per_subscription_identifier;
         let policy = self.policy.clone();
-        let (mut closed, mut narrowed) = (Vec::new(), Vec::new());
+        let (mut closed, mut narrowed, mut unsettled) = (Vec::new(), Vec::new(), Vec::new());
         for (slot, connection) in &mut self.connections.slab {
             let mut will_topic = None;
             if let Some(extras) = connection.extras.if_any() {
@@ -117,15 +170,26 @@ impl Core {
                 }
                 will_topic = extras.will_topic.clone();
             }
+            if before.sources.access.checks_topics != policy.sources.access.checks_topics
+                && !switch_topic_checks(&policy, connection)
+            {
+                unsettled.push(slot as u32);
+                continue;
+            }
+            // The rules that a shard has stored lack the filters that sources may allow now.
             let was_checked = connection.extras.read_rules.is_some();
             let denied = !keeps_subscriptions(&policy, connection);
-            if !was_checked && connection.extras.read_rules.is_some() {
+            let is_checked = connection.extras.read_rules.is_some();
+            if (is_checked && !was_checked) || (was_checked && connection.extras.topic_checks.is_some()) {
                 narrowed.push(ConnectionKey { slot: slot as u32, generation: connection.generation });
             }
             let Some(client) = connection.client() else { continue };
             let lost = lost_access(&policy, connection, client.client_id);
             // The node that publishes the will may not have loaded the new rules yet.
-            let may_publish_will = will_topic.is_none_or(|topic| policy.may_publish(client, &topic));
+            let may_publish_will = will_topic.is_none_or(|topic| match policy.sources.access.checks_topics {
+                true => policy.may_keep(client, &topic),
+                false => policy.may_publish(client, &topic),
+            });
             let (words, ending) = match (lost, denied) {
                 (None, false) => continue,
                 (Some(lost), _) if policy.allow_revoked_publishers => (lost.words, Ending::WithWill),
@@ -135,11 +199,35 @@ impl Core {
             };
             closed.push((slot as u32, words, ending));
         }
+        for slot in unsettled {
+            self.disconnect(slot, ReasonCode::SERVER_BUSY.with_reason("auth.sources has changed; connect again"));
+        }
         narrowed.into_iter().for_each(|key| self.store_read_rules(key));
         for (slot, words, ending) in closed {
             let why = ReasonCode::NOT_AUTHORIZED.with_reason(words);
             self.close(slot, Some(why), ending);
         }
+    }
+}
+
+/// A reload has added the first source of rights, or removed the last. False if the client is in the middle of a check or of its CONNECT.
+fn switch_topic_checks(policy: &Policy, connection: &mut Connection) -> bool {
+    if connection.listener_state.is_of_administrators() {
+        return true;
+    }
+    let Some(params) = connection.session().map(|session| &session.params) else {
+        return !matches!(connection.state, State::Authenticating(_) | State::Opening(_));
+    };
+    let subject = connection.subject(connection.user.as_deref(), &params.client_id, params.version);
+    connection.extras.topic_checks = policy.sources.access.checks_topics.then(|| TopicChecks::new(Arc::new(subject)));
+    identify(policy, connection);
+    !connection.pauses.has(Pause::Source)
+}
+
+/// Tells the sources of rights who a client has proven to be.
+pub(crate) fn identify(policy: &Policy, connection: &mut Connection) {
+    if let Some(Extras { topic_checks: Some(checks), token, .. }) = connection.extras.if_any() {
+        checks.rights.identify(policy, connection.user.clone(), token.as_ref().map(|token| token.login.clone()));
     }
 }
 
@@ -183,6 +271,11 @@ pub(crate) fn may_commit_pages(policy: &Policy, client: Client<'_>, filter: &str
 /// Applies changed rules to the subscriptions of a client. False if they no longer allow one of them, or a message that waits; then the
 /// connection must be closed.
 pub(crate) fn keeps_subscriptions(policy: &Policy, connection: &mut Connection) -> bool {
+    if let Some(Extras { topic_checks: Some(checks), .. }) = connection.extras.if_any() {
+        let session = if let State::Open(session) = &connection.state { Some(session) } else { None };
+        let subscriptions = session.iter().flat_map(|session| session.subscriptions.iter());
+        checks.rights.review(policy, subscriptions.map(|one| (&*one.filter, one.options.qos)));
+    }
     let mut read_rules = None;
     if let (Some(acl), State::Open(session)) = (&policy.acl, &connection.state) {
         let client = connection.client_with(&session.params.client_id);

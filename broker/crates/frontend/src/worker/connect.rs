@@ -95,8 +95,16 @@ impl Core {
         self.lost(key.slot);
     }
 
-    /// The Reason String is always allowed here ([MQTT-3.1.2-29]), within the client's Maximum Packet Size ([MQTT-3.2.2-19]).
     fn send_refusal(&mut self, slot: u32, version: Version, why: Explained, packet_bytes_max: u32) {
+        self.write_refusal(slot, version, why, packet_bytes_max);
+        if let Some(connection) = self.connections.at_mut(slot) {
+            connection.state = State::Closing { shut: false };
+        }
+        self.linger(slot);
+    }
+
+    /// The Reason String is always allowed here ([MQTT-3.1.2-29]), within the client's Maximum Packet Size ([MQTT-3.2.2-19]).
+    pub(crate) fn write_refusal(&mut self, slot: u32, version: Version, why: Explained, packet_bytes_max: u32) {
         self.connections.counters.connects_refused += 1;
         let Explained { reason, words } = why;
         if let Some(connection) = self.connections.slab.get_mut(slot as usize) {
@@ -104,8 +112,6 @@ impl Core {
             encode_explained(buffer, words, packet_bytes_max, |properties, out| {
                 ConnAck { session_present: false, reason, properties }.encode(version, out);
             });
-            connection.state = State::Closing { shut: false };
         }
-        self.linger(slot);
     }
 }

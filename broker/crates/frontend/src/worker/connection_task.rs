@@ -15,7 +15,7 @@ use tokio::time::Instant;
 use super::flow::fences::level_bit;
 use super::flow::order::must_wait;
 use super::{Core, Worker, handshake_task, ticks};
-use crate::connection::{Chunk, Connection, ConnectionKey, ProofStep, Renewal, State};
+use crate::connection::{Chunk, Connection, ConnectionKey, Pause, ProofStep, Renewal, State};
 use crate::limits::{
     AUTH_BYTES_MAX, EARLY_BYTES_MAX, LARGE_PACKET_BYTES_MIN, LARGE_PUBLISH_BYTES_MIN, PACKET_WORK, SCRATCH_BYTES,
     TICK_MS,
@@ -120,15 +120,23 @@ impl Core {
                 let Poll::Ready(verdict) = Pin::new(answer).poll(context) else {
                     return self.poll_gone(key, context);
                 };
-                self.proof_checked(key, verdict.unwrap_or(Verdict::Unavailable));
+                self.proof_checked(key, verdict.unwrap_or(Verdict::Busy));
                 continue;
             }
             if !connection.pauses.none() {
+                if connection.pauses.has(Pause::Source) {
+                    let is_connecting = connection.session().is_none_or(|session| session.is_held());
+                    match self.poll_sources(key, context) {
+                        Poll::Ready(()) => continue,
+                        Poll::Pending if is_connecting => return self.poll_gone(key, context),
+                        Poll::Pending => return Poll::Pending,
+                    }
+                }
                 let authentication = connection.extras.if_any().and_then(|extras| extras.authentication.as_mut());
                 if let Some(Renewal::Token(answer)) = authentication.and_then(|known| known.renewal.as_mut())
                     && let Poll::Ready(verdict) = Pin::new(answer).poll(context)
                 {
-                    self.token_checked(key, verdict.unwrap_or(Verdict::Unavailable));
+                    self.token_checked(key, verdict.unwrap_or(Verdict::Busy));
                     continue;
                 }
                 return Poll::Pending;
@@ -233,6 +241,10 @@ impl Core {
         let is_limited = self.connections.get(key).is_some_and(|connection| {
             connection.extras.limited.is_some() || !connection.listener_state.rate.is_unlimited()
         });
+        let checks_topics = self.policy.sources.access.checks_topics;
+        if checks_topics && let Some(checks) = self.connections.get(key).and_then(Connection::topic_checks) {
+            checks.rights.follow_clears(self.auth.cache_clears());
+        }
         self.connections.read_bytes = bytes.len();
         // After the read: these packets were sent before any SUBACK that has not waited for this node.
         let may_route = self.may_route();
@@ -284,6 +296,10 @@ impl Core {
                 }
                 Ok(Some((Packet::Publish(ref publish), _)))
                     if qos_levels != level_bit(publish.qos) && self.waits_for_fence(key, publish) => {}
+                Ok(Some((Packet::Publish(ref publish), _)))
+                    if checks_topics && self.publish_waits_for_source(key, publish) => {}
+                Ok(Some((Packet::Subscribe(ref subscribe), _)))
+                    if checks_topics && self.subscribe_waits_for_source(key, subscribe) => {}
                 Ok(Some((Packet::Subscribe(_) | Packet::Unsubscribe(_), _))) if !self.try_admit_change(key) => {}
                 Ok(Some((ref packet, length))) => {
                     self.observers.topics.begin_packet(at);

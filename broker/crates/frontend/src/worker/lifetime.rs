@@ -144,6 +144,7 @@ impl Core {
         if let Some(extras) = connection.extras.if_any() {
             // It makes room for another client of its user.
             extras.limited = None;
+            extras.topic_checks.iter_mut().for_each(|checks| checks.cancel());
         }
         connection.input = Default::default();
         let key = ConnectionKey { slot, generation: connection.generation };

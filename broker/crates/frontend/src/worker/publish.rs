@@ -15,6 +15,7 @@ mod shared_subscriptions;
 use std::cell::OnceCell;
 
 use bytes::Bytes;
+use mqtt_auth::sources::TopicRequest;
 use mqtt_model::faults::{self, Bug};
 use mqtt_model::identity::ClientId;
 use mqtt_model::message::QoS;
@@ -27,7 +28,7 @@ use self::delivery::{Outgoing, topic_work};
 use self::fanout::Fanout;
 use super::Core;
 use super::availability::Outage;
-use crate::client_log::{EmqxPrefix, Happened};
+use crate::client_log::EmqxPrefix;
 use crate::connection::{ConnectionKey, Content, Piece};
 use crate::limits::{MEMORY_LARGE_BYTES, RECEIVE_MAXIMUM_EXCESS_PARTS, SHARED_PAYLOAD_BYTES_MIN};
 use crate::router::{Found, Router};
@@ -154,8 +155,11 @@ impl Core {
     #[cold]
     fn deny_publish(&mut self, publisher: &Publisher, publish: &Publish<'_>) {
         self.connections.counters.dropped_not_authorized += 1;
-        self.log_denied(publisher.key, Happened::PublishDenied, ReasonCode::NOT_AUTHORIZED.into(), publish.topic);
-        if publish.qos > QoS::AtMostOnce {
+        let request = TopicRequest::publish(publish.topic, publish.qos, publish.retain);
+        self.log_denial(publisher.key, request, ReasonCode::NOT_AUTHORIZED.into());
+        if self.policy.sources.access.disconnects_on_denial {
+            self.disconnect_for_denial(publisher.key);
+        } else if publish.qos > QoS::AtMostOnce {
             let reason =
                 if publisher.version == Version::V5 { ReasonCode::NOT_AUTHORIZED } else { ReasonCode::SUCCESS };
             self.add_receipt(publisher.key, publish, &Fanout::default(), reason);

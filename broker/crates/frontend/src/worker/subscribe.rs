@@ -9,6 +9,7 @@ pub(super) mod retained;
 use std::collections::HashSet;
 use std::sync::Arc;
 
+use mqtt_auth::sources::TopicRequest;
 use mqtt_model::message::{QoS, Subscription, SubscriptionOptions};
 use mqtt_model::protocol::{
     PropertyId, ReasonCode, Subscribe, SubscribeFilters, Unsubscribe, UnsubscribeFilters, parse_filter,
@@ -80,7 +81,8 @@ impl Core {
                 options.no_local = shared_filter(filter).is_none();
                 options.retain_as_published = true;
             }
-            match self.permit_filter(key, filter, &mut request) {
+            match self.permit_filter(key, filter, options.qos, &mut request) {
+                Err(_) if self.connections.session(key).is_none() => return,
                 Err(reason) => request.codes.push(reason.0),
                 Ok(()) if self.memory.pressure() > Pressure::None && !self.is_subscribed(key, filter) => {
                     self.connections.counters.refused_memory += 1;
@@ -104,6 +106,7 @@ impl Core {
                 return self.interrupt(key, Interrupted::Subscribe(request, filters.raw().into()));
             }
         }
+        self.filters_checked(key);
         self.subscribe_done(key, request);
     }
 
@@ -160,14 +163,32 @@ impl Core {
         self.await_answer(key, Awaited { token, packet_id, kind, settling, storing, change, deferred, codes, filters });
     }
 
-    fn permit_filter(&mut self, key: ConnectionKey, filter: &str, request: &mut Request) -> Result<(), ReasonCode> {
+    fn permit_filter(
+        &mut self,
+        key: ConnectionKey,
+        filter: &str,
+        qos: QoS,
+        request: &mut Request,
+    ) -> Result<(), ReasonCode> {
         if filter.len() > FILTER_BYTES_MAX || parse_filter(filter).is_none() {
             return Err(ReasonCode::TOPIC_FILTER_INVALID);
         }
         self.check_filter_text(key, filter)?;
-        if !self.authorize_subscription(key, filter) {
-            self.deny_subscription(key, filter);
-            return Err(ReasonCode::NOT_AUTHORIZED);
+        let wanted = TopicRequest::subscribe(filter, qos);
+        match self.authorize_subscription(key, wanted) {
+            Some(true) => {}
+            Some(false) => {
+                self.deny_subscription(key, wanted);
+                return Err(ReasonCode::NOT_AUTHORIZED);
+            }
+            // Sources are asked about no more filters than a session may have.
+            None if request.codes.len() >= self.connections.limits.subscriptions_max => {
+                return Err(ReasonCode::QUOTA_EXCEEDED);
+            }
+            None => {
+                self.end_for_outage(key, "auth.sources");
+                return Err(ReasonCode::UNSPECIFIED_ERROR);
+            }
         }
         if self.router.is_read_in_pages(filter) {
             self.log_denied(

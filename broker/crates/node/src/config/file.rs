@@ -4,15 +4,17 @@
 //! The doc comments are the text of the configuration reference in docs/. Below a key's meaning stand, each on a line of its
 //! own, its `Default:`, `Range:` and whether a change takes effect without a restart (`Reload: yes.`).
 
+mod auth;
+
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 
-use mqtt_auth::AclMode;
 use mqtt_frontend::listener::settings::CertificateFiles;
 use mqtt_shard::space::quota::Quota;
 use mqtt_shard::{Overflow, QueueClass, ShardLimits};
 use serde::Deserialize;
 
+pub use self::auth::{Auth, AuthSource, Devices, Jwt, LoginServer, PasswordFileSource};
 use super::error::ConfigError;
 use crate::limits::{ClientLimits, LARGEST_PACKET_BYTES};
 use crate::log_format::LogFormat;
@@ -299,172 +301,6 @@ pub struct ListenerTls {
     /// `none`.
     /// Default: `none`.
     pub user_from: Option<String>,
-}
-
-/// The section `auth`.
-#[derive(Clone, Debug, Default, Deserialize)]
-#[serde(deny_unknown_fields)]
-pub struct Auth {
-    /// Password file: one `USER:HASH` per line, written by `mqtt-broker passwd`. Mosquitto's `$6$` and `$7$` hashes are read, and so
-    /// are bcrypt and EMQX's hashes. The files in a folder are read as one, in the order of their names.
-    /// Default: none; no client has a password.
-    /// Reload: yes.
-    pub password_file: Option<PathBuf>,
-    /// Access control list in Mosquitto's format, extended by `client ID` headings. A folder is read like that of `password_file`.
-    /// Default: none; every client may publish and subscribe to every topic.
-    /// Reload: yes.
-    pub acl_file: Option<PathBuf>,
-    /// How the rules of `acl_file`, of tokens and of `http` apply. `mosquitto`: a subscription is granted if the client may read some of its
-    /// topics, and gets only those; a user's own rules decide before `pattern deny`. `strict`: the client must be allowed to read all of
-    /// them, and every `deny` takes precedence.
-    /// Default: `mosquitto`.
-    /// Reload: yes.
-    pub acl_mode: Option<AclMode>,
-    /// Rules and passwords of a fleet, beside the users of `acl_file` and `password_file`. With this section, whatever no rule allows is
-    /// denied.
-    #[doc(hidden)]
-    pub devices: Option<Devices>,
-    /// Issuers of signed tokens (JSON Web Tokens, OpenID Connect) that clients may send as their password.
-    pub jwt: Option<Vec<Jwt>>,
-    /// HTTP server that decides about logins that neither the password file nor a token decides.
-    pub http: Option<LoginServer>,
-    /// Names of fields that are ignored in the rules of a login server with `format: emqx`, beside `id`, `comment` and `description`. Any
-    /// other unknown field in a rule that allows fails the login. Do not list a condition such as `ipaddr`: its rule would always apply.
-    /// Default: none.
-    /// Reload: yes.
-    pub ignored_rule_fields: Option<Vec<String>>,
-    /// The client ids that a user may have. `any`: every id. `user`: every id that no session of another user has. `prefix`: the
-    /// same, and the id must begin with the user name. A text with `%u` for the user name: the same, and the id must begin with
-    /// that text.
-    /// Default: `user` where clients authenticate, otherwise `any`.
-    /// Reload: yes.
-    pub client_id: Option<String>,
-}
-
-/// The section `auth.devices`.
-#[doc(hidden)]
-#[derive(Clone, Debug, Deserialize)]
-#[serde(deny_unknown_fields)]
-pub struct Devices {
-    /// Rules for each user who has no heading in `acl_file`, however it has logged in: a list such as
-    /// `["readwrite devices/%u/#", "deny devices/%u/key"]`, in which `%u` and `%c` stand for user and client id.
-    /// Default: none.
-    /// Reload: yes.
-    pub rules: Option<Vec<String>>,
-    /// The rules apply only to users whose names begin with one of these texts.
-    /// Default: none; they apply to all names.
-    /// Reload: yes.
-    pub user_prefixes: Option<Vec<String>>,
-    /// A second password file or folder, for the names that `auth.password_file` lacks. It needs that setting. A fault in one of the two
-    /// does not hold up a reload of the other.
-    /// Default: none.
-    /// Reload: yes.
-    pub password_file: Option<PathBuf>,
-}
-
-/// An element of `auth.jwt`.
-#[derive(Clone, Debug, Deserialize)]
-#[serde(deny_unknown_fields)]
-pub struct Jwt {
-    /// The claim `iss` of the tokens, such as `https://login.example.com/`.
-    /// Default: required.
-    /// Reload: yes.
-    pub issuer: String,
-    /// Names of this broker, one of which must be in the claim of `audience_claim`.
-    /// Default: required.
-    /// Reload: yes.
-    pub audience: Vec<String>,
-    /// The claim with the audience, such as `azp` or `client_id`. Like `user_claim` and `rules_claim`, it is a name, which may be a
-    /// URL, or a path to a nested claim: `resource_access.mqtt.roles`.
-    /// Default: `aud`; in a token without it that has `token_use: access` (Amazon Cognito), `client_id`.
-    /// Reload: yes.
-    pub audience_claim: Option<String>,
-    /// File with the public keys of the issuer, a JSON Web Key Set. It is read again when it changes.
-    /// Default: none; `jwks_url` is required instead.
-    /// Reload: yes.
-    pub jwks_file: Option<PathBuf>,
-    /// Address (`https://…`) of the public keys. If it does not answer, the last keys stay in force.
-    /// Default: none; `jwks_file` is required instead.
-    /// Reload: yes.
-    pub jwks_url: Option<String>,
-    /// Certificate authority of `jwks_url` (PEM).
-    /// Default: those that the system trusts.
-    /// Reload: yes.
-    pub jwks_ca_file: Option<PathBuf>,
-    /// How often the keys are fetched from `jwks_url`. A token that names an unknown key waits while they are fetched again.
-    /// Default: `300`.
-    /// Range: 10 to 86400.
-    /// Reload: yes.
-    pub jwks_refresh_seconds: Option<u64>,
-    /// Algorithms that tokens may be signed with: `RS256`, `RS384`, `RS512`, `PS256`, `PS384`, `PS512`, `ES256`, `ES384`, `EdDSA`.
-    /// Default: RS256 and ES256.
-    /// Reload: yes.
-    pub algorithms: Option<Vec<String>>,
-    /// The claim that names the user. The user name in CONNECT does not matter then.
-    /// Default: `sub`.
-    /// Reload: yes.
-    pub user_claim: Option<String>,
-    /// Text before the user names of this issuer, so that it cannot name users of others.
-    /// Default: none.
-    /// Reload: yes.
-    pub user_prefix: Option<String>,
-    /// The claim with rules for the user: a list such as `["readwrite home/#", "deny home/safe"]`, in which `%u` and `%c` stand for
-    /// user and client id, or a string with one rule or with such a list. They are valid beside those of `acl_file`.
-    /// Default: none.
-    /// Reload: yes.
-    pub rules_claim: Option<String>,
-    /// Accept only users for whom `acl_file` has a heading `user NAME`.
-    /// Default: `false`.
-    /// Reload: yes.
-    pub known_users: Option<bool>,
-    /// By how much the clocks of issuer and broker may differ.
-    /// Default: `30`.
-    /// Range: 0 to 600.
-    /// Reload: yes.
-    pub clock_skew_seconds: Option<u64>,
-}
-
-/// The section `auth.http`.
-#[derive(Clone, Debug, Deserialize)]
-#[serde(deny_unknown_fields)]
-pub struct LoginServer {
-    /// Address (`https://…`) to which the broker sends one POST request for each login.
-    /// Default: required.
-    /// Reload: yes.
-    pub url: String,
-    /// Certificate authority of the server (PEM).
-    /// Default: those that the system trusts.
-    /// Reload: yes.
-    pub ca_file: Option<PathBuf>,
-    /// File with a token that the requests have in `Authorization: Bearer`.
-    /// Default: none.
-    /// Reload: yes.
-    pub token_file: Option<PathBuf>,
-    /// How long an answer may take.
-    /// Default: `2000`.
-    /// Range: 100 to 10000.
-    /// Reload: yes.
-    pub timeout_ms: Option<u64>,
-    /// How long an answer is valid for the same client with the same password and address. 0: ask each time.
-    /// Default: `60`.
-    /// Range: 0 to 3600.
-    /// Reload: yes.
-    pub cache_seconds: Option<u64>,
-    /// What happens during an outage of the server (no answer, or status 408, 429 or 5xx): `refuse` tells clients to try again later;
-    /// `allow_known` accepts those that it has accepted before with the same password and address, on the same node.
-    /// Default: `refuse`.
-    /// Reload: yes.
-    pub without_answer: Option<String>,
-    /// For how long after the server has last accepted a client `allow_known` admits it.
-    /// Default: `86400`.
-    /// Range: 1 to 31536000.
-    /// Reload: yes.
-    pub known_seconds: Option<u64>,
-    /// The form of requests and answers: `native`, or `emqx` for a server that was written for EMQX 5 or later.
-    /// Default: `native`.
-    /// Reload: yes.
-    #[doc(hidden)]
-    pub format: Option<String>,
 }
 
 /// The section `log`.

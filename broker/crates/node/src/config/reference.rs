@@ -13,6 +13,12 @@ const FILE_SOURCE: &str = include_str!("file.rs");
 const QUEUES_SOURCE: &str = include_str!("../../../shard/src/queue_policy.rs");
 const QUOTAS_SOURCE: &str = include_str!("../../../shard/src/space/quota/settings.rs");
 const LISTENER_SOURCE: &str = include_str!("../../../frontend/src/listener/settings.rs");
+const AUTH_SOURCES: [&str; 4] = [
+    include_str!("file/auth.rs"),
+    include_str!("../../../auth/src/sources/http/settings.rs"),
+    include_str!("../../../auth/src/sources/postgres/settings.rs"),
+    include_str!("../../../auth/src/sources/rules/settings.rs"),
+];
 const LIMITS_SOURCE: &str = include_str!("../../../auth/src/limits.rs");
 const RELOAD_SOURCE: &str = include_str!("../reload/changes.rs");
 
@@ -89,6 +95,7 @@ fn keys() -> Vec<Key> {
 fn source_of(name: &str) -> Option<&'static str> {
     [FILE_SOURCE, QUEUES_SOURCE, QUOTAS_SOURCE, LISTENER_SOURCE]
         .into_iter()
+        .chain(AUTH_SOURCES)
         .find(|source| source.contains(&format!("pub struct {name} {{\n")))
 }
 
@@ -96,8 +103,8 @@ fn add(name: &str, above: &str, keys: &mut Vec<Key>) {
     for (field, kind, doc) in fields(source_of(name).unwrap_or(FILE_SOURCE), name) {
         let path = format!("{above}{field}");
         let inner = kind.trim_start_matches("Option<").trim_start_matches("Vec<").trim_end_matches('>');
-        let path = if kind.contains("Vec<") && inner != "String" { format!("{path}[]") } else { path };
-        let below = source_of(inner).is_some();
+        let path = if kind.contains("Vec<") && !["String", "u8"].contains(&inner) { format!("{path}[]") } else { path };
+        let below = source_of(inner).is_some() && !doc.iter().any(|line| line.contains(", with the keys of `"));
         keys.push(Key { section: below || inner == "Limits", ..described(path.clone(), &doc) });
         if inner == "Limits" {
             add_limits(&path, keys);
@@ -139,6 +146,16 @@ fn file_with(path: &str, value: Option<&str>) -> String {
         format!("listeners: [{{url: \"mqtt://127.0.0.1:1\", {pair}}}]")
     } else if path.starts_with("auth.jwt[].") {
         format!("auth: {{jwt: [{{issuer: i, audience: [a], jwks_url: \"https://i/keys\", {pair}}}]}}")
+    } else if let Some(below) = path.strip_prefix("auth.sources[].") {
+        let postgres = "format: emqx, url: 'postgres://u@h/d', login_query: SELECT 1";
+        let source = match below.strip_suffix(leaf).unwrap() {
+            "http." => format!("http: {{format: emqx, login: {{url: 'https://i/'}}, {pair}}}"),
+            "http.login." => format!("http: {{format: emqx, login: {{url: 'https://i/', {pair}}}}}"),
+            "postgres.password_hash." => format!("postgres: {{{postgres}, password_hash: {{{pair}}}}}"),
+            "rules[]." => format!("rules: [{{permission: allow, {pair}}}]"),
+            _ => format!("postgres: {{{postgres}}}, {pair}"),
+        };
+        format!("auth: {{sources: [{{name: n, {source}}}]}}")
     } else if path.starts_with("auth.http.") {
         format!("auth: {{http: {{url: \"https://i/login\", {pair}}}}}")
     } else if path.starts_with("queues.classes[].") {

@@ -28,7 +28,7 @@ impl Config {
                  replicate; larger packets are refused (0x95)"
             ));
         }
-        let has_users = self.has_passwords() || !self.jwt.is_empty() || self.login_server.is_some();
+        let has_users = self.has_users();
         if self.client_id == ClientIdRule::Any && (has_users || self.listeners.iter().any(Listen::has_certified_users))
         {
             warnings.push(

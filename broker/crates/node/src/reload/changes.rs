@@ -33,6 +33,7 @@ impl Reloader {
             client_id,
             jwt,
             login_server,
+            auth_sources,
             log_filter,
             log_format,
             sys_interval_seconds,
@@ -116,15 +117,13 @@ impl Reloader {
             old.password_file = password_file;
         }
         // Only whether there are users at all is decided at the start.
-        let same_login = old.has_passwords() || jwt.is_empty() == old.jwt.is_empty();
-        changed("auth.jwt", same_login);
-        if same_login {
-            old.jwt = jwt;
-        }
-        let same_login = old.has_passwords() || login_server.is_some() == old.login_server.is_some();
-        changed("auth.http", same_login);
-        if same_login {
-            old.login_server = login_server;
+        let has_users = old.has_passwords() || !jwt.is_empty() || login_server.is_some() || auth_sources.has_users();
+        if has_users == old.has_users() {
+            (old.jwt, old.login_server, old.auth_sources) = (jwt, login_server, auth_sources);
+        } else {
+            changed("auth.jwt", jwt == old.jwt);
+            changed("auth.http", login_server == old.login_server);
+            changed("auth.sources", auth_sources == old.auth_sources);
         }
         old.acl_file = acl_file;
         take(report, "auth.acl_mode", &mut old.acl_mode, acl_mode);

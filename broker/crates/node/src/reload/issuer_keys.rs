@@ -14,7 +14,7 @@ use tokio::time::sleep;
 use crate::limits::{TOKEN_KEYS_BYTES_MAX, TOKEN_KEYS_PAUSE, TOKEN_KEYS_TIMEOUT};
 
 /// Starts a task for each issuer with a URL that has none yet. It ends when the issuer is no longer configured.
-pub(super) fn follow(issuers: &[Arc<Issuer>], followed: &mut Vec<Weak<Issuer>>) {
+pub(super) fn follow<'a>(issuers: impl Iterator<Item = &'a Arc<Issuer>>, followed: &mut Vec<Weak<Issuer>>) {
     followed.retain(|issuer| issuer.strong_count() > 0);
     for issuer in issuers {
         let is_followed = followed.iter().any(|known| known.as_ptr() == Arc::as_ptr(issuer));

@@ -91,8 +91,9 @@ impl From<inner::Devices> for Devices {
 impl From<inner::Jwt> for Jwt {
     fn from(section: inner::Jwt) -> Self {
         fields!(section => Self {
-            issuer, audience, audience_claim, jwks_file, jwks_url, jwks_ca_file, jwks_refresh_seconds, algorithms,
-            user_claim, user_prefix, rules_claim, known_users, clock_skew_seconds,
+            audience, audience_claim, jwks_file, jwks_url, jwks_ca_file, jwks_refresh_seconds, algorithms,
+            user_claim, user_prefix, rules_claim, known_users, clock_skew_seconds;
+            issuer: section.issuer.unwrap_or_default(),
         })
     }
 }

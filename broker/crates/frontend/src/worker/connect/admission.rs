@@ -7,6 +7,7 @@ use std::collections::HashMap;
 use std::sync::Arc;
 
 use mqtt_auth::is_bridge_state;
+use mqtt_auth::sources::TopicRequest;
 use mqtt_model::flow::Window;
 use mqtt_model::identity::ClientId;
 use mqtt_model::protocol::{Connect, Explained, ReasonCode, ReasonString};
@@ -18,7 +19,7 @@ use crate::client_log::Happened;
 use crate::connection::{ConnectionKey, Pause, State};
 use crate::limits::{LARGE_WILL_BYTES_MIN, LARGE_WILLS_BYTES_MAX, WAITING_WILLS_BYTES_MAX};
 use crate::session::request;
-use crate::worker::access::{OUTSIDE_CLIENT_ID, REVOKED_CERTIFICATE};
+use crate::worker::access::{OUTSIDE_CLIENT_ID, REVOKED_CERTIFICATE, identify};
 use crate::worker::observe::events::Who;
 use crate::worker::{Connections, Core, ticks};
 
@@ -47,7 +48,20 @@ impl Core {
         if self.refuse_if_banned(key, &connect, user.as_deref()) {
             return;
         }
-        let open = match self.begin_opening(key, &connect, user) {
+        let Some(connection) = self.connections.get(key) else { return };
+        connection.user = user;
+        identify(&self.policy, connection);
+        if self.will_waits_for_source(key, connect) {
+            return;
+        }
+        if let Some(will) = connect.will
+            && let Some(decision) = self.source_decision(key, TopicRequest::publish(will.topic, will.qos, will.retain))
+            && !decision.allows
+        {
+            let (who, words) = (Who { user: "", ..(&connect).into() }, format!("its will is {decision}"));
+            self.log_as(key.slot, Happened::PublishDenied, who, (ReasonCode::NOT_AUTHORIZED, &words), will.topic);
+        }
+        let open = match self.begin_opening(key, &connect) {
             Ok(open) => open,
             Err(why) => return self.refuse_connect(key, &connect, why),
         };
@@ -64,16 +78,10 @@ impl Core {
     }
 
     /// Checks the client's rights and limits. Then the connection waits for the answer to the returned command.
-    fn begin_opening(
-        &mut self,
-        key: ConnectionKey,
-        connect: &Connect<'_>,
-        user: Option<Arc<str>>,
-    ) -> Result<Open, Explained> {
+    fn begin_opening(&mut self, key: ConnectionKey, connect: &Connect<'_>) -> Result<Open, Explained> {
         let id = self.id_of(key);
         let Connections { slab, counters, limits, .. } = &mut self.connections;
         let connection = slab.get_mut(key.slot as usize).ok_or(ReasonCode::UNSPECIFIED_ERROR)?;
-        connection.user = user;
         // A list may have arrived since the handshake. Asking the shard would already take over the session.
         if connection.listener_state.has_revoked(&connection.stream) {
             return Err(ReasonCode::NOT_AUTHORIZED.with_reason(REVOKED_CERTIFICATE.words));
@@ -86,20 +94,28 @@ impl Core {
             return Err(ReasonCode::CLIENT_IDENTIFIER_NOT_VALID.with_reason(words));
         }
         let confinement = self.policy.confinement_of(user);
+        let told = connection.extras.topic_checks.as_ref().map(|checks| checks.rights.subject().client_id.clone());
+        let assigned = || told.unwrap_or_else(|| self.ids.client_id());
         let client_id: ClientId = match (connect.client_id, confinement) {
-            ("", None) => self.ids.client_id(),
+            ("", None) => assigned(),
             // A quota finds the session by the prefix of its id.
-            ("", Some(confinement)) => format!("{}{}", confinement.assigned_prefix(), self.ids.client_id()).into(),
+            ("", Some(confinement)) => format!("{}{}", confinement.assigned_prefix(), assigned()).into(),
             (chosen, _) => chosen.into(),
         };
         if confinement.is_some_and(|confinement| !confinement.has_client_id(&client_id)) {
             counters.refused_client_id += 1;
             return Err(ReasonCode::CLIENT_IDENTIFIER_NOT_VALID.with_reason(OUTSIDE_CLIENT_ID.words));
         }
+        let by_sources = connection.topic_checks().map(|checks| {
+            checks.rights.set_client_id(&client_id);
+            checks.may_publish
+        });
         let client = connection.client_with(connect.client_id);
-        let denied_will = connect.will.filter(|will| !self.policy.may_publish(client, will.topic));
+        let denied_will =
+            connect.will.filter(|will| !by_sources.unwrap_or_else(|| self.policy.may_publish(client, will.topic)));
+        let drops_will = self.policy.sources.access.drops_denied_will;
         // Mosquitto adds that will to each of its bridges, which work without it.
-        if denied_will.is_some_and(|will| !is_bridge_state(connect.client_id, will.topic)) {
+        if denied_will.is_some_and(|will| !drops_will && !is_bridge_state(connect.client_id, will.topic)) {
             return Err(ReasonCode::NOT_AUTHORIZED.with_reason("the client may not publish to the topic of its will"));
         }
         let permitted = Connect { will: connect.will.filter(|_| denied_will.is_none()), ..*connect };
@@ -138,7 +154,10 @@ impl Core {
         connection.state = State::Opening(Box::new(opening));
         connection.pauses.set(Pause::Opening);
         if let Some(will) = denied_will {
-            let words = "the bridge is admitted without its will; allow it this topic to see its state";
+            let words = match drops_will {
+                true => "the client is admitted without its will, as auth.denied_will says",
+                false => "the bridge is admitted without its will; allow it this topic to see its state",
+            };
             let who = Who { user: "", ..connect.into() };
             self.log(key.slot, Happened::PublishDenied, who, ReasonCode::NOT_AUTHORIZED.with_reason(words), will.topic);
         }

@@ -1,20 +1,26 @@
 //! Finds the user of a CONNECT, and authenticates a connected client again. `mqtt_auth` makes the decisions.
 
+use std::fmt::Display;
 use std::net::IpAddr;
 use std::sync::Arc;
 
-use mqtt_auth::{AuthResult, Claim, Exchange, Login, SCRAM_METHOD, ScramError, TOKEN_METHOD, Verdict, exchange};
+use mqtt_auth::sources::Subject;
+use mqtt_auth::{
+    AuthResult, Claim, Exchange, Login, SCRAM_METHOD, ScramError, TOKEN_METHOD, UNKNOWN_USER, Verdict, WRONG_PASSWORD,
+    busy, exchange,
+};
 use mqtt_model::protocol::{
     Auth, Connect, Explained, Packet, PropertiesBuilder, PropertyId, ReasonCode, Version, decode,
 };
 use tokio::time::Instant;
 
-use crate::client_log::{Happened, LOGIN_SERVER_SILENT};
+use crate::client_log::Happened;
 use crate::connection::{Authentication, Connection, ConnectionKey, Pause, Proof, ProofStep, Renewal, State, Token};
 use crate::limits::HELD_BYTES_MIN;
 use crate::session::request;
-use crate::worker::access::{LOST_SUBSCRIPTION, keeps_subscriptions};
+use crate::worker::access::{LOST_SUBSCRIPTION, identify, keeps_subscriptions};
 use crate::worker::observe::events::Who;
+use crate::worker::topic_checks::TopicChecks;
 use crate::worker::{Core, ticks};
 
 /// A token is checked at least this often, because the timer stands still while the machine is suspended.
@@ -35,6 +41,7 @@ impl Core {
     pub(super) fn authenticate(&mut self, key: ConnectionKey, connect: Connect<'_>) {
         // A client that another worker has disconnected for a new policy may be here before this worker's next tick.
         self.follow_policy();
+        let subject = self.describe_to_sources(key, &connect);
         let Some(connection) = self.connections.get(key) else { return };
         let method = connect.properties.text(PropertyId::AuthenticationMethod);
         let will = connect.will.map_or(0, |will| will.size());
@@ -47,6 +54,7 @@ impl Core {
             user: connect.user_name,
             password: connect.password.unwrap_or_default(),
             bytes: connect.client_id.len() + connect.properties.raw().len() + will,
+            subject: subject.as_ref(),
         };
         let step = match self.auth.begin(&self.policy, claim, Instant::now()) {
             AuthResult::Refused(why) => {
@@ -62,8 +70,26 @@ impl Core {
         self.wait_for_proof(key, connect, step);
     }
 
+    /// What sources are told about a client; `None` if there are none.
+    fn describe_to_sources(&mut self, key: ConnectionKey, connect: &Connect<'_>) -> Option<Arc<Subject>> {
+        let (connection, sources) = (self.connections.get(key)?, &self.policy.sources);
+        let checks_topics = sources.access.checks_topics && !connection.listener_state.is_of_administrators();
+        if !checks_topics && !sources.has_other_users() {
+            return None;
+        }
+        // Servers for other brokers have never seen an empty client id.
+        let assigned = connect.client_id.is_empty().then(|| self.ids.client_id());
+        let subject =
+            connection.subject(connect.user_name, assigned.as_deref().unwrap_or(connect.client_id), connect.version);
+        let subject = Arc::new(Subject { is_assigned: assigned.is_some(), ..subject });
+        if checks_topics {
+            connection.extras.topic_checks = Some(TopicChecks::new(subject.clone()));
+        }
+        Some(subject)
+    }
+
     /// Stores a CONNECT until its user is authenticated.
-    fn wait_for_proof(&mut self, key: ConnectionKey, connect: Connect<'_>, step: ProofStep) {
+    pub(crate) fn wait_for_proof(&mut self, key: ConnectionKey, connect: Connect<'_>, step: ProofStep) {
         let mut packet = Vec::new();
         Packet::Connect(connect).encode(connect.version, &mut packet);
         let bytes = packet.len();
@@ -76,6 +102,7 @@ impl Core {
                 connection.wake();
                 None
             }
+            ProofStep::Will => None,
             ProofStep::Scram(None) => Some(None),
             ProofStep::Scram(Some(exchange)) => Some(Some(exchange.challenge().to_owned())),
         };
@@ -97,10 +124,18 @@ impl Core {
 
     /// Refuses a CONNECT whose client has not been authenticated.
     pub(super) fn refuse_unproven(&mut self, key: ConnectionKey, why: Explained) {
+        self.refuse_unproven_as(key, why, &why);
+    }
+
+    /// The same with other words for the log.
+    pub(crate) fn refuse_unproven_as(&mut self, key: ConnectionKey, why: Explained, logged: &dyn Display) {
         let Some(packet) = self.take_connect(key) else { return };
         // The worker itself has encoded this packet.
         match decode(&packet, Version::V5, usize::MAX) {
-            Ok(Some((Packet::Connect(connect), _))) => self.refuse_connect(key, &connect, why),
+            Ok(Some((Packet::Connect(connect), _))) => {
+                self.log_as(key.slot, Happened::Refused, (&connect).into(), (why.reason, logged), "");
+                self.send_refusal(key.slot, connect.version, why, request::packet_bytes_max(&connect));
+            }
             _ => self.refuse_unread(key.slot, &packet, why),
         }
     }
@@ -112,6 +147,9 @@ impl Core {
         let why = match &proof.step {
             ProofStep::Password { .. } | ProofStep::ScramDelay { .. } => {
                 ReasonCode::SERVER_BUSY.with_reason("many passwords are waiting to be checked; try again in a moment")
+            }
+            ProofStep::Will => {
+                ReasonCode::SERVER_BUSY.with_reason("many topics are waiting to be checked; try again in a moment")
             }
             ProofStep::Scram(_) => {
                 ReasonCode::SERVER_UNAVAILABLE.with_reason("the exchange of AUTH packets took too long")
@@ -126,31 +164,38 @@ impl Core {
         let State::Authenticating(proof) = &mut connection.state else { return };
         connection.pauses.lift(Pause::Authentication);
         let proven = match (std::mem::replace(&mut proof.step, ProofStep::Scram(None)), verdict) {
-            (ProofStep::Scram(_), _) => return,
+            (ProofStep::Scram(_) | ProofStep::Will, _) => return,
             (ProofStep::ScramDelay { exchange, last, .. }, _) => return self.judge(key, *exchange, &last),
-            (_, Verdict::Unavailable) => {
-                return self.refuse_unproven(key, ReasonCode::SERVER_UNAVAILABLE.with_reason(LOGIN_SERVER_SILENT));
+            (_, Verdict::Outage(source)) => return self.end_for_outage(key, &source),
+            (_, Verdict::Busy) => return self.refuse_unproven(key, busy()),
+            (_, Verdict::Refused(reasons)) => {
+                self.connections.counters.authentications_failed += 1;
+                let told = ReasonCode::BAD_USER_NAME_OR_PASSWORD;
+                let reasons =
+                    Vec::from_iter(reasons.iter().map(|(source, why)| format!("{why} (source {source})"))).join("; ");
+                let reasons = if reasons.is_empty() { "no source knows the client" } else { &reasons };
+                return self.refuse_unproven_as(key, told.into(), &format_args!("{}: {reasons}", told.words()));
             }
-            (ProofStep::Password { user, .. }, Verdict::Right) => Ok(Proven::Password(user)),
-            (_, Verdict::Login(login)) => Ok(Proven::Token(login)),
-            (_, Verdict::Wrong(why)) => Err(why),
+            (ProofStep::Password { user, .. }, Verdict::Right) => Some(Proven::Password(user)),
+            (_, Verdict::Login(login)) => Some(Proven::Token(login)),
+            (_, Verdict::Wrong) => None,
         };
         self.resume_connect(key, proven);
     }
 
-    /// Continues with a CONNECT that has waited for authentication. If the client has proven nothing, the reason is for the log.
-    fn resume_connect(&mut self, key: ConnectionKey, proven: Result<Proven, &'static str>) {
+    /// Continues with a CONNECT that has waited for authentication.
+    fn resume_connect(&mut self, key: ConnectionKey, proven: Option<Proven>) {
         let Some(packet) = self.take_connect(key) else { return };
         // The worker itself has encoded this packet.
         let Ok(Some((Packet::Connect(connect), _))) = decode(&packet, Version::V5, usize::MAX) else { return };
         self.follow_policy();
         let why = match proven {
-            Ok(Proven::Password(user))
+            Some(Proven::Password(user))
                 if self.policy.passwords.as_ref().is_some_and(|passwords| passwords.contains(&user)) =>
             {
                 return self.admit(key, connect, Some(user));
             }
-            Ok(Proven::Token(login)) if self.policy.accepts(&login) => {
+            Some(Proven::Token(login)) if self.policy.accepts(&login) => {
                 let user = login.user.clone();
                 self.keep_token(key, *login);
                 if connect.properties.text(PropertyId::AuthenticationMethod) == Some(TOKEN_METHOD)
@@ -161,11 +206,10 @@ impl Core {
                 }
                 return self.admit(key, connect, Some(user));
             }
-            Ok(Proven::Token(_)) => "the access control list does not name the user of the token",
+            Some(Proven::Token(_)) => "the access control list does not name the user of the token",
             // The user was removed from the file meanwhile or never existed.
-            Ok(Proven::Password(user)) => self.wrong_credential(&user),
-            Err("") => connect.user_name.map_or("", |user| self.wrong_credential(user)),
-            Err(why) => why,
+            Some(Proven::Password(user)) => self.wrong_credential(&user),
+            None => connect.user_name.map_or("", |user| self.wrong_credential(user)),
         };
         self.connections.counters.authentications_failed += 1;
         // The client is not told whether the user name or the password is wrong.
@@ -175,11 +219,20 @@ impl Core {
         self.send_refusal(key.slot, connect.version, reason.into(), request::packet_bytes_max(&connect));
     }
 
+    /// Continues with a CONNECT whose will a source has decided about.
+    pub(crate) fn will_checked(&mut self, key: ConnectionKey) {
+        let Some(packet) = self.take_connect(key) else { return };
+        // The worker itself has encoded this packet.
+        let Ok(Some((Packet::Connect(connect), _))) = decode(&packet, Version::V5, usize::MAX) else { return };
+        let user = self.connections.get(key).and_then(|connection| connection.user.clone());
+        self.admit(key, connect, user);
+    }
+
     /// Which part of a failed login was wrong, for administrators only. Both cases take the same steps.
     fn wrong_credential(&self, user: &str) -> &'static str {
         match self.policy.passwords.as_ref().map(|passwords| passwords.contains(user)) {
-            Some(true) => "wrong password for a user of the password file",
-            Some(false) => "unknown user, who is not in the password file",
+            Some(true) => WRONG_PASSWORD,
+            Some(false) => UNKNOWN_USER,
             None => "",
         }
     }
@@ -297,7 +350,7 @@ impl Core {
         };
         let Some(connection) = self.connections.get(key) else { return };
         connection.extras.authentication = Some(Box::new(Authentication { method: SCRAM_METHOD, last, renewal: None }));
-        self.resume_connect(key, Ok(Proven::Password(exchange.user.into())));
+        self.resume_connect(key, Some(Proven::Password(exchange.user.into())));
     }
 
     fn address_of(&mut self, key: ConnectionKey) -> Option<IpAddr> {
@@ -341,8 +394,13 @@ impl Core {
         if reason != ReasonCode::RE_AUTHENTICATE {
             return self.break_off(key.slot, ReasonCode::PROTOCOL_ERROR.with_reason(NOT_OF_THE_EXCHANGE));
         }
-        let address = self.address_of(key);
-        match self.auth.check_token(&self.policy, token, address, 0, Instant::now()) {
+        let Some(connection) = self.connections.get(key) else { return };
+        let Some(params) = connection.session().map(|session| &session.params) else { return };
+        let known = connection.extras.topic_checks.as_ref().map(|checks| checks.rights.subject().clone());
+        let subject = known.unwrap_or_else(|| {
+            connection.subject(connection.user.as_deref(), &params.client_id, params.version).into()
+        });
+        match self.auth.check_token(&self.policy, token, subject, 0) {
             AuthResult::Pending { answer, .. } => {
                 let Some(connection) = self.connections.get(key) else { return };
                 if let Some(authentication) = &mut connection.extras.authentication {
@@ -368,6 +426,7 @@ impl Core {
             Verdict::Login(login) if user.as_deref() != Some(&*login.user) => OTHER_USER,
             Verdict::Login(login) if self.policy.accepts(&login) => {
                 self.keep_token(key, *login);
+                self.connections.get(key).into_iter().for_each(|connection| identify(&self.policy, connection));
                 self.connections.check_at(key, self.now() + 1);
                 if self.connections.get(key).is_none_or(|connection| keeps_subscriptions(&self.policy, connection)) {
                     self.store_read_rules(key);
@@ -375,7 +434,7 @@ impl Core {
                 }
                 LOST_SUBSCRIPTION
             }
-            Verdict::Unavailable => {
+            Verdict::Outage(_) | Verdict::Busy => {
                 let why = ReasonCode::SERVER_BUSY.with_reason("the token could not be checked; connect again");
                 return self.disconnect(key.slot, why);
             }

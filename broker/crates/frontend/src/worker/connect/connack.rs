@@ -3,8 +3,9 @@
 use std::sync::Arc;
 
 use mqtt_auth::Policy;
+use mqtt_auth::sources::TopicRequest;
 use mqtt_model::identity::ClientId;
-use mqtt_model::message::Subscription;
+use mqtt_model::message::{QoS, Subscription};
 use mqtt_model::protocol::{ConnAck, Explained, Packet, PropertiesBuilder, PropertyId, ReasonCode, Version};
 use mqtt_shard::bus::ToCluster;
 use mqtt_shard::refusal_cause::NO_MEMORY;
@@ -21,6 +22,7 @@ use crate::worker::timeouts::silence_ticks_max;
 use crate::worker::{Core, Counters, Ending};
 
 /// A session whose subscriptions are being restored.
+#[derive(Debug)]
 pub(crate) struct Restoring {
     pub key: ConnectionKey,
     subscriptions: std::vec::IntoIter<Subscription>,
@@ -28,6 +30,12 @@ pub(crate) struct Restoring {
     retained_backlog: Vec<(Arc<str>, RetainedPosition)>,
     /// The encoded CONNACK.
     connack: Vec<u8>,
+}
+
+impl Restoring {
+    pub(crate) fn filters(&self) -> impl Iterator<Item = (&str, QoS)> {
+        self.subscriptions.as_slice().iter().map(|subscription| (&*subscription.filter, subscription.options.qos))
+    }
 }
 
 impl Core {
@@ -64,7 +72,7 @@ impl Core {
                 session.hold();
                 self.begin_session(key, session, opening.keep_alive_seconds);
                 let subscriptions = subscriptions.into_iter();
-                self.restoring = Some(Box::new(Restoring { key, subscriptions, retained_backlog, connack }));
+                self.restore_when_checked(Box::new(Restoring { key, subscriptions, retained_backlog, connack }));
             }
             (State::Opening(opening), outcome) => {
                 let why = count_refusal(&outcome, &mut self.connections.counters);
@@ -129,21 +137,30 @@ impl Core {
     /// Routes the subscriptions of an existing session, until `ends`: there may be thousands. Then its client gets its CONNACK,
     /// once other nodes send the session's messages here (K6).
     pub(crate) fn restore(&mut self, ends: u64) {
-        let Some(mut restoring) = self.restoring.take() else { return };
+        self.restoring = self.restoring.take().and_then(|restoring| self.restore_until(restoring, ends));
+    }
+
+    /// Returns what is left.
+    pub(crate) fn restore_until(&mut self, mut restoring: Box<Restoring>, ends: u64) -> Option<Box<Restoring>> {
         let (key, mut denied) = (restoring.key, Vec::new());
         // It may have ended meanwhile.
-        let Some(session) = self.connections.session(key) else { return };
+        let session = self.connections.session(key)?;
         let (client_id, epoch) = (session.params.client_id.clone(), session.params.epoch);
         let persistent = session.params.persistent;
         while self.work() <= ends {
             let Some(subscription) = restoring.subscriptions.next() else { break };
             self.connections.work += filter_work(&subscription.filter);
-            if !self.authorize_subscription(key, &subscription.filter) {
+            let request = TopicRequest::subscribe(&subscription.filter, subscription.options.qos);
+            let Some(is_allowed) = self.authorize_subscription(key, request) else {
+                self.end_for_outage(key, "auth.sources");
+                return None;
+            };
+            if !is_allowed {
                 denied.push(subscription);
                 continue;
             }
             self.route(key.slot, &client_id, persistent, &subscription);
-            let Some(session) = self.connections.session(key) else { return };
+            let session = self.connections.session(key)?;
             // Both lists are in the order of the filters.
             let backlog = &restoring.retained_backlog;
             if let Ok(at) = backlog.binary_search_by(|(filter, _)| filter.cmp(&subscription.filter)) {
@@ -159,15 +176,20 @@ impl Core {
         }
         self.withdraw(key, client_id, epoch, denied);
         if restoring.subscriptions.len() > 0 {
-            self.restoring = Some(restoring);
-            return;
+            return Some(restoring);
         }
+        self.filters_checked(key);
+        self.send_connack_when_routed(key, restoring.connack);
+        None
+    }
+
+    fn send_connack_when_routed(&mut self, key: ConnectionKey, connack: Vec<u8>) {
         let token = self.ids.token();
         let Some(routes) = self.cluster.settle(self.id_of(key), token, &mut self.connections.turn) else {
-            return self.send_connack(key, &restoring.connack);
+            return self.send_connack(key, &connack);
         };
         if let Some(session) = self.connections.session(key) {
-            let kind = AwaitedKind::Connack(restoring.connack);
+            let kind = AwaitedKind::Connack(connack);
             session.awaited.push(Awaited { token, kind, settling: Some(routes), ..Awaited::default() });
         }
     }

@@ -57,6 +57,7 @@ pub(crate) fn has_waiting_packets(connection: &Connection) -> bool {
     pauses.lift(Pause::Answers);
     pauses.lift(Pause::Retained);
     pauses.lift(Pause::Admission);
+    pauses.lift(Pause::Source);
     pauses.none() && connection.input.has_unprocessed()
 }
 

@@ -4,6 +4,7 @@ use std::fmt;
 use std::fmt::Display;
 use std::sync::atomic::Ordering;
 
+use mqtt_auth::sources::without_token;
 use mqtt_model::message::Message;
 use mqtt_model::protocol::{Connect, Explained, ReasonCode, Version};
 use mqtt_shard::ban::Ban;
@@ -31,7 +32,7 @@ impl<'w> From<&Connect<'w>> for Who<'w> {
     fn from(connect: &Connect<'w>) -> Who<'w> {
         Who {
             client_id: connect.client_id,
-            user: connect.user_name.unwrap_or_default(),
+            user: without_token(connect.user_name.unwrap_or_default()),
             version: Some(connect.version),
         }
     }
@@ -49,7 +50,8 @@ impl Core {
         self.log_as(slot, happened, who, (why.reason, &why), topic);
     }
 
-    fn log_as(
+    /// The same with a reason code and any words.
+    pub(crate) fn log_as(
         &self,
         slot: u32,
         happened: Happened,
@@ -165,7 +167,7 @@ impl Observers {
         self.client_log.record(&ClientEvent {
             happened: Happened::Refused,
             client_id: who.client_id,
-            user: who.user,
+            user: without_token(who.user),
             address: connection.peer,
             listener: &connection.listener_state.url,
             version: who.version,

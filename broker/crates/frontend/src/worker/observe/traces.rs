@@ -6,6 +6,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use mqtt_auth::Grant;
+use mqtt_auth::sources::{TopicRequest, without_token};
 use mqtt_model::message::{Message, QoS};
 use mqtt_model::protocol::{Acknowledgement, Packet, ReasonCode, parse_filter};
 use mqtt_model::shared_subscription::Member;
@@ -191,22 +192,32 @@ impl Core {
     fn describe(&mut self, key: ConnectionKey, packet: &Packet<'_>, topic: &str) -> (&'static str, String) {
         match packet {
             Packet::Connect(connect) => {
-                let user = connect.user_name.map_or_else(|| "no user".to_owned(), |user| format!("user {user}"));
+                let user = connect
+                    .user_name
+                    .map(without_token)
+                    .map_or_else(|| "no user".to_owned(), |user| format!("user {user}"));
                 let begin = if connect.clean_start { "a new session" } else { "its session, if there is one" };
                 ("CONNECT", format!("{user}, wants {begin}, keep alive {} s", connect.keep_alive_seconds))
             }
             Packet::Publish(publish) => {
                 let what = format!("QoS {}, {} bytes", publish.qos as u8, publish.payload.len());
                 let retained = if publish.retain { ", to be retained" } else { "" };
-                let then = match self.may_publish(key, topic) {
-                    true => self.receivers(topic, publish.qos),
-                    false => format!(": {}", self.why_denied(key, topic, false)),
+                let decision = self.source_decision(key, TopicRequest::publish(topic, publish.qos, publish.retain));
+                let then = match (self.may_publish(key, topic), decision) {
+                    (true, None) => self.receivers(topic, publish.qos),
+                    (true, Some(decision)) => format!(", {decision}{}", self.receivers(topic, publish.qos)),
+                    (false, None) => format!(": {}", self.why_denied(key, topic, false)),
+                    (false, Some(decision)) => format!(": {decision}"),
                 };
                 ("PUBLISH", format!("{what}{retained}{then}"))
             }
             Packet::Subscribe(subscribe) => {
                 let each = subscribe.filters.iter().take(TRACE_NAMES_MAX).map(|(filter, options)| {
+                    let decision = self.source_decision(key, TopicRequest::subscribe(filter, options.qos));
                     let why = match self.grant(key, filter) {
+                        grant if let Some(decision) = decision.filter(|one| one.allows || grant != Grant::Part) => {
+                            format!(": {decision}")
+                        }
                         Grant::All => String::new(),
                         Grant::Part => ": only the topics that the client may read".to_owned(),
                         Grant::Nothing => format!(": {}", self.why_denied(key, filter, true)),

@@ -44,7 +44,7 @@ impl Core {
         let Some(Connection { state: State::Open(session), output, user, extras, traffic, .. }) = connection else {
             return;
         };
-        let granted = extras.token.as_ref().and_then(|token| token.login.granted.as_deref());
+        let granted = extras.granted();
         let (mut for_other_members, mut is_member) = (Vec::new(), false);
         if let Some(first) = deliveries.first().filter(|first| first.dup) {
             self.observers.stalls.note_resend(&session.params.client_id, session.params.epoch, first.seq, now);

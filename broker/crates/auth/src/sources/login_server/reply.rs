@@ -11,13 +11,15 @@ use serde::Deserialize;
 use serde_json::Value;
 
 use crate::limits::TOKEN_USER_BYTES_MAX;
+use crate::sources::gate::Failure;
+use crate::sources::{LoginReply, Subject};
 use crate::{Granted, Login};
 
 /// The result of one request.
 #[derive(Debug)]
-pub(super) enum Reply {
-    /// The server accepts the client, in a body of so many bytes.
-    Accepted { login: Login, bytes: usize },
+pub(crate) enum Reply {
+    /// The server accepts the client.
+    Accepted { login: Login },
     /// The client is refused; the reason is for the log.
     Refused(&'static str),
     /// The server and the broker do not understand each other.
@@ -38,8 +40,21 @@ struct Acceptance {
 }
 
 impl Reply {
+    /// The reply of the source. If the server has named another user, the name in CONNECT means nothing.
+    pub(crate) fn for_subject(self, subject: &Subject) -> Result<LoginReply, Failure> {
+        match self {
+            Reply::Accepted { login } => Ok(LoginReply::Accepted(Box::new(Login {
+                has_verified_username: login.user == subject.claimed_user(),
+                ..login
+            }))),
+            Reply::Refused(why) => Ok(LoginReply::Denied(why)),
+            Reply::Invalid(error) => Err(Failure::Invalid(error)),
+            Reply::Outage(error) => Err(Failure::Outage(error)),
+        }
+    }
+
     /// Interprets the response to a login under the user name `claimed`.
-    pub(super) fn read(status: StatusCode, body: Result<Bytes>, claimed: &str) -> Reply {
+    pub(crate) fn read(status: StatusCode, body: Result<Bytes>, claimed: &str) -> Reply {
         let json = body.as_ref().ok().and_then(|body| serde_json::from_slice::<Value>(body).ok());
         let allow = json.as_ref().and_then(|json| json.get("allow")?.as_bool());
         let result = json.as_ref().and_then(|json| json.get("result")?.as_str());
@@ -85,8 +100,8 @@ fn accept(body: &[u8], claimed: &str) -> Result<Reply> {
     };
     let rules: Vec<&str> = rules.iter().flatten().map(String::as_str).collect();
     let granted = Granted::parse(&rules).context("the answer has an invalid rule; write such as \"read a/#\"")?;
-    let login = Login { user: user.into(), valid_for, granted: Some(Arc::new(granted)), issuer: None };
-    Ok(Reply::Accepted { login, bytes: body.len() })
+    let login = Login { user: user.into(), valid_for, granted: Some(Arc::new(granted)), ..Login::default() };
+    Ok(Reply::Accepted { login })
 }
 
 #[cfg(test)]

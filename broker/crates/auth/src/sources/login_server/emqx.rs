@@ -13,6 +13,8 @@ use serde_json::Value;
 
 use super::reply::Reply;
 use crate::acl::{Access, Effect, OrderedRules};
+use crate::sources::http::answer::time_left;
+use crate::sources::rules::{ANNOTATIONS, Permission, RuleAction as Action, is_true};
 use crate::{Granted, Login};
 
 #[derive(Deserialize)]
@@ -42,26 +44,6 @@ struct AclRule {
     others: BTreeMap<String, Value>,
 }
 
-/// Fields of a rule that only describe it.
-const ANNOTATIONS: [&str; 3] = ["id", "comment", "description"];
-
-#[derive(Clone, Copy, Deserialize, PartialEq)]
-#[serde(rename_all = "lowercase")]
-enum Permission {
-    Allow,
-    Deny,
-}
-
-#[derive(Clone, Copy, Deserialize, PartialEq)]
-#[serde(rename_all = "lowercase")]
-enum Action {
-    #[serde(alias = "pub")]
-    Publish,
-    #[serde(alias = "sub")]
-    Subscribe,
-    All,
-}
-
 /// Interprets the response to a login under the user name `claimed`. `now` is the time since 1970.
 pub(super) fn read(
     status: StatusCode,
@@ -75,7 +57,7 @@ pub(super) fn read(
         _ if json["allow"] == false => Reply::read(status, body, claimed),
         (_, Some("deny")) => Reply::Refused("the login server of auth.http refuses the client"),
         (400..=599, _) => Reply::read(status, body, claimed),
-        // EMQX would go on to its next authenticator. Here the server is the last one.
+        // EMQX would go on to its next authenticator. A server in `auth.sources` does so too.
         (200, Some("ignore")) => Reply::Refused("the login server of auth.http answers `ignore`: nobody knows the client"),
         (204, _) => accept(b"{}", claimed, ignored_fields, now).unwrap_or_else(Reply::Invalid),
         (200, Some("allow")) => body.and_then(|body| accept(&body, claimed, ignored_fields, now)).unwrap_or_else(Reply::Invalid),
@@ -91,17 +73,10 @@ fn accept(body: &[u8], claimed: &str, ignored_fields: &[String], now: Duration) 
         // All such clients would be one user, who could take over each other's sessions.
         return Ok(Reply::Refused("the client has no user name"));
     }
-    let valid_for = match expire_at.map(Duration::from_secs) {
-        None => Duration::MAX,
-        Some(end) if end <= now => {
-            return Ok(Reply::Refused("the login has expired: `expire_at` of auth.http is over"));
-        }
-        // EMQX has the same bound.
-        Some(end) if end > now * 500 => {
-            bail!("`expire_at` of the answer looks like milliseconds; give seconds since 1970")
-        }
-        Some(end) => end - now,
-    };
+    let valid_for = time_left(expire_at, now)?;
+    if valid_for.is_zero() {
+        return Ok(Reply::Refused("the login has expired: `expire_at` of auth.http is over"));
+    }
     let mut rules = OrderedRules::default();
     if is_true(&is_superuser) {
         rules.push(Effect::Allow, Access::ReadWrite, "#", false);
@@ -112,16 +87,8 @@ fn accept(body: &[u8], claimed: &str, ignored_fields: &[String], now: Duration) 
         }
     }
     let login =
-        Login { user: claimed.into(), valid_for, granted: Some(Arc::new(Granted::ordered(rules))), issuer: None };
-    Ok(Reply::Accepted { login, bytes: body.len() })
-}
-
-/// Servers pass on what their database has, so EMQX takes these too.
-fn is_true(value: &Value) -> bool {
-    match value {
-        Value::String(text) => text == "true" || text.parse::<u64>().is_ok_and(|number| number > 0),
-        other => *other == true || other.as_u64().is_some_and(|number| number > 0),
-    }
+        Login { user: claimed.into(), valid_for, granted: Some(Arc::new(Granted::ordered(rules))), ..Login::default() };
+    Ok(Reply::Accepted { login })
 }
 
 impl AclRule {

@@ -1,0 +1,151 @@
+//! An HTTP server as a source, with requests and answers in the shapes that it was written for.
+
+pub(super) mod answer;
+mod request;
+mod settings;
+
+use std::sync::Arc;
+
+use anyhow::{Context as _, Result};
+use arc_swap::ArcSwapOption;
+use bytes::Bytes;
+use futures_util::future::LocalBoxFuture;
+use hyper::StatusCode;
+use mqtt_http::HttpClient;
+use mqtt_runtime::pem;
+use rustls::RootCertStore;
+use rustls::sign::SingleCertAndKey;
+
+use self::request::{Rendered, Secrets};
+pub use self::settings::{Encoding, Field, Format, HttpSettings, Method, RequestSettings};
+use super::gate::{Answer, Answered, Failure};
+use super::{Attempt, Check, Gate, LoginReply, Options, Role, Ruling, Source, Unavailable, Values, read_secret};
+use crate::limits::SOURCE_ANSWER_BYTES_MAX;
+
+const UNSENDABLE: &str = "a value of the client cannot be sent in the address or in a header of the request";
+
+pub(super) struct Http {
+    settings: HttpSettings,
+    options: Options,
+    loaded: ArcSwapOption<Loaded>,
+}
+
+/// What depends on files.
+struct Loaded {
+    client: HttpClient,
+    secrets: Secrets,
+}
+
+impl Source for Http {
+    fn role(&self) -> Role {
+        let HttpSettings { login, superuser, topics, .. } = &self.settings;
+        Role { logins: login.is_some(), topics: topics.is_some() || superuser.is_some(), is_remote: true }
+    }
+
+    fn log_in<'a>(&'a self, attempt: &'a Attempt, gate: &'a Gate) -> LocalBoxFuture<'a, LoginReply> {
+        Box::pin(async move {
+            let (Some(request), Some(loaded)) = (&self.settings.login, self.loaded.load_full()) else {
+                return LoginReply::Unavailable;
+            };
+            let Some(values) = attempt.values() else { return LoginReply::Unknown("the password is not UTF-8") };
+            let Some(rendered) = Rendered::new(&self.settings, request, &loaded.secrets, values) else {
+                return LoginReply::Denied(UNSENDABLE);
+            };
+            let send = async || {
+                let (status, body) = self.send(&loaded, &rendered).await?;
+                answer::of_login(
+                    self.settings.format,
+                    status,
+                    body,
+                    &attempt.subject,
+                    &self.options.ignored_rule_fields,
+                )
+            };
+            attempt
+                .ask(gate, &rendered.question("login"), send)
+                .await
+                .map_or(LoginReply::Unavailable, Answered::into_reply)
+        })
+    }
+
+    fn authorize<'a>(&'a self, check: Check<'a>, gate: &'a Gate) -> LocalBoxFuture<'a, Result<Ruling, Unavailable>> {
+        let HttpSettings { superuser, topics, check_read, .. } = &self.settings;
+        let of_client = Values::of(check.caller.subject);
+        Box::pin(check.ask_in_order(
+            *check_read,
+            async move || self.ask("superuser", superuser.as_ref(), of_client, check, gate).await,
+            async move |check| self.ask("topics", topics.as_ref(), check.values(), check, gate).await,
+        ))
+    }
+
+    fn probe(&self) -> LocalBoxFuture<'_, Result<()>> {
+        Box::pin(async {
+            let loaded = self.loaded.load_full().context("its files cannot be read")?;
+            let mut origins: Vec<String> = self.settings.requests().map(|(_, request, _)| request.origin()).collect();
+            origins.dedup();
+            for origin in origins {
+                loaded.client.probe(&origin.parse()?, self.options.timeout).await.context(origin)?;
+            }
+            Ok(())
+        })
+    }
+
+    fn reload(&self) -> Result<()> {
+        let HttpSettings { ca_file, cert_file, key_file, .. } = &self.settings;
+        let has_tls = self.settings.requests().any(|(_, request, _)| request.origin().starts_with("https:"));
+        let authorities = ca_file.as_deref().map(pem::authorities).transpose().context("ca_file")?;
+        let mut tls = mqtt_http::tls::trusting(if has_tls { authorities } else { Some(RootCertStore::empty()) })?;
+        if let (Some(cert_file), Some(key_file)) = (cert_file, key_file) {
+            tls.client_auth_cert_resolver = Arc::new(SingleCertAndKey::from(pem::certified_key(cert_file, key_file)?));
+        }
+        let secrets = self.settings.secret_files().map(|path| Ok((path.clone(), read_secret(path)?)));
+        let secrets = secrets.collect::<Result<Secrets>>()?;
+        for path in self.settings.header_files.values() {
+            let is_valid = secrets.get(path).is_some_and(|value| !value.contains(char::is_control));
+            anyhow::ensure!(is_valid, "{}: has a line break or a control character; write one line", path.display());
+        }
+        let client = mqtt_http::pooled_client(&tls, self.options.requests_max)?;
+        self.loaded.store(Some(Arc::new(Loaded { client, secrets })));
+        Ok(())
+    }
+}
+
+impl Http {
+    pub(super) fn new(settings: HttpSettings, options: Options) -> Http {
+        Http { settings, options, loaded: ArcSwapOption::empty() }
+    }
+
+    async fn ask(
+        &self,
+        key: &str,
+        request: Option<&RequestSettings>,
+        values: Values<'_>,
+        check: Check<'_>,
+        gate: &Gate,
+    ) -> Result<Ruling, Unavailable> {
+        let Some(request) = request else { return Ok(Ruling::NO_MATCH) };
+        let loaded = self.loaded.load_full().ok_or(Unavailable)?;
+        let Some(rendered) = Rendered::new(&self.settings, request, &loaded.secrets, values) else {
+            return Ok(Ruling::by_rule(false, UNSENDABLE));
+        };
+        let send = async || {
+            let (status, body) = self.send(&loaded, &rendered).await?;
+            let allows = answer::read(self.settings.format, status, body)?.allows;
+            let rule = (!status.is_success()).then(|| format!("status {}", status.as_u16()).into());
+            Ok(Ruling { allows, rule, ..Ruling::NO_MATCH })
+        };
+        let answered = gate.ask(check.caller, &rendered.question(key), send).await?;
+        Ok(Ruling { valid_for: answered.fresh_for, ..answered.answer })
+    }
+
+    async fn send(&self, loaded: &Loaded, rendered: &Rendered<'_>) -> Result<(StatusCode, Result<Bytes>), Failure> {
+        let answer = loaded.client.exchange(rendered.request(), SOURCE_ANSWER_BYTES_MAX, self.options.timeout).await;
+        answer.with_context(|| rendered.settings.origin()).map_err(Failure::Outage)
+    }
+}
+
+impl Answer for Ruling {
+    fn bytes(&self) -> usize {
+        size_of::<Ruling>()
+    }
+}

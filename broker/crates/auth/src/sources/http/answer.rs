@@ -1,0 +1,126 @@
+//! The meaning of an HTTP response in each format. What is no clear decision is a failure, never a denial and never "no match".
+
+use std::time::Duration;
+
+use anyhow::{Context as _, Result, anyhow, bail};
+use bytes::Bytes;
+use hyper::StatusCode;
+use serde_json::{Map, Value};
+
+use super::Format;
+use crate::sources::gate::Failure;
+use crate::sources::login_server::Reply;
+use crate::sources::rules::TopicRules;
+use crate::sources::{LoginReply, LoginRights, Subject};
+use crate::{Login, wall_time};
+
+/// A response that is a decision.
+pub(crate) struct Decided {
+    /// `None`: the next source decides.
+    pub allows: Option<bool>,
+    fields: Map<String, Value>,
+}
+
+pub(crate) fn read(format: Format, status: StatusCode, body: Result<Bytes>) -> Result<Decided, Failure> {
+    let text = body.as_deref().ok().and_then(|body| std::str::from_utf8(body).ok()).unwrap_or_default();
+    let text = text.trim_start_matches('\u{feff}');
+    let fields = fields(text);
+    let said = match format {
+        Format::Status => Some(Some(true)),
+        Format::Emqx if status == StatusCode::NO_CONTENT => Some(Some(true)),
+        Format::Emqx => match fields.get("result").and_then(Value::as_str) {
+            Some("allow") if status == StatusCode::OK => Some(Some(true)),
+            Some("deny") => Some(Some(false)),
+            Some("ignore") => Some(None),
+            _ => None,
+        },
+        // Go reads names in any case, and leaves out a false `Ok` beside an `Error`.
+        Format::GoAuthJson => {
+            let named =
+                |wanted| fields.iter().find(|(name, _)| name.eq_ignore_ascii_case(wanted)).map(|(_, value)| value);
+            named("ok").map_or(named("error").map(|_| false), Value::as_bool).map(Some)
+        }
+        // A web page is from a proxy, not from the server.
+        Format::GoAuthText => (body.is_ok() && !text.trim_start().starts_with('<')).then_some(Some(text == "ok")),
+        Format::Native => fields.get("allow").and_then(Value::as_bool).map(Some),
+    };
+    let allows = match (status.as_u16(), said) {
+        (408 | 429 | 500..=599, _) => return Err(Failure::Outage(anyhow!("the answer is {status}"))),
+        (200..=299, Some(allows)) => allows,
+        (400..=499, _) if format != Format::Emqx || said == Some(Some(false)) => Some(false),
+        (400..=499, _) => None,
+        _ => {
+            let error = || anyhow!("the answer ({status}) is no decision in its format, {}", expected(format));
+            return Err(Failure::Invalid(body.err().unwrap_or_else(error)));
+        }
+    };
+    Ok(Decided { allows, fields })
+}
+
+pub(super) fn of_login(
+    format: Format,
+    status: StatusCode,
+    body: Result<Bytes>,
+    subject: &Subject,
+    ignored_fields: &[String],
+) -> Result<LoginReply, Failure> {
+    let whole = body.as_ref().ok().cloned().unwrap_or_default();
+    let Decided { allows, fields } = read(format, status, body)?;
+    let why = |of_body| match status.as_u16() {
+        401 | 403 => "the server answers 401 or 403: it refuses the client, or the broker's headers",
+        400.. => "the server answers with a status 4xx: it refuses the client, or the request is wrong",
+        _ => of_body,
+    };
+    match (allows, format) {
+        (None, _) => Ok(LoginReply::Unknown(why("the server answers `ignore`"))),
+        (Some(false), _) => Ok(LoginReply::Denied(why("the server refuses the client"))),
+        (Some(true), Format::Emqx) => accept_for_emqx(&fields, subject, ignored_fields).map_err(Failure::Invalid),
+        (Some(true), Format::Native) => Reply::read(status, Ok(whole), &subject.claimed_user()).for_subject(subject),
+        (Some(true), _) => Ok(LoginReply::Accepted(Box::new(Login::as_claimed(subject, LoginRights::default())))),
+    }
+}
+
+/// The time that is left until EMQX's `expire_at`. Both arguments count from 1970.
+pub(crate) fn time_left(expire_at: Option<u64>, now: Duration) -> Result<Duration> {
+    match expire_at.map(Duration::from_secs) {
+        None => Ok(Duration::MAX),
+        // EMQX has the same bound.
+        Some(end) if end > now * 500 => {
+            bail!("`expire_at` of the answer looks like milliseconds; give seconds since 1970")
+        }
+        Some(end) => Ok(end.saturating_sub(now)),
+    }
+}
+
+fn accept_for_emqx(fields: &Map<String, Value>, subject: &Subject, ignored_fields: &[String]) -> Result<LoginReply> {
+    let field = |name| fields.get(name).unwrap_or(&Value::Null);
+    let expire_at = serde::Deserialize::deserialize(field("expire_at")).context("`expire_at` of the answer")?;
+    let valid_for = time_left(expire_at, wall_time())?;
+    if valid_for.is_zero() {
+        return Ok(LoginReply::Denied("the login has expired: `expire_at` is over"));
+    }
+    let mut rules = TopicRules::default();
+    rules.extend_from_acl(field("acl"), ignored_fields).context("`acl` of the answer")?;
+    let login = Login::as_claimed(subject, LoginRights::of_fields(fields, rules));
+    Ok(LoginReply::Accepted(Box::new(Login { valid_for, ..login })))
+}
+
+/// The fields of an object in JSON, or of a form.
+fn fields(text: &str) -> Map<String, Value> {
+    let text = text.trim();
+    // A page that quotes the client's values is no form.
+    if text.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"=&%+-._~".contains(&byte)) {
+        return serde_urlencoded::from_str(text).unwrap_or_default();
+    }
+    serde_json::from_str(text).unwrap_or_default()
+}
+
+fn expected(format: Format) -> &'static str {
+    match format {
+        Format::Emqx => "which needs 204, or 200 with a `result` of allow, deny or ignore",
+        Format::Status => "which needs a status 2xx or 4xx",
+        Format::GoAuthJson => "which needs {\"Ok\": true} or {\"Ok\": false}",
+        Format::GoAuthText => "which needs the text ok, or that of an error",
+        Format::Native => "which needs {\"allow\": true} or {\"allow\": false}",
+    }
+}

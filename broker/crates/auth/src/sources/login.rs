@@ -1,0 +1,290 @@
+//! Takes a login through the sources, in their order, until one accepts it or denies it for good.
+//!
+//! The outage of a source does not keep out the users of later ones, unless it has denied their credentials before. A login that no
+//! other source accepts is then not wrong, but undecided.
+
+use std::cell::RefCell;
+use std::collections::BTreeMap;
+use std::rc::Rc;
+use std::sync::Arc;
+use std::time::Duration;
+
+use serde_json::{Map, Value};
+use tokio::sync::oneshot;
+use tokio::task::spawn_local;
+use tokio::time::{Instant, timeout};
+
+use super::gate::{Answer, Answered, Caller, Class, Failure};
+use super::rules::{TopicRules, is_true};
+use super::{Entry, Gate, Sources, Subject, Unavailable, Values, executor};
+use crate::checking::Task;
+use crate::limits::SOURCE_GRACE;
+use crate::{Checked, Login, PasswordChecker, Proofs, Verdict};
+
+/// One login.
+pub struct Attempt {
+    /// The client.
+    pub subject: Arc<Subject>,
+    /// Its password, or its Authentication Data.
+    pub password: Vec<u8>,
+    pub(super) purpose: Purpose,
+    /// The memory that the client uses while it waits.
+    pub(super) bytes: usize,
+    checker: PasswordChecker,
+    verdict: RefCell<Option<oneshot::Sender<Verdict>>>,
+}
+
+/// What a client has sent.
+pub enum Purpose {
+    /// A password, with what the password file has for its user name.
+    Password(Proofs),
+    /// A token as Authentication Data, which only issuers are asked about.
+    Token,
+}
+
+/// What one source says of a login. The reasons are for administrators alone.
+#[derive(Clone, Debug)]
+pub enum LoginReply {
+    /// The password is that of the password file.
+    Right,
+    /// The client is accepted.
+    Accepted(Box<Login>),
+    /// The client is refused.
+    Denied(&'static str),
+    /// The client is not one of this source.
+    Unknown(&'static str),
+    /// The source does not answer.
+    Unavailable,
+    /// Too many passwords wait to be checked.
+    Busy,
+}
+
+/// The rights that come with a login, and decide before the sources of rights.
+#[derive(Debug, Default)]
+pub struct LoginRights {
+    pub(crate) is_superuser: bool,
+    pub(crate) rules: TopicRules,
+    /// The values of `${client_attrs.NAME}`.
+    pub(crate) attributes: BTreeMap<String, String>,
+}
+
+impl Sources {
+    /// Starts a login. `bytes` is the memory that the client uses while it waits.
+    pub fn log_in(
+        &self,
+        checker: &PasswordChecker,
+        subject: Arc<Subject>,
+        password: &[u8],
+        purpose: Purpose,
+        bytes: usize,
+    ) -> Checked {
+        // Both are in the CONNECT, which waits, and in the attempt.
+        let bytes = bytes + 2 * (subject.username().len() + password.len());
+        let Some(reservation) = checker.reserve(subject.ip(), bytes) else { return Checked::Busy };
+        let is_asked = |entry: &&Arc<Entry>| matches!(purpose, Purpose::Password(_)) || entry.issuer().is_some();
+        let entries: Vec<Arc<Entry>> = self.of_logins().filter(is_asked).cloned().collect();
+        let (sender, receiver) = oneshot::channel();
+        let (password, checker, verdict) = (password.to_vec(), checker.clone(), RefCell::new(Some(sender)));
+        let attempt = Attempt { subject, password, purpose, bytes, checker, verdict };
+        executor::spawn(async move || {
+            let attempt = Rc::new(attempt);
+            let verdict = decide(&entries, &attempt).await;
+            drop(reservation);
+            let _ = attempt.verdict.take().map(|sender| sender.send(verdict));
+        });
+        Checked::Wait(receiver)
+    }
+}
+
+async fn decide(entries: &[Arc<Entry>], attempt: &Rc<Attempt>) -> Verdict {
+    let (address, username) = (attempt.subject.ip(), attempt.subject.username());
+    if attempt.checker.is_delayed(address, username, Instant::now()) && attempt.compute(|| ()).await.is_none() {
+        return Verdict::Busy;
+    }
+    let (mut tally, mut postponed) = (Tally::default(), Vec::new());
+    for (index, entry) in entries.iter().enumerate() {
+        let is_last = index + 1 == entries.len();
+        let may_be_passed = || !is_last && !entry.gate.has_denied(attempt);
+        let asking = ask(entry.clone(), attempt.clone(), is_last);
+        let reply = if entry.gate.fails_logins() && may_be_passed() {
+            let mut task = spawn_local(asking);
+            let Ok(reply) = timeout(SOURCE_GRACE, &mut task).await else {
+                postponed.push((entry, task));
+                continue;
+            };
+            reply.unwrap_or(LoginReply::Unavailable)
+        } else {
+            asking.await
+        };
+        let stops = match reply {
+            LoginReply::Denied(_) => entry.settings.options.stops_at_denial,
+            LoginReply::Unavailable => !may_be_passed(),
+            _ => false,
+        };
+        match tally.add(entry, reply) {
+            Some(verdict) => return verdict,
+            None if stops => break,
+            None => {}
+        }
+    }
+    for (entry, task) in postponed {
+        if let Some(verdict) = tally.add(entry, task.await.unwrap_or(LoginReply::Unavailable)) {
+            return verdict;
+        }
+    }
+    tally.refuse(attempt).await
+}
+
+async fn ask(entry: Arc<Entry>, attempt: Rc<Attempt>, is_last: bool) -> LoginReply {
+    let reply = entry.source.log_in(&attempt, &entry.gate).await;
+    let guards_others = !is_last && entry.role().is_remote && entry.settings.options.stops_at_denial;
+    if guards_others && !matches!(reply, LoginReply::Unavailable | LoginReply::Busy) {
+        entry.gate.note_denial(&attempt, matches!(reply, LoginReply::Denied(_)));
+    }
+    reply
+}
+
+/// The replies that have not accepted a login.
+#[derive(Default)]
+struct Tally {
+    reasons: Vec<(Arc<str>, &'static str)>,
+    is_denied: bool,
+    unavailable: Option<Arc<str>>,
+}
+
+impl Tally {
+    /// Returns the verdict, if this reply is one.
+    fn add(&mut self, entry: &Entry, reply: LoginReply) -> Option<Verdict> {
+        let name = entry.settings.name.clone();
+        self.is_denied |= matches!(reply, LoginReply::Denied(_));
+        match reply {
+            LoginReply::Right => return Some(Verdict::Right),
+            LoginReply::Accepted(login) => {
+                return Some(Verdict::Login(Box::new(Login { source: Some(name), ..*login })));
+            }
+            LoginReply::Busy => return Some(Verdict::Busy),
+            LoginReply::Unavailable => drop(self.unavailable.get_or_insert(name)),
+            LoginReply::Denied("") | LoginReply::Unknown("") => {}
+            // The log cuts long texts, and a denial says most.
+            LoginReply::Denied(why) => self.reasons.insert(0, (name, why)),
+            LoginReply::Unknown(why) => self.reasons.push((name, why)),
+        }
+        None
+    }
+
+    async fn refuse(self, attempt: &Attempt) -> Verdict {
+        // Also during an outage, or the passwords of other sources could be guessed without delay.
+        if self.is_denied || self.unavailable.is_none() {
+            // The time of a refusal does not tell whether the password file has the user.
+            if let Purpose::Password(decoys) = &attempt.purpose
+                && decoys.own.is_none()
+                && !decoys.others.is_empty()
+                && attempt.verify(decoys.clone(), Task::FileHash).await.is_none()
+            {
+                return Verdict::Busy;
+            }
+            attempt.checker.note_failure(attempt.subject.ip(), attempt.subject.username(), Instant::now());
+        }
+        self.unavailable.map_or(Verdict::Refused(self.reasons), Verdict::Outage)
+    }
+}
+
+impl Attempt {
+    /// The values for placeholders; `None` if the password is not UTF-8.
+    pub(super) fn values(&self) -> Option<Values<'_>> {
+        Some(Values { password: Some(std::str::from_utf8(&self.password).ok()?), ..Values::of(&self.subject) })
+    }
+
+    /// See [`Gate::ask`].
+    pub(super) async fn ask<A: Answer>(
+        &self,
+        gate: &Gate,
+        question: &[&[u8]],
+        request: impl AsyncFnOnce() -> Result<A, Failure>,
+    ) -> Result<Answered<A>, Unavailable> {
+        let has_gone = || self.verdict.borrow().as_ref().is_none_or(oneshot::Sender::is_closed);
+        gate.ask(Caller { class: Class::Login, subject: &self.subject, has_gone: &has_gone }, question, request).await
+    }
+
+    /// Whether the password matches a hash; `None` if too many passwords wait to be checked.
+    pub(super) async fn verify(&self, proofs: Proofs, task: Task) -> Option<bool> {
+        let client = (self.subject.ip(), self.subject.username());
+        let answer = match self.checker.submit(client, proofs, &self.password, task, self.bytes, Instant::now()) {
+            Checked::Right => return Some(true),
+            Checked::Busy => return None,
+            Checked::Wait(answer) => answer,
+        };
+        let gone = std::future::poll_fn(|context| {
+            self.verdict.borrow_mut().as_mut().map_or(std::task::Poll::Ready(()), |sender| sender.poll_closed(context))
+        });
+        tokio::select! {
+            verdict = answer => Some(matches!(verdict.ok()?, Verdict::Right)),
+            () = gone => None,
+        }
+    }
+
+    /// Runs a function on the threads that check passwords, in the client's turn; `None` if too many wait.
+    pub(super) async fn compute<T: Send + 'static>(&self, work: impl FnOnce() -> T + Send + 'static) -> Option<T> {
+        let (sender, result) = oneshot::channel();
+        self.verify(Proofs::default(), Task::Run(Box::new(move || drop(sender.send(work()))))).await?;
+        result.await.ok()
+    }
+}
+
+impl Login {
+    /// The login of a client under the user name of its CONNECT.
+    pub(crate) fn as_claimed(subject: &Subject, rights: LoginRights) -> Login {
+        let (user, rights) = (subject.claimed_user(), rights.shared());
+        Login { user, valid_for: Duration::MAX, rights, has_verified_username: true, ..Login::default() }
+    }
+}
+
+impl LoginRights {
+    /// These rules, with `is_superuser` and `client_attrs` of an answer or a token for EMQX.
+    pub(crate) fn of_fields(fields: &Map<String, Value>, rules: TopicRules) -> LoginRights {
+        let attributes = fields.get("client_attrs").and_then(Value::as_object).into_iter().flatten();
+        LoginRights {
+            is_superuser: fields.get("is_superuser").is_some_and(is_true),
+            rules,
+            attributes: attributes
+                .filter_map(|(name, value)| Some((name.clone(), value.as_str()?.to_owned())))
+                .collect(),
+        }
+    }
+
+    /// `None` if there are none.
+    pub(crate) fn shared(self) -> Option<Arc<LoginRights>> {
+        (self.is_superuser || self.bytes() > 0).then(|| Arc::new(self))
+    }
+
+    fn bytes(&self) -> usize {
+        self.rules.bytes() + self.attributes.iter().map(|(name, value)| 64 + name.len() + value.len()).sum::<usize>()
+    }
+}
+
+impl Answer for LoginReply {
+    /// A client that is refused may be enrolled at any moment.
+    fn valid_for(&self) -> Duration {
+        if let LoginReply::Accepted(login) = self { login.valid_for } else { Duration::ZERO }
+    }
+
+    fn user(&self) -> Option<&Arc<str>> {
+        if let LoginReply::Accepted(login) = self { Some(&login.user) } else { None }
+    }
+
+    fn bytes(&self) -> usize {
+        let LoginReply::Accepted(login) = self else { return 0 };
+        login.rights.as_ref().map_or(0, |rights| rights.bytes())
+            + login.granted.as_ref().map_or(0, |rules| rules.bytes())
+    }
+}
+
+impl Answered<LoginReply> {
+    /// The reply, in which a cached login has the rest of its time.
+    pub(super) fn into_reply(mut self) -> LoginReply {
+        if let LoginReply::Accepted(login) = &mut self.answer {
+            login.valid_for = login.valid_for.saturating_sub(self.age);
+        }
+        self.answer
+    }
+}

@@ -1,0 +1,129 @@
+//! What sources are told about a client.
+
+use std::fmt;
+use std::net::{IpAddr, SocketAddr};
+use std::sync::Arc;
+
+use base64::Engine as _;
+use base64::engine::general_purpose::URL_SAFE_NO_PAD;
+use serde_json::Value;
+use tokio::time::Instant;
+
+use crate::limits::TOKEN_USER_BYTES_MAX;
+use crate::{Client, Login};
+
+/// The client of one connection.
+#[derive(Clone)]
+pub struct Subject {
+    /// The user as the broker knows it; `None` before the login, and for an anonymous client.
+    pub user: Option<Arc<str>>,
+    /// The value of `${username}`. It may be a token, so it is for sources alone.
+    pub username: Option<Arc<str>>,
+    /// The client id.
+    pub client_id: Arc<str>,
+    /// The broker has chosen the client id.
+    pub is_assigned: bool,
+    /// The client's address; `None` for this process.
+    pub address: Option<SocketAddr>,
+    /// The names in its verified certificate.
+    pub certificate: Option<Box<CertificateNames>>,
+    /// The protocol level of its CONNECT.
+    pub protocol_level: u8,
+    /// When its CONNECT came. Earlier answers about topics do not count for it.
+    pub since: Instant,
+    /// What a token or a server has said of it.
+    pub login: Option<Login>,
+}
+
+/// The names in a client's certificate.
+#[derive(Clone, Debug, Default)]
+pub struct CertificateNames {
+    /// The common name.
+    pub common_name: String,
+    /// The distinguished name, as in RFC 4514.
+    pub subject: String,
+}
+
+impl Subject {
+    /// A client of which nothing else is known.
+    pub fn new(username: Option<&str>, client_id: &str, address: Option<IpAddr>) -> Subject {
+        Subject {
+            user: None,
+            username: username.map(Arc::from),
+            client_id: client_id.into(),
+            is_assigned: false,
+            address: address.map(|address| SocketAddr::new(address, 0)),
+            certificate: None,
+            protocol_level: 5,
+            since: Instant::now(),
+            login: None,
+        }
+    }
+
+    /// The IP address.
+    pub fn ip(&self) -> Option<IpAddr> {
+        self.address.map(|address| address.ip().to_canonical())
+    }
+
+    /// The value of `${username}`; empty if there is none.
+    pub fn username(&self) -> &str {
+        self.username.as_deref().unwrap_or_default()
+    }
+
+    /// The client, for the access control list.
+    pub fn client(&self) -> Client<'_> {
+        let granted = self.login.as_ref().and_then(|login| login.granted.as_deref());
+        Client { user: self.user.as_deref(), client_id: &self.client_id, granted }
+    }
+
+    /// The user that the client is once a source has accepted its CONNECT. A token is a secret and changes at each renewal, and
+    /// clients without a name must not be one user, who could take over each other's sessions.
+    pub(crate) fn claimed_user(&self) -> Arc<str> {
+        match self.username.as_ref().map(|name| (name, token_in(name))) {
+            Some((name, None)) if !name.is_empty() => name.clone(),
+            Some((_, Some(token))) if let Some(subject) = claim_sub(token) => format!("token:{subject}").into(),
+            _ => format!("client:{}", self.client_id).into(),
+        }
+    }
+
+    /// The user name in rules, which is never a token.
+    pub(super) fn name_in_rules(&self) -> Option<&str> {
+        self.username
+            .as_deref()
+            .and_then(|name| if token_in(name).is_some() { self.user.as_deref() } else { Some(name) })
+    }
+
+    pub(super) fn attribute(&self, name: &str) -> Option<&str> {
+        self.login.as_ref()?.rights.as_ref()?.attributes.get(name).map(String::as_str)
+    }
+}
+
+impl fmt::Debug for Subject {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "Subject({:?})", self.client_id)
+    }
+}
+
+/// The user name of a CONNECT, as logs and listings may show it.
+pub fn without_token(username: &str) -> &str {
+    if token_in(username).is_some() { "(a token)" } else { username }
+}
+
+/// The JSON Web Token at the end of a text, also behind a word such as `Bearer`.
+fn token_in(text: &str) -> Option<&str> {
+    let (header, _) = text.rsplit_once('.')?.0.rsplit_once('.')?;
+    let at = header.trim_end_matches(|c: char| c.is_ascii_alphanumeric() || "-_=".contains(c)).len();
+    // That is how `{"` begins in Base64.
+    let at = header[at..].find("eyJ").map_or(at, |offset| at + offset);
+    decode_part(&header[at..])?.get("alg").map(|_| &text[at..])
+}
+
+fn claim_sub(token: &str) -> Option<String> {
+    let claims = decode_part(token.split('.').nth(1)?)?;
+    let subject = claims["sub"].as_str().map(str::to_owned).or(claims["sub"].as_u64().map(|id| id.to_string()))?;
+    ((1..=TOKEN_USER_BYTES_MAX).contains(&subject.len()) && !subject.contains(char::is_control)).then_some(subject)
+}
+
+fn decode_part(part: &str) -> Option<Value> {
+    serde_json::from_slice(&URL_SAFE_NO_PAD.decode(part.trim_end_matches('=')).ok()?).ok()
+}

@@ -1,0 +1,157 @@
+//! Validates `auth.sources`, and puts the sources of all keys into one list.
+
+use std::time::Duration;
+
+use mqtt_auth::IssuerSettings;
+use mqtt_auth::limits::SOURCES_MAX;
+use mqtt_auth::sources::rules::TopicRules;
+use mqtt_auth::sources::{AccessSettings, Kind, Options, SourceSettings};
+
+use super::login::{
+    self, CACHE_SECONDS_DEFAULT, CACHE_SECONDS_MAX, KNOWN_SECONDS_DEFAULT, KNOWN_SECONDS_MAX, TIMEOUT_MS_MIN,
+    is_second, within,
+};
+use super::{Config, ConfigError, file};
+
+const NAME_BYTES_MAX: usize = 40;
+const TIMEOUT_MS_DEFAULT: u64 = 5_000;
+const TIMEOUT_MS_MAX: u64 = 30_000;
+const REQUESTS_DEFAULT: u64 = 128;
+const DATABASE_CONNECTIONS_DEFAULT: u64 = 8;
+const REQUESTS_MAX: u64 = 1_024;
+
+/// `auth.sources`, and the keys that apply to all sources.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct AuthSources {
+    listed: Vec<SourceSettings>,
+    access: AccessSettings,
+}
+
+impl AuthSources {
+    pub(super) fn new(auth: &file::Auth, has_passwords: bool) -> Result<AuthSources, ConfigError> {
+        let written = auth.sources.clone().unwrap_or_default();
+        if written.len() > SOURCES_MAX {
+            return Err(ConfigError::value(
+                "auth.sources",
+                written.len(),
+                &format!("list at most {SOURCES_MAX} sources"),
+            ));
+        }
+        let mut listed: Vec<SourceSettings> = Vec::new();
+        for (index, one) in written.into_iter().enumerate() {
+            let key = |name: &str| format!("auth.sources[{index}].{name}");
+            let refuse = |remedy: &str| Err(ConfigError::value(&key("name"), format!("{:?}", one.name), remedy));
+            let is_plain = one.name.bytes().all(|byte| matches!(byte, b'a'..=b'z' | b'0'..=b'9' | b'-'));
+            if !is_plain || !(1..=NAME_BYTES_MAX).contains(&one.name.len()) {
+                return refuse(&format!("use 1 to {NAME_BYTES_MAX} lower-case letters, digits and hyphens"));
+            }
+            if listed.iter().any(|other| *other.name == one.name) {
+                return refuse("another source has this name; choose another");
+            }
+            if one.password_file.is_some() && (!has_passwords || listed.iter().any(is_password_file)) {
+                return refuse("password_file stands for auth.password_file; set that, and list it once");
+            }
+            let options = options(&key, &one, auth.ignored_rule_fields.clone().unwrap_or_default())?;
+            listed.push(SourceSettings { name: one.name.as_str().into(), options, kind: kind(&key, one)? });
+        }
+        let access = AccessSettings {
+            checks_topics: !listed.is_empty() || auth.no_match.is_some(),
+            allows_unmatched: is_second("auth.no_match", auth.no_match.clone(), ["deny", "allow"])?,
+            disconnects_on_denial: auth.disconnect_on_denial == Some(true),
+            drops_denied_will: is_second("auth.denied_will", auth.denied_will.clone(), ["refuse", "drop"])?,
+            uses_unverified_user_names: auth.unverified_user_names == Some(true),
+        };
+        Ok(AuthSources { listed, access })
+    }
+
+    /// Whether one of them decides about logins.
+    pub(crate) fn has_users(&self) -> bool {
+        self.listed.iter().any(|source| source.kind.has_users())
+    }
+}
+
+impl Config {
+    /// The sources of all keys, in the order in which they are asked.
+    pub(crate) fn all_sources(&self) -> Vec<SourceSettings> {
+        let listed = &self.auth_sources.listed;
+        let mut all = Vec::from_iter(self.jwt.iter().cloned().map(SourceSettings::of_issuer));
+        if self.has_passwords() && !listed.iter().any(is_password_file) {
+            // `auth.http` also decides about the wrong passwords of the file's users.
+            all.push(SourceSettings::of_password_file(self.login_server.is_none()));
+        }
+        all.extend(self.login_server.clone().map(SourceSettings::of_login_server));
+        all.extend_from_slice(listed);
+        all
+    }
+
+    pub(crate) fn access(&self) -> AccessSettings {
+        let access = self.auth_sources.access;
+        AccessSettings {
+            checks_topics: access.checks_topics || self.jwt.iter().any(IssuerSettings::has_ordered_rules),
+            ..access
+        }
+    }
+
+    /// Whether clients can prove who they are in their CONNECT.
+    pub(crate) fn has_users(&self) -> bool {
+        self.has_passwords() || !self.jwt.is_empty() || self.login_server.is_some() || self.auth_sources.has_users()
+    }
+}
+
+fn is_password_file(source: &SourceSettings) -> bool {
+    matches!(source.kind, Kind::PasswordFile(_))
+}
+
+fn options(
+    key: &dyn Fn(&str) -> String,
+    file: &file::AuthSource,
+    ignored_rule_fields: Vec<String>,
+) -> Result<Options, ConfigError> {
+    let number = |name, value: Option<u64>, default, min, max| within(&key(name), value.unwrap_or(default), min, max);
+    let seconds = |name, value, default, min, max| number(name, value, default, min, max).map(Duration::from_secs);
+    let requests = if file.postgres.is_some() { DATABASE_CONNECTIONS_DEFAULT } else { REQUESTS_DEFAULT };
+    let known = seconds("known_seconds", file.known_seconds, KNOWN_SECONDS_DEFAULT, 1, KNOWN_SECONDS_MAX)?;
+    let allows_known = is_second(&key("without_answer"), file.without_answer.clone(), ["refuse", "allow_known"])?;
+    Ok(Options {
+        stops_at_denial: !is_second(&key("on_deny"), file.on_deny.clone(), ["stop", "continue"])?,
+        timeout: Duration::from_millis(number(
+            "timeout_ms",
+            file.timeout_ms,
+            TIMEOUT_MS_DEFAULT,
+            TIMEOUT_MS_MIN,
+            TIMEOUT_MS_MAX,
+        )?),
+        requests_max: number("requests_max", file.requests_max, requests, 1, REQUESTS_MAX)? as usize,
+        login_cache: seconds("login_cache_seconds", file.login_cache_seconds, 0, 0, CACHE_SECONDS_MAX)?,
+        topic_cache: seconds(
+            "topic_cache_seconds",
+            file.topic_cache_seconds,
+            CACHE_SECONDS_DEFAULT,
+            0,
+            CACHE_SECONDS_MAX,
+        )?,
+        stale_age_max: if allows_known { known } else { Duration::ZERO },
+        ignored_rule_fields,
+    })
+}
+
+fn kind(key: &dyn Fn(&str) -> String, file: file::AuthSource) -> Result<Kind, ConfigError> {
+    let jwt = file.jwt.map(|jwt| login::issuer(&|name| key(&format!("jwt.{name}")), jwt)).transpose()?;
+    let kinds = [
+        file.http.map(|server| (server.validate(), Kind::Http(server.into()))),
+        file.postgres.map(|database| (database.validate(), Kind::Postgres(database.into()))),
+        file.rules.map(|rules| (TopicRules::of_settings(&rules).map(drop), Kind::Rules(rules))),
+        file.password_file.map(|file| (Ok(()), Kind::PasswordFile(file.superusers.unwrap_or_default()))),
+        jwt.map(|issuer| (Ok(()), Kind::Jwt(issuer.into()))),
+    ];
+    let (mut kinds, name) = (kinds.into_iter().flatten(), format!("{:?}", file.name));
+    match (kinds.next(), kinds.next()) {
+        (Some((Ok(()), kind)), None) => Ok(kind),
+        (Some((Err(error), kind)), None) => Err(ConfigError::value(&key(kind.name()), name, &format!("{error:#}"))),
+        _ => Err(ConfigError::value(
+            &key("name"),
+            name,
+            "give the source just one of http, postgres, jwt, password_file and rules",
+        )),
+    }
+}
