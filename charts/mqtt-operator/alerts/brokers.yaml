@@ -142,6 +142,14 @@ groups:
           summary: "{{ $labels.namespace }}/{{ $labels.mqttbroker_dev_broker }} refuses most new connections to a listener"
           description: "`kubectl mqtt status` has the most frequent reason, and `kubectl mqtt refusals` the clients."
           runbook_url: "$DOCS/operating/monitoring.html#mqttconnectionsrefused"
+      - alert: MqttAuthSourceUnavailable
+        expr: max by (namespace, mqttbroker_dev_broker) (mqtt_broker_fault_severity{kind="auth_source_unavailable"}) > 0
+        for: 2m
+        labels: { severity: warning }
+        annotations:
+          summary: "a source of logins or rights does not answer {{ $labels.namespace }}/{{ $labels.mqttbroker_dev_broker }}"
+          description: "Its clients cannot log in or use new topics. `kubectl mqtt auth sources` names it, with the error."
+          runbook_url: "$DOCS/operating/monitoring.html#mqttauthsourceunavailable"
       - alert: MqttProbeUnanswered
         expr: max by (namespace, mqttbroker_dev_broker) (mqtt_broker_fault_severity{kind="probe_unanswered"}) > 0
         for: 5m

@@ -18,6 +18,7 @@ pub mod limits;
 pub mod openapi;
 mod strict;
 
+pub mod auth;
 pub mod backups;
 pub mod bans;
 pub mod bridges;

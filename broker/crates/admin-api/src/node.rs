@@ -384,10 +384,11 @@ impl Fault {
 }
 
 /// The kinds of [`Fault`] that this release has.
-pub const FAULT_KINDS: [&str; 8] = [
+pub const FAULT_KINDS: [&str; 9] = [
     "certificate_expired",
     "certificate_not_yet_valid",
     "certificate_expiring",
+    "auth_source_unavailable",
     "connections_refused",
     "probe_unanswered",
     "link_down",

@@ -18,6 +18,7 @@ const MODULES: &[fn(&mut Document)] = &[
     crate::flow::describe,
     crate::bridges::describe,
     crate::quotas::describe,
+    crate::auth::describe,
     crate::clients::describe,
     crate::cluster::describe,
     crate::message_queues::describe,

@@ -4,6 +4,7 @@
 //! heartbeat, and sends a few requests to the other threads.
 
 mod audit;
+mod auth_sources;
 mod authorization;
 mod backup;
 mod bans;

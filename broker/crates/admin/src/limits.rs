@@ -67,6 +67,10 @@ pub(crate) const SEARCH_STEP_BYTES: u64 = 512 << 10;
 pub(crate) const SEARCH_CONCURRENCY: usize = 4;
 /// Subscribers that a flow names.
 pub(crate) const FLOW_SUBSCRIBERS_MAX: usize = 20;
+/// Decisions of sources in one answer.
+pub(crate) const AUTH_DECISIONS_MAX: usize = 50;
+/// How long a source of logins or rights must fail before that is a finding. One bad request among good ones is none.
+pub(crate) const SOURCE_OUTAGE_MIN: Duration = Duration::from_secs(1);
 /// Partitions whose new messages one trace reads, for their ids.
 pub(crate) const TRACED_PARTITIONS_MAX: usize = 16;
 /// Pages that each of its requests reads of one. It skips the rest.

@@ -17,7 +17,7 @@ use mqtt_admin_api::bans::Banned;
 use mqtt_admin_api::clients::{OfClient, Scope};
 use mqtt_cluster::node::api::{ClusterRequest, Inquiry};
 use mqtt_frontend::client_log::TraceWanted;
-use mqtt_frontend::worker::{AdminRequest, ClientsWanted, UserConnections};
+use mqtt_frontend::worker::{AdminRequest, ClientsWanted, UserConnections, WorkerHandle};
 use mqtt_shard::{SharedGroup, SharedGroups, Subscribers, Subscriptions};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
@@ -26,8 +26,8 @@ use tokio::sync::{mpsc, oneshot};
 use tokio::time::timeout;
 
 use super::{
-    Shared, ask, bans, clients, ending, monitoring, no_answer, node, presence, proofs, rebalance, refusals, refuse,
-    sessions, topics,
+    Shared, ask, auth_sources, bans, clients, ending, monitoring, no_answer, node, presence, proofs, rebalance,
+    refusals, refuse, sessions, topics,
 };
 use crate::limits::{ADMIN_REQUEST_WAIT, MEMBER_ANSWER_BYTES_MAX, MEMBER_QUESTIONS_MAX, TRACE_EVENTS_MAX, TRACES_MAX};
 
@@ -63,6 +63,8 @@ pub(super) enum Question {
     Topics(topics::MemberQuestion),
     /// See [`rebalance::MemberQuestion`].
     Rebalance(rebalance::MemberQuestion),
+    /// See [`auth_sources::MemberQuestion`].
+    Auth(auth_sources::MemberQuestion),
     /// See [`proofs::MemberQuestion`].
     Proofs(proofs::MemberQuestion),
     /// How many of its clients this ban would disconnect.
@@ -272,6 +274,7 @@ async fn answer(shared: &Arc<Shared>, question: Question) -> Result<Part, Respon
         Question::Monitoring(question) => monitoring::answer(shared, question).await,
         Question::Sessions(question) => sessions::answer(shared, question).await,
         Question::Topics(question) => topics::answer(shared, question).await,
+        Question::Auth(question) => auth_sources::answer(shared, question).await,
         Question::Proofs(question) => Ok(proofs::answer(shared, question).await),
         Question::Rebalance(question) => rebalance::answer(shared, question).await,
         Question::BanCount(ban) => bans::count::of_node(shared, ban).await,
@@ -344,11 +347,20 @@ pub(super) async fn ask_workers<T>(
     shared: &Shared,
     ask: impl Fn(oneshot::Sender<T>) -> AdminRequest,
 ) -> Result<Vec<T>, Response> {
+    ask_workers_on(shared, |worker| &worker.admin_requests, ask).await
+}
+
+/// The same on any channel of the workers.
+pub(super) async fn ask_workers_on<R, T>(
+    shared: &Shared,
+    channel: fn(&WorkerHandle) -> &mpsc::Sender<R>,
+    ask: impl Fn(oneshot::Sender<T>) -> R,
+) -> Result<Vec<T>, Response> {
     let answered = async {
         let mut waits = Vec::new();
         for worker in &shared.node.workers {
             let (answer, wait) = oneshot::channel();
-            worker.admin_requests.send(ask(answer)).await.map_err(|_| ending())?;
+            channel(worker).send(ask(answer)).await.map_err(|_| ending())?;
             waits.push(wait);
         }
         let mut answers = Vec::new();

@@ -1,6 +1,7 @@
 //! `GET /metrics`: the text format of Prometheus. Names are stable; each is prefixed `mqtt_broker_`, but for those that every process
 //! has and those of threads and message queues.
 
+mod auth_sources;
 mod consumers;
 mod faults;
 mod message_queues;
@@ -44,6 +45,7 @@ pub(super) async fn scrape(State(shared): State<Arc<Shared>>) -> Response {
     registry.register_collector(Box::new(outlook::Metrics::of(&shared)));
     registry.register_collector(Box::new(quotas::Metrics::of(&shared)));
     registry.register_collector(Box::new(faults::Metrics::of(&shared)));
+    registry.register_collector(Box::new(auth_sources::Metrics::of(&shared)));
     registry.register_collector(Box::new(consumers::Metrics::of(&shared)));
     registry.register_collector(Box::new(network::Metrics::of(&shared)));
     let mut out = String::new();

@@ -7,16 +7,16 @@ use axum::extract::{DefaultBodyLimit, Request};
 use axum::http::{Method, StatusCode};
 use axum::middleware::{self, Next};
 use axum::response::{IntoResponse as _, Response};
-use axum::routing::{get, post, put};
+use axum::routing::{delete, get, post, put};
 use axum::{Json, Router};
 use serde_json::Value;
 
 use super::audit::audit;
 use super::authorization::{authorize, authorize_console, authorize_metrics};
 use super::{
-    Shared, backup, bans, clients, cluster, console, health, large_bodies, limits, message_queues, metrics, monitoring,
-    node, presence, publish, queue_limits, quotas, rebalance, recovery, refuse, restore, retained, sessions, settings,
-    subscriptions, topics, traces, users,
+    Shared, auth_sources, backup, bans, clients, cluster, console, health, large_bodies, limits, message_queues,
+    metrics, monitoring, node, presence, publish, queue_limits, quotas, rebalance, recovery, refuse, restore, retained,
+    sessions, settings, subscriptions, topics, traces, users,
 };
 
 pub(super) fn for_probes(shared: Arc<Shared>) -> Router {
@@ -57,6 +57,9 @@ pub(super) fn for_all(shared: Arc<Shared>) -> Router {
         .route("/bridges", get(message_queues::bridges::list))
         .route("/bridges/{name}", get(message_queues::bridges::describe))
         .route("/quotas", get(quotas::list))
+        .route("/auth/sources", get(auth_sources::list))
+        .route("/auth/cache", delete(auth_sources::clear_cache))
+        .route("/auth/decisions", get(auth_sources::decisions))
         .route("/replication", put(cluster::set_factor))
         .route("/recovery", get(recovery::plan).post(recovery::begin))
         .route("/backup", post(backup::cut))

@@ -189,11 +189,15 @@ impl Policy {
             let is_there = |name| self.sources.of_logins().any(|entry| entry.settings.name == name);
             return login.source.clone().map_or_else(|| self.sources.login_server().is_some(), is_there);
         };
+        let has_heading = self.acl.as_ref().is_some_and(|acl| acl.knows(&login.user));
+        // Otherwise any token would bring the rights of any user of the access control list.
+        if has_heading && issuer.settings.admits_any_name() {
+            return false;
+        }
         let issuer = &issuer.settings.issuer;
-        self.sources.issuers().any(|known| {
-            known.settings.issuer == *issuer
-                && (!known.settings.known_users || self.acl.as_ref().is_some_and(|acl| acl.knows(&login.user)))
-        })
+        self.sources
+            .issuers()
+            .any(|known| known.settings.issuer == *issuer && (!known.settings.known_users || has_heading))
     }
 
     /// Whether a user may stay connected. A user with a certificate or a token needs no password.

@@ -541,6 +541,20 @@ mod tests {
     use super::*;
 
     #[test]
+    fn the_hashes_of_go_auth_are_read() {
+        let argon2 = hash_password("bob", b"right", false).unwrap();
+        let (head, hash) = argon2.trim().rsplit_once('$').unwrap();
+        let pbkdf2 = "PBKDF2$sha512$1000$c2FsdA==$/jdyoq9u7q6qNjDfbsXkTh0mnl+5wyYsKnD3PrjlAWu8WTyGjOBEEQxjBzWqjAjjn0EScylXzC7/v4UJja1VLw==";
+        let passwords = Passwords::parse(&format!("ann:{pbkdf2}\n{head}==${hash}=\n")).unwrap();
+        for user in ["ann", "bob"] {
+            assert_eq!(
+                [b"right", b"wrong"].map(|word| passwords.password_of(user).unwrap().verify(word)),
+                [true, false]
+            );
+        }
+    }
+
+    #[test]
     fn what_is_written_is_read() {
         let lines = hash_password("ann", b"secret", true).unwrap();
         let passwords = Passwords::parse(&lines).unwrap();

@@ -80,6 +80,11 @@ pub struct Waivers {
 }
 
 impl IssuerSettings {
+    /// Whether the bearer of a token chooses its user name freely.
+    pub fn admits_any_name(&self) -> bool {
+        self.is_user_of_connect && !self.is_token_in_username && !self.claims.values().any(Template::has_username)
+    }
+
     /// Whether tokens bring rules that decide in the order of the sources.
     pub fn has_ordered_rules(&self) -> bool {
         self.publish_claim.is_some() || self.subscribe_claim.is_some() || self.acl_claim.is_some()

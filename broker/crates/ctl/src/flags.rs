@@ -3,6 +3,7 @@
 //! `mqtt_broker::cli` exports [`Output`], [`TopOrder`] and the `#[non_exhaustive]` structs as they are, so a new field of such a struct is
 //! `pub(crate)`. Of the other types it has copies.
 
+mod auth;
 mod backup;
 mod bans;
 mod clients;
@@ -21,6 +22,7 @@ use std::path::PathBuf;
 use clap::{Args, Subcommand};
 use serde::de::DeserializeOwned;
 
+pub use self::auth::AuthAction;
 pub use self::backup::*;
 pub use self::bans::*;
 pub use self::clients::*;
@@ -244,6 +246,9 @@ pub enum Question {
     /// The quotas, and how far each is used up
     #[command(display_order = BESIDE_HELP)]
     Quotas,
+    /// The sources of logins and rights, and their caches
+    #[command(subcommand, display_order = BESIDE_HELP)]
+    Auth(AuthAction),
     /// Where the messages of a topic go, and what has become of the newest in each queue and group
     #[command(display_order = BESIDE_HELP)]
     Follow {

@@ -1,10 +1,14 @@
 //! `mqtt-broker ctl follow`: the receivers of a topic, and what has become of its newest messages.
 
 use anyhow::Result;
+use mqtt_admin_api::auth::{AuthDecision, AuthDecisions};
+use mqtt_admin_api::clients::{RefusalQuery, list_refusals};
 use mqtt_admin_api::flow::{Flow, FlowMessage, FlowQuery, FlowQueue, Searched, StateInGroup, get_flow};
 use mqtt_runtime::terminal::printable;
+use serde_json::json;
 
 use crate::admin_client::AdminClient;
+use crate::auth;
 use crate::flags::CtlArguments;
 use crate::output::{answer, counted, tell_missing};
 use crate::replay::payload;
@@ -12,9 +16,40 @@ use crate::status::findings;
 use crate::table::{Cell as _, ago, beginning};
 
 pub(crate) fn ask(asked: &CtlArguments, broker: &AdminClient, query: &FlowQuery) -> Result<String> {
-    let flow = broker.for_messages().verbatim(get_flow(query))?;
+    let mut flow = broker.for_messages().verbatim(get_flow(query))?;
     tell_missing(&flow.missing);
-    Ok(answer(asked, &flow.json, || describe(&flow)))
+    let decisions = decisions(broker, query);
+    if let Some(fields) = flow.json.as_object_mut() {
+        fields.insert("decisions".to_owned(), json!(decisions));
+    }
+    Ok(answer(asked, &flow.json, || describe(&flow) + &auth::describe(decisions.as_ref())))
+}
+
+/// The decisions for the subscribers of the topic and for the named publisher, and the denials that the nodes remember.
+fn decisions(broker: &AdminClient, FlowQuery { topic, publisher, .. }: &FlowQuery) -> Option<AuthDecisions> {
+    let mut found = auth::decisions(broker, None, Some(topic))?;
+    let mut others = match publisher {
+        Some(publisher) => auth::decisions(broker, Some(publisher), Some(topic))?.decisions,
+        None => Vec::new(),
+    };
+    let refusals =
+        broker.ask(list_refusals(&RefusalQuery { search: topic.clone(), ..RefusalQuery::default() })).ok()?.refusals;
+    others.extend(refusals.into_iter().filter(|refusal| refusal.topic == *topic).filter_map(|refusal| {
+        let action = refusal.event.strip_suffix("_denied")?.to_owned();
+        Some(AuthDecision {
+            client_id: refusal.client_id,
+            action,
+            topic: refusal.topic,
+            allowed: false,
+            why: refusal.why,
+        })
+    }));
+    for decision in others {
+        if !found.decisions.contains(&decision) {
+            found.decisions.push(decision);
+        }
+    }
+    Some(found)
 }
 
 /// How far a search has gone, as the end of a sentence.

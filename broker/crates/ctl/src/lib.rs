@@ -25,6 +25,7 @@ mod destructive;
 mod locator;
 mod output;
 
+mod auth;
 mod backup;
 mod bans;
 mod bridges;
@@ -131,6 +132,7 @@ fn ask_admin_api(asked: &CtlArguments, broker: &AdminClient) -> Result<()> {
         Question::Subscriptions { of, limit } => subscriptions::list(asked, broker, of, *limit)?,
         Question::Why { client_id } => why::ask(asked, broker, client_id)?,
         Question::Bridges => bridges::list(asked, broker)?,
+        Question::Auth(action) => auth::run(asked, broker, action)?,
         Question::Quotas => quotas::list(asked, broker)?,
         Question::Follow { topic, publisher, limit } => {
             let query = FlowQuery { topic: topic.clone(), publisher: publisher.clone(), limit: Some(*limit) };

@@ -10,6 +10,7 @@ use mqtt_runtime::terminal::printable;
 use serde_json::json;
 
 use crate::admin_client::{AdminClient, is_final};
+use crate::auth;
 use crate::bans::is_within;
 use crate::clients::nodes_of;
 use crate::flags::CtlArguments;
@@ -29,11 +30,15 @@ pub(super) fn ask(asked: &CtlArguments, broker: &AdminClient, client_id: &str) -
         Err(error) => is_final(&error).then(Vec::new),
     };
     let dead = broker.for_messages().ask(find_dead_letters(&DeadLetterQuery { publisher: client_id.to_owned() }));
+    let decisions = auth::decisions(broker, Some(client_id), None);
     if let Some(fields) = json.as_object_mut() {
+        fields.insert("decisions".to_owned(), json!(decisions));
         fields.insert("bans".to_owned(), json!(bans));
         fields.insert("dead_letters".to_owned(), json!(dead.as_ref().ok()));
     }
-    Ok(answer(asked, &json, || explain(&known, bans.as_deref()) + &dead_letters(dead)))
+    Ok(answer(asked, &json, || {
+        explain(&known, bans.as_deref()) + &auth::describe(decisions.as_ref()) + &dead_letters(dead)
+    }))
 }
 
 /// Empty where no queue has a dead letter, and for an older release.

@@ -62,6 +62,7 @@ use self::lifetime::Ending;
 pub use self::observe::admin_requests::{AdminRequest, ClientsWanted, ConnectedClient, UserConnections};
 pub use self::observe::clients::{ClientOrder, ClientSearch, ClientTraffic, FoundClients, MeteredClient};
 pub use self::observe::counters::{Counters, PublishedCounters};
+pub use self::observe::decisions::{ClientDecision, DecisionsRequest};
 pub use self::observe::topics::questions::{SeenLevel, SeenTopic, TopicOrder, TopicRate, TopicsRequest};
 use self::peers::Peers;
 #[doc(hidden)]
@@ -102,6 +103,7 @@ pub struct WorkerChannels {
     commands: mpsc::UnboundedReceiver<Vec<ToWorker>>,
     accepted: mpsc::Receiver<Accepted>,
     admin_requests: mpsc::Receiver<AdminRequest>,
+    decisions_requests: mpsc::Receiver<DecisionsRequest>,
     /// The other workers by number; the worker's own place is unused. Weak, so that they do not keep each other
     /// running.
     peers: Vec<mpsc::WeakUnboundedSender<Vec<ToWorker>>>,
@@ -117,6 +119,8 @@ pub struct WorkerHandle {
     pub accepted: mpsc::Sender<Accepted>,
     /// From administrators.
     pub admin_requests: mpsc::Sender<AdminRequest>,
+    /// From administrators, about the sources of rights.
+    pub decisions_requests: mpsc::Sender<DecisionsRequest>,
     /// The counters of the worker.
     pub counters: Arc<PublishedCounters>,
 }
@@ -132,12 +136,14 @@ pub fn channels(
     ends.map(|(commands_sender, commands)| {
         let (accepted_sender, accepted) = mpsc::channel(ACCEPTED_MAX);
         let (asks_sender, admin_requests) = mpsc::channel(ADMIN_REQUESTS_MAX);
+        let (decisions_sender, decisions_requests) = mpsc::channel(ADMIN_REQUESTS_MAX);
         let counters = Arc::new(PublishedCounters::default());
         let channels = WorkerChannels {
             to_cluster: to_cluster.clone(),
             commands,
             accepted,
             admin_requests,
+            decisions_requests,
             peers: peers.clone(),
             counters: counters.clone(),
         };
@@ -145,6 +151,7 @@ pub fn channels(
             commands: commands_sender,
             accepted: accepted_sender,
             admin_requests: asks_sender,
+            decisions_requests: decisions_sender,
             counters,
         };
         (channels, handle)
@@ -160,7 +167,15 @@ pub fn spawn(config: WorkerConfig, channels: WorkerChannels) -> io::Result<()> {
 /// Runs a worker until all its handles are dropped. Must be called where [`spawn_local`] works. Dropping the future closes
 /// every connection.
 pub async fn run(config: WorkerConfig, channels: WorkerChannels) {
-    let WorkerChannels { to_cluster, mut commands, mut accepted, mut admin_requests, peers, counters } = channels;
+    let WorkerChannels {
+        to_cluster,
+        mut commands,
+        mut accepted,
+        mut admin_requests,
+        mut decisions_requests,
+        peers,
+        counters,
+    } = channels;
     let cluster = ClusterLink::new(config.index, to_cluster);
     let core = RefCell::new(Core::new(config, cluster, Peers::new(peers), counters));
     let worker =
@@ -171,6 +186,11 @@ pub async fn run(config: WorkerConfig, channels: WorkerChannels) {
     tasks.add(|worker| async move {
         while let Some(ask) = admin_requests.recv().await {
             worker.core.borrow_mut().answer_admin(ask);
+        }
+    });
+    tasks.add(|worker| async move {
+        while let Some(request) = decisions_requests.recv().await {
+            worker.core.borrow_mut().answer_decisions(request);
         }
     });
     tasks.add(|worker| async move {

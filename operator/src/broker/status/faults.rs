@@ -12,9 +12,10 @@ const EXPIRED: &str = "CertificateExpired";
 const EXPIRING: &str = "CertificateExpiring";
 
 /// The reason for each kind of fault, causes before their effects.
-const REASONS: [(&str, &str); 5] = [
+const REASONS: [(&str, &str); 6] = [
     ("certificate_expired", EXPIRED),
     ("certificate_not_yet_valid", "CertificateNotYetValid"),
+    ("auth_source_unavailable", "AuthSourceUnavailable"),
     ("connections_refused", "ConnectionsRefused"),
     ("probe_unanswered", "ProbeUnanswered"),
     ("certificate_expiring", EXPIRING),

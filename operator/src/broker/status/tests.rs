@@ -398,6 +398,7 @@ fn what_a_ready_broker_finds_is_told_and_leaves_it_available() {
         ("certificate_expired", "warning", "RApDFCh", "True CertificateExpired"),
         ("certificate_expiring", "warning", "RApdFCh", "False CertificateExpiring"),
         ("connections_refused", "critical", "rApDFCh", "True ConnectionsRefused"),
+        ("auth_source_unavailable", "warning", "RApDFCh", "True AuthSourceUnavailable"),
         ("probe_unanswered", "warning", "RApDFCh", "True ProbeUnanswered"),
         ("link_down", "warning", "RApDFCh", "True LinkDown"),
         ("link_slow", "warning", "RApDFCh", "True LinkSlow"),

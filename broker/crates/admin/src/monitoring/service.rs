@@ -10,12 +10,14 @@ use std::sync::atomic::Ordering;
 
 use mqtt_admin_api::monitoring::Severity;
 use mqtt_admin_api::node::{FAULT_KINDS, Fault};
+use mqtt_auth::sources::Entry;
 use mqtt_runtime::pem;
 use mqtt_runtime::x509::validity::Validity;
 
 use self::refusals::Connected;
 use super::watch;
 use crate::Shared;
+use crate::limits::SOURCE_OUTAGE_MIN;
 
 /// The faults that this node has now.
 pub(crate) fn faults(shared: &Shared) -> Vec<Fault> {
@@ -24,6 +26,7 @@ pub(crate) fn faults(shared: &Shared) -> Vec<Fault> {
     let clients = watch::levels(shared).clients;
     let others_have_clients =
         node.cluster.status.borrow().members.iter().any(|member| member.name != *name && member.connections > 0);
+    faults.extend(node.auth.sources().entries.iter().filter_map(|entry| auth_source(name, entry)));
     for listener in &node.listener_states {
         let place = format!("listener {} of {name}", listener.url);
         faults.extend(listener.tls.iter().flat_map(|tls| certificates::faults(&place, &tls.validities(), now)));
@@ -47,6 +50,15 @@ fn new_fault(kind: &str, is_critical: bool, what: String, next_step: &str) -> Fa
     debug_assert!(FAULT_KINDS.contains(&kind), "the API and the metrics lack the fault {kind}");
     let severity = if is_critical { Severity::Critical } else { Severity::Warning };
     Fault { kind: kind.to_owned(), severity, what, next_step: next_step.to_owned() }
+}
+
+/// It is `connections_refused` that becomes critical if the source keeps most clients out.
+fn auth_source(node: &str, entry: &Entry) -> Option<Fault> {
+    let outage = entry.status().outage.filter(|outage| outage.duration >= SOURCE_OUTAGE_MIN)?;
+    let what = format!("The auth source {} does not answer {node}: {}.", entry.settings.name, outage.error);
+    let next_step =
+        "Clients that need its answer have to try again. Check that server; `ctl auth sources` shows all nodes.";
+    Some(new_fault("auth_source_unavailable", false, what, next_step))
 }
 
 const PROBE_UNANSWERED: &str = "probe_unanswered";

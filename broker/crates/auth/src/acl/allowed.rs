@@ -1,5 +1,7 @@
 //! The filters that sources have allowed to one connection, as read rules.
 
+use std::sync::Arc;
+
 use super::rule::{covers, overlaps};
 
 /// The filters, sorted, so that one without wildcards is found at once.
@@ -18,6 +20,9 @@ struct Allowed {
 pub(crate) struct Exception {
     pub allows: bool,
     pub filter: Box<str>,
+    /// Names the source and the rule for administrators.
+    pub source: Option<Arc<str>>,
+    pub rule: Arc<str>,
 }
 
 impl AllowedFilters {

@@ -118,7 +118,6 @@ impl Gate {
             }
         };
         if let Some((answer, age)) = lock(&self.cache).get(&tag, lifetime.min(age_max)) {
-            lock(&self.health).status.cache_hits += 1;
             return Ok(Answered { answer, age, fresh_for: lifetime - age });
         }
         let stale = || {

@@ -108,14 +108,12 @@ impl Rights {
 
     /// The last decision about such a message.
     pub fn last_publish(&self, request: TopicRequest<'_>) -> Option<Decision> {
-        let Remembered { allows, by, .. } = self.remembered(request)?;
-        Some(Decision {
-            allows: *allows,
-            by: by.clone(),
-            exceptions: Vec::new(),
-            valid_for: Duration::ZERO,
-            is_remote: false,
-        })
+        self.remembered(request).map(Remembered::decision)
+    }
+
+    /// The topics of recent messages, with the last decision about each.
+    pub fn publishes(&self) -> impl Iterator<Item = (&str, Decision)> {
+        self.publishes.iter().filter_map(|(topic, all)| Some((&**topic, all.last()?.decision())))
     }
 
     /// The decision about a topic or filter of the current packet; `None` if a server has to be asked.
@@ -238,6 +236,18 @@ impl Rights {
         for (filter, decision) in &self.subscriptions {
             let filter = TopicRequest::subscribe(filter, QoS::AtMostOnce).without_share();
             self.granted.allowed.insert(filter, &decision.exceptions);
+        }
+    }
+}
+
+impl Remembered {
+    fn decision(&self) -> Decision {
+        Decision {
+            allows: self.allows,
+            by: self.by.clone(),
+            exceptions: Vec::new(),
+            valid_for: Duration::ZERO,
+            is_remote: false,
         }
     }
 }

@@ -117,7 +117,12 @@ impl TopicRules {
                 Pattern::Filter(template) => rule.filter_for(template, subject, name).is_some_and(|filter| {
                     let is_covered = covers(&filter, request.topic);
                     if !is_covered && request.action != Action::Publish && overlaps(&filter, request.topic) {
-                        exceptions.push(Exception { allows: rule.allows, filter: filter.into() });
+                        exceptions.push(Exception {
+                            allows: rule.allows,
+                            filter: filter.into(),
+                            source: None,
+                            rule: rule.label.clone(),
+                        });
                     }
                     is_covered
                 }),

@@ -120,6 +120,10 @@ impl Template {
             .filter_map(|part| if let Part::Placeholder(placeholder) = part { Some(placeholder) } else { None })
     }
 
+    pub(crate) fn has_username(&self) -> bool {
+        self.placeholders().any(|placeholder| *placeholder == Placeholder::Username)
+    }
+
     /// Whether the text is this placeholder and nothing else.
     pub(crate) fn is_only(&self, placeholder: &Placeholder) -> bool {
         matches!(&*self.0, [Part::Placeholder(only)] if only == placeholder)

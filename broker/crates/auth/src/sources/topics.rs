@@ -15,7 +15,7 @@ use tokio::time::{Instant, sleep};
 
 use super::gate::{Caller, Class};
 use super::{Entry, Subject, Unavailable, Values, executor};
-use crate::acl::Exception;
+use crate::acl::{Exception, covers};
 use crate::limits::{TOPIC_CHECK_RETRY_PAUSE, TOPIC_CHECK_RETRY_TIME, TOPIC_CHECKS_PER_CLIENT_MAX};
 use crate::{Grant, Policy, is_bridge_state, is_reserved};
 
@@ -238,7 +238,8 @@ impl Entry {
             Remote::Ask(has_gone) => has_gone,
             _ if !self.role().is_remote => &|| false,
             Remote::AsBefore(before) if before.is_remote => {
-                let ruling = Ruling { exceptions: before.exceptions.clone(), ..Ruling::NO_MATCH };
+                let own = before.exceptions.iter().filter(|one| one.source.as_ref() == Some(&self.settings.name));
+                let ruling = Ruling { exceptions: own.cloned().collect(), ..Ruling::NO_MATCH };
                 return Ok(match &before.by {
                     Decider::Source(name, rule) if *name == self.settings.name => {
                         Ruling { allows: Some(before.allows), rule: rule.clone(), ..ruling }
@@ -317,15 +318,25 @@ impl Ruling {
 }
 
 impl Decision {
+    /// What the decision about a filter means for one of its topics.
+    pub fn for_topic(&self, topic: &str) -> Decision {
+        let Some(Exception { allows, source, rule, .. }) =
+            self.exceptions.iter().find(|one| covers(&one.filter, topic))
+        else {
+            return self.clone();
+        };
+        Decision {
+            allows: *allows,
+            by: Decider::Source(source.clone().unwrap_or_default(), Some(rule.clone())),
+            ..self.clone()
+        }
+    }
+
     /// Takes the ruling of the next source, and returns whether that allows.
     fn add(&mut self, source: &Arc<str>, ruling: Ruling) -> Option<bool> {
         self.valid_for = self.valid_for.min(ruling.valid_for);
-        let earlier = self.exceptions.len();
-        for exception in ruling.exceptions {
-            if !self.exceptions[..earlier].contains(&exception) {
-                self.exceptions.push(exception);
-            }
-        }
+        self.exceptions
+            .extend(ruling.exceptions.into_iter().map(|one| Exception { source: Some(source.clone()), ..one }));
         (self.allows, self.by) = (ruling.allows?, Decider::Source(source.clone(), ruling.rule));
         ruling.allows
     }

@@ -6,6 +6,7 @@
 pub(super) mod admin_requests;
 pub(super) mod clients;
 pub(super) mod counters;
+pub(super) mod decisions;
 pub(super) mod events;
 pub(super) mod spans;
 mod stalls;

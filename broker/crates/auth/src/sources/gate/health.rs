@@ -19,8 +19,6 @@ pub struct SourceStatus {
     pub requests: u64,
     /// The requests without an answer.
     pub failures: u64,
-    /// Questions that the cache has answered.
-    pub cache_hits: u64,
     /// Requests in flight.
     pub in_flight: usize,
     /// Requests that wait for one of those to end.
@@ -34,15 +32,13 @@ pub struct SourceStatus {
 pub struct Outage {
     /// The time since its first failure.
     pub duration: Duration,
-    /// The failures since then.
-    pub failures: u64,
-    /// The last of them.
+    /// The last failure.
     pub error: String,
 }
 
 pub(super) struct Health {
     name: Arc<str>,
-    pub(super) status: SourceStatus,
+    status: SourceStatus,
     /// By class.
     answered_at: [Option<Instant>; 2],
     /// By class.
@@ -55,7 +51,6 @@ pub(super) struct Health {
 struct Failures {
     first: Instant,
     last: Instant,
-    count: u64,
     error: String,
 }
 
@@ -103,11 +98,8 @@ impl Health {
 
     pub(super) fn report(&self) -> SourceStatus {
         let longest = self.requests.iter().chain([&self.probes]).flatten().min_by_key(|failures| failures.first);
-        let outage = longest.map(|Failures { first, count, error, .. }| Outage {
-            duration: first.elapsed(),
-            failures: *count,
-            error: error.clone(),
-        });
+        let outage =
+            longest.map(|Failures { first, error, .. }| Outage { duration: first.elapsed(), error: error.clone() });
         SourceStatus { outage, ..self.status.clone() }
     }
 
@@ -117,7 +109,6 @@ impl Health {
         if let Some(left_out) = self.log_rate.admit(now) {
             tracing::warn!(source = &*self.name, error, left_out, "a source of logins or rights has failed to answer");
         }
-        let (first, count) = before.map_or((now, 0), |before| (before.first, before.count));
-        Failures { first, last: now, count: count + 1, error }
+        Failures { first: before.map_or(now, |before| before.first), last: now, error }
     }
 }

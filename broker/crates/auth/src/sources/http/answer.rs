@@ -48,6 +48,12 @@ pub(crate) fn read(format: Format, status: StatusCode, body: Result<Bytes>) -> R
         (408 | 429 | 500..=599, _) => return Err(Failure::Outage(anyhow!("the answer is {status}"))),
         (200..=299, Some(allows)) => allows,
         (400..=499, _) if format != Format::Emqx || said == Some(Some(false)) => Some(false),
+        // That is how a proxy answers while the server is away, and the next source may allow everything.
+        (404, _) if fields.is_empty() && !text.trim().is_empty() => {
+            return Err(Failure::Invalid(anyhow!(
+                "the answer is a page for {status}; check the url, and the proxies on the way"
+            )));
+        }
         (400..=499, _) => None,
         _ => {
             let error = || anyhow!("the answer ({status}) is no decision in its format, {}", expected(format));

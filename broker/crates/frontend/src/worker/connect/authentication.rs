@@ -206,6 +206,11 @@ impl Core {
                 }
                 return self.admit(key, connect, Some(user));
             }
+            Some(Proven::Token(login))
+                if login.issuer.as_ref().is_some_and(|issuer| issuer.settings.admits_any_name()) =>
+            {
+                "the token does not prove this user of the access control list; bind the user name in `claims`"
+            }
             Some(Proven::Token(_)) => "the access control list does not name the user of the token",
             // The user was removed from the file meanwhile or never existed.
             Some(Proven::Password(user)) => self.wrong_credential(&user),
