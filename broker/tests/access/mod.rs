@@ -19,6 +19,7 @@ mod rates;
 mod refusals;
 mod revocation;
 mod slow_handshakes;
+mod sources;
 mod stopping;
 // Its devices vanish behind a socket filter.
 #[cfg(target_os = "linux")]

@@ -1,0 +1,85 @@
+//! Tokens in the forms that back ends for other brokers issue.
+
+use aws_lc_rs::hmac;
+use serde_json::{Value, json};
+
+use super::*;
+use crate::access::token::{at, encode};
+
+fn signed(secret: &str, name: &str, claims: &Value) -> String {
+    let text = format!("{}.{}", encode(json!({"alg": name}).to_string()), encode(claims.to_string()));
+    let function = if name == "HS512" { hmac::HMAC_SHA512 } else { hmac::HMAC_SHA256 };
+    format!("{text}.{}", encode(hmac::sign(&hmac::Key::new(function, secret.as_bytes()), text.as_bytes())))
+}
+
+const WAIVED: &str = "any_issuer: true, any_audience: true";
+
+#[test]
+#[ignore = "e2e/test processes"]
+fn a_token_as_user_name_reaches_the_check_of_topics_and_no_log() {
+    let server = Server::start();
+    let jwt = format!(
+        "{WAIVED}, secret_file: FOLDER/secret, token_from: username, publish_claim: publ, subscribe_claim: subs"
+    );
+    let stage =
+        Stage::start(&format!("sources: [{{ name: tokens, jwt: {{ {jwt} }} }}, {}]", backend(server.address, "")));
+    server.answer("", DENY);
+    let claims = json!({"sub": "ann", "exp": at(600), "publ": ["up/${username}"], "subs": ["down/#"]});
+    let token = signed(SECRET, "HS256", &claims);
+    stage.broker.ask("GET /api/v1/trace?client_id=door");
+    let mut ann = stage.connect(Connect::clean(V5, "door"), &token);
+    assert_eq!(
+        ["up/ann", "down/a"].map(|topic| (may_publish(&mut ann, topic), ann.subscribe(topic, 0))),
+        [(true, 0x87), (false, 0)]
+    );
+    assert_eq!(server.asked(&format!("{token} publish down/a")), 1);
+    for (secret, name) in [("another", "HS256"), (SECRET, "HS512"), (SECRET, "none"), (SECRET, "RS256")] {
+        assert_eq!(stage.login(&signed(secret, name, &claims), ""), 0x86, "{name}");
+    }
+    let listings = ["clients", "refusals", "users", "trace?client_id=door"]
+        .map(|path| stage.broker.ask(&format!("GET /api/v1/{path}")));
+    let shown = listings.concat() + &std::fs::read_to_string(stage.broker.path("log")).unwrap();
+    assert!(shown.contains("(a token)") && shown.contains("\"ann\"") && !shown.contains("eyJ"), "{shown}");
+}
+
+#[test]
+#[ignore = "e2e/test processes"]
+fn a_token_for_emqx_is_bound_to_the_user_name_and_brings_its_lists() {
+    let jwt = "secret_file: FOLDER/secret, user_from: connect, claims: { name: '${username}' }, require_expiry: false, acl_claim: acl";
+    let stage = Stage::start(&format!("no_match: allow, sources: [{{ name: tokens, jwt: {{ {WAIVED}, {jwt} }} }}]"));
+    let token = signed(SECRET, "HS256", &json!({"name": "ann", "acl": {"pub": ["a"], "sub": ["b"], "all": ["c"]}}));
+    let expired = signed(SECRET, "HS256", &json!({"name": "ann", "exp": at(-600)}));
+    assert_eq!([stage.login("bob", &token), stage.login("ann", &expired)], [0x86; 2]);
+    let mut ann = stage.dial(Connect::clean(V5, "door"), "ann", &token);
+    ann.accepted();
+    assert_eq!(["a", "b", "c", "d"].map(|topic| may_publish(&mut ann, topic)), [true, false, true, false]);
+}
+
+#[test]
+#[ignore = "e2e/test processes"]
+fn a_public_key_in_pem_verifies_signatures_and_is_no_secret() {
+    use rcgen::SigningKey as _;
+
+    for (name, algorithm) in [("RS256", &rcgen::PKCS_RSA_SHA256), ("EdDSA", &rcgen::PKCS_ED25519)] {
+        let (folder, key) = (tempfile::tempdir().unwrap(), rcgen::KeyPair::generate_for(algorithm).unwrap());
+        std::fs::write(folder.path().join("key"), key.public_key_pem()).unwrap();
+        let stage = Stage::start_in(
+            folder,
+            &format!("jwt: [{{ {WAIVED}, public_key_file: FOLDER/key, algorithms: [{name}] }}]"),
+            "",
+        );
+        let [forged, mislabelled] =
+            ["HS256", name].map(|name| signed(&key.public_key_pem(), name, &json!({"sub": "ann", "exp": at(600)})));
+        let (text, _) = mislabelled.rsplit_once('.').unwrap();
+        let valid = format!("{text}.{}", encode(key.sign(text.as_bytes()).unwrap()));
+        assert_eq!([valid, forged, mislabelled].map(|token| stage.login("", &token)), [0, 0x86, 0x86], "{name}");
+    }
+}
+
+#[test]
+#[ignore = "e2e/test processes"]
+fn a_name_that_no_claim_proves_is_no_user_of_the_access_control_list() {
+    let stage = Stage::start(&format!("jwt: [{{ {WAIVED}, secret_file: FOLDER/secret, user_from: connect }}]"));
+    let token = signed(SECRET, "HS256", &json!({"exp": at(600)}));
+    assert_eq!(["ann", "root"].map(|user| stage.login(user, &token)), [0, 0x86]);
+}
