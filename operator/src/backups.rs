@@ -92,7 +92,7 @@ pub(crate) async fn run(
         .run(take, error_policy, context.clone())
         .for_each(|_| ready(()));
     let watched = watched.to_vec();
-    let look_after = move |one: Arc<MqttBackupSchedule>, context: Arc<Context>| {
+    let reconcile_schedule = move |one: Arc<MqttBackupSchedule>, context: Arc<Context>| {
         let watched = watched.clone();
         async move { schedule::reconcile(&one, &watched, &context).await }
     };
@@ -100,7 +100,7 @@ pub(crate) async fn run(
         .with_config(config)
         .watches_stream(claim_changes(), move |claim| writing_to(&claim, &schedules, |one| &one.spec.destination))
         .watches_stream(changes_in_cache(watch_backups(watcher::Config::default())), |backup| schedule_of(&backup))
-        .run(look_after, error_policy, context)
+        .run(reconcile_schedule, error_policy, context)
         .for_each(|_| ready(()));
     join(of_backups, of_schedules).await;
 }

@@ -49,7 +49,7 @@ const IDLE_INTERVAL: Duration = Duration::from_secs(3600);
 const CONCURRENCY: usize = 16;
 
 /// Makes a round if one is due. Returns the time until the next, if the broker has bridges.
-pub(crate) async fn look_after(
+pub(crate) async fn reconcile(
     broker: &MqttBroker,
     observed: &Observed,
     outcome: &Outcome,
@@ -92,7 +92,7 @@ pub(crate) async fn look_after(
             Err(verdict) => (verdict, None),
             // On the heap, because a reconcile needs much of a thread's stack.
             Ok(report) => {
-                (Box::pin(round.look_after(&bridge, report.as_ref())).await.unwrap_or_else(|verdict| verdict), report)
+                (Box::pin(round.reconcile(&bridge, report.as_ref())).await.unwrap_or_else(|verdict| verdict), report)
             }
         };
         BridgeState { bridge, verdict, report }

@@ -68,7 +68,7 @@ pub(crate) struct Findings {
 
 /// Makes a round if one is due. Returns the time until the next, if the broker has resources that need one, or its
 /// status has news of queues without a resource.
-pub(crate) async fn look_after(
+pub(crate) async fn reconcile(
     broker: &MqttBroker,
     observed: &Observed,
     outcome: &Outcome,
@@ -153,12 +153,12 @@ async fn round(
     mark_those_that_refuse(&mut held, &findings.refused);
     let mut round = Round::new(host, address, token, held, frozen, context);
     round.suspend_those_without_right().await;
-    if let Some(orphans) = round.look_after_orphans(queues, observed).await {
+    if let Some(orphans) = round.reconcile_orphans(queues, observed).await {
         findings.orphans = Some(orphans);
     }
     let mut states: Vec<QueueState> = Vec::new();
     for queue in queues {
-        states.extend(round.look_after(queue).await);
+        states.extend(round.reconcile(queue).await);
     }
     let managed = states.iter().filter_map(|state| state.held.as_ref());
     findings.refused = managed.filter_map(|held| Some((held.name.clone(), held.refused?))).collect();

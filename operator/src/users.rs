@@ -83,7 +83,7 @@ impl Drop for Task {
 }
 
 /// Decides about all users of a broker, and makes passwords for those that name none.
-pub(crate) async fn look_after(
+pub(crate) async fn reconcile(
     broker: &ValidBroker,
     observed: &Observed,
     salt_key: &str,

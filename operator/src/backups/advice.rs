@@ -48,7 +48,7 @@ pub(crate) async fn find_newest(names: &Names, client: &Client) -> Newest {
     let (mut present, mut claims) = (Vec::new(), Claims::default());
     for backup in backups.into_iter().filter(|one| one.spec.broker_ref.name == names.broker && is_verified(one)) {
         // Its claim may have gone together with those of the brokers, a moment ago.
-        if claims.hold(&backup, client).await.map_err(|error| api_error::in_words(&error))? {
+        if claims.is_available(&backup, client).await.map_err(|error| api_error::in_words(&error))? {
             present.push(backup);
         }
     }

@@ -39,9 +39,9 @@ pub(super) struct Claims(BTreeMap<String, Option<PersistentVolumeClaim>>);
 
 impl Claims {
     /// Whether the file of a completed backup is where its destination leads, as far as Kubernetes can tell.
-    pub(super) async fn hold(&mut self, backup: &MqttBackup, client: &Client) -> Result<bool, kube::Error> {
+    pub(super) async fn is_available(&mut self, backup: &MqttBackup, client: &Client) -> Result<bool, kube::Error> {
         let claim = self.of(backup, client).await?;
-        Ok(backup.spec.destination.volume.is_none() || claim.is_some_and(|claim| holds(claim, backup)))
+        Ok(backup.spec.destination.volume.is_none() || claim.is_some_and(|claim| is_backup_volume(claim, backup)))
     }
 
     /// The claim of a backup's destination, unless that is missing or being deleted.
@@ -89,7 +89,7 @@ pub(super) async fn check(backup: &mut MqttBackup, claims: &mut Claims, context:
     else {
         return Ok(());
     };
-    let claim = claims.of(backup, &context.client).await?.filter(|claim| holds(claim, backup));
+    let claim = claims.of(backup, &context.client).await?.filter(|claim| is_backup_volume(claim, backup));
     let verdict = match claim {
         // Nothing is left for its deletion to do.
         None if prune::has_begun(backup) => return backup::delete(backup, context).await,
@@ -112,7 +112,7 @@ pub(super) async fn check(backup: &mut MqttBackup, claims: &mut Claims, context:
     Ok(())
 }
 
-fn holds(claim: &PersistentVolumeClaim, backup: &MqttBackup) -> bool {
+fn is_backup_volume(claim: &PersistentVolumeClaim, backup: &MqttBackup) -> bool {
     let Some(uid) = backup.annotations().get(CLAIM_UID_ANNOTATION) else {
         let written = backup.status.as_ref().and_then(|status| status.time.clone());
         let latest = written.into_iter().chain(backup.creation_timestamp()).map(|time| time.0).max();

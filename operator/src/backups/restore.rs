@@ -76,7 +76,7 @@ fn is_awaited(observed: &Observed) -> bool {
 }
 
 /// Has a Job restore the backup if the cluster awaits it. Returns the condition `Restored`, where there is something to say.
-pub(crate) async fn look_after(
+pub(crate) async fn reconcile(
     broker: &MqttBroker,
     plan: &Plan,
     observed: &Observed,

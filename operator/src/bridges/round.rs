@@ -38,7 +38,7 @@ pub(super) struct Round<'a> {
 
 impl Round<'_> {
     /// Makes the objects of a bridge as far as they can be made, and says how it is. `report` is what it has told the brokers.
-    pub(super) async fn look_after(&self, bridge: &MqttBridge, report: Option<&Bridge>) -> Result<Verdict, Verdict> {
+    pub(super) async fn reconcile(&self, bridge: &MqttBridge, report: Option<&Bridge>) -> Result<Verdict, Verdict> {
         let (spec, settings, host) = (&bridge.spec, &self.context.settings, Names::of(self.broker));
         let side = side_of(bridge)?;
         let names = &BridgeNames::of(bridge, &host, self.cluster_id);

@@ -35,7 +35,7 @@ use self::{
     places::Places,
     rollout::{PodView, RolloutStep, RolloutView},
     scale::{ClaimView, ScaleStep, ScaleView},
-    unready::Worth,
+    unready::Health,
 };
 use crate::{
     broker::{
@@ -527,15 +527,15 @@ fn pod_view(
     // What a running broker need not restart for, such as `spread`, may be just what keeps another from running.
     let is_stuck = matches!(life, Life::NeverStarted | Life::CrashLoop)
         && observed.stateful_set.as_deref().is_some_and(|set| is_of_other_revision(pod, set));
-    let worth = match life {
-        _ if is_over || goes_back => Worth::Nothing,
-        Life::NeverStarted => Worth::Nothing,
-        _ if !has_been_ready(pod, observed.at) => Worth::NeverReady,
-        Life::CrashLoop => Worth::Crashing,
-        Life::Starting | Life::Steady => Worth::Running,
+    let health = match life {
+        _ if is_over || goes_back => Health::Defunct,
+        Life::NeverStarted => Health::Defunct,
+        _ if !has_been_ready(pod, observed.at) => Health::NeverReady,
+        Life::CrashLoop => Health::Crashing,
+        Life::Starting | Life::Steady => Health::Running,
     };
     PodView {
-        worth,
+        health,
         steady: life == Life::Steady,
         leads: member.map_or(0, |member| member.shards_led),
         ordinal,

@@ -40,7 +40,7 @@ struct NewestPods {
 }
 
 /// Begins or stops a rebalance, and returns whether to look again soon. A failure leaves the cluster healthy, so it is only an Event.
-pub(crate) async fn look_after(
+pub(crate) async fn reconcile(
     broker: &MqttBroker,
     observed: &Observed,
     outcome: &Outcome,

@@ -94,7 +94,7 @@ async fn take_steps(broker: Arc<MqttBroker>, context: Arc<Context>) -> Result<Ac
     if !matches!(outcome, Outcome::Applied { .. }) && !is_paused(&broker) {
         budget::follow_health(&broker, &observed, &context).await;
     }
-    volumes::look_after(&broker, &mut observed, &outcome, &context).await;
+    volumes::reconcile(&broker, &mut observed, &outcome, &context).await;
 
     let mut broker = broker;
     if legacy::stays_open(&broker.spec, &broker.uid().unwrap_or_default(), &observed) {
@@ -107,9 +107,9 @@ async fn take_steps(broker: Arc<MqttBroker>, context: Arc<Context>) -> Result<Ac
     if let Some(event) = status::overflow(&observed) {
         context.recorder.tell(&broker.object_ref(&()), event, &context.metrics, now).await;
     }
-    let queues_due = queues::look_after(&broker, &observed, &outcome, &status, &context).await;
-    let bridges_due = bridges::look_after(&broker, &observed, &outcome, &context).await;
-    let is_rebalancing = rebalance::look_after(&broker, &observed, &outcome, &status, &context).await;
+    let queues_due = queues::reconcile(&broker, &observed, &outcome, &status, &context).await;
+    let bridges_due = bridges::reconcile(&broker, &observed, &outcome, &context).await;
+    let is_rebalancing = rebalance::reconcile(&broker, &observed, &outcome, &status, &context).await;
     if let Some(error) = failure {
         return Err(error);
     }
@@ -148,7 +148,7 @@ async fn carry_out(
         .extend(Box::pin(inherited::patch_pods_and_claims(&resources.stateful_set, valid, observed, context)).await);
     report::record_changes(broker, valid, &plan, renews_certificates, observed, context).await;
 
-    observed.restore = backups::restore::look_after(broker, &plan, observed, context).await;
+    observed.restore = backups::restore::reconcile(broker, &plan, observed, context).await;
     let step_failure = step::advance_cluster(&plan, valid, broker, observed, credentials, context).await;
     Ok(Outcome::Applied { plan: Box::new(plan), resources: Box::new(resources), config_sha256, failures, step_failure })
 }

@@ -73,7 +73,7 @@ impl<'a> Round<'a> {
     }
 
     /// Carries out the recorded deletions. Returns the queues that remain without a resource, in words, unless they are unknown.
-    pub(super) async fn look_after_orphans(
+    pub(super) async fn reconcile_orphans(
         &mut self,
         queues: &[Arc<MqttQueue>],
         observed: &Observed,
@@ -155,7 +155,7 @@ impl<'a> Round<'a> {
     }
 
     /// Does what a resource asks for. Returns what to say of it, unless it is gone.
-    pub(super) async fn look_after(&mut self, queue: &Arc<MqttQueue>) -> Option<QueueState> {
+    pub(super) async fn reconcile(&mut self, queue: &Arc<MqttQueue>) -> Option<QueueState> {
         let verdict = match is_deleted(queue) {
             true => self.delete(queue).await.err()?,
             false => self.keep(queue).await.unwrap_or_else(|verdict| verdict),

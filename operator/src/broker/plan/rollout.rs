@@ -8,7 +8,7 @@
 
 use mqtt_admin_api::cluster::{Cluster, MemberState};
 
-use super::unready::{self, Worth};
+use super::unready::{self, Health};
 
 /// A pod, with the facts that matter for an update.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -22,8 +22,8 @@ pub(crate) struct PodView {
     pub newly_ready: bool,
     /// Its broker stays up, ready or not.
     pub steady: bool,
-    /// What would be lost with it while it is not ready.
-    pub worth: Worth,
+    /// It counts only while the pod is not ready.
+    pub health: Health,
     /// The pod has the current template.
     pub current: bool,
     /// Its broker has its state where the resource says.
@@ -193,7 +193,7 @@ mod tests {
             ready: marks.contains('r'),
             newly_ready: marks.contains('n'),
             steady: true,
-            worth: Worth::NeverReady,
+            health: Health::NeverReady,
             current: marks.contains('c'),
             moved: !marks.contains('m'),
             answers: !marks.contains('s'),

@@ -5,11 +5,11 @@
 
 use super::rollout::{PodView, RolloutView};
 
-/// How much is lost if a pod that is not ready is replaced by one that does not work. The least goes first.
+/// The health of a pod that is not ready. The least healthy is replaced first, since the least is lost with it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum Worth {
+pub(crate) enum Health {
     /// Its broker never started, or can't be a member any more.
-    Nothing,
+    Defunct,
     /// Its broker has run, but was never ready.
     NeverReady,
     /// It has been ready, and keeps crashing now.
@@ -24,14 +24,14 @@ pub(super) fn to_replace<'a>(view: &RolloutView<'_>, pods: &[&'a PodView]) -> Op
         return None;
     }
     let outdated = pods.iter().copied().filter(|pod| !pod.current && !pod.ready && !pod.terminating);
-    let pod = outdated.min_by_key(|pod| pod.worth)?;
+    let pod = outdated.min_by_key(|pod| pod.health)?;
     let is_held = view.missing.is_some() || pods.iter().any(|pod| pod.terminating);
     let has_worked = view.has_worked || pods.iter().any(|pod| pod.current && pod.ready);
-    let may_go = match pod.worth {
-        Worth::Nothing => true,
+    let may_go = match pod.health {
+        Health::Defunct => true,
         _ if is_held => false,
-        Worth::NeverReady | Worth::Crashing => has_worked || !is_in_doubt(view, pods),
-        Worth::Running => has_worked && !is_in_doubt(view, pods),
+        Health::NeverReady | Health::Crashing => has_worked || !is_in_doubt(view, pods),
+        Health::Running => has_worked && !is_in_doubt(view, pods),
     };
     may_go.then_some(pod)
 }

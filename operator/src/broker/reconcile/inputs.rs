@@ -66,7 +66,7 @@ pub(super) async fn gather(
     let (credentials, renews_certificates) = complete_credentials(&valid, observed, context)?;
     let salt_key = stored.and_then(|record| record.salt_key).map_or_else(new_token, Ok).map_err(Error::Pki)?;
     let foundation = complete_record(&valid, stays_open, &salt_key, observed, context).await?;
-    let users = users::look_after(&valid, observed, &salt_key, context).await?;
+    let users = users::reconcile(&valid, observed, &salt_key, context).await?;
     Ok(Inputs { valid, credentials, renews_certificates, foundation, users })
 }
 

@@ -29,7 +29,7 @@ use crate::{
 };
 
 /// Notes in `observed` what became of each request for more space. What fails is tried again by the next reconcile.
-pub(super) async fn look_after(broker: &MqttBroker, observed: &mut Observed, outcome: &Outcome, context: &Context) {
+pub(super) async fn reconcile(broker: &MqttBroker, observed: &mut Observed, outcome: &Outcome, context: &Context) {
     // The outcome of an invalid resource does not tell.
     if is_paused(broker) {
         return;
