@@ -21,6 +21,7 @@ pub(crate) mod status;
 
 // Facts about a cluster that several steps use.
 pub(crate) mod cluster_record;
+pub(crate) mod config_files;
 mod history;
 pub(crate) mod image;
 pub(crate) mod listeners;

@@ -256,6 +256,11 @@ impl BrokerClient {
         None
     }
 
+    /// Whether a broker says that it would start with this configuration file.
+    pub(crate) async fn accepts_config(&self, broker: IpAddr, token: &str, config: &str) -> bool {
+        self.send(broker, token, &settings::check_config().with_body(config.to_owned())).await.is_ok()
+    }
+
     /// The result of a broker's last reload.
     pub async fn last_reload(&self, broker: IpAddr, token: &str) -> Result<Reload, BrokerError> {
         self.ask(broker, token, &settings::get_last_reload()).await.map(Reload::from)

@@ -121,6 +121,7 @@ pub(crate) fn nothing() -> Observed {
         server_certificates: BTreeMap::new(),
         certificates: BTreeMap::new(),
         disruption_budget: None,
+        surplus_budget: None,
         network_policy: None,
         service_account: None,
         pod_monitor: None,

@@ -138,6 +138,7 @@ impl Applier<'_> {
             peers_service,
             client_services,
             disruption_budget,
+            surplus_budget,
             network_policy,
             pod_monitor,
             certificates,
@@ -160,6 +161,11 @@ impl Applier<'_> {
             disruption_budget: or_present(
                 self.put_or_remove(disruption_budget, observed.disruption_budget.as_ref()).await,
                 Some(observed.disruption_budget.as_deref().cloned()),
+                &mut failures,
+            )?,
+            surplus_budget: or_present(
+                self.put_or_remove(surplus_budget, observed.surplus_budget.as_ref()).await,
+                Some(observed.surplus_budget.as_deref().cloned()),
                 &mut failures,
             )?,
             network_policy: or_present(

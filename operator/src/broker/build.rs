@@ -2,7 +2,7 @@
 //!
 //! Only fields that matter are set. The API server adds its defaults to the others, which never count as differences.
 //! Deliberately absent: the API client, and the existing objects, except where a field cannot be changed
-//! (`stateful_set`) or must suit older pods (`services`, `network_policy`).
+//! (`stateful_set`) or must suit older pods (`config_map`, `services`, `network_policy`).
 
 mod auth_section;
 mod certificates;
@@ -24,7 +24,6 @@ mod volumes;
 
 use std::{collections::BTreeMap, marker::PhantomData};
 
-use aws_lc_rs::digest::{SHA256, digest};
 use k8s_openapi::{
     api::{
         apps::v1::StatefulSet,
@@ -38,7 +37,7 @@ use kube::Resource;
 
 pub(crate) use self::{
     config_map::{CONFIG_DIR, CONFIG_FILE, SIZE_FILE, names_in_database},
-    disruption_budget::without_plan as budget_without_plan,
+    disruption_budget::{Budgets, without_plan as budgets_without_plan},
     pod_patch::drop_deletions,
     spread::ZONES_MIN,
     user_files::{
@@ -113,6 +112,8 @@ pub(crate) struct Resources<State> {
     pub client_services: Vec<Service>,
     /// The PodDisruptionBudget; none for a single broker.
     pub disruption_budget: Option<PodDisruptionBudget>,
+    /// That of the surplus pods, while there are any.
+    pub surplus_budget: Option<PodDisruptionBudget>,
     /// The NetworkPolicy of the pods; none if it is turned off.
     pub network_policy: Option<NetworkPolicy>,
     /// The PodMonitor; none if it is turned off or its CRD is not installed.
@@ -141,6 +142,7 @@ impl<State> Resources<State> {
             peers_service,
             client_services,
             disruption_budget,
+            surplus_budget,
             network_policy,
             pod_monitor,
             certificates,
@@ -160,6 +162,7 @@ impl<State> Resources<State> {
             peers_service,
             client_services,
             disruption_budget,
+            surplus_budget,
             network_policy,
             pod_monitor,
             certificates,
@@ -171,6 +174,7 @@ impl<State> Resources<State> {
 
 /// Builds all objects.
 pub(crate) fn build(input: &BuildInput<'_>) -> Resources<Prepared> {
+    let Budgets { members, surplus } = disruption_budget::build(input);
     Resources {
         service_account: service_account::build(input),
         peer_ca: secrets::peer_ca(input),
@@ -183,7 +187,8 @@ pub(crate) fn build(input: &BuildInput<'_>) -> Resources<Prepared> {
         config_map: config_map::build(input),
         peers_service: services::peers(input),
         client_services: services::clients(input),
-        disruption_budget: disruption_budget::build(input),
+        disruption_budget: members,
+        surplus_budget: surplus,
         network_policy: network_policy::build(input),
         pod_monitor: pod_monitor::build(input),
         certificates: certificates::build(input),
@@ -192,13 +197,7 @@ pub(crate) fn build(input: &BuildInput<'_>) -> Resources<Prepared> {
     }
 }
 
-/// By which the brokers tell whether they have read what they were given.
-pub(crate) fn config_sha256(config_map: &ConfigMap) -> String {
-    let text = config_text(config_map).map(String::as_bytes).unwrap_or_default();
-    digest(&SHA256, text).as_ref().iter().map(|byte| format!("{byte:02x}")).collect()
-}
-
-/// The text of the configuration file in a ConfigMap.
+/// The configuration file of all pods that have none of their own; see `config_files`.
 pub(crate) fn config_text(config_map: &ConfigMap) -> Option<&String> {
     config_map.data.as_ref()?.get(CONFIG_FILE)
 }

@@ -5,12 +5,13 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use k8s_openapi::{ByteString, api::core::v1::Secret};
+use serde::de::DeserializeOwned;
 use serde_json::json;
 
 use crate::{
     backups::restore::Stage,
     broker::{history::History, legacy::LegacyPods, listeners::Listeners, pod_ids::PodIds},
-    resources::Storage,
+    resources::{DisruptionBudget, Storage},
 };
 
 /// The record.
@@ -41,6 +42,8 @@ pub(crate) struct ClusterRecord {
     pub restarted_at: Option<String>,
     /// The pod ports and Services of its listeners.
     pub listeners: Listeners,
+    /// The settings of its budget, for the time in which its resource can't be read.
+    pub disruption_budget: DisruptionBudget,
     /// The user and group ids of its pods.
     pub pod_ids: PodIds,
     /// Its brokers get default CPU and memory. A cluster from before there were defaults may need more, and must not get a limit.
@@ -67,6 +70,7 @@ const IMAGE: &str = "image";
 const HISTORY: &str = "history";
 const RESTARTED_AT: &str = "restarted-at";
 const LISTENERS: &str = "listeners";
+const DISRUPTION_BUDGET: &str = "disruption-budget";
 const POD_IDS: &str = "pod-ids";
 const DEFAULT_RESOURCES: &str = "default-resources";
 const UNLIMITED_QUEUES: &str = "unlimited-queues";
@@ -75,35 +79,40 @@ const LEGACY_PODS: &str = "legacy-pods";
 const RESTORE: &str = "restore";
 
 impl ClusterRecord {
-    /// Reads a Secret; one without a token is no record.
+    /// Reads a Secret; one without a token is no record. Whoever acts on the record or stores it asks [`Self::unreadable_keys`] first.
     pub(crate) fn read(secret: &Secret) -> Option<Self> {
-        let text = |key: &str| {
-            let bytes = secret.data.as_ref()?.get(key)?.0.clone();
-            String::from_utf8(bytes).ok().filter(|text| !text.is_empty())
-        };
+        Self::parse(&mut Reader { secret, unreadable: Vec::new() })
+    }
+
+    /// The keys that are damaged or of a newer operator, and that [`Self::read`] takes for absent.
+    pub(crate) fn unreadable_keys(secret: &Secret) -> Vec<&'static str> {
+        let mut reader = Reader { secret, unreadable: Vec::new() };
+        Self::parse(&mut reader);
+        reader.unreadable
+    }
+
+    fn parse(reader: &mut Reader<'_>) -> Option<Self> {
+        let ordinals = |text: &str| text.split(',').map(|ordinal| ordinal.trim().parse::<i32>().ok()).collect();
         Some(Self {
-            token: text(TOKEN)?,
-            salt_key: text(SALT_KEY),
-            resource: text(RESOURCE).unwrap_or_default(),
-            inherited: text(INHERITED).is_some(),
-            founder: text(FOUNDER),
-            cluster_id: text(CLUSTER_ID),
-            in_database: text(IN_DATABASE)
-                .iter()
-                .flat_map(|ordinals| ordinals.split(','))
-                .filter_map(|ordinal| ordinal.parse().ok())
-                .collect(),
-            database: text(DATABASE).and_then(|database| serde_json::from_str(&database).ok()),
-            image: text(IMAGE),
-            history: text(HISTORY).and_then(|history| serde_json::from_str(&history).ok()).unwrap_or_default(),
-            restarted_at: text(RESTARTED_AT),
-            listeners: text(LISTENERS).and_then(|listeners| serde_json::from_str(&listeners).ok()).unwrap_or_default(),
-            pod_ids: text(POD_IDS).and_then(|ids| serde_json::from_str(&ids).ok()).unwrap_or_default(),
-            default_resources: text(DEFAULT_RESOURCES).is_some(),
-            unlimited_queues: text(UNLIMITED_QUEUES).is_some(),
-            stays_open: text(STAYS_OPEN).is_some(),
-            legacy_pods: text(LEGACY_PODS).and_then(|pods| serde_json::from_str(&pods).ok()),
-            restore: text(RESTORE).and_then(|stage| serde_json::from_str(&stage).ok()),
+            token: reader.text(TOKEN)?,
+            salt_key: reader.text(SALT_KEY),
+            resource: reader.text(RESOURCE).unwrap_or_default(),
+            inherited: reader.text(INHERITED).is_some(),
+            founder: reader.text(FOUNDER),
+            cluster_id: reader.text(CLUSTER_ID),
+            in_database: reader.value(IN_DATABASE, ordinals).unwrap_or_default(),
+            database: reader.json(DATABASE),
+            image: reader.text(IMAGE),
+            history: reader.json(HISTORY).unwrap_or_default(),
+            restarted_at: reader.text(RESTARTED_AT),
+            listeners: reader.json(LISTENERS).unwrap_or_default(),
+            disruption_budget: reader.json(DISRUPTION_BUDGET).unwrap_or_default(),
+            pod_ids: reader.json(POD_IDS).unwrap_or_default(),
+            default_resources: reader.text(DEFAULT_RESOURCES).is_some(),
+            unlimited_queues: reader.text(UNLIMITED_QUEUES).is_some(),
+            stays_open: reader.text(STAYS_OPEN).is_some(),
+            legacy_pods: reader.json(LEGACY_PODS),
+            restore: reader.json(RESTORE),
         })
     }
 
@@ -139,6 +148,7 @@ impl ClusterRecord {
             history,
             restarted_at,
             listeners,
+            disruption_budget,
             pod_ids,
             default_resources,
             unlimited_queues,
@@ -160,6 +170,10 @@ impl ClusterRecord {
             (HISTORY, (*history != History::default()).then(|| json!(history).to_string())),
             (RESTARTED_AT, restarted_at.clone()),
             (LISTENERS, (!listeners.is_empty()).then(|| json!(listeners).to_string())),
+            (
+                DISRUPTION_BUDGET,
+                (*disruption_budget != DisruptionBudget::default()).then(|| json!(disruption_budget).to_string()),
+            ),
             (POD_IDS, (*pod_ids != PodIds::Image).then(|| json!(pod_ids).to_string())),
             (DEFAULT_RESOURCES, default_resources.then(|| "true".to_owned())),
             (UNLIMITED_QUEUES, unlimited_queues.then(|| "true".to_owned())),
@@ -170,6 +184,29 @@ impl ClusterRecord {
         .into_iter()
         .filter_map(|(key, value)| Some((key.to_owned(), ByteString(value?.into_bytes()))))
         .collect()
+    }
+}
+
+/// Reads the keys of a Secret, and notes those that it can't. An empty key is absent.
+struct Reader<'a> {
+    secret: &'a Secret,
+    unreadable: Vec<&'static str>,
+}
+
+impl Reader<'_> {
+    fn text(&mut self, key: &'static str) -> Option<String> {
+        self.value(key, |text| Some(text.to_owned()))
+    }
+
+    fn json<T: DeserializeOwned>(&mut self, key: &'static str) -> Option<T> {
+        self.value(key, |text| serde_json::from_str(text).ok())
+    }
+
+    fn value<T>(&mut self, key: &'static str, parse: impl FnOnce(&str) -> Option<T>) -> Option<T> {
+        let ByteString(bytes) = self.secret.data.as_ref()?.get(key).filter(|bytes| !bytes.0.is_empty())?;
+        let value = std::str::from_utf8(bytes).ok().and_then(parse);
+        self.unreadable.extend(value.is_none().then_some(key));
+        value
     }
 }
 

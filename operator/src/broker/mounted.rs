@@ -2,7 +2,7 @@
 //! any change of the pod, so pods whose brokers have not read the present files get an annotation.
 
 use jiff::{SignedDuration, Timestamp};
-use k8s_openapi::api::core::v1::Pod;
+use k8s_openapi::api::core::v1::{ConfigMap, Pod};
 use kube::{
     Api, ResourceExt,
     api::{Patch, PatchParams},
@@ -10,7 +10,7 @@ use kube::{
 use serde_json::json;
 
 use crate::{
-    broker::{names::FILES_ANNOTATION, observe::Observed, validate::ValidBroker},
+    broker::{config_files, names::FILES_ANNOTATION, observe::Observed, validate::ValidBroker},
     controller::Context,
     kubernetes::api_error,
 };
@@ -23,22 +23,23 @@ const ASKS_MAX: u32 = 5;
 const MARK_CHARS: usize = 16;
 
 /// The files that brokers are to have read.
-pub(crate) struct Files {
-    /// SHA-256 of the configuration file.
-    pub config_sha256: String,
+pub(crate) struct Files<'a> {
+    /// It has the configuration file of each pod.
+    pub config_map: &'a ConfigMap,
     /// SHA-256 of the password file, if the operator makes it.
     pub users_sha256: Option<String>,
 }
 
 /// Has nodes bring the files to brokers that have not read them.
-pub(crate) async fn hurry(files: &Files, broker: &ValidBroker, observed: &Observed, context: &Context) {
+pub(crate) async fn hurry(files: &Files<'_>, broker: &ValidBroker, observed: &Observed, context: &Context) {
     let api: Api<Pod> = Api::namespaced(context.client.clone(), &broker.names.namespace);
     for (_, pod) in &observed.pods {
         let name = pod.name_any();
         let Some(read) = observed.reloads.get(&name) else { continue };
         let is_other = |read: &Option<String>, wanted: &str| read.as_ref().is_some_and(|read| read != wanted);
         let users = files.users_sha256.as_deref().filter(|wanted| is_other(&read.users_sha256, wanted));
-        let config = Some(files.config_sha256.as_str()).filter(|wanted| is_other(&read.config_sha256, wanted));
+        let config = config_files::sha256(config_files::of_pod(files.config_map, pod));
+        let config = Some(config.as_str()).filter(|wanted| is_other(&read.config_sha256, wanted));
         let Some(unread) = users.or(config) else { continue };
         let before = pod.annotations().get(FILES_ANNOTATION).map(String::as_str);
         let Some(value) = next(before, &unread[..MARK_CHARS.min(unread.len())], (context.now)()) else { continue };

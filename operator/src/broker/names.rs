@@ -239,6 +239,11 @@ impl Names {
         ])
     }
 
+    /// The PodDisruptionBudget of surplus pods. No resource has a dot in its name, so this is not the budget of another.
+    pub(crate) fn surplus_budget(&self) -> String {
+        format!("{}.surplus", self.broker)
+    }
+
     /// The labels of the pods and of every object with an owner.
     pub fn labels(&self) -> BTreeMap<String, String> {
         let mut labels = self.selector_labels();

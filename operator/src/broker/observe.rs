@@ -114,6 +114,7 @@ pub(crate) struct Observed {
     /// When the certificates that clients see expire, by the name of their Secret.
     pub certificates: BTreeMap<String, Timestamp>,
     pub disruption_budget: Option<Arc<PodDisruptionBudget>>,
+    pub surplus_budget: Option<Arc<PodDisruptionBudget>>,
     pub network_policy: Option<Arc<NetworkPolicy>>,
     pub service_account: Option<Arc<ServiceAccount>>,
     /// The pods, with their ordinals.
@@ -261,6 +262,7 @@ pub(crate) async fn observe(broker: &MqttBroker, caches: &Caches, client: &Broke
         server_certificates: BTreeMap::new(),
         certificates: BTreeMap::new(),
         disruption_budget: cached(&caches.disruption_budgets, &names, &names.disruption_budget()),
+        surplus_budget: cached(&caches.disruption_budgets, &names, &names.surplus_budget()),
         network_policy: cached(&caches.network_policies, &names, &names.network_policy()),
         service_account: cached(&caches.service_accounts, &names, &names.service_account()),
         pods: of_instance(&caches.pods, &names, |pod| names.ordinal(pod)),

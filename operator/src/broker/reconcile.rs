@@ -6,6 +6,7 @@ mod budget;
 mod inherited;
 mod inputs;
 mod objects;
+mod outdated_config;
 mod step;
 mod volumes;
 
@@ -27,9 +28,8 @@ pub(crate) use self::{error::Error, report::tell_unreadable};
 use crate::{
     backups, bridges,
     broker::{
-        build::{BuildInput, build, config_sha256, users_sha256},
-        legacy,
-        mounted::Files,
+        build::{BuildInput, build, users_sha256},
+        config_files, legacy,
         names::Names,
         observe::{Observed, observe},
         plan::plan,
@@ -77,7 +77,7 @@ async fn take_steps(broker: Arc<MqttBroker>, context: Arc<Context>) -> Result<Ac
     observed.since = context.memory.compare(&broker.uid().unwrap_or_default(), &observed, (context.now)());
 
     let valid = validate(&broker).and_then(|valid| permit(&valid, &context.settings).map(|()| valid));
-    let (outcome, failure) = match valid {
+    let (mut outcome, failure) = match valid {
         Err(invalid) => (Outcome::Invalid(invalid), None),
         Ok(valid) if valid.paused => (Outcome::Paused, None),
         Ok(valid) => match carry_out(valid, &broker, &mut observed, &context).await {
@@ -92,9 +92,9 @@ async fn take_steps(broker: Arc<MqttBroker>, context: Arc<Context>) -> Result<Ac
     };
 
     if !matches!(outcome, Outcome::Applied { .. }) && !is_paused(&broker) {
-        budget::follow_health(&broker, &observed, &context).await;
+        Box::pin(budget::follow_health(&broker, &observed, &context)).await;
     }
-    volumes::reconcile(&broker, &mut observed, &outcome, &context).await;
+    volumes::reconcile(&broker, &mut observed, &mut outcome, &context).await;
 
     let mut broker = broker;
     if legacy::stays_open(&broker.spec, &broker.uid().unwrap_or_default(), &observed) {
@@ -133,15 +133,15 @@ async fn carry_out(
         pods.check(&valid.spec)?;
     }
     let accounts: Vec<Account> = users.iter().filter_map(|(_, verdict)| verdict.clone().ok()).collect();
-    let prepared =
-        build(&BuildInput { broker: valid, plan: &plan, credentials, observed, settings, accounts: &accounts });
-    let config_sha256 = config_sha256(&prepared.config_map);
-    let files = Files { config_sha256: config_sha256.clone(), users_sha256: users_sha256(&prepared.users) };
-    objects::check_config(&prepared, observed, credentials, context).await?;
+    let input = BuildInput { broker: valid, plan: &plan, credentials, observed, settings, accounts: &accounts };
+    let mut prepared = build(&input);
+    let config_sha256 = config_files::sha256(config_files::of_template(&prepared.config_map, &plan.restart_hash));
+    let users_sha256 = users_sha256(&prepared.users).unwrap_or_default();
+    objects::check_config(&prepared, &plan, observed, credentials, context).await?;
+    Box::pin(outdated_config::update(&mut prepared.config_map, &input, &context.brokers)).await;
 
-    let (resources, mut failures) = objects::apply(prepared, &files, valid, observed, context).await?;
-    observed.users_wait =
-        users::tell(&users, broker, observed, files.users_sha256.as_deref().unwrap_or_default(), context).await;
+    let (resources, mut failures) = objects::apply(prepared, valid, observed, context).await?;
+    observed.users_wait = users::tell(&users, broker, observed, &users_sha256, context).await;
     users::count(&users, valid, observed, context).await;
     objects::patch_claims(&plan, valid, context).await?;
     failures

@@ -4,7 +4,7 @@
 //! Reading never fails, so that one such resource does not end the watch on all others. Deliberately absent: what is done about a
 //! resource that can't be read (see `reconcile`).
 
-use std::{borrow::Cow, sync::Arc};
+use std::{borrow::Cow, collections::BTreeMap, sync::Arc};
 
 use k8s_openapi::{
     NamespaceResourceScope,
@@ -63,8 +63,16 @@ fn translated<K: DeserializeOwned>(mut resource: Value) -> Result<K, serde_json:
 impl Unreadable {
     fn read<Spec: DeserializeOwned>(text: &str, error: &serde_json::Error) -> Self {
         let parts: Parts<'_> = serde_json::from_str(text).unwrap_or_default();
-        let Identity { name, namespace, uid, resource_version, generation, creation_timestamp, deletion_timestamp } =
-            parts.metadata;
+        let Identity {
+            name,
+            namespace,
+            uid,
+            resource_version,
+            generation,
+            creation_timestamp,
+            deletion_timestamp,
+            annotations,
+        } = parts.metadata;
         let conditions = parts.status.and_then(|status| serde_json::from_str::<StatusConditions>(status.get()).ok());
         Self {
             metadata: ObjectMeta {
@@ -75,6 +83,7 @@ impl Unreadable {
                 generation,
                 creation_timestamp,
                 deletion_timestamp,
+                annotations,
                 ..ObjectMeta::default()
             },
             conditions: conditions.unwrap_or_default().conditions,
@@ -108,6 +117,7 @@ struct Identity {
     generation: Option<i64>,
     creation_timestamp: Option<Time>,
     deletion_timestamp: Option<Time>,
+    annotations: Option<BTreeMap<String, String>>,
 }
 
 #[derive(Default, Deserialize)]
@@ -118,7 +128,7 @@ struct StatusConditions {
 
 /// The first field of a spec that can't be read, with the reason. Every field has a default, so each can be tried alone.
 fn fault<Spec: DeserializeOwned>(spec: &str) -> Option<String> {
-    let fields: std::collections::BTreeMap<Cow<'_, str>, &RawValue> = serde_json::from_str(spec).ok()?;
+    let fields: BTreeMap<Cow<'_, str>, &RawValue> = serde_json::from_str(spec).ok()?;
     fields.iter().find_map(|(name, text)| {
         let field = format!("spec.{name}");
         let value: Value = match serde_json::from_str(text.get()) {

@@ -19,7 +19,7 @@ use self::{
 use super::{Repeatable, seeds};
 use crate::{
     broker::{
-        build::{BuildInput, budget_without_plan, build},
+        build::{BuildInput, budgets_without_plan, build},
         cluster_record::ClusterRecord,
         names::Names,
         observe::Memory,
@@ -145,8 +145,8 @@ impl Run {
         }
         rules::volumes_grow_regardless(kubernetes, &self.spec);
         let Ok(valid) = validate(&broker) else {
-            if let Some((_, max_unavailable)) = budget_without_plan(&broker, &observed) {
-                kubernetes.patch_budget(max_unavailable);
+            if let Some(budgets) = budgets_without_plan(&broker, &observed) {
+                kubernetes.objects.disruption_budget = budgets.members.map(Into::into);
             }
             return rules::the_budget_follows_the_members(kubernetes);
         };

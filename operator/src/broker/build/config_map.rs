@@ -1,7 +1,7 @@
-//! The configuration file of the brokers. It is the same for all; settings that differ between pods are in environment
-//! variables.
+//! The configuration file of the brokers. It is the same for all pods of a template; settings that differ between them are in
+//! environment variables.
 //!
-//! Brokers of the previous release read it during a roll and after a rollback, and refuse keys that they do not know. So a new key is
+//! Brokers of the previous release read it until they are upgraded and after a rollback, and refuse keys that they do not know. So a new key is
 //! written only if the resource asks for it.
 
 use std::collections::BTreeMap;
@@ -17,6 +17,7 @@ use super::{
 };
 use crate::backups::restore::Stage;
 use crate::broker::cluster_record::ClusterRecord;
+use crate::broker::config_files;
 use crate::broker::listeners::{Listeners, Served};
 use crate::broker::names::{ADMIN_PORT, Names, PEER_PORT, PROBE_PORT, READ_TOKEN_KEY};
 use crate::broker::peer_pki::CERTIFICATE_SUFFIX;
@@ -74,7 +75,7 @@ pub(super) fn build(input: &BuildInput<'_>) -> ConfigMap {
     let size = store_bytes(input).map(|bytes| (SIZE_FILE.to_owned(), format!("{bytes}\n")));
     ConfigMap {
         metadata: metadata(input, input.broker.names.config_map()),
-        data: Some([(CONFIG_FILE.to_owned(), file)].into_iter().chain(nodes).chain(size).collect()),
+        data: Some(config_files::all(file, input.plan, input.observed).into_iter().chain(nodes).chain(size).collect()),
         ..ConfigMap::default()
     }
 }

@@ -4,13 +4,18 @@
 //! Kubernetes counts ready pods, and a broker is ready before it has caught up. So the budget is lowered as soon as a broker is away,
 //! and raised only when the brokers say that it is in sync: it is already closed when the pod becomes ready, however late the operator
 //! sees that. It follows the members, so it needs neither a valid resource nor the pods of a scale-out that do not start.
+//!
+//! Those surplus pods have a closed budget of their own. If one turns ready before the operator sees it, no further eviction passes.
 
 use k8s_openapi::{
     api::{
         core::v1::Pod,
         policy::v1::{PodDisruptionBudget, PodDisruptionBudgetSpec},
     },
-    apimachinery::pkg::{apis::meta::v1::LabelSelector, util::intstr::IntOrString},
+    apimachinery::pkg::{
+        apis::meta::v1::{LabelSelector, LabelSelectorRequirement, ObjectMeta},
+        util::intstr::IntOrString,
+    },
 };
 use kube::ResourceExt;
 
@@ -25,6 +30,9 @@ use crate::{
     resources::{MqttBroker, MqttBrokerSpec},
 };
 
+/// The StatefulSet labels each pod with its name.
+const POD_NAME_LABEL: &str = "statefulset.kubernetes.io/pod-name";
+
 /// What the budget follows from.
 struct BudgetView<'a> {
     names: &'a Names,
@@ -38,32 +46,54 @@ struct BudgetView<'a> {
     replaces_pod: bool,
 }
 
-/// The budget of a resource that is not carried out, if it is to have another `maxUnavailable`, and that number.
-pub(crate) fn without_plan<'a>(broker: &MqttBroker, observed: &'a Observed) -> Option<(&'a PodDisruptionBudget, i32)> {
-    let is_own = |budget: &&PodDisruptionBudget| {
-        budget.owner_references().iter().any(|owner| Some(&owner.uid) == broker.metadata.uid.as_ref())
+/// The budgets of a resource.
+#[derive(Default)]
+pub(crate) struct Budgets {
+    pub members: Option<PodDisruptionBudget>,
+    pub surplus: Option<PodDisruptionBudget>,
+}
+
+/// The budgets of a resource that is not carried out, if it has any or should have. Their metadata is that of its StatefulSet, since
+/// `inheritedMetadata` may be what is wrong.
+pub(crate) fn without_plan(broker: &MqttBroker, observed: &Observed) -> Option<Budgets> {
+    let set = observed.stateful_set.as_deref()?;
+    let owner = set.owner_references().iter().find(|owner| Some(&owner.uid) == broker.metadata.uid.as_ref())?;
+    let replicas = expected_pods(observed)?;
+    if observed.disruption_budget.is_none() && (replicas == 1 || !broker.spec.pod_disruption_budget.enabled) {
+        return None;
+    }
+    let mut annotations = set.annotations().clone();
+    annotations.retain(|key, _| !key.starts_with("mqttbroker.dev/"));
+    let metadata = ObjectMeta {
+        namespace: set.namespace(),
+        labels: set.metadata.labels.clone(),
+        annotations: Some(annotations),
+        owner_references: Some(vec![owner.clone()]),
+        ..ObjectMeta::default()
     };
-    let budget = observed.disruption_budget.as_deref().filter(is_own)?;
     let record = observed.cluster_record.as_deref().and_then(ClusterRecord::read);
-    let wanted = max_unavailable(&BudgetView {
+    let view = BudgetView {
         names: &Names::of(broker),
         spec: &broker.spec,
         observed,
-        replicas: expected_pods(observed)?,
+        replicas,
         is_founded: record.is_some_and(|record| record.cluster_id.is_some()) || observed.known_cluster().is_ok(),
         replaces_pod: false,
-    });
-    (present(observed) != Some(wanted)).then_some((budget, wanted))
+    };
+    Some(budgets(&view, &metadata))
 }
 
 fn expected_pods(observed: &Observed) -> Option<i32> {
     observed.stateful_set.as_ref()?.spec.as_ref()?.replicas
 }
 
-/// `maxUnavailable` of the budget that exists.
+/// How many members the budget that exists lets be unavailable.
 fn present(observed: &Observed) -> Option<i32> {
-    match observed.disruption_budget.as_ref()?.spec.as_ref()?.max_unavailable.as_ref()? {
-        IntOrString::Int(evictable) => Some(*evictable),
+    let spec = observed.disruption_budget.as_ref()?.spec.as_ref()?;
+    let requirements = spec.selector.iter().flat_map(|selector| selector.match_expressions.iter().flatten());
+    let surplus = i32::try_from(requirements.flat_map(|one| one.values.iter().flatten()).count()).ok()?;
+    match spec.max_unavailable.as_ref()? {
+        IntOrString::Int(evictable) => Some((evictable - surplus).max(0)),
         IntOrString::String(_) => None,
     }
 }
@@ -78,12 +108,10 @@ fn spare_copies(view: &BudgetView<'_>, said_last: Option<i32>) -> i32 {
     spare.min(wanted.saturating_sub(1) / 2)
 }
 
-/// How many pods may be unavailable now, counting those that already are.
-fn max_unavailable(view: &BudgetView<'_>) -> i32 {
+/// How many of the members may be unavailable now, counting those that already are.
+fn max_unavailable(view: &BudgetView<'_>, members: i32) -> i32 {
     let observed = view.observed;
-    let surplus = i32::try_from(surplus::ordinals(view.names, observed, view.replicas).len()).unwrap_or(0);
-    let members = view.replicas - surplus;
-    let said_last = present(observed).map(|evictable| evictable - surplus);
+    let said_last = present(observed);
     let spare = spare_copies(view, said_last).max(1);
     let limit = view.spec.pod_disruption_budget.max_unavailable.unwrap_or(spare).clamp(1, spare);
     // Without a cluster there is nothing to protect, and an operator that can't reach the brokers must not block drains for ever.
@@ -112,7 +140,7 @@ fn max_unavailable(view: &BudgetView<'_>) -> i32 {
     match by_brokers.min(spare - unsound) {
         ..=0 => 0,
         // Kubernetes subtracts all pods that are not ready. Those that run may be ready before the next reconcile.
-        may_fail => (may_fail + lacking(&is_running)).min(limit) + surplus,
+        may_fail => (may_fail + lacking(&is_running)).min(limit),
     }
 }
 
@@ -121,13 +149,13 @@ fn is_running(pod: &Pod) -> bool {
         && pod.status.as_ref().is_some_and(|status| status.phase.as_deref() == Some("Running"))
 }
 
-pub(super) fn build(input: &BuildInput<'_>) -> Option<PodDisruptionBudget> {
+pub(super) fn build(input: &BuildInput<'_>) -> Budgets {
     let broker = input.broker;
     let (observed, plan) = (input.observed, input.plan);
     if broker.spec.replicas == 1 || !broker.spec.pod_disruption_budget.enabled {
-        return None;
+        return Budgets::default();
     }
-    let evictable = max_unavailable(&BudgetView {
+    let view = BudgetView {
         names: &broker.names,
         spec: &broker.spec,
         observed,
@@ -135,21 +163,46 @@ pub(super) fn build(input: &BuildInput<'_>) -> Option<PodDisruptionBudget> {
         replicas: expected_pods(observed).map_or(plan.replicas, |expected| expected.min(plan.replicas)),
         is_founded: plan.record.cluster_id.is_some(),
         replaces_pod: matches!(plan.step, Step::ReplacePod { .. }),
-    });
-    Some(PodDisruptionBudget {
-        metadata: metadata(input, broker.names.disruption_budget()),
-        spec: Some(PodDisruptionBudgetSpec {
-            max_unavailable: Some(IntOrString::Int(evictable)),
+    };
+    budgets(&view, &metadata(input, String::new()))
+}
+
+fn budgets(view: &BudgetView<'_>, metadata: &ObjectMeta) -> Budgets {
+    let names = view.names;
+    let surplus = surplus::ordinals(names, view.observed, view.replicas).into_iter().filter(|_| view.is_founded);
+    let surplus: Vec<String> = surplus.map(|ordinal| names.pod(ordinal)).collect();
+    let count = i32::try_from(surplus.len()).unwrap_or(0);
+    let budget = |name: String, operator: &str, max_unavailable: i32| {
+        let by_name = LabelSelectorRequirement {
+            key: POD_NAME_LABEL.to_owned(),
+            operator: operator.to_owned(),
+            values: Some(surplus.clone()),
+        };
+        let spec = PodDisruptionBudgetSpec {
+            max_unavailable: Some(IntOrString::Int(max_unavailable)),
             selector: Some(LabelSelector {
-                match_labels: Some(broker.names.selector_labels()),
-                ..LabelSelector::default()
+                match_labels: Some(names.selector_labels()),
+                match_expressions: (count > 0).then(|| vec![by_name]),
             }),
             // A pod that is not ready protects nothing, so it must not block draining its node.
             unhealthy_pod_eviction_policy: Some("AlwaysAllow".to_owned()),
             ..PodDisruptionBudgetSpec::default()
-        }),
-        ..PodDisruptionBudget::default()
-    })
+        };
+        PodDisruptionBudget {
+            metadata: ObjectMeta { name: Some(name), ..metadata.clone() },
+            spec: Some(spec),
+            status: None,
+        }
+    };
+    let evictable = match max_unavailable(view, view.replicas - count) {
+        0 => 0,
+        // Kubernetes expects all replicas of the StatefulSet, and takes those that are not selected for unavailable.
+        members => members + count,
+    };
+    Budgets {
+        members: Some(budget(names.disruption_budget(), "NotIn", evictable)),
+        surplus: (count > 0).then(|| budget(names.surplus_budget(), "In", 0)),
+    }
 }
 
 #[cfg(test)]

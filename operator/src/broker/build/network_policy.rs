@@ -12,12 +12,16 @@ use k8s_openapi::{
         NetworkPolicy, NetworkPolicyEgressRule, NetworkPolicyIngressRule, NetworkPolicyPeer, NetworkPolicyPort,
         NetworkPolicySpec,
     },
-    apimachinery::pkg::{apis::meta::v1::LabelSelector, util::intstr::IntOrString},
+    apimachinery::pkg::{
+        apis::meta::v1::{LabelSelector, ObjectMeta},
+        util::intstr::IntOrString,
+    },
 };
 use kube::ResourceExt;
+use serde_json::json;
 
 use self::sources::{Sources, intersection};
-use super::{BuildInput, metadata};
+use super::{BuildInput, annotation, metadata};
 use crate::{
     broker::{
         listeners::PodPorts,
@@ -26,6 +30,8 @@ use crate::{
     settings::{ALL_NAMESPACES, Settings},
 };
 
+/// On the policy: whom it admits to each pod port of a listener. Its rules do not tell which of them are those of `extraIngress`.
+const SOURCES_ANNOTATION: &str = "mqttbroker.dev/listener-sources";
 /// Where Linkerd and Istio's ambient mode send all traffic of a pod. Outside of a mesh nothing listens there.
 const MESH_PORTS: [i32; 2] = [4143, 15008];
 /// A policy sees the port of the pod behind a Service, which is 5353 for OpenShift's DNS.
@@ -41,8 +47,9 @@ pub(super) fn build(input: &BuildInput<'_>) -> Option<NetworkPolicy> {
     let brokers = NetworkPolicyPeer { pod_selector: Some(own_pods.clone()), ..NetworkPolicyPeer::default() };
     let egress = wanted.extra_egress.as_ref().map(|extra| [&egress(&brokers)[..], extra].concat());
     let types = std::iter::once("Ingress").chain(egress.as_ref().map(|_| "Egress"));
+    let annotations = annotation(SOURCES_ANNOTATION, json!(BTreeMap::from_iter(listener_sources(input))).to_string());
     Some(NetworkPolicy {
-        metadata: metadata(input, names.network_policy()),
+        metadata: ObjectMeta { annotations, ..metadata(input, names.network_policy()) },
         spec: Some(NetworkPolicySpec {
             pod_selector: Some(own_pods),
             policy_types: Some(types.map(str::to_owned).collect()),
@@ -86,13 +93,27 @@ fn allowed_by_old_pods(input: &BuildInput<'_>, port: i32) -> Sources {
     let mut outdated =
         pods.filter(|pod| pod.annotations().get(RESTART_HASH_ANNOTATION) != Some(&input.plan.restart_hash));
     let policy = input.observed.network_policy.as_ref().filter(|_| outdated.any(|pod| PodPorts::of(pod).has(port)))?;
-    let is_for = |rule: &NetworkPolicyIngressRule, port: i32| {
+    let recorded = policy.annotations().get(SOURCES_ANNOTATION);
+    let sources = match recorded.and_then(|text| serde_json::from_str::<BTreeMap<i32, Sources>>(text).ok()) {
+        Some(mut recorded) => recorded.remove(&port),
+        None => unrecorded_sources(input, policy, port),
+    };
+    sources.unwrap_or(Some(Vec::new()))
+}
+
+/// For the policy of an earlier operator: whom all rules for a port admit, other than those of `extraIngress`.
+fn unrecorded_sources(input: &BuildInput<'_>, policy: &NetworkPolicy, port: i32) -> Option<Sources> {
+    let is_for_port = |rule: &&NetworkPolicyIngressRule| {
         rule.ports.iter().flatten().any(|one| one.port == Some(IntOrString::Int(port)))
     };
-    // The rules of listeners come first, and those of `extraIngress` last.
     let rules = policy.spec.iter().flat_map(|spec| spec.ingress.iter().flatten());
-    let rule = rules.take_while(|rule| !is_for(rule, PEER_PORT)).find(|rule| is_for(rule, port));
-    rule.map_or(Some(Vec::new()), |rule| rule.from.clone())
+    let mut sources: Vec<Sources> = rules.filter(is_for_port).map(|rule| rule.from.clone()).collect();
+    for extra in input.broker.spec.network_policy.extra_ingress.iter().filter(is_for_port) {
+        if let Some(index) = sources.iter().position(|from| *from == extra.from) {
+            sources.remove(index);
+        }
+    }
+    sources.into_iter().reduce(|one, other| intersection(&one, &other, &input.broker.names.namespace))
 }
 
 /// Everybody whom one of the rules admits; `None` stands for all. A mesh hides from the policy which port a connection is for.

@@ -6,9 +6,9 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use k8s_openapi::{
     api::core::v1::{
-        ConfigMapVolumeSource, DownwardAPIVolumeFile, DownwardAPIVolumeSource, KeyToPath, ObjectFieldSelector,
-        PersistentVolumeClaim, PersistentVolumeClaimSpec, ProjectedVolumeSource, SecretProjection, SecretVolumeSource,
-        Volume, VolumeMount, VolumeProjection, VolumeResourceRequirements,
+        DownwardAPIVolumeFile, DownwardAPIVolumeSource, KeyToPath, ObjectFieldSelector, PersistentVolumeClaim,
+        PersistentVolumeClaimSpec, ProjectedVolumeSource, SecretProjection, SecretVolumeSource, Volume, VolumeMount,
+        VolumeProjection, VolumeResourceRequirements,
     },
     apimachinery::pkg::{api::resource::Quantity, apis::meta::v1::ObjectMeta},
 };
@@ -24,6 +24,7 @@ use super::{
 };
 use crate::{
     broker::{
+        config_files::{self, CONFIG_VOLUME},
         names::{DATA_VOLUME, LINEAGE_ANNOTATION, USER_FILES_MAX, ZONE_ANNOTATION, ZONE_VOLUME},
         peer_pki::KEY_SUFFIX,
         plan::storage,
@@ -47,14 +48,7 @@ pub(super) const ZONE_FILE: &str = "zone";
 
 /// The volumes of a pod besides that of its claim.
 pub(super) fn build(input: &BuildInput<'_>) -> Vec<Volume> {
-    let config = Volume {
-        name: "config".to_owned(),
-        config_map: Some(ConfigMapVolumeSource {
-            name: input.broker.names.config_map(),
-            ..ConfigMapVolumeSource::default()
-        }),
-        ..Volume::default()
-    };
+    let config = config_files::volume(&input.broker.names, &input.plan.restart_hash);
     let users = input.broker.spec.auth.makes_users().then(|| users(input));
     let secrets = secrets(input).into_iter().map(|(name, secret, _)| secret_volume(&name, secret));
     let keys = secret_volume(PEER_KEYS_VOLUME, input.broker.names.peer_keys_secret());
@@ -72,7 +66,7 @@ pub(super) fn mounts(input: &BuildInput<'_>) -> Vec<VolumeMount> {
         sub_path_expr: Some(format!("$(MQTT_BROKER_NODE_NAME){KEY_SUFFIX}")),
         ..mount(PEER_KEYS_VOLUME, PEER_KEY_FILE, true)
     };
-    let (config, zone) = (mount("config", CONFIG_DIR, true), mount(ZONE_VOLUME, ZONE_DIR, true));
+    let (config, zone) = (mount(CONFIG_VOLUME, CONFIG_DIR, true), mount(ZONE_VOLUME, ZONE_DIR, true));
     let folders = spec.secret_folders().map(|folder| mount(&folder.name, &devices::path(&folder), true));
     data.into_iter().chain([config, own_key]).chain(users).chain(secrets).chain(folders).chain([zone]).collect()
 }

@@ -11,7 +11,7 @@ use serde_json::{Value, json};
 use super::*;
 use crate::{
     broker::{
-        build::config_text,
+        config_files,
         names::RESTART_HASH_ANNOTATION,
         plan::{founding::FoundingStep, plan},
     },
@@ -80,7 +80,9 @@ impl Brokers {
     /// The ports of the template by name, which must be those of the configuration file.
     fn pod_ports(&self) -> BTreeMap<String, i32> {
         let ports = PodPorts::all(&self.draft.observed).remove(0).ports;
-        let config = config_text(self.draft.observed.config_map.as_ref().unwrap()).unwrap();
+        let config =
+            config_files::of_template(self.draft.observed.config_map.as_ref().unwrap(), &self.draft.plan.restart_hash)
+                .unwrap();
         let config: Value = serde_yaml::from_str(config).unwrap();
         for ((_, port), listener) in ports.iter().zip(config["listeners"].as_array().unwrap()) {
             assert!(listener["url"].as_str().unwrap().contains(&format!(":{port}")), "{port} in {listener}");

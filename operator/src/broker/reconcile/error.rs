@@ -17,6 +17,12 @@ pub(crate) enum Error {
     /// Credentials could not be created.
     #[error(transparent)]
     Pki(#[from] PkiError),
+    /// Acting on a part of the cluster record could move ports or change the image, and would overwrite the rest.
+    #[error(
+        "cannot read {} in Secret {secret}, so nothing is changed: run the version of the operator that wrote it, or restore the Secret",
+        keys.join(", ")
+    )]
+    Record { secret: String, keys: Vec<&'static str> },
     /// An object of a restored resource has yet to come.
     #[error("waiting up to a minute for Velero to restore {0}")]
     Restoring(String),
@@ -37,6 +43,7 @@ impl Error {
             Self::Observe(_) => "ObserveFailed",
             Self::Apply(error) => error.reason(),
             Self::Pki(_) => "CertificateFailed",
+            Self::Record { .. } => "RecordUnreadable",
             Self::Restoring(_) => "Restoring",
             Self::Status { .. } => "StatusFailed",
         }

@@ -51,6 +51,10 @@ pub(super) async fn gather(
 ) -> Result<Inputs, Abort> {
     legacy::label(observed, &valid.names, context).await.map_err(Error::from)?;
     look_for_secrets(observed, &valid, &context.client).await.map_err(Error::observe)?;
+    let keys = observed.cluster_record.as_deref().map(ClusterRecord::unreadable_keys).unwrap_or_default();
+    if !keys.is_empty() {
+        return Err(Error::Record { secret: valid.names.cluster_secret(), keys }.into());
+    }
     if let Some(object) = velero::awaited(broker, &valid, observed, (context.now)()) {
         return Err(Error::Restoring(object).into());
     }
@@ -109,6 +113,7 @@ async fn complete_record(
     let legacy_pods = record.legacy_pods.or_else(|| LegacyPods::find(valid, observed));
     let pod_ids = pod_ids::find(valid, observed, &context.client).await.map_err(Error::observe)?;
     let record = ClusterRecord {
+        disruption_budget: valid.spec.pod_disruption_budget.clone(),
         pod_ids,
         unlimited_queues,
         stays_open,

@@ -11,8 +11,8 @@ use super::Error;
 use crate::{
     broker::{
         apply::{Applier, ApplyError, Owned},
-        build::{Applied, Prepared, Resources, config_text},
-        image,
+        build::{Applied, Prepared, Resources, users_sha256},
+        config_files, image,
         mounted::{self, Files},
         observe::Observed,
         peer_pki::Credentials,
@@ -25,11 +25,12 @@ use crate::{
 /// Fails if the brokers would not start with the new configuration file.
 pub(super) async fn check_config(
     prepared: &Resources<Prepared>,
+    plan: &Plan,
     observed: &Observed,
     credentials: &Credentials,
     context: &Context,
 ) -> Result<(), Invalid> {
-    let Some(why) = config_error(prepared, observed, credentials, context).await else { return Ok(()) };
+    let Some(why) = config_error(prepared, plan, observed, credentials, context).await else { return Ok(()) };
     let message = format!("the brokers would not start with it, correct the field of spec that it names: {why}");
     Err(Invalid(vec![ValidationError { field: "spec".to_owned(), message }]))
 }
@@ -38,12 +39,13 @@ pub(super) async fn check_config(
 /// there are none, the first new pod will tell.
 async fn config_error(
     prepared: &Resources<Prepared>,
+    plan: &Plan,
     observed: &Observed,
     credentials: &Credentials,
     context: &Context,
 ) -> Option<String> {
-    let text = config_text(&prepared.config_map)?;
-    if observed.config_map.as_deref().and_then(config_text) == Some(text) {
+    let text = config_files::of_template(&prepared.config_map, &plan.restart_hash)?;
+    if observed.config_map.as_deref().and_then(|map| config_files::of_template(map, &plan.restart_hash)) == Some(text) {
         return None;
     }
     let wanted = image::of_stateful_set(&prepared.stateful_set);
@@ -58,7 +60,6 @@ async fn config_error(
 /// failures that brokers can run with.
 pub(super) async fn apply(
     prepared: Resources<Prepared>,
-    files: &Files,
     valid: &ValidBroker,
     observed: &Observed,
     context: &Context,
@@ -70,9 +71,10 @@ pub(super) async fn apply(
         owner_refusals: &context.owner_refusals,
         metrics: &context.metrics,
     };
-    let applied = applier.apply(prepared, observed).await?;
-    mounted::hurry(files, valid, observed, context).await;
-    Ok(applied)
+    let (applied, failures) = applier.apply(prepared, observed).await?;
+    let files = Files { config_map: &applied.config_map, users_sha256: users_sha256(&applied.users) };
+    mounted::hurry(&files, valid, observed, context).await;
+    Ok((applied, failures))
 }
 
 /// Writes the plan's patches of claims, before its step uses them. A claim that has changed meanwhile is left to the next reconcile.

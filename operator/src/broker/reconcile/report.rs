@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use kube::{Resource, ResourceExt, runtime::controller::Action};
 
-use super::Error;
+use super::{Error, budget};
 use crate::{
     bridges,
     broker::{
@@ -40,7 +40,7 @@ pub(super) async fn publish(
     Ok(())
 }
 
-/// Says in the status and by an Event why a resource can't be read. What belongs to it stays as it is.
+/// Says in the status and by an Event why a resource can't be read. What belongs to it stays as it is, except for its budget.
 pub(crate) async fn tell_unreadable(unreadable: &Unreadable, context: &Context) -> Result<Action, Error> {
     let stored = Stored::Unreadable(Arc::new(unreadable.clone()));
     if unreadable.metadata.deletion_timestamp.is_some() {
@@ -59,7 +59,7 @@ pub(crate) async fn tell_unreadable(unreadable: &Unreadable, context: &Context) 
         let event = Event::warning(status::unreadable::UNREADABLE, unreadable.why.clone());
         context.recorder.tell(&stored.object_ref(&()), event, &context.metrics, now).await;
     }
-    Ok(Action::await_change())
+    Box::pin(budget::follow_health_of_unreadable(unreadable, context)).await
 }
 
 /// Writes the Events about the objects that were just applied, and the warnings about the resource.

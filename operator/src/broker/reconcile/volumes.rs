@@ -28,8 +28,8 @@ use crate::{
     resources::MqttBroker,
 };
 
-/// Notes in `observed` what became of each request for more space. What fails is tried again by the next reconcile.
-pub(super) async fn reconcile(broker: &MqttBroker, observed: &mut Observed, outcome: &Outcome, context: &Context) {
+/// Notes in `observed` what became of each request for more space. What fails is reported, and tried again by the next reconcile.
+pub(super) async fn reconcile(broker: &MqttBroker, observed: &mut Observed, outcome: &mut Outcome, context: &Context) {
     // The outcome of an invalid resource does not tell.
     if is_paused(broker) {
         return;
@@ -39,12 +39,15 @@ pub(super) async fn reconcile(broker: &MqttBroker, observed: &mut Observed, outc
         let resize = grow(broker, &growth, observed, context).await;
         observed.resizes.extend(resize);
     }
-    let written = match outcome {
-        Outcome::Applied { .. } => replace_outdated(broker, &names, observed, context).await,
-        _ => publish_size(&names, observed, context).await,
-    };
-    if let Err(failure) = written {
-        tracing::warn!(failure, "a change of the volumes failed");
+    if let Outcome::Applied { step_failure, .. } = outcome {
+        if let Err(failure) = replace_outdated(broker, &names, observed, context).await {
+            let failure = format!("a claim without a volume is not made again: {failure}");
+            context.record(broker, Event::warning("StepFailed", failure.clone())).await;
+            step_failure.get_or_insert(failure);
+        }
+    } else if let Err(failure) = publish_size(&names, observed, context).await {
+        // The status names what is wrong with the resource.
+        context.record(broker, Event::warning("VolumeNotGrowing", failure)).await;
     }
 }
 
@@ -100,9 +103,16 @@ async fn publish_size(names: &Names, observed: &Observed, context: &Context) -> 
         "metadata": { "resourceVersion": map.resource_version() }, "data": { SIZE_FILE: format!("{size}\n") },
     });
     let api: Api<ConfigMap> = Api::namespaced(context.client.clone(), &names.namespace);
-    let written = api.patch(&map.name_any(), &PatchParams::default(), &Patch::Merge(&patch)).await;
-    written.map_err(|error| format!("{} can't be written: {}", map.name_any(), api_error::in_words(&error)))?;
-    context.metrics.wrote("ConfigMap");
+    match api.patch(&map.name_any(), &PatchParams::default(), &Patch::Merge(&patch)).await {
+        Ok(_) => context.metrics.wrote("ConfigMap"),
+        Err(kube::Error::Api(status)) if status.code == 404 || status.code == 409 => {}
+        Err(error) => {
+            let (name, why) = (map.name_any(), api_error::in_words(&error));
+            return Err(format!(
+                "the brokers do not use their grown volumes, since ConfigMap {name} can't be written: {why}"
+            ));
+        }
+    }
     Ok(())
 }
 

@@ -186,11 +186,6 @@ impl Kubernetes {
             built.client_services.iter().map(|one| (one.name_any(), Arc::new(one.clone()))).collect();
     }
 
-    pub(super) fn patch_budget(&mut self, max_unavailable: i32) {
-        let budget = Arc::make_mut(self.objects.disruption_budget.as_mut().unwrap());
-        budget.spec.as_mut().unwrap().max_unavailable = Some(IntOrString::Int(max_unavailable));
-    }
-
     pub(super) fn grow(&mut self, growth: &Growth) {
         let (_, claim) = self.objects.claims.iter_mut().find(|(_, claim)| claim.name_any() == growth.claim).unwrap();
         let resources = Arc::make_mut(claim).spec.as_mut().unwrap().resources.as_mut().unwrap();

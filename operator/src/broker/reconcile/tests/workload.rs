@@ -1,5 +1,7 @@
 //! Stop and resume, the size of new claims, the NetworkPolicy's switch, rolls behind a load balancer, and pods that a webhook changed.
 
+mod budgets;
+mod stopped_roll;
 mod volumes;
 
 use jiff::SignedDuration;
@@ -219,4 +221,22 @@ async fn the_configuration_is_checked_although_a_webhook_has_changed_the_pods() 
         assert_eq!(stage.server.take_writes(), ["mqttbrokers/mqtt/status"], "without {missing}");
         assert!(message(&stage, "Degraded").contains("unknown field no_such_key"));
     }
+}
+
+#[tokio::test]
+async fn a_record_that_cannot_be_read_is_named_and_neither_used_nor_overwritten() {
+    let mut stage = running("{}").await;
+    let record = format!("/api/v1/namespaces/ns/secrets/{}", Names::of(&*stage.broker).cluster_secret());
+    let before = stage.server.get(&record).unwrap();
+    for key in ["history", "listeners", "in-database", "pod-ids"] {
+        stage.server.change(&record, |secret| secret["data"][key] = json!("e3s="));
+        stage.writers.sync(&stage.server);
+        stage.reconcile().await.unwrap_err();
+        assert_eq!(written(&stage), [""; 0]);
+        assert_eq!(stage.condition("Degraded").1, "RecordUnreadable");
+        assert!(message(&stage, "Degraded").contains(&format!("cannot read {key} in Secret")));
+        stage.server.insert(&record, before.clone());
+    }
+    settle(&mut stage).await;
+    assert_eq!(stage.condition("Degraded").0, "False");
 }

@@ -211,3 +211,31 @@ async fn only_a_claim_that_never_had_a_volume_is_made_again_after_a_correction()
         }
     }
 }
+
+#[tokio::test]
+async fn a_claim_that_cannot_be_made_again_is_in_the_status() {
+    let mut stage = running("{}").await;
+    stage.server.change(&claim(2), |claim| claim["status"] = json!({"phase": "Pending"}));
+    stage.server.forbid(&claim(2));
+    change(&mut stage, "{persistence: {storageClassName: other}}").await;
+    let said = message(&stage, "Degraded");
+    assert!(said.contains("is not made again: data-mqtt-2 can't be deleted"), "{said}");
+}
+
+#[tokio::test]
+async fn a_size_that_does_not_reach_the_brokers_is_told_by_an_event() {
+    let events = async |is_refused: bool| {
+        let mut stage = running("{}").await;
+        if is_refused {
+            stage.server.forbid("/api/v1/namespaces/ns/configmaps/mqtt-config");
+        }
+        change(&mut stage, "{persistence: {size: 2Gi}, config: {cluster: {}}}").await;
+        stage
+            .server
+            .take_requests()
+            .iter()
+            .filter(|(method, path)| method == "POST" && path.ends_with("/events"))
+            .count()
+    };
+    assert_eq!(events(true).await, events(false).await + 1);
+}

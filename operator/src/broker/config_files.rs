@@ -1,0 +1,96 @@
+//! Which configuration file each pod reads, so that an outdated pod can restart with the one that fits its image, ports and mounts. Pure.
+//!
+//! At rest the ConfigMap has only `config.yaml`. A pod mounts the key `config-RESTART_HASH.yaml` over that file whenever there is such a
+//! key. Pods that an operator before 0.6 has made can't, so `config.yaml` stays theirs until they are gone.
+
+use std::collections::BTreeMap;
+
+use aws_lc_rs::digest::{SHA256, digest};
+use k8s_openapi::{
+    api::core::v1::{
+        ConfigMap, ConfigMapProjection, KeyToPath, Pod, PodSpec, ProjectedVolumeSource, Volume, VolumeProjection,
+    },
+    apimachinery::pkg::apis::meta::v1::ObjectMeta,
+};
+
+use crate::broker::{
+    build::{CONFIG_FILE, config_text},
+    names::{Names, RESTART_HASH_ANNOTATION},
+    observe::Observed,
+    plan::Plan,
+};
+
+pub(crate) const CONFIG_VOLUME: &str = "config";
+
+/// The volume of a pod template. Where two sources have the same path, the kubelet takes the later one.
+pub(crate) fn volume(names: &Names, restart_hash: &str) -> Volume {
+    let all = ConfigMapProjection { name: names.config_map(), items: None, optional: None };
+    let item = KeyToPath { key: key(restart_hash), path: CONFIG_FILE.to_owned(), mode: None };
+    let own = ConfigMapProjection { items: Some(vec![item]), optional: Some(true), ..all.clone() };
+    let sources = [all, own].map(|source| VolumeProjection { config_map: Some(source), ..VolumeProjection::default() });
+    Volume {
+        name: CONFIG_VOLUME.to_owned(),
+        projected: Some(ProjectedVolumeSource { sources: Some(sources.into()), default_mode: None }),
+        ..Volume::default()
+    }
+}
+
+/// The files by key: the `wanted` one for pods of the plan's template, and for all others the one that they have.
+pub(crate) fn all(wanted: String, plan: &Plan, observed: &Observed) -> BTreeMap<String, String> {
+    let present = |key: String| Some((key.clone(), text(observed.config_map.as_deref()?, &key)?.clone()));
+    let mut files: BTreeMap<_, _> = outdated_keys(plan, observed).into_iter().filter_map(present).collect();
+    let key = if files.contains_key(CONFIG_FILE) { key(&plan.restart_hash) } else { CONFIG_FILE.to_owned() };
+    files.insert(key, wanted);
+    files
+}
+
+/// The keys that only outdated pods read. The StatefulSet counts as a pod, since it makes such pods until it has the new template.
+pub(crate) fn outdated_keys(plan: &Plan, observed: &Observed) -> Vec<String> {
+    let template = observed.stateful_set.as_ref().and_then(|set| Some(&set.spec.as_ref()?.template));
+    let templates = template.into_iter().chain(plan.legacy_pods().map(|pods| &pods.template));
+    let templates = templates.filter_map(|template| Some((template.metadata.as_ref()?, template.spec.as_ref())));
+    let mut is_outdated = BTreeMap::new();
+    for (metadata, spec) in observed.pods.iter().map(|(_, pod)| (&pod.metadata, pod.spec.as_ref())).chain(templates) {
+        *is_outdated.entry(mounted_key(spec)).or_insert(true) &= restart_hash(metadata) != Some(&plan.restart_hash);
+    }
+    is_outdated.remove(key(&plan.restart_hash).as_str());
+    is_outdated.into_iter().filter(|(_, is_outdated)| *is_outdated).map(|(key, _)| key.to_owned()).collect()
+}
+
+/// The file for new pods with this restart hash.
+pub(crate) fn of_template<'a>(map: &'a ConfigMap, restart_hash: &str) -> Option<&'a String> {
+    text(map, &key(restart_hash))
+}
+
+/// The file that a pod finds.
+pub(crate) fn of_pod<'a>(map: &'a ConfigMap, pod: &Pod) -> Option<&'a String> {
+    text(map, mounted_key(pod.spec.as_ref()))
+}
+
+/// The key that a pod prefers.
+pub(crate) fn mounted_key(pod: Option<&PodSpec>) -> &str {
+    let own = || {
+        let volume = pod?.volumes.as_ref()?.iter().find(|volume| volume.name == CONFIG_VOLUME)?;
+        let sources = volume.projected.as_ref()?.sources.as_ref()?;
+        sources.iter().find_map(|source| source.config_map.as_ref()?.items.as_ref()?.first())
+    };
+    own().map_or(CONFIG_FILE, |item| &item.key)
+}
+
+/// By which brokers tell which file they have read.
+pub(crate) fn sha256(text: Option<&String>) -> String {
+    let bytes = text.map(String::as_bytes).unwrap_or_default();
+    digest(&SHA256, bytes).as_ref().iter().map(|byte| format!("{byte:02x}")).collect()
+}
+
+fn text<'a>(map: &'a ConfigMap, key: &str) -> Option<&'a String> {
+    map.data.as_ref()?.get(key).or_else(|| config_text(map))
+}
+
+fn key(restart_hash: &str) -> String {
+    format!("config-{restart_hash}.yaml")
+}
+
+fn restart_hash(metadata: &ObjectMeta) -> Option<&String> {
+    metadata.annotations.as_ref()?.get(RESTART_HASH_ANNOTATION)
+}
