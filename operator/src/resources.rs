@@ -5,6 +5,7 @@
 //! absent: everything that the operator finds out itself (`status`).
 
 mod access;
+mod auth_sources;
 mod availability;
 mod backup;
 mod backup_job;
@@ -34,9 +35,9 @@ mod upgrade;
 mod user;
 
 pub(crate) use self::{
-    access::*, availability::*, backup::*, backup_job::*, behaviour::*, bridge::*, config::*, confinement::*,
-    devices::*, inherited_metadata::*, issuer::*, listeners::*, login::*, monitoring::*, network::*, pod_template::*,
-    queue::*, rebalance::*, secret_key::*, spread::*, status::*, storage::*, upgrade::*, user::*,
+    access::*, auth_sources::*, availability::*, backup::*, backup_job::*, behaviour::*, bridge::*, config::*,
+    confinement::*, devices::*, inherited_metadata::*, issuer::*, listeners::*, login::*, monitoring::*, network::*,
+    pod_template::*, queue::*, rebalance::*, secret_key::*, spread::*, status::*, storage::*, upgrade::*, user::*,
 };
 
 // These have public paths.

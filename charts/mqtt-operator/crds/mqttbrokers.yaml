@@ -159,6 +159,14 @@ spec:
                     x-kubernetes-list-map-keys:
                     - name
                     x-kubernetes-list-type: map
+                  deniedWill:
+                    description: Whether a client whose will is denied is refused, or admitted without its will (`Drop`). Defaults to `Refuse`.
+                    enum:
+                    - Refuse
+                    - Drop
+                    - null
+                    nullable: true
+                    type: string
                   devices:
                     description: |-
                       Rules and passwords of a fleet, beside `MqttUser`s. A device is each user that neither an `MqttUser` nor `acls` names, however it has
@@ -229,10 +237,18 @@ spec:
                         maxItems: 64
                         type: array
                     type: object
+                  disconnectOnDenial:
+                    description: Disconnect a client that is denied a topic. Defaults to false.
+                    nullable: true
+                    type: boolean
                   http:
                     description: HTTP server that decides about logins that neither a password of the broker nor a token decides.
                     nullable: true
                     properties:
+                      allowPlainHttp:
+                        description: Allow `http://` in `url`, which sends passwords unencrypted. Defaults to false.
+                        nullable: true
+                        type: boolean
                       caSecret:
                         description: 'Secret with the certificate authority of the server (PEM). `key` defaults to `ca.crt`. Unset: those that the system trusts.'
                         nullable: true
@@ -302,9 +318,6 @@ spec:
                         maxLength: 2048
                         minLength: 1
                         type: string
-                        x-kubernetes-validations:
-                        - message: 'auth.http: url must begin with https://, passwords are sent there'
-                          rule: self.startsWith('https://')
                       withoutAnswer:
                         description: What happens while the server does not answer.
                         enum:
@@ -315,6 +328,9 @@ spec:
                     required:
                     - url
                     type: object
+                    x-kubernetes-validations:
+                    - message: 'auth.http: url must begin with https:// unless allowPlainHttp is set, passwords are sent there'
+                      rule: self.url.startsWith('https://') || (self.url.startsWith('http://') && has(self.allowPlainHttp) && self.allowPlainHttp)
                   ignoredRuleFields:
                     description: |-
                       Fields that are ignored in the rules of `http` with the format `Emqx`, beside `id`, `comment` and `description`. Any other unknown
@@ -332,8 +348,14 @@ spec:
                     items:
                       description: An issuer of signed tokens (JSON Web Tokens, OpenID Connect).
                       properties:
+                        aclClaim:
+                          description: The claim with rules in one of the shapes of EMQX.
+                          maxLength: 253
+                          minLength: 1
+                          nullable: true
+                          type: string
                         algorithms:
-                          description: Algorithms that tokens may be signed with. Defaults to RS256 and ES256.
+                          description: Algorithms that tokens may be signed with. Defaults to RS256 and ES256, and with `secret` to HS256.
                           items:
                             description: An algorithm of signatures.
                             enum:
@@ -346,11 +368,26 @@ spec:
                             - ES256
                             - ES384
                             - EdDSA
+                            - HS256
+                            - HS384
+                            - HS512
                             type: string
                           maxItems: 9
                           minItems: 1
                           nullable: true
                           type: array
+                        allowPlainHttp:
+                          description: Allow `http://` in `jwksUrl`. Defaults to false.
+                          nullable: true
+                          type: boolean
+                        anyAudience:
+                          description: Accept tokens for any audience or none, instead of naming `audience`. Defaults to false.
+                          nullable: true
+                          type: boolean
+                        anyIssuer:
+                          description: Accept tokens with any `iss` or none, instead of naming `issuer`. Defaults to false.
+                          nullable: true
+                          type: boolean
                         audience:
                           description: Names of this broker, one of which must be in the claim of `audienceClaim`.
                           items:
@@ -386,6 +423,12 @@ spec:
                           required:
                           - name
                           type: object
+                        claims:
+                          additionalProperties:
+                            type: string
+                          description: Claims and the values that they must have, which may have placeholders, such as `${clientid}`.
+                          nullable: true
+                          type: object
                         clockSkewSeconds:
                           description: By how many seconds the clocks of issuer and broker may differ. Defaults to 30.
                           format: int32
@@ -393,10 +436,14 @@ spec:
                           minimum: 0.0
                           nullable: true
                           type: integer
+                        disconnectAtExpiry:
+                          description: Disconnect a client when its token expires. Defaults to true.
+                          nullable: true
+                          type: boolean
                         issuer:
+                          default: ''
                           description: The claim `iss` of the tokens, such as `https://login.example.com/`.
                           maxLength: 1024
-                          minLength: 1
                           type: string
                         jwksSecret:
                           description: Secret with the public keys, a JSON Web Key Set. `key` defaults to `jwks.json`.
@@ -422,13 +469,34 @@ spec:
                           minLength: 1
                           nullable: true
                           type: string
-                          x-kubernetes-validations:
-                          - message: 'auth.jwt: jwksUrl must begin with https://, whoever could change the keys on the way could be anybody'
-                            rule: self.startsWith('https://')
                         knownUsers:
                           description: Accept only users that the access control list names. Defaults to false.
                           nullable: true
                           type: boolean
+                        publicKey:
+                          description: Secret with a public key or a certificate (PEM).
+                          nullable: true
+                          properties:
+                            key:
+                              description: Key in the Secret.
+                              maxLength: 253
+                              minLength: 1
+                              type: string
+                            secretName:
+                              description: Name of the Secret.
+                              maxLength: 253
+                              minLength: 1
+                              type: string
+                          required:
+                          - key
+                          - secretName
+                          type: object
+                        publishClaim:
+                          description: The claim with the filters that the client may publish to.
+                          maxLength: 253
+                          minLength: 1
+                          nullable: true
+                          type: string
                         refreshSeconds:
                           description: How often the keys are fetched from `jwksUrl`, in seconds. Defaults to 300.
                           format: int32
@@ -436,6 +504,10 @@ spec:
                           minimum: 10.0
                           nullable: true
                           type: integer
+                        requireExpiry:
+                          description: Refuse tokens without `exp`. Defaults to true.
+                          nullable: true
+                          type: boolean
                         rulesClaim:
                           description: |-
                             The claim with rules for the user, such as `["readwrite home/#", "deny home/safe"]`. Defaults to none: then the token gives no right
@@ -444,10 +516,54 @@ spec:
                           minLength: 1
                           nullable: true
                           type: string
+                        secret:
+                          description: Secret with the shared key of HS256, HS384 and HS512. One final line break is dropped.
+                          nullable: true
+                          properties:
+                            key:
+                              description: Key in the Secret.
+                              maxLength: 253
+                              minLength: 1
+                              type: string
+                            secretName:
+                              description: Name of the Secret.
+                              maxLength: 253
+                              minLength: 1
+                              type: string
+                          required:
+                          - key
+                          - secretName
+                          type: object
+                        secretBase64:
+                          description: The value of `secret` is itself in Base64. Defaults to false.
+                          nullable: true
+                          type: boolean
+                        subscribeClaim:
+                          description: The claim with the filters that the client may subscribe to.
+                          maxLength: 253
+                          minLength: 1
+                          nullable: true
+                          type: string
+                        tokenFrom:
+                          description: The field of CONNECT that has the token. Defaults to `Password`.
+                          enum:
+                          - Password
+                          - Username
+                          - null
+                          nullable: true
+                          type: string
                         userClaim:
                           description: The claim that names the user. Defaults to `sub`.
                           maxLength: 253
                           minLength: 1
+                          nullable: true
+                          type: string
+                        userFrom:
+                          description: Whether `userClaim` names the user, or CONNECT does, as in EMQX. Defaults to `Claim`.
+                          enum:
+                          - Claim
+                          - Connect
+                          - null
                           nullable: true
                           type: string
                         userPrefix:
@@ -456,18 +572,31 @@ spec:
                           minLength: 1
                           nullable: true
                           type: string
-                      required:
-                      - audience
-                      - issuer
                       type: object
                       x-kubernetes-validations:
-                      - message: 'auth.jwt: the public keys of the issuer must be in one place, set either jwksUrl or jwksSecret'
-                        rule: has(self.jwksUrl) != has(self.jwksSecret)
+                      - message: 'auth.jwt: the public keys of the issuer must be in one place, set exactly one of jwksUrl, jwksSecret, publicKey and secret'
+                        rule: '(has(self.jwksUrl) ? 1 : 0) + (has(self.jwksSecret) ? 1 : 0) + (has(self.secret) ? 1 : 0) + (has(self.publicKey) ? 1 : 0) == 1'
+                      - message: 'auth.jwt: jwksUrl must begin with https:// unless allowPlainHttp is set, whoever could change the keys on the way could be anybody'
+                        rule: '!has(self.jwksUrl) || self.jwksUrl.startsWith(''https://'') || (self.jwksUrl.startsWith(''http://'') && has(self.allowPlainHttp) && self.allowPlainHttp)'
+                      - message: 'auth.jwt: set either issuer or anyIssuer'
+                        rule: (has(self.issuer) && size(self.issuer) > 0) != (has(self.anyIssuer) && self.anyIssuer)
+                      - message: 'auth.jwt: set either audience or anyAudience'
+                        rule: has(self.audience) != (has(self.anyAudience) && self.anyAudience)
                     maxItems: 16
                     type: array
                     x-kubernetes-list-map-keys:
                     - issuer
                     x-kubernetes-list-type: map
+                  noMatch:
+                    description: |-
+                      What holds for a topic that no rule and no source decides. `Allow` also applies to `MqttUser`s, and to topics that begin with `$`.
+                      With `sources`, it defaults to `Deny`.
+                    enum:
+                    - Allow
+                    - Deny
+                    - null
+                    nullable: true
+                    type: string
                   passwords:
                     description: |-
                       Secret with the users and their password hashes, in the format of the broker's password file. Without it, and unless
@@ -501,12 +630,827 @@ spec:
                         nullable: true
                         type: string
                     type: object
+                  sources:
+                    description: |-
+                      Back ends that decide about logins and topics, in the order in which they are asked. They also decide the topics of anonymous
+                      clients. Needs brokers of 0.6.0 or later.
+                    items:
+                      description: A source of logins, of rights to topics, or of both.
+                      properties:
+                        http:
+                          description: An HTTP server.
+                          nullable: true
+                          properties:
+                            allowPlainHttp:
+                              description: Allow `http://` to other hosts than loopback, which sends passwords unencrypted. Defaults to false.
+                              nullable: true
+                              type: boolean
+                            ca:
+                              description: 'Secret with the certificate authority of the server (PEM). Unset: those that the system trusts.'
+                              nullable: true
+                              properties:
+                                key:
+                                  description: Key in the Secret.
+                                  maxLength: 253
+                                  minLength: 1
+                                  type: string
+                                secretName:
+                                  description: Name of the Secret.
+                                  maxLength: 253
+                                  minLength: 1
+                                  type: string
+                              required:
+                              - key
+                              - secretName
+                              type: object
+                            cert:
+                              description: Secret with a client certificate (PEM).
+                              nullable: true
+                              properties:
+                                key:
+                                  description: Key in the Secret.
+                                  maxLength: 253
+                                  minLength: 1
+                                  type: string
+                                secretName:
+                                  description: Name of the Secret.
+                                  maxLength: 253
+                                  minLength: 1
+                                  type: string
+                              required:
+                              - key
+                              - secretName
+                              type: object
+                            checkRead:
+                              description: Ask twice for a SUBSCRIBE, with `${acc}` 4 and 1, as a server for mosquitto-go-auth needs. Defaults to false.
+                              nullable: true
+                              type: boolean
+                            format:
+                              description: |-
+                                How answers are read: as EMQX does, by their status (2xx allows), as mosquitto-go-auth reads JSON or text, or in this broker's own
+                                format.
+                              enum:
+                              - Emqx
+                              - Status
+                              - GoAuthJson
+                              - GoAuthText
+                              - Native
+                              type: string
+                            headers:
+                              additionalProperties:
+                                type: string
+                              description: Headers of all requests. Their values may have placeholders, such as `${clientid}`.
+                              nullable: true
+                              type: object
+                            key:
+                              description: Secret with the private key of `cert` (PEM).
+                              nullable: true
+                              properties:
+                                key:
+                                  description: Key in the Secret.
+                                  maxLength: 253
+                                  minLength: 1
+                                  type: string
+                                secretName:
+                                  description: Name of the Secret.
+                                  maxLength: 253
+                                  minLength: 1
+                                  type: string
+                              required:
+                              - key
+                              - secretName
+                              type: object
+                            login:
+                              description: The request for a login.
+                              nullable: true
+                              properties:
+                                encoding:
+                                  description: How the fields are sent. Defaults to `Json`, and to `Query` with `Get`.
+                                  enum:
+                                  - Json
+                                  - Form
+                                  - Query
+                                  - null
+                                  nullable: true
+                                  type: string
+                                fields:
+                                  description: 'What is sent: any JSON values, whose texts may have placeholders, such as `${username}`. Unset: nothing.'
+                                  type: object
+                                  x-kubernetes-preserve-unknown-fields: true
+                                method:
+                                  description: The HTTP method. Defaults to `Post`.
+                                  enum:
+                                  - Post
+                                  - Get
+                                  - Put
+                                  - null
+                                  nullable: true
+                                  type: string
+                                secretFields:
+                                  additionalProperties:
+                                    description: A key of a Secret. Brokers read a new value without a restart.
+                                    properties:
+                                      key:
+                                        description: Key in the Secret.
+                                        maxLength: 253
+                                        minLength: 1
+                                        type: string
+                                      secretName:
+                                        description: Name of the Secret.
+                                        maxLength: 253
+                                        minLength: 1
+                                        type: string
+                                    required:
+                                    - key
+                                    - secretName
+                                    type: object
+                                  description: Fields whose whole value is in a Secret.
+                                  nullable: true
+                                  type: object
+                                url:
+                                  description: The address. Its path and query may have placeholders.
+                                  maxLength: 2048
+                                  minLength: 1
+                                  type: string
+                              required:
+                              - url
+                              type: object
+                            secretHeaders:
+                              additionalProperties:
+                                description: A key of a Secret. Brokers read a new value without a restart.
+                                properties:
+                                  key:
+                                    description: Key in the Secret.
+                                    maxLength: 253
+                                    minLength: 1
+                                    type: string
+                                  secretName:
+                                    description: Name of the Secret.
+                                    maxLength: 253
+                                    minLength: 1
+                                    type: string
+                                required:
+                                - key
+                                - secretName
+                                type: object
+                              description: Headers whose whole value is in a Secret.
+                              nullable: true
+                              type: object
+                            superuser:
+                              description: The request that comes before `topics`. If it allows, the client may use every topic.
+                              nullable: true
+                              properties:
+                                encoding:
+                                  description: How the fields are sent. Defaults to `Json`, and to `Query` with `Get`.
+                                  enum:
+                                  - Json
+                                  - Form
+                                  - Query
+                                  - null
+                                  nullable: true
+                                  type: string
+                                fields:
+                                  description: 'What is sent: any JSON values, whose texts may have placeholders, such as `${username}`. Unset: nothing.'
+                                  type: object
+                                  x-kubernetes-preserve-unknown-fields: true
+                                method:
+                                  description: The HTTP method. Defaults to `Post`.
+                                  enum:
+                                  - Post
+                                  - Get
+                                  - Put
+                                  - null
+                                  nullable: true
+                                  type: string
+                                secretFields:
+                                  additionalProperties:
+                                    description: A key of a Secret. Brokers read a new value without a restart.
+                                    properties:
+                                      key:
+                                        description: Key in the Secret.
+                                        maxLength: 253
+                                        minLength: 1
+                                        type: string
+                                      secretName:
+                                        description: Name of the Secret.
+                                        maxLength: 253
+                                        minLength: 1
+                                        type: string
+                                    required:
+                                    - key
+                                    - secretName
+                                    type: object
+                                  description: Fields whose whole value is in a Secret.
+                                  nullable: true
+                                  type: object
+                                url:
+                                  description: The address. Its path and query may have placeholders.
+                                  maxLength: 2048
+                                  minLength: 1
+                                  type: string
+                              required:
+                              - url
+                              type: object
+                            topics:
+                              description: The request for a topic or filter.
+                              nullable: true
+                              properties:
+                                encoding:
+                                  description: How the fields are sent. Defaults to `Json`, and to `Query` with `Get`.
+                                  enum:
+                                  - Json
+                                  - Form
+                                  - Query
+                                  - null
+                                  nullable: true
+                                  type: string
+                                fields:
+                                  description: 'What is sent: any JSON values, whose texts may have placeholders, such as `${username}`. Unset: nothing.'
+                                  type: object
+                                  x-kubernetes-preserve-unknown-fields: true
+                                method:
+                                  description: The HTTP method. Defaults to `Post`.
+                                  enum:
+                                  - Post
+                                  - Get
+                                  - Put
+                                  - null
+                                  nullable: true
+                                  type: string
+                                secretFields:
+                                  additionalProperties:
+                                    description: A key of a Secret. Brokers read a new value without a restart.
+                                    properties:
+                                      key:
+                                        description: Key in the Secret.
+                                        maxLength: 253
+                                        minLength: 1
+                                        type: string
+                                      secretName:
+                                        description: Name of the Secret.
+                                        maxLength: 253
+                                        minLength: 1
+                                        type: string
+                                    required:
+                                    - key
+                                    - secretName
+                                    type: object
+                                  description: Fields whose whole value is in a Secret.
+                                  nullable: true
+                                  type: object
+                                url:
+                                  description: The address. Its path and query may have placeholders.
+                                  maxLength: 2048
+                                  minLength: 1
+                                  type: string
+                              required:
+                              - url
+                              type: object
+                          required:
+                          - format
+                          type: object
+                          x-kubernetes-validations:
+                          - message: 'auth.sources: http needs a request, set login or topics'
+                            rule: has(self.login) || has(self.topics)
+                          - message: 'auth.sources: a client certificate needs both cert and key'
+                            rule: has(self.cert) == has(self.key)
+                        jwt:
+                          description: Signed tokens, with the fields of `auth.jwt`.
+                          nullable: true
+                          properties:
+                            aclClaim:
+                              description: The claim with rules in one of the shapes of EMQX.
+                              maxLength: 253
+                              minLength: 1
+                              nullable: true
+                              type: string
+                            algorithms:
+                              description: Algorithms that tokens may be signed with. Defaults to RS256 and ES256, and with `secret` to HS256.
+                              items:
+                                description: An algorithm of signatures.
+                                enum:
+                                - RS256
+                                - RS384
+                                - RS512
+                                - PS256
+                                - PS384
+                                - PS512
+                                - ES256
+                                - ES384
+                                - EdDSA
+                                - HS256
+                                - HS384
+                                - HS512
+                                type: string
+                              maxItems: 9
+                              minItems: 1
+                              nullable: true
+                              type: array
+                            allowPlainHttp:
+                              description: Allow `http://` in `jwksUrl`. Defaults to false.
+                              nullable: true
+                              type: boolean
+                            anyAudience:
+                              description: Accept tokens for any audience or none, instead of naming `audience`. Defaults to false.
+                              nullable: true
+                              type: boolean
+                            anyIssuer:
+                              description: Accept tokens with any `iss` or none, instead of naming `issuer`. Defaults to false.
+                              nullable: true
+                              type: boolean
+                            audience:
+                              description: Names of this broker, one of which must be in the claim of `audienceClaim`.
+                              items:
+                                maxLength: 1024
+                                minLength: 1
+                                type: string
+                              maxItems: 16
+                              minItems: 1
+                              type: array
+                            audienceClaim:
+                              description: |-
+                                The claim with the audience, such as `azp`. Like `userClaim` and `rulesClaim`, it is a name, which may be a URL, or a path to a
+                                nested claim: `resource_access.mqtt.roles`. Defaults to `aud`, and to `client_id` in the access tokens of Amazon Cognito.
+                              maxLength: 253
+                              minLength: 1
+                              nullable: true
+                              type: string
+                            caSecret:
+                              description: 'Secret with the certificate authority of `jwksUrl` (PEM). `key` defaults to `ca.crt`. Unset: those that the system trusts.'
+                              nullable: true
+                              properties:
+                                key:
+                                  description: Key in the Secret.
+                                  maxLength: 253
+                                  minLength: 1
+                                  nullable: true
+                                  type: string
+                                name:
+                                  description: Name of the Secret.
+                                  maxLength: 253
+                                  minLength: 1
+                                  type: string
+                              required:
+                              - name
+                              type: object
+                            claims:
+                              additionalProperties:
+                                type: string
+                              description: Claims and the values that they must have, which may have placeholders, such as `${clientid}`.
+                              nullable: true
+                              type: object
+                            clockSkewSeconds:
+                              description: By how many seconds the clocks of issuer and broker may differ. Defaults to 30.
+                              format: int32
+                              maximum: 600.0
+                              minimum: 0.0
+                              nullable: true
+                              type: integer
+                            disconnectAtExpiry:
+                              description: Disconnect a client when its token expires. Defaults to true.
+                              nullable: true
+                              type: boolean
+                            issuer:
+                              default: ''
+                              description: The claim `iss` of the tokens, such as `https://login.example.com/`.
+                              maxLength: 1024
+                              type: string
+                            jwksSecret:
+                              description: Secret with the public keys, a JSON Web Key Set. `key` defaults to `jwks.json`.
+                              nullable: true
+                              properties:
+                                key:
+                                  description: Key in the Secret.
+                                  maxLength: 253
+                                  minLength: 1
+                                  nullable: true
+                                  type: string
+                                name:
+                                  description: Name of the Secret.
+                                  maxLength: 253
+                                  minLength: 1
+                                  type: string
+                              required:
+                              - name
+                              type: object
+                            jwksUrl:
+                              description: Address (`https://…`) of the public keys. If it does not answer, the last keys stay in force.
+                              maxLength: 2048
+                              minLength: 1
+                              nullable: true
+                              type: string
+                            knownUsers:
+                              description: Accept only users that the access control list names. Defaults to false.
+                              nullable: true
+                              type: boolean
+                            publicKey:
+                              description: Secret with a public key or a certificate (PEM).
+                              nullable: true
+                              properties:
+                                key:
+                                  description: Key in the Secret.
+                                  maxLength: 253
+                                  minLength: 1
+                                  type: string
+                                secretName:
+                                  description: Name of the Secret.
+                                  maxLength: 253
+                                  minLength: 1
+                                  type: string
+                              required:
+                              - key
+                              - secretName
+                              type: object
+                            publishClaim:
+                              description: The claim with the filters that the client may publish to.
+                              maxLength: 253
+                              minLength: 1
+                              nullable: true
+                              type: string
+                            refreshSeconds:
+                              description: How often the keys are fetched from `jwksUrl`, in seconds. Defaults to 300.
+                              format: int32
+                              maximum: 86400.0
+                              minimum: 10.0
+                              nullable: true
+                              type: integer
+                            requireExpiry:
+                              description: Refuse tokens without `exp`. Defaults to true.
+                              nullable: true
+                              type: boolean
+                            rulesClaim:
+                              description: |-
+                                The claim with rules for the user, such as `["readwrite home/#", "deny home/safe"]`. Defaults to none: then the token gives no right
+                                of its own.
+                              maxLength: 253
+                              minLength: 1
+                              nullable: true
+                              type: string
+                            secret:
+                              description: Secret with the shared key of HS256, HS384 and HS512. One final line break is dropped.
+                              nullable: true
+                              properties:
+                                key:
+                                  description: Key in the Secret.
+                                  maxLength: 253
+                                  minLength: 1
+                                  type: string
+                                secretName:
+                                  description: Name of the Secret.
+                                  maxLength: 253
+                                  minLength: 1
+                                  type: string
+                              required:
+                              - key
+                              - secretName
+                              type: object
+                            secretBase64:
+                              description: The value of `secret` is itself in Base64. Defaults to false.
+                              nullable: true
+                              type: boolean
+                            subscribeClaim:
+                              description: The claim with the filters that the client may subscribe to.
+                              maxLength: 253
+                              minLength: 1
+                              nullable: true
+                              type: string
+                            tokenFrom:
+                              description: The field of CONNECT that has the token. Defaults to `Password`.
+                              enum:
+                              - Password
+                              - Username
+                              - null
+                              nullable: true
+                              type: string
+                            userClaim:
+                              description: The claim that names the user. Defaults to `sub`.
+                              maxLength: 253
+                              minLength: 1
+                              nullable: true
+                              type: string
+                            userFrom:
+                              description: Whether `userClaim` names the user, or CONNECT does, as in EMQX. Defaults to `Claim`.
+                              enum:
+                              - Claim
+                              - Connect
+                              - null
+                              nullable: true
+                              type: string
+                            userPrefix:
+                              description: Text before the user names of this issuer, so that it can't name users of others. Defaults to none.
+                              maxLength: 253
+                              minLength: 1
+                              nullable: true
+                              type: string
+                          type: object
+                          x-kubernetes-validations:
+                          - message: 'auth.jwt: the public keys of the issuer must be in one place, set exactly one of jwksUrl, jwksSecret, publicKey and secret'
+                            rule: '(has(self.jwksUrl) ? 1 : 0) + (has(self.jwksSecret) ? 1 : 0) + (has(self.secret) ? 1 : 0) + (has(self.publicKey) ? 1 : 0) == 1'
+                          - message: 'auth.jwt: jwksUrl must begin with https:// unless allowPlainHttp is set, whoever could change the keys on the way could be anybody'
+                            rule: '!has(self.jwksUrl) || self.jwksUrl.startsWith(''https://'') || (self.jwksUrl.startsWith(''http://'') && has(self.allowPlainHttp) && self.allowPlainHttp)'
+                          - message: 'auth.jwt: set either issuer or anyIssuer'
+                            rule: (has(self.issuer) && size(self.issuer) > 0) != (has(self.anyIssuer) && self.anyIssuer)
+                          - message: 'auth.jwt: set either audience or anyAudience'
+                            rule: has(self.audience) != (has(self.anyAudience) && self.anyAudience)
+                        knownSeconds:
+                          description: For how long after the source has last accepted a client `AllowKnown` admits it. Defaults to 86400.
+                          format: int32
+                          maximum: 31536000.0
+                          minimum: 1.0
+                          nullable: true
+                          type: integer
+                        loginCacheSeconds:
+                          description: For how long the answer to a login is cached. Defaults to 0.
+                          format: int32
+                          maximum: 3600.0
+                          minimum: 0.0
+                          nullable: true
+                          type: integer
+                        name:
+                          description: The name of the source in health, logs and `ctl why`.
+                          maxLength: 40
+                          minLength: 1
+                          pattern: ^[a-z0-9-]+$
+                          type: string
+                        onDeny:
+                          description: Whether a denial is final (`Stop`), or a later source may still allow (`Continue`). Defaults to `Stop`.
+                          enum:
+                          - Stop
+                          - Continue
+                          - null
+                          nullable: true
+                          type: string
+                        passwordFile:
+                          description: With `{}`, the passwords of `MqttUser`s or of `auth.passwords` are checked at this place instead of before all sources.
+                          nullable: true
+                          type: object
+                        postgres:
+                          description: A PostgreSQL database.
+                          nullable: true
+                          properties:
+                            ca:
+                              description: Secret with the certificate authority of the database (PEM).
+                              nullable: true
+                              properties:
+                                key:
+                                  description: Key in the Secret.
+                                  maxLength: 253
+                                  minLength: 1
+                                  type: string
+                                secretName:
+                                  description: Name of the Secret.
+                                  maxLength: 253
+                                  minLength: 1
+                                  type: string
+                              required:
+                              - key
+                              - secretName
+                              type: object
+                            format:
+                              description: The product that the queries were written for.
+                              enum:
+                              - Emqx
+                              - GoAuth
+                              - Vernemq
+                              type: string
+                            loginQuery:
+                              description: The query for a login. Placeholders such as `${username}` become bound parameters.
+                              minLength: 1
+                              nullable: true
+                              type: string
+                            password:
+                              description: Secret with the password of the database's user.
+                              nullable: true
+                              properties:
+                                key:
+                                  description: Key in the Secret.
+                                  maxLength: 253
+                                  minLength: 1
+                                  type: string
+                                secretName:
+                                  description: Name of the Secret.
+                                  maxLength: 253
+                                  minLength: 1
+                                  type: string
+                              required:
+                              - key
+                              - secretName
+                              type: object
+                            passwordHash:
+                              description: How the passwords are hashed.
+                              nullable: true
+                              properties:
+                                algorithm:
+                                  description: |-
+                                    `Auto` is for hashes that name their algorithm, such as bcrypt. With `Database`, the query checks `${password}`, and a row accepts.
+                                    Other hashes are in hex. Defaults to `Auto`.
+                                  enum:
+                                  - Auto
+                                  - Plain
+                                  - Md5
+                                  - Sha1
+                                  - Sha256
+                                  - Sha512
+                                  - Pbkdf2
+                                  - Database
+                                  - null
+                                  nullable: true
+                                  type: string
+                                function:
+                                  description: The hash function of `Pbkdf2`. Defaults to `Sha256`.
+                                  enum:
+                                  - Sha1
+                                  - Sha256
+                                  - Sha384
+                                  - Sha512
+                                  - null
+                                  nullable: true
+                                  type: string
+                                iterations:
+                                  description: The iterations of `Pbkdf2`. Defaults to 4096.
+                                  format: int32
+                                  minimum: 1.0
+                                  nullable: true
+                                  type: integer
+                                saltEncoding:
+                                  description: The encoding of the salt in PBKDF2 hashes of mosquitto-go-auth. Defaults to `Base64`.
+                                  enum:
+                                  - Base64
+                                  - Utf8
+                                  - null
+                                  nullable: true
+                                  type: string
+                                saltPosition:
+                                  description: Where the salt is joined to the password. Defaults to `Prefix`.
+                                  enum:
+                                  - Prefix
+                                  - Suffix
+                                  - Disable
+                                  - null
+                                  nullable: true
+                                  type: string
+                              type: object
+                            superuserQuery:
+                              description: The query for one number or boolean that says whether the client may use every topic.
+                              minLength: 1
+                              nullable: true
+                              type: string
+                            topicsQuery:
+                              description: The query for the rules of a client.
+                              minLength: 1
+                              nullable: true
+                              type: string
+                            url:
+                              description: The address without a password, such as `postgres://mqtt@db:5432/accounts`.
+                              maxLength: 2048
+                              minLength: 1
+                              nullable: true
+                              type: string
+                            urlFrom:
+                              description: Secret with the address, which may have a password.
+                              nullable: true
+                              properties:
+                                key:
+                                  description: Key in the Secret.
+                                  maxLength: 253
+                                  minLength: 1
+                                  type: string
+                                secretName:
+                                  description: Name of the Secret.
+                                  maxLength: 253
+                                  minLength: 1
+                                  type: string
+                              required:
+                              - key
+                              - secretName
+                              type: object
+                          required:
+                          - format
+                          type: object
+                          x-kubernetes-validations:
+                          - message: 'auth.sources: postgres needs either url or urlFrom'
+                            rule: has(self.url) != has(self.urlFrom)
+                        requestsMax:
+                          description: The most requests of each broker at once. Defaults to 128, and to 8 connections for `postgres`.
+                          format: int32
+                          maximum: 1024.0
+                          minimum: 1.0
+                          nullable: true
+                          type: integer
+                        rules:
+                          description: Rules for topics. The first that applies decides.
+                          items:
+                            description: A rule, which applies if all of its conditions hold.
+                            properties:
+                              action:
+                                description: What the rule is about. Defaults to `All`.
+                                enum:
+                                - Publish
+                                - Subscribe
+                                - All
+                                - null
+                                nullable: true
+                                type: string
+                              clientAttrs:
+                                additionalProperties:
+                                  type: string
+                                description: The login must have given the client these attributes.
+                                nullable: true
+                                type: object
+                              clientid:
+                                description: The client id must be this.
+                                nullable: true
+                                type: string
+                              clientidRe:
+                                description: The client id must contain a match of this regular expression.
+                                nullable: true
+                                type: string
+                              ipaddr:
+                                description: The client must have one of these addresses, or be in one of these networks.
+                                items:
+                                  type: string
+                                nullable: true
+                                type: array
+                              permission:
+                                description: What the rule decides.
+                                enum:
+                                - Allow
+                                - Deny
+                                type: string
+                              qos:
+                                description: The QoS must be one of these.
+                                items:
+                                  format: int32
+                                  maximum: 2.0
+                                  minimum: 0.0
+                                  type: integer
+                                nullable: true
+                                type: array
+                              retain:
+                                description: The retain flag must be this.
+                                nullable: true
+                                type: boolean
+                              topics:
+                                description: 'Topic filters, which may have placeholders. `eq X` stands for the very text X. Unset: every topic, also those that begin with `$`.'
+                                items:
+                                  type: string
+                                nullable: true
+                                type: array
+                              username:
+                                description: The user name must be this.
+                                nullable: true
+                                type: string
+                              usernameRe:
+                                description: The user name must contain a match of this regular expression.
+                                nullable: true
+                                type: string
+                            required:
+                            - permission
+                            type: object
+                          maxItems: 10000
+                          nullable: true
+                          type: array
+                        timeoutMs:
+                          description: How long an answer may take, in milliseconds. Defaults to 5000.
+                          format: int32
+                          maximum: 30000.0
+                          minimum: 100.0
+                          nullable: true
+                          type: integer
+                        topicCacheSeconds:
+                          description: For how long a connection caches the answer for a topic. Defaults to 60.
+                          format: int32
+                          maximum: 3600.0
+                          minimum: 0.0
+                          nullable: true
+                          type: integer
+                        withoutAnswer:
+                          description: What happens while the server does not answer.
+                          enum:
+                          - Refuse
+                          - AllowKnown
+                          nullable: true
+                          type: string
+                      required:
+                      - name
+                      type: object
+                      x-kubernetes-validations:
+                      - message: 'auth.sources: each needs exactly one of http, postgres, jwt, passwordFile and rules'
+                        rule: '(has(self.http) ? 1 : 0) + (has(self.postgres) ? 1 : 0) + (has(self.jwt) ? 1 : 0) + (has(self.passwordFile) ? 1 : 0) + (has(self.rules) ? 1 : 0) == 1'
+                    maxItems: 16
+                    type: array
+                  unverifiedUserNames:
+                    description: Let `${username}` of an anonymous client be the name that it has sent, which nobody has checked. Defaults to false.
+                    nullable: true
+                    type: boolean
                 type: object
                 x-kubernetes-validations:
                 - message: 'auth.serviceAccounts needs MqttUsers: remove auth.passwords, auth.acls and auth.allowAnonymous'
                   rule: '!has(self.serviceAccounts) || !(has(self.passwords) || has(self.acls) || (has(self.allowAnonymous) && self.allowAnonymous))'
                 - message: 'auth.devices is for clients that log in: set allowAnonymous at a listener, not in auth'
                   rule: '!has(self.devices) || !(has(self.allowAnonymous) && self.allowAnonymous)'
+                - message: 'auth.sources: two of them have the same name, give each a name of its own'
+                  rule: '!has(self.sources) || self.sources.all(a, self.sources.exists_one(b, b.name == a.name))'
               config:
                 description: |-
                   Settings of the broker's configuration file that have no field here, with the names that they have there, such as
@@ -1705,6 +2649,12 @@ spec:
                     minItems: 1
                     nullable: true
                     type: array
+                  emqxEvents:
+                    description: |-
+                      Also publish connects and disconnects on the `$SYS` topics of EMQX, and in its shape. Defaults to false. Needs brokers of 0.6.0 or
+                      later.
+                    nullable: true
+                    type: boolean
                   enabled:
                     description: Publish and retain whether each client is online. Defaults to `true` if `users` or `clientIds` is set, and otherwise to `false`.
                     nullable: true

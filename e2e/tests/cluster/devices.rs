@@ -94,7 +94,7 @@ async fn new_password(cluster: &Cluster, old: &str) -> Result<String> {
     .await
 }
 
-async fn may_publish(cluster: &Cluster, endpoint: &Endpoint, topic: &str) -> Result<bool> {
+pub(crate) async fn may_publish(cluster: &Cluster, endpoint: &Endpoint, topic: &str) -> Result<bool> {
     let publish = ["-V", "mqttv5", "-q", "1", "-d", "-m", "x", "-t", topic];
     let said = cluster.program("mosquitto_pub").args(endpoint.arguments()).args(publish).output().await?;
     Ok(said.contains("received PUBACK") && !said.contains("RC:135"))

@@ -34,6 +34,7 @@ mod rules;
 mod runner;
 mod scope;
 mod side;
+mod sources;
 mod stop;
 mod storage_class;
 mod story;
@@ -136,6 +137,9 @@ static TESTS: &[Test] = &[
     }),
     Test("devices_work_beside_a_user_whose_password_is_rotated", CLUSTER, 600, Any, |on| {
         Box::pin(devices::devices_work_beside_a_user_whose_password_is_rotated(&on.cluster))
+    }),
+    Test("tokens_and_rules_decide_and_a_new_key_restarts_nobody", CLUSTER, 600, Any, |on| {
+        Box::pin(sources::tokens_and_rules_decide_and_a_new_key_restarts_nobody(&on.cluster))
     }),
     Test("one_more_of_many_users_can_connect_soon", CLUSTER, 3600, Local, |on| {
         Box::pin(users::one_more_of_many_users_can_connect_soon(&on.cluster))

@@ -6,7 +6,7 @@ use anyhow::{Context, Result, bail, ensure};
 use mqtt_drill::Ledger;
 use mqtt_e2e::cluster::Cluster;
 use mqtt_e2e::demo;
-use mqtt_e2e::installation::Installation;
+use mqtt_e2e::installation::{Installation, NAMESPACE};
 use mqtt_e2e::resource::Resource;
 use mqtt_e2e::wait::{self, seen};
 use serde_json::{Value, json};
@@ -25,7 +25,7 @@ pub(crate) async fn a_stopped_roll_outlasts_a_network_fault(cluster: &Cluster) -
     let ledger = Ledger::start(installation.endpoint().await?, demo::light_load("revert"), TRAFFIC_DEADLINE).await?;
     ledger.more(200, TRAFFIC_DEADLINE).await?;
 
-    broker.patch(&json!({ "version": "never-pushed" })).await?;
+    broker.patch(&json!({ "version": "never-pushed", "config": { "key_of_that_version": 1 } })).await?;
     broker.says("Degraded", "True", "ImagePull", TRAFFIC_DEADLINE).await?;
     let survivors = async || -> Result<Vec<_>> {
         let pods = installation.pods().await?.into_iter();
@@ -47,8 +47,9 @@ pub(crate) async fn a_stopped_roll_outlasts_a_network_fault(cluster: &Cluster) -
     decided?;
     broker.says("Available", "True", "BrokersReady", TRAFFIC_DEADLINE).await?;
     ledger.more(200, TRAFFIC_DEADLINE).await.context("after the network was back")?;
+    an_old_pod_reloads_its_own_file(cluster, &broker, &one.name).await?;
 
-    broker.patch(&json!({ "version": null })).await?;
+    broker.patch(&json!({ "version": null, "config": { "key_of_that_version": null }, "sessions": null })).await?;
     broker.available(3, ROLL_DEADLINE).await?;
     let (images, left) = (images(&broker).await?, survivors().await?);
     ensure!(images == images_before, "the pods ran {images_before:?}, and run {images:?}");
@@ -60,6 +61,18 @@ pub(crate) async fn a_stopped_roll_outlasts_a_network_fault(cluster: &Cluster) -
     ensure!(balance.kept(), "the ledger does not balance: {balance}");
     ensure!(balance.received.iter().all(|received| *received == balance.acknowledged), "{balance}");
     Ok(())
+}
+
+/// With the file of the new template, the reload would fail on the unknown key.
+async fn an_old_pod_reloads_its_own_file(cluster: &Cluster, broker: &Resource<'_>, pod: &str) -> Result<()> {
+    broker.patch(&json!({ "sessions": { "forgottenAfterSeconds": 90_000 } })).await?;
+    wait::until("the old pod has reloaded the setting", ROLL_DEADLINE, async || {
+        let log = cluster.kubectl(["logs", pod, "-n", NAMESPACE]).output().await?;
+        let has_reloaded =
+            log.lines().any(|line| line.contains("reloaded") && line.contains("forgotten_after_seconds"));
+        Ok(seen(has_reloaded, || format!("its last line is {:?}", log.lines().last())))
+    })
+    .await
 }
 
 /// Running brokers are not restarted for either field.

@@ -43,6 +43,11 @@ fn the_broker_takes_every_setting_of_the_resource() {
     assert_eq!((config.queues.classes.len(), config.queues.per_shard.sessions_max), (1, 4_000_000));
 }
 
+#[test]
+fn the_broker_takes_every_setting_of_sources() {
+    assert_eq!(load(&config_file("sources.yaml")).err(), None);
+}
+
 /// What brokers can do to clients can be said in the resource, in the same words and with the same bounds.
 #[test]
 fn the_resource_has_every_limit_of_the_broker() {

@@ -36,7 +36,7 @@ use crate::{
         rebalance,
         rival::{self, Rival},
         status::{self, Outcome},
-        validate::{ValidBroker, is_paused, permit, validate},
+        validate::{ValidBroker, broker_version, is_paused, permit, validate},
     },
     controller::Context,
     kubernetes::event::Event,
@@ -132,6 +132,7 @@ async fn carry_out(
     if let Some(pods) = plan.legacy_pods() {
         pods.check(&valid.spec)?;
     }
+    broker_version::check(&valid.spec, &plan.image, &plan.record.history)?;
     let accounts: Vec<Account> = users.iter().filter_map(|(_, verdict)| verdict.clone().ok()).collect();
     let input = BuildInput { broker: valid, plan: &plan, credentials, observed, settings, accounts: &accounts };
     let mut prepared = build(&input);

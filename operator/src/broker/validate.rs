@@ -3,7 +3,9 @@
 //! The rules repeat those of the schema, for resources that were stored before a rule existed, and add a few that CEL
 //! cannot express. Deliberately absent: rules about changes, since only the API server sees both versions.
 
+mod auth_sources;
 mod bounds;
+pub(crate) mod broker_version;
 mod config;
 mod confinement;
 mod devices;
@@ -140,6 +142,7 @@ pub(crate) fn validate(broker: &Arc<MqttBroker>) -> Result<ValidBroker, Invalid>
     storage::check(spec, &mut report);
     queues::check(&spec.queues, &mut report);
     login::check(&spec.auth, &mut report);
+    auth_sources::check(&spec.auth, &mut report);
     confinement::check(&Names::of(&**broker), &spec.auth, &mut report);
     let auth = &spec.auth;
     if auth.service_accounts.is_some() && (auth.anonymous() || auth.passwords.is_some() || auth.acls.is_some()) {

@@ -5,7 +5,7 @@ use kube::KubeSchema;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::{ConfinedNamespace, Devices, Jwt, LoginServer};
+use super::{AuthSource, ConfinedNamespace, Decision, DeniedWill, Devices, Jwt, LoginServer};
 
 /// Authentication and authorization of clients.
 #[derive(Serialize, Deserialize, KubeSchema, Clone, Debug, Default, PartialEq)]
@@ -14,7 +14,9 @@ use super::{ConfinedNamespace, Devices, Jwt, LoginServer};
     validation = Rule::new("!has(self.serviceAccounts) || !(has(self.passwords) || has(self.acls) || (has(self.allowAnonymous) && self.allowAnonymous))")
         .message("auth.serviceAccounts needs MqttUsers: remove auth.passwords, auth.acls and auth.allowAnonymous"),
     validation = Rule::new("!has(self.devices) || !(has(self.allowAnonymous) && self.allowAnonymous)")
-        .message("auth.devices is for clients that log in: set allowAnonymous at a listener, not in auth")
+        .message("auth.devices is for clients that log in: set allowAnonymous at a listener, not in auth"),
+    validation = Rule::new("!has(self.sources) || self.sources.all(a, self.sources.exists_one(b, b.name == a.name))")
+        .message("auth.sources: two of them have the same name, give each a name of its own")
 )]
 pub(crate) struct Auth {
     /// Accept clients without credentials. Without `passwords`, everybody who reaches the Service may then use every topic that
@@ -71,6 +73,30 @@ pub(crate) struct Auth {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 64), inner(length(min = 1, max = 128)))]
     pub ignored_rule_fields: Option<Vec<String>>,
+
+    /// Back ends that decide about logins and topics, in the order in which they are asked. They also decide the topics of anonymous
+    /// clients. Needs brokers of 0.6.0 or later.
+    // An atomic list, since a merge by name would not keep the order.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(length(max = 16))]
+    pub sources: Vec<AuthSource>,
+
+    /// What holds for a topic that no rule and no source decides. `Allow` also applies to `MqttUser`s, and to topics that begin with `$`.
+    /// With `sources`, it defaults to `Deny`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub no_match: Option<Decision>,
+
+    /// Disconnect a client that is denied a topic. Defaults to false.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub disconnect_on_denial: Option<bool>,
+
+    /// Whether a client whose will is denied is refused, or admitted without its will (`Drop`). Defaults to `Refuse`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub denied_will: Option<DeniedWill>,
+
+    /// Let `${username}` of an anonymous client be the name that it has sent, which nobody has checked. Defaults to false.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub unverified_user_names: Option<bool>,
 }
 
 /// How the rules of `acls`, `MqttUser`s, tokens and `http` apply. With `Mosquitto`, the default, a subscription is granted if the
@@ -134,7 +160,7 @@ impl Auth {
 
     /// Whether somebody may log in without a password of the broker.
     pub(crate) fn has_other_logins(&self) -> bool {
-        !self.jwt.is_empty() || self.http.is_some()
+        !self.jwt.is_empty() || self.http.is_some() || self.sources.iter().any(AuthSource::decides_logins)
     }
 
     /// Whether `confinedNamespaces` has this one.

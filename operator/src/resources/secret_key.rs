@@ -3,7 +3,7 @@
 use kube::KubeSchema;
 use serde::{Deserialize, Serialize};
 
-use super::MqttBrokerSpec;
+use super::{AuthSource, Jwt, MqttBrokerSpec};
 
 /// Key of a certificate authority, unless the resource names another.
 pub const CA_KEY: &str = "ca.crt";
@@ -24,6 +24,25 @@ pub(crate) struct SecretKey {
     pub key: Option<String>,
 }
 
+/// A key of a Secret. Brokers read a new value without a restart.
+#[derive(Serialize, Deserialize, KubeSchema, Clone, Debug, PartialEq)]
+#[serde(rename_all = "camelCase")]
+pub(crate) struct SourceSecret {
+    /// Name of the Secret.
+    #[schemars(length(min = 1, max = 253))]
+    pub secret_name: String,
+
+    /// Key in the Secret.
+    #[schemars(length(min = 1, max = 253))]
+    pub key: String,
+}
+
+impl SourceSecret {
+    pub(crate) fn name_and_key(&self) -> (&str, &str) {
+        (&self.secret_name, &self.key)
+    }
+}
+
 impl SecretKey {
     /// The name of the Secret, and the key, which is `default` if none is named.
     pub(crate) fn or<'a>(&'a self, default: &'a str) -> (&'a str, &'a str) {
@@ -34,9 +53,10 @@ impl SecretKey {
 impl MqttBrokerSpec {
     /// The Secrets that brokers read files from for logins and for their database, with the key of each file.
     pub(crate) fn mounted_secrets(&self) -> impl Iterator<Item = (&str, &str)> {
-        let jwt = self.auth.jwt.iter().flat_map(|one| [(&one.jwks_secret, JWKS_KEY), (&one.ca_secret, CA_KEY)]);
+        let jwt = self.auth.jwt.iter().flat_map(Jwt::secrets);
+        let sources = self.auth.sources.iter().flat_map(AuthSource::secrets);
         let http = self.auth.http.iter().flat_map(|one| [(&one.ca_secret, CA_KEY), (&one.token_secret, TOKEN_KEY)]);
         let database = self.database().map(|(database, _)| (&database.ca_secret, CA_KEY));
-        jwt.chain(http).chain(database).filter_map(|(secret, key)| Some(secret.as_ref()?.or(key)))
+        http.chain(database).filter_map(|(secret, key)| Some(secret.as_ref()?.or(key))).chain(jwt).chain(sources)
     }
 }

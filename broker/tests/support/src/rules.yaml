@@ -216,6 +216,38 @@
   accepts: { spec: { replicas: 3, auth: { http: { url: "https://c" } } } }
   rejects: { spec: { replicas: 3, auth: { http: { url: "http://c" } } } }
   says: "auth.http: url must begin with https://"
+- rule: plain HTTP needs a setting
+  accepts: { spec: { auth: { http: { url: "http://c", allowPlainHttp: true } } } }
+  rejects: { spec: { auth: { http: { url: "http://c", allowPlainHttp: false } } } }
+  says: "unless allowPlainHttp is set"
+- rule: an issuer is named or waived
+  accepts: { spec: { auth: { jwt: [{ anyIssuer: true, audience: [b], secret: { secretName: a, key: b } }] } } }
+  rejects: { spec: { auth: { jwt: [{ audience: [b], secret: { secretName: a, key: b } }] } } }
+  says: "set either issuer or anyIssuer"
+- rule: an audience is named or waived
+  accepts: { spec: { auth: { jwt: [{ issuer: a, anyAudience: true, secret: { secretName: a, key: b } }] } } }
+  rejects: { spec: { auth: { jwt: [{ issuer: a, secret: { secretName: a, key: b } }] } } }
+  says: "set either audience or anyAudience"
+- rule: a source has one kind
+  accepts: { spec: { auth: { sources: [{ name: a, passwordFile: {} }] } } }
+  rejects: { spec: { auth: { sources: [{ name: a, passwordFile: {}, rules: [] }] } } }
+  says: "auth.sources: each needs exactly one of"
+- rule: each source has a name of its own
+  accepts: { spec: { auth: { sources: [{ name: a, rules: [] }, { name: b, rules: [] }] } } }
+  rejects: { spec: { auth: { sources: [{ name: a, rules: [] }, { name: a, rules: [] }] } } }
+  says: "auth.sources: two of them have the same name"
+- rule: a server is asked something
+  accepts: { spec: { auth: { sources: [{ name: a, http: { format: Emqx, login: { url: "https://a" } } }] } } }
+  rejects: { spec: { auth: { sources: [{ name: a, http: { format: Emqx, checkRead: true } }] } } }
+  says: "auth.sources: http needs a request"
+- rule: a client certificate has its key
+  accepts: { spec: { auth: { sources: [{ name: a, http: { format: Emqx, login: { url: "https://a" }, cert: { secretName: a, key: b }, key: { secretName: a, key: b } } }] } } }
+  rejects: { spec: { auth: { sources: [{ name: a, http: { format: Emqx, login: { url: "https://a" }, cert: { secretName: a, key: b } } }] } } }
+  says: "needs both cert and key"
+- rule: the database of a source has one address
+  accepts: { spec: { auth: { sources: [{ name: a, postgres: { format: Emqx, loginQuery: q, urlFrom: { secretName: a, key: b } } }] } } }
+  rejects: { spec: { auth: { sources: [{ name: a, postgres: { format: Emqx, loginQuery: q } }] } } }
+  says: "postgres needs either url or urlFrom"
 - rule: names are for a certificate that an issuer makes
   accepts:
     spec:

@@ -1,15 +1,16 @@
 //! The section `auth` of the brokers' configuration file.
 
+use serde::Serialize;
 use serde_json::{Map, Value, json};
 
 use super::{
-    BuildInput,
+    BuildInput, auth_sources,
     config_map::{ACLS_DIR, PASSWORDS_DIR, SECRETS_DIR, USERS_DIR},
     devices,
     user_files::{ACLS_KEY, PASSWORDS_KEY},
 };
 use crate::{
-    resources::{AclMode, CA_KEY, JWKS_KEY, Jwt, LoginFormat, LoginServer, SecretKey, TOKEN_KEY, WithoutAnswer},
+    resources::{CA_KEY, JWKS_KEY, Jwt, LoginFormat, LoginServer, SecretKey, SourceSecret, TOKEN_KEY},
     users::KEYS_KEY,
 };
 
@@ -20,18 +21,19 @@ pub(super) fn build(input: &BuildInput<'_>) -> Option<Value> {
     let passwords = given.passwords.as_ref().map(|passwords| format!("{PASSWORDS_DIR}/{}", passwords.key));
     let acls = given.acls.as_ref().map(|acls| format!("{ACLS_DIR}/{}", acls.key));
     let issuers: Vec<Value> = cluster_issuer(input).into_iter().chain(given.jwt.iter().map(issuer)).collect();
-    let acl_mode = given.acl_mode.map(|mode| match mode {
-        AclMode::Mosquitto => json!("mosquitto"),
-        AclMode::Strict => json!("strict"),
-    });
     let auth = set([
         ("password_file", passwords.or_else(|| made(PASSWORDS_KEY)).map(Value::from)),
         ("acl_file", acls.or_else(|| made(ACLS_KEY)).map(Value::from)),
-        ("acl_mode", acl_mode),
+        ("acl_mode", variant(&given.acl_mode)),
         ("devices", given.devices.as_ref().map(devices::section)),
         ("jwt", (!issuers.is_empty()).then_some(issuers).map(Value::from)),
         ("http", given.http.as_ref().map(server)),
         ("ignored_rule_fields", given.ignored_rule_fields.as_ref().map(|fields| json!(fields))),
+        ("sources", (!given.sources.is_empty()).then(|| given.sources.iter().map(auth_sources::source).collect())),
+        ("no_match", variant(&given.no_match)),
+        ("disconnect_on_denial", value(&given.disconnect_on_denial)),
+        ("denied_will", variant(&given.denied_will)),
+        ("unverified_user_names", value(&given.unverified_user_names)),
     ]);
     (!auth.is_empty()).then_some(Value::Object(auth))
 }
@@ -51,7 +53,7 @@ fn cluster_issuer(input: &BuildInput<'_>) -> Option<Value> {
     }))
 }
 
-fn issuer(given: &Jwt) -> Value {
+pub(super) fn issuer(given: &Jwt) -> Value {
     // No `..`: a field that does not reach the brokers does not compile.
     let Jwt {
         issuer,
@@ -67,10 +69,24 @@ fn issuer(given: &Jwt) -> Value {
         rules_claim,
         known_users,
         clock_skew_seconds,
+        any_issuer,
+        any_audience,
+        secret,
+        secret_base64,
+        public_key,
+        allow_plain_http,
+        token_from,
+        user_from,
+        claims,
+        require_expiry,
+        disconnect_at_expiry,
+        publish_claim,
+        subscribe_claim,
+        acl_claim,
     } = given;
     Value::Object(set([
-        ("issuer", Some(json!(issuer))),
-        ("audience", Some(json!(audience))),
+        ("issuer", (!issuer.is_empty()).then(|| json!(issuer))),
+        ("audience", (!audience.is_empty()).then(|| json!(audience))),
         ("audience_claim", audience_claim.as_ref().map(|claim| json!(claim))),
         ("jwks_url", jwks_url.as_ref().map(|url| json!(url))),
         ("jwks_file", path(jwks_secret.as_ref(), JWKS_KEY)),
@@ -82,23 +98,43 @@ fn issuer(given: &Jwt) -> Value {
         ("rules_claim", rules_claim.as_ref().map(|claim| json!(claim))),
         ("known_users", known_users.map(|known| json!(known))),
         ("clock_skew_seconds", clock_skew_seconds.map(|seconds| json!(seconds))),
+        ("any_issuer", value(any_issuer)),
+        ("any_audience", value(any_audience)),
+        ("secret_file", secret.as_ref().map(file)),
+        ("secret_base64", value(secret_base64)),
+        ("public_key_file", public_key.as_ref().map(file)),
+        ("allow_plain_http", value(allow_plain_http)),
+        ("token_from", variant(token_from)),
+        ("user_from", variant(user_from)),
+        ("claims", value(claims)),
+        ("require_expiry", value(require_expiry)),
+        ("disconnect_at_expiry", value(disconnect_at_expiry)),
+        ("publish_claim", value(publish_claim)),
+        ("subscribe_claim", value(subscribe_claim)),
+        ("acl_claim", value(acl_claim)),
     ]))
 }
 
 fn server(given: &LoginServer) -> Value {
-    let LoginServer { url, ca_secret, token_secret, timeout_ms, cache_seconds, without_answer, known_seconds, format } =
-        given;
-    let without_answer = without_answer.map(|what| match what {
-        WithoutAnswer::Refuse => json!("refuse"),
-        WithoutAnswer::AllowKnown => json!("allow_known"),
-    });
+    let LoginServer {
+        url,
+        allow_plain_http,
+        ca_secret,
+        token_secret,
+        timeout_ms,
+        cache_seconds,
+        without_answer,
+        known_seconds,
+        format,
+    } = given;
     Value::Object(set([
         ("url", Some(json!(url))),
         ("ca_file", path(ca_secret.as_ref(), CA_KEY)),
         ("token_file", path(token_secret.as_ref(), TOKEN_KEY)),
         ("timeout_ms", timeout_ms.map(|time| json!(time))),
         ("cache_seconds", cache_seconds.map(|seconds| json!(seconds))),
-        ("without_answer", without_answer),
+        ("without_answer", variant(without_answer)),
+        ("allow_plain_http", value(allow_plain_http)),
         ("known_seconds", known_seconds.map(|seconds| json!(seconds))),
         ("format", (*format == Some(LoginFormat::Emqx)).then(|| json!("emqx"))),
     ]))
@@ -108,6 +144,28 @@ fn server(given: &LoginServer) -> Value {
 pub(super) fn path(secret: Option<&SecretKey>, default: &str) -> Option<Value> {
     let (name, key) = secret?.or(default);
     Some(json!(format!("{SECRETS_DIR}/{name}/{key}")))
+}
+
+/// The same for a reference that names its key.
+pub(super) fn file(SourceSecret { secret_name, key }: &SourceSecret) -> Value {
+    json!(format!("{SECRETS_DIR}/{secret_name}/{key}"))
+}
+
+/// A field as it is, if it is set.
+pub(super) fn value(field: &impl Serialize) -> Option<Value> {
+    Some(json!(field)).filter(|value| !value.is_null())
+}
+
+/// The variant of an enum as brokers spell it: `AllowKnown` becomes `allow_known`.
+pub(super) fn variant(field: &impl Serialize) -> Option<Value> {
+    let mut name = String::new();
+    for letter in json!(field).as_str()?.chars() {
+        if letter.is_ascii_uppercase() && !name.is_empty() {
+            name.push('_');
+        }
+        name.push(letter.to_ascii_lowercase());
+    }
+    Some(name.into())
 }
 
 /// The settings that have a value.

@@ -246,6 +246,7 @@ fn presence(presence: &Presence) -> Map<String, Value> {
         ("users", presence.users.clone().map(Value::from)),
         ("client_ids", presence.client_ids.clone().map(Value::from)),
         ("offline_delay_seconds", presence.offline_delay_seconds.map(Value::from)),
+        ("emqx_events", presence.emqx_events.map(Value::from)),
         ("offline_expiry_seconds", presence.offline_expiry_seconds.map(Value::from)),
     ])
 }

@@ -68,7 +68,7 @@ fn yaml(spec: &str, change: impl Fn(&mut Draft)) -> String {
 }
 
 #[track_caller]
-fn assert_snapshot(name: &str, built: &str) {
+pub(super) fn assert_snapshot(name: &str, built: &str) {
     let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("src/broker/build/snapshots").join(name);
     if std::env::var_os("UPDATE_SNAPSHOTS").is_some() {
         std::fs::write(&path, built).unwrap();

@@ -92,8 +92,10 @@ fn first_user(input: &BuildInput<'_>) -> (String, String) {
     // The same in each reconcile, so that the file is.
     let salt = Salt::from_digest(digest(&SHA256, format!("{}/{user}", broker.uid).as_bytes()).as_ref());
     let hash = Password::generated(input.credentials.user_password.as_bytes()).hash(salt);
+    // Brokers ask no source about what this file allows.
+    let is_open = broker.spec.auth.sources.is_empty() && broker.spec.auth.no_match.is_none();
     // A filter that begins with a wildcard covers no topic that begins with `$`.
-    let everybody = if broker.spec.listeners.iter().any(|listener| broker.spec.is_anonymous(listener)) {
+    let everybody = if is_open && broker.spec.listeners.iter().any(|listener| broker.spec.is_anonymous(listener)) {
         "topic readwrite #\ntopic read $SYS/#\n"
     } else {
         ""

@@ -2,22 +2,51 @@
 
 use std::collections::BTreeSet;
 
-use crate::resources::Auth;
+use crate::resources::{Algorithm, Auth, Jwt};
 
 pub(super) fn check(auth: &Auth, report: &mut impl FnMut(&str, String)) {
     let mut issuers = BTreeSet::new();
     for (index, one) in auth.jwt.iter().enumerate() {
         let field = format!("spec.auth.jwt[{index}]");
-        if one.jwks_url.is_some() == one.jwks_secret.is_some() {
-            report(&field, "must say where the public keys are: set either jwksUrl or jwksSecret".to_owned());
-        }
+        check_issuer(&field, one, report);
         if !issuers.insert(&one.issuer) {
             report(&field, format!("has the issuer {:?} of another: name all audiences in one place", one.issuer));
         }
     }
-    let urls =
-        auth.jwt.iter().filter_map(|one| one.jwks_url.as_ref()).chain(auth.http.iter().map(|server| &server.url));
-    for url in urls.filter(|url| !url.starts_with("https://")) {
-        report("spec.auth", format!("has the address {url:?}, which must begin with https://"));
+    if let Some(server) = &auth.http {
+        check_url("spec.auth.http.url", &server.url, server.allow_plain_http == Some(true), report);
+    }
+}
+
+pub(super) fn check_issuer(field: &str, jwt: &Jwt, report: &mut impl FnMut(&str, String)) {
+    let keys = [jwt.jwks_url.is_some(), jwt.jwks_secret.is_some(), jwt.public_key.is_some(), jwt.secret.is_some()];
+    if keys.into_iter().filter(|is_set| *is_set).count() != 1 {
+        report(
+            field,
+            "must say where the keys are: set exactly one of jwksUrl, jwksSecret, publicKey and secret".to_owned(),
+        );
+    }
+    if jwt.issuer.is_empty() != (jwt.any_issuer == Some(true)) {
+        report(field, "must say whose tokens count: set either issuer or anyIssuer".to_owned());
+    }
+    if jwt.audience.is_empty() != (jwt.any_audience == Some(true)) {
+        report(field, "must say whom tokens are for: set either audience or anyAudience".to_owned());
+    }
+    let is_hmac = |one: &Algorithm| matches!(one, Algorithm::HS256 | Algorithm::HS384 | Algorithm::HS512);
+    if let Some(unfit) = jwt.algorithms.iter().flatten().find(|one| is_hmac(one) != jwt.secret.is_some()) {
+        let message = format!(
+            "has {unfit:?}, which does not fit the key: use secret for HS256, HS384 and HS512, and only for those"
+        );
+        report(&format!("{field}.algorithms"), message);
+    }
+    if let Some(url) = &jwt.jwks_url {
+        check_url(&format!("{field}.jwksUrl"), url, jwt.allow_plain_http == Some(true), report);
+    }
+}
+
+/// The message leaves the address out, since its query may have a key.
+pub(super) fn check_url(field: &str, url: &str, may_be_plain: bool, report: &mut impl FnMut(&str, String)) {
+    if !(url.starts_with("https://") || may_be_plain && url.starts_with("http://")) {
+        report(field, "must begin with https://, or with http:// if allowPlainHttp is set".to_owned());
     }
 }

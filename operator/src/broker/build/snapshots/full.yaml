@@ -332,6 +332,8 @@ spec:
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
+  annotations:
+    mqttbroker.dev/listener-sources: '{"1883":null,"8083":[{"podSelector":{}}],"8084":null,"8094":null,"8883":null}'
   labels:
     app.kubernetes.io/instance: mqtt
     app.kubernetes.io/managed-by: mqtt-operator
@@ -670,9 +672,17 @@ spec:
         topologyKey: topology.kubernetes.io/zone
         whenUnsatisfiable: DoNotSchedule
       volumes:
-      - configMap:
-          name: mqtt-config
-        name: config
+      - name: config
+        projected:
+          sources:
+          - configMap:
+              name: mqtt-config
+          - configMap:
+              items:
+              - key: config-d04f77906db9a210.yaml
+                path: config.yaml
+              name: mqtt-config
+              optional: true
       - name: peer-keys
         secret:
           defaultMode: 288

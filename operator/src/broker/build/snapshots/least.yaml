@@ -257,6 +257,8 @@ spec:
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
+  annotations:
+    mqttbroker.dev/listener-sources: '{"1883":null}'
   labels:
     app.kubernetes.io/instance: mqtt
     app.kubernetes.io/managed-by: mqtt-operator
@@ -507,9 +509,17 @@ spec:
         topologyKey: topology.kubernetes.io/zone
         whenUnsatisfiable: ScheduleAnyway
       volumes:
-      - configMap:
-          name: mqtt-config
-        name: config
+      - name: config
+        projected:
+          sources:
+          - configMap:
+              name: mqtt-config
+          - configMap:
+              items:
+              - key: config-1236e65449488990.yaml
+                path: config.yaml
+              name: mqtt-config
+              optional: true
       - name: peer-keys
         secret:
           defaultMode: 288

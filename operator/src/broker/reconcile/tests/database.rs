@@ -77,7 +77,13 @@ async fn pods_reach_both_places_until_all_brokers_have_moved() {
     assert_eq!(variables(&stage), (vec!["STORAGE_URL".to_owned(), "STORAGE_NODES".to_owned()], 1));
     let config = stage.server.get(CONFIG).unwrap()["data"].clone();
     assert_eq!(config["in-database"], "", "none has moved");
-    let text = config["config.yaml"].as_str().unwrap();
+    assert!(!config["config.yaml"].as_str().unwrap().contains("schema"), "the old pods have no URL");
+    let of_new_pods = |stage: &Stage| {
+        let template = stage.server.get(SET).unwrap()["spec"]["template"].take();
+        let hash = template["metadata"]["annotations"][crate::broker::names::RESTART_HASH_ANNOTATION].as_str().unwrap();
+        config_files::of_template(&stage.context.caches.config_maps.state()[0], hash).unwrap().clone()
+    };
+    let text = of_new_pods(&stage);
     assert!(text.contains("data_dir: /var/lib/mqtt-broker") && text.contains("schema: mqtt_"), "{text}");
     let said = stage.broker.status.as_ref().unwrap().condition("Progressing").unwrap().clone();
     assert!(said.reason == "Moving" && said.message.starts_with("0 of 3 brokers moved to PostgreSQL; "), "{said:?}");
@@ -94,7 +100,7 @@ async fn pods_reach_both_places_until_all_brokers_have_moved() {
     assert_eq!(variables(&stage), (vec!["STORAGE_URL".to_owned()], 0));
     let config = stage.server.get(CONFIG).unwrap()["data"].clone();
     assert_eq!(config["in-database"], "mqtt-0\nmqtt-1\nmqtt-2\n");
-    assert!(!config["config.yaml"].as_str().unwrap().contains("data_dir"));
+    assert!(!of_new_pods(&stage).contains("data_dir"));
 
     // Somebody changes his mind: the database is still reached, although the resource does not name it.
     edit(&mut stage, "{image: i, replicas: 3}");

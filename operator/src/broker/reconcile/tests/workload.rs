@@ -240,3 +240,18 @@ async fn a_record_that_cannot_be_read_is_named_and_neither_used_nor_overwritten(
     settle(&mut stage).await;
     assert_eq!(stage.condition("Degraded").0, "False");
 }
+
+#[tokio::test]
+async fn sources_wait_for_brokers_that_know_them_and_for_their_secret() {
+    let auth = "auth: {sources: [{name: a, jwt: {issuer: a, audience: [b], secret: {secretName: hmac, key: k}}}]}";
+    let mut stage = running("{image: old}").await;
+    change(&mut stage, &format!("{{image: old, {auth}}}")).await;
+    assert_eq!(written(&stage), [""; 0]);
+    assert!(
+        message(&stage, "Degraded").contains("spec.auth.sources: needs brokers of 0.6.0 or later, and old is older")
+    );
+
+    change(&mut stage, &format!("{{image: new, {auth}}}")).await;
+    assert!(message(&stage, "Degraded").contains("Secret hmac is missing"), "{}", message(&stage, "Degraded"));
+    assert!(!written(&stage).iter().any(|path| path.starts_with("pods/")));
+}

@@ -215,11 +215,16 @@ async fn only_a_claim_that_never_had_a_volume_is_made_again_after_a_correction()
 #[tokio::test]
 async fn a_claim_that_cannot_be_made_again_is_in_the_status() {
     let mut stage = running("{}").await;
-    stage.server.change(&claim(2), |claim| claim["status"] = json!({"phase": "Pending"}));
-    stage.server.forbid(&claim(2));
-    change(&mut stage, "{persistence: {storageClassName: other}}").await;
+    let mut waiting = template(&stage);
+    change(&mut stage, "{replicas: 4, persistence: {storageClassName: other}}").await;
+    stage.server.change(SET, |set| set["metadata"]["creationTimestamp"] = json!("2026-03-01T11:00:00Z"));
+    (waiting["metadata"]["name"], waiting["metadata"]["namespace"]) = (json!("data-mqtt-3"), json!("ns"));
+    waiting["status"] = json!({"phase": "Pending"});
+    stage.server.insert(&claim(3), waiting);
+    stage.server.forbid(&claim(3));
+    settle(&mut stage).await;
     let said = message(&stage, "Degraded");
-    assert!(said.contains("is not made again: data-mqtt-2 can't be deleted"), "{said}");
+    assert!(said.contains("is not made again: data-mqtt-3 can't be deleted"), "{said}");
 }
 
 #[tokio::test]

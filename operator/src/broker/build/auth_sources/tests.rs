@@ -1,0 +1,49 @@
+//! Sources in the configuration file, in the pods, and beside the operator's own access control list.
+
+use std::collections::BTreeSet;
+
+use serde_json::json;
+
+use crate::{
+    broker::build::{config_map::SECRETS_DIR, config_text, tests::assert_snapshot},
+    fixtures::{Draft, valid},
+};
+
+const SPEC: &str = include_str!("spec.yaml");
+
+#[test]
+fn every_field_of_a_source_arrives() {
+    assert_snapshot("sources.yaml", &serde_yaml::to_string(&Draft::of(SPEC).build().config_map).unwrap());
+}
+
+#[test]
+fn each_file_is_mounted_and_looked_for() {
+    let built = Draft::of(SPEC).build();
+    let words = config_text(&built.config_map).unwrap().split_whitespace();
+    let mut files: BTreeSet<&str> = words.filter(|word| word.starts_with(SECRETS_DIR)).collect();
+    assert_eq!(files.len(), 10);
+    for (secret, keys) in valid(SPEC).named_secrets() {
+        assert!(json!(built.stateful_set).to_string().contains(&format!("{SECRETS_DIR}/{secret}\"")), "{secret}");
+        assert!(keys.iter().all(|key| files.remove(format!("{SECRETS_DIR}/{secret}/{key}").as_str())), "{secret}");
+    }
+    assert_eq!(files, BTreeSet::new());
+}
+
+#[test]
+fn only_another_secret_restarts_brokers() {
+    let hash = |spec: &str| Draft::of(spec).plan.restart_hash;
+    assert_eq!(hash("auth: {noMatch: Allow, sources: [{name: a, rules: []}]}"), hash("{}"));
+    assert_eq!(hash(&SPEC.replace("key: value", "key: other").replace("//backend", "//other")), hash(SPEC));
+    assert_ne!(hash(&SPEC.replace("secretName: hmac", "secretName: other")), hash(SPEC));
+}
+
+#[test]
+fn the_operators_rules_leave_anonymous_clients_to_the_sources() {
+    for (auth, is_open) in [("{}", true), ("{sources: [{name: a, rules: []}]}", false), ("{noMatch: Deny}", false)] {
+        let spec = format!("{{listeners: [{{name: a, type: mqtt, allowAnonymous: true}}], auth: {auth}}}");
+        let files = Draft::of(&spec).build().users.remove(0).data.unwrap();
+        let acls = std::str::from_utf8(&files["acls"].0).unwrap();
+        assert_eq!(acls.starts_with("user mqtt\n"), !is_open, "{acls}");
+        assert!(!acls.contains("deny") && !acls.contains("pattern"), "{acls}");
+    }
+}
