@@ -79,6 +79,32 @@ fn the_first_release_is_upgraded_and_its_cluster_keeps_running() {
     a_new_resource_is_closed_and_takes_the_former_numbers(&server);
 }
 
+#[test]
+#[ignore = "e2e/soak api-server"]
+fn sources_are_checked_and_reach_the_configuration_whole() {
+    let mut server = Server::start("sources");
+    install(&server, "0.5");
+    upgrade_as_the_manual_says(&server);
+    // Without `--server-side`, the definition must fit into an annotation.
+    server.run("kubectl apply -f crds/mqttbrokers.yaml");
+    let yaml = |text: &str| serde_yaml::from_str::<Value>(text).unwrap();
+    let manifest = resource("ns", &yaml(include_str!("../../src/broker/build/auth_sources/spec.yaml")));
+    server.until("the new definition is served", || server.apply("--server-side", &manifest).map(drop));
+    server.start_operator();
+    has_status(&server, "ns");
+    let snapshot = yaml(include_str!("../../src/broker/build/snapshots/sources.yaml"));
+    assert_eq!(yaml(&config(&server, "ns"))["auth"], yaml(snapshot["data"]["config.yaml"].as_str().unwrap())["auth"]);
+
+    let apply = |spec: &Value| server.apply("--server-side --dry-run=server", &resource("new", spec));
+    for case in mqtt_test_support::rules::cases().unwrap() {
+        if ["jwt", "http", "sources"].iter().any(|field| case.rejects.spec["auth"].get(field).is_some()) {
+            apply(&case.accepts.spec).unwrap();
+            let said = apply(&case.rejects.spec).unwrap_err();
+            assert!(said.contains(&case.says), "{}: {said}", case.rule);
+        }
+    }
+}
+
 /// Installs the chart of a release, and returns the release's folder.
 fn install(server: &Server, release: &str) -> PathBuf {
     let folder = server.unpack(release);
@@ -234,6 +260,7 @@ fn a_roll_can_be_taken_back(server: &Server, before: &Pods) {
         "{}",
         rolled.config
     );
+    assert_eq!(server.get("configmap/mqtt-config -n ns")["data"]["config.yaml"], before.config, "the old pod reads it");
     assert_eq!(roll_to(&before.spec["containers"][0]["image"]), *before);
     assert!(server.get("pvc/data-mqtt-0 -n ns")["metadata"]["deletionTimestamp"].is_null());
 
@@ -282,8 +309,12 @@ fn has_events(server: &Server, namespace: &str, reasons: &[&str]) {
     });
 }
 
+/// The configuration file of new pods.
 fn config(server: &Server, namespace: &str) -> String {
-    server.get(&format!("configmap/mqtt-config -n {namespace}"))["data"]["config.yaml"].as_str().unwrap().to_owned()
+    let set = server.get(&format!("statefulset/mqtt -n {namespace}"));
+    let hash = set["spec"]["template"]["metadata"]["annotations"]["mqttbroker.dev/restart-hash"].as_str().unwrap();
+    let files = server.get(&format!("configmap/mqtt-config -n {namespace}"))["data"].take();
+    files.get(format!("config-{hash}.yaml")).unwrap_or(&files["config.yaml"]).as_str().unwrap().to_owned()
 }
 
 fn resource(namespace: &str, spec: &Value) -> Value {
