@@ -1,5 +1,7 @@
 //! Stop and resume, the size of new claims, the NetworkPolicy's switch, rolls behind a load balancer, and pods that a webhook changed.
 
+mod budgets;
+mod stopped_roll;
 mod volumes;
 
 use jiff::SignedDuration;
@@ -219,4 +221,37 @@ async fn the_configuration_is_checked_although_a_webhook_has_changed_the_pods() 
         assert_eq!(stage.server.take_writes(), ["mqttbrokers/mqtt/status"], "without {missing}");
         assert!(message(&stage, "Degraded").contains("unknown field no_such_key"));
     }
+}
+
+#[tokio::test]
+async fn a_record_that_cannot_be_read_is_named_and_neither_used_nor_overwritten() {
+    let mut stage = running("{}").await;
+    let record = format!("/api/v1/namespaces/ns/secrets/{}", Names::of(&*stage.broker).cluster_secret());
+    let before = stage.server.get(&record).unwrap();
+    for key in ["history", "listeners", "in-database", "pod-ids"] {
+        stage.server.change(&record, |secret| secret["data"][key] = json!("e3s="));
+        stage.writers.sync(&stage.server);
+        stage.reconcile().await.unwrap_err();
+        assert_eq!(written(&stage), [""; 0]);
+        assert_eq!(stage.condition("Degraded").1, "RecordUnreadable");
+        assert!(message(&stage, "Degraded").contains(&format!("cannot read {key} in Secret")));
+        stage.server.insert(&record, before.clone());
+    }
+    settle(&mut stage).await;
+    assert_eq!(stage.condition("Degraded").0, "False");
+}
+
+#[tokio::test]
+async fn sources_wait_for_brokers_that_know_them_and_for_their_secret() {
+    let auth = "auth: {sources: [{name: a, jwt: {issuer: a, audience: [b], secret: {secretName: hmac, key: k}}}]}";
+    let mut stage = running("{image: old}").await;
+    change(&mut stage, &format!("{{image: old, {auth}}}")).await;
+    assert_eq!(written(&stage), [""; 0]);
+    assert!(
+        message(&stage, "Degraded").contains("spec.auth.sources: needs brokers of 0.6.0 or later, and old is older")
+    );
+
+    change(&mut stage, &format!("{{image: new, {auth}}}")).await;
+    assert!(message(&stage, "Degraded").contains("Secret hmac is missing"), "{}", message(&stage, "Degraded"));
+    assert!(!written(&stage).iter().any(|path| path.starts_with("pods/")));
 }

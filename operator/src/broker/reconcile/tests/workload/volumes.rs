@@ -211,3 +211,36 @@ async fn only_a_claim_that_never_had_a_volume_is_made_again_after_a_correction()
         }
     }
 }
+
+#[tokio::test]
+async fn a_claim_that_cannot_be_made_again_is_in_the_status() {
+    let mut stage = running("{}").await;
+    let mut waiting = template(&stage);
+    change(&mut stage, "{replicas: 4, persistence: {storageClassName: other}}").await;
+    stage.server.change(SET, |set| set["metadata"]["creationTimestamp"] = json!("2026-03-01T11:00:00Z"));
+    (waiting["metadata"]["name"], waiting["metadata"]["namespace"]) = (json!("data-mqtt-3"), json!("ns"));
+    waiting["status"] = json!({"phase": "Pending"});
+    stage.server.insert(&claim(3), waiting);
+    stage.server.forbid(&claim(3));
+    settle(&mut stage).await;
+    let said = message(&stage, "Degraded");
+    assert!(said.contains("is not made again: data-mqtt-3 can't be deleted"), "{said}");
+}
+
+#[tokio::test]
+async fn a_size_that_does_not_reach_the_brokers_is_told_by_an_event() {
+    let events = async |is_refused: bool| {
+        let mut stage = running("{}").await;
+        if is_refused {
+            stage.server.forbid("/api/v1/namespaces/ns/configmaps/mqtt-config");
+        }
+        change(&mut stage, "{persistence: {size: 2Gi}, config: {cluster: {}}}").await;
+        stage
+            .server
+            .take_requests()
+            .iter()
+            .filter(|(method, path)| method == "POST" && path.ends_with("/events"))
+            .count()
+    };
+    assert_eq!(events(true).await, events(false).await + 1);
+}
