@@ -429,6 +429,7 @@ impl From<inner::ToCluster> for ToCluster {
             RequestCredit { worker, flow, bytes }, Connections { worker, connections },
             CountOlder { connection, client_id }, Presence(a),
             FoundReceivers { token, receivers }, Subscribe { connection, token, client_id, epoch, subscriptions };
+            inner::ToCluster::PresenceWithEvents(with) => Self::Presence(Box::new(with.command)),
             inner::ToCluster::SetReadRules { connection, client_id, epoch, rules } => {
                 Self::Subscribe { connection, token: 0, client_id, epoch, subscriptions: encode_read_rules(rules.as_ref()) }
             }

@@ -19,6 +19,7 @@ mod backup_files;
 mod backup_s3;
 mod backup_sent;
 mod bridges;
+mod client_events;
 mod flow;
 mod full_store;
 mod groups;

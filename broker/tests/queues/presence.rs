@@ -13,11 +13,11 @@ const FILTER: &str = "$SYS/presence/#";
 /// The subscription option Retain Handling 2.
 const NO_RETAINED: u8 = 0x20;
 
-fn device(address: SocketAddr, number: usize) -> Client {
+pub(super) fn device(address: SocketAddr, number: usize) -> Client {
     connected(address, &Connect::clean(V3, &format!("device-{number:02}"))).0
 }
 
-fn subscriber(address: SocketAddr, connect: &Connect, filter: &str) -> Client {
+pub(super) fn subscriber(address: SocketAddr, connect: &Connect, filter: &str) -> Client {
     let (mut client, _) = connected(address, connect);
     assert_eq!(client.subscribe(filter, 1), 1);
     client
@@ -40,12 +40,12 @@ fn reasons(events: &[Value]) -> BTreeMap<&str, Vec<&str>> {
     reasons
 }
 
-fn until_count(broker: &Broker, online: usize, offline: usize) {
+pub(super) fn until_count(broker: &Broker, online: usize, offline: usize) {
     let count = (200, json!({ "online": online, "offline": offline }));
     broker.until(&format!("it counts {count:?}"), || broker.call("GET /api/v1/presence-count", "") == count);
 }
 
-fn ctl(broker: &Broker, arguments: &str) -> String {
+pub(super) fn ctl(broker: &Broker, arguments: &str) -> String {
     let done = broker.ctl(arguments.split(' ')).output().unwrap();
     assert!(done.status.success(), "{}", String::from_utf8_lossy(&done.stderr));
     String::from_utf8(done.stdout).unwrap()

@@ -13,7 +13,7 @@ use mqtt_shard::message_queue::{
     Catalog, Change, Declaration, GroupDeclaration, MemberCommand, Membership, PartitionAddress, PartitionId,
     QueueCommand, Verdict,
 };
-use mqtt_shard::presence::{Peer, PresenceCommand};
+use mqtt_shard::presence::{Details, Peer, PresenceCommand, WithEvents};
 use mqtt_shard::*;
 use mqtt_test_support::golden;
 
@@ -149,7 +149,14 @@ fn with_presence(version: ClusterVersion) -> Shard {
             owner: None,
             user: None,
         };
-        apply(&mut shard, NODE_A, PresenceCommand::Open(open, peer.clone()).into());
+        let command = PresenceCommand::Open(open, peer.clone());
+        let command = if version.has_client_events() {
+            let details = Details { node: "a".into(), port: 1883, protocol_level: 5, ..Details::default() };
+            Command::PresenceWithEvents(Box::new(WithEvents { command, details }))
+        } else {
+            command.into()
+        };
+        apply(&mut shard, NODE_A, command);
     }
     shard
 }

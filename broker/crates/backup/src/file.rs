@@ -94,7 +94,7 @@ impl Counts {
                 self.queued_messages += broadcast.receivers.len() as u64;
                 return;
             }
-            Record::Complete | Record::Progress(_) | Record::Presence(_) => return,
+            Record::Complete | Record::Progress(_) | Record::Presence(_) | Record::ClientEvent(_) => return,
         } += 1;
     }
 

@@ -23,7 +23,7 @@ use mqtt_shard::backup::{
 use mqtt_shard::limits::CLIENT_ID_BYTES_MAX;
 use mqtt_shard::message_queue::pages::{Progress, Surplus};
 use mqtt_shard::message_queue::{MessageId, Origin};
-use mqtt_shard::presence::Event;
+use mqtt_shard::presence::{ClientEvent, Event};
 use mqtt_shard::wire::{join_rejections, split_rejections};
 use serde::de::{Error, Visitor};
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
@@ -135,6 +135,7 @@ pub(crate) enum Line {
         surplus: Option<(String, u64, u64)>,
     },
     Presence(Event),
+    ClientEvent(Box<ClientEvent>),
     End {
         records: u64,
         #[serde(default)]
@@ -252,6 +253,7 @@ impl Line {
                 Line::Progress { group, paged, began, committed, kept_from, sought_at_ms, surplus }
             }
             Record::Presence(event) => Line::Presence(event),
+            Record::ClientEvent(event) => Line::ClientEvent(event),
             Record::Complete => return None,
         })
     }
@@ -341,6 +343,12 @@ impl Context {
                 let fits = (1..=CLIENT_ID_BYTES_MAX).contains(&event.client_id.len());
                 ensure!(fits, "{:?} is not a client id", event.client_id);
                 Record::Presence(event)
+            }
+            (Line::ClientEvent(due), _) => {
+                for name in [&due.event.client_id, &due.details.node] {
+                    ensure!((1..=CLIENT_ID_BYTES_MAX).contains(&name.len()), "{name:?} names no client or node");
+                }
+                Record::ClientEvent(due)
             }
             (Line::Unassigned { shared, message }, _) => {
                 Record::Unassigned { shared: checked_shared(shared)?, message: message.checked()? }

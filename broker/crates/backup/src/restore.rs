@@ -171,6 +171,7 @@ impl<R: Read> Batches<R> {
             Record::Stored(stored) => of_partition(&stored.queue, stored.index),
             Record::Progress(record) => of_partition(&record.queue, record.index),
             Record::Presence(event) => Some(ShardId::of_client(&event.client_id, shards)),
+            Record::ClientEvent(due) => Some(ShardId::of_client(&due.event.client_id, shards)),
             Record::Complete => None,
         }
     }

@@ -334,16 +334,15 @@ impl Shards for ShardHost {
                 request(shard_of(&open.client_id), Command::Open(open), reply_to);
             }
             ToCluster::Close(close) => self.origin().close(Command::Close(close)),
-            ToCluster::Presence(command) => match &*command {
-                PresenceCommand::Open(open, _) => {
-                    let (shard, reply_to) = (shard_of(&open.client_id), ReplyTo::Open(open.connection));
-                    request(shard, Command::Presence(command), reply_to);
-                }
-                PresenceCommand::Track(client_id, ..) => {
-                    request(shard_of(client_id), Command::Presence(command), ReplyTo::Nobody);
-                }
-                _ => self.origin().close(Command::Presence(command)),
+            ToCluster::Presence(command) => match begun_connection(&command) {
+                Some((client_id, reply_to)) => request(shard_of(&client_id), Command::Presence(command), reply_to),
+                None => self.origin().close(Command::Presence(command)),
             },
+            ToCluster::PresenceWithEvents(with) => {
+                if let Some((client_id, reply_to)) = begun_connection(&with.command) {
+                    request(shard_of(&client_id), Command::PresenceWithEvents(with), reply_to);
+                }
+            }
             ToCluster::FoundReceivers { token, receivers } => {
                 if let Some(leader) = self.leaders.awaiting(token) {
                     leader.borrow_mut().presence_routed(receivers);
@@ -658,6 +657,15 @@ impl Shards for ShardHost {
         let mut totals = Totals::default();
         self.leaders.each(|leader| totals += leader.read(|state| state.totals_of_clients()));
         totals
+    }
+}
+
+/// The client whose presence a command begins, and who waits for the answer.
+fn begun_connection(command: &PresenceCommand) -> Option<(ClientId, ReplyTo)> {
+    match command {
+        PresenceCommand::Open(open, _) => Some((open.client_id.clone(), ReplyTo::Open(open.connection))),
+        PresenceCommand::Track(client_id, ..) => Some((client_id.clone(), ReplyTo::Nobody)),
+        _ => None,
     }
 }
 

@@ -58,6 +58,8 @@ pub(crate) struct ConnectParams {
     pub client_id: ClientId,
     /// The broker has assigned it.
     pub is_assigned: bool,
+    /// The shard discards an earlier session.
+    pub clean_start: bool,
     /// Marks everything that this connection sends to the shard.
     pub epoch: u64,
     /// Protocol version.

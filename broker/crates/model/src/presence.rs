@@ -1,12 +1,15 @@
 //! The topics of presence, and the settings that choose its clients.
 
 use std::borrow::Cow;
+use std::sync::Arc;
 
 use crate::pattern::pattern_matches;
 use crate::protocol::is_control_character;
 
 /// The state of a client is retained on the level below this.
 pub const TOPIC_PREFIX: &str = "$SYS/presence/";
+/// Client events are on `NODE/clients/ID/connected` and `…/disconnected` below this.
+const CLIENT_EVENT_PREFIX: &str = "$SYS/brokers/";
 
 /// The section `presence` of a configuration that enables it.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -19,6 +22,8 @@ pub struct Settings {
     pub offline_delay_seconds: u32,
     /// For how long an offline state is retained; 0: until the client returns.
     pub offline_expiry_seconds: u32,
+    /// The name of this node in the topics of client events; `None`: there are none.
+    pub client_events_node: Option<Arc<str>>,
 }
 
 impl Settings {
@@ -47,6 +52,32 @@ pub fn client_id(topic: &str) -> Option<Cow<'_, str>> {
         bytes.extend(plain.bytes());
     }
     String::from_utf8(bytes).ok().map(Cow::from)
+}
+
+/// The topic of a client event.
+pub fn client_event_topic(node: &str, client_id: &str, is_connected: bool) -> String {
+    let what = if is_connected { "connected" } else { "disconnected" };
+    format!("{CLIENT_EVENT_PREFIX}{}/clients/{}/{what}", topic_level(node), topic_level(client_id))
+}
+
+/// Whether this is the topic of a client event. No client may publish there.
+#[inline]
+pub fn is_client_event(topic: &str) -> bool {
+    topic.starts_with(CLIENT_EVENT_PREFIX)
+}
+
+/// Whether this is the topic of a state or of a client event.
+pub fn is_event(topic: &str) -> bool {
+    topic.starts_with(TOPIC_PREFIX) || is_client_event(topic)
+}
+
+/// Messages with the same key stay in order. It is the topic, except that all events of a client share a key which is no topic.
+#[inline]
+pub fn order_key(topic: &str) -> Cow<'_, str> {
+    match topic.strip_prefix(CLIENT_EVENT_PREFIX).and_then(|levels| levels.split('/').nth(2)) {
+        Some(client) => ["#", client].concat().into(),
+        None => topic.into(),
+    }
 }
 
 /// Percent-encodes what would not stay within one level of a topic that every subscriber accepts.
@@ -81,6 +112,14 @@ mod tests {
         for other in ["$SYS/presence", "presence/a", "$SYS/presence/%", "$SYS/presence/%é", "$SYS/presence/%FF"] {
             assert_eq!(client_id(other), None, "{other}");
         }
+    }
+
+    #[test]
+    fn the_events_of_one_client_share_an_order_key() {
+        let key = |node, id, is_connected| order_key(&client_event_topic(node, id, is_connected)).into_owned();
+        assert_eq!(key("a", "x/1", true), key("b", "x/1", false));
+        assert_ne!(key("a", "x/1", true), key("a", "x/2", true));
+        assert_eq!(order_key("brokers/a/clients/x/connected"), "brokers/a/clients/x/connected");
     }
 
     #[test]

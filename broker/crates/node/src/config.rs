@@ -373,6 +373,7 @@ impl Config {
             cluster: file.cluster.map(|cluster| peers(run.advertise.clone(), &node_name, cluster)).transpose()?,
             restore_from: file.restore_from,
             awaits_restore: file.awaits_restore.unwrap_or(false),
+            presence: presence::settings(file.presence.unwrap_or_default(), &node_name)?,
             node_name,
             listeners,
             trusted_proxies,
@@ -443,7 +444,6 @@ impl Config {
             edge_packet_bytes_max: limits.edge_packet_bytes_max(),
             limits: limits.resolve()?,
             absence_seconds_max: absence_seconds_max(&sessions)?,
-            presence: presence::settings(file.presence.unwrap_or_default())?,
             shared_subscriptions: strategy(file.shared_subscriptions.and_then(|shared| shared.strategy))?,
         };
         config.check_restore()?;

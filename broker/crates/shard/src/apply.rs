@@ -223,7 +223,10 @@ impl Shard {
         Some(match command {
             Command::Open(open) => return self.open(origin, seq, open, None, effects),
             Command::Close(close) => self.close(close, Reason::ConnectionLost, effects),
-            Command::Presence(command) => return self.presence_command((origin, seq), *command, effects),
+            Command::Presence(command) => return self.presence_command((origin, seq), *command, None, effects),
+            Command::PresenceWithEvents(with) => {
+                return self.presence_command((origin, seq), with.command, Some(with.details), effects);
+            }
             Command::SetReadRules { client_id, epoch, rules } => self.set_read_rules(&client_id, epoch, rules),
             Command::Subscribe { client_id, epoch, subscriptions } => {
                 let request = Request { origin, seq, client_id, epoch, codes: Vec::with_capacity(subscriptions.len()) };

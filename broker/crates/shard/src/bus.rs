@@ -15,7 +15,7 @@ use smallvec::SmallVec;
 use crate::ban::Bans;
 use crate::message_queue::pages::{ReaderAnswer, ReaderRequest};
 use crate::message_queue::{MemberCommand, Membership};
-use crate::presence::PresenceCommand;
+use crate::presence::{PresenceCommand, WithEvents};
 use crate::{Ack, Close, Delivery, Evicted, Open, Outcome, RetainedPosition};
 
 /// The receivers of a message besides the publisher's own worker.
@@ -344,6 +344,8 @@ pub enum ToCluster {
     /// A command about a connection with presence. A CONNECT is answered by [`ToWorker::Opened`].
     #[doc(hidden)]
     Presence(Box<PresenceCommand>),
+    /// The same for a connection that has client events.
+    PresenceWithEvents(Box<WithEvents>),
     /// The answer to [`ToWorker::FindReceivers`], in its order and as in [`ToCluster::Originated`]. Empty while this node does not serve.
     #[doc(hidden)]
     FoundReceivers { token: u64, receivers: Vec<(Targets, Recipients)> },
@@ -356,6 +358,7 @@ impl ToCluster {
         match self {
             ToCluster::Open(open) => Some(open),
             ToCluster::Presence(command) => command.as_open(),
+            ToCluster::PresenceWithEvents(with) => with.command.as_open(),
             _ => None,
         }
     }

@@ -15,7 +15,7 @@ use serde::{Deserialize, Serialize};
 use crate::backup::{RestoreBatch, Restored};
 use crate::message_queue::QueueCommand;
 use crate::policy_record;
-use crate::presence::PresenceCommand;
+use crate::presence::{PresenceCommand, WithEvents};
 use crate::queue::removal::Removal;
 use crate::queue_policy::QueuePolicy;
 use crate::refusals::Flow;
@@ -299,6 +299,8 @@ pub enum Command {
     },
     /// The origin has the answer to its command with this number, and stops the later messages of that flow itself (K5).
     HeardRefusal(Flow, u64),
+    /// [`Command::Presence`] for a connection that has client events.
+    PresenceWithEvents(Box<WithEvents>),
 }
 
 /// Why a message is relayed to another shard.
@@ -352,6 +354,7 @@ impl Command {
         match self {
             Command::Open(open) => Some(open),
             Command::Presence(command) => command.as_open(),
+            Command::PresenceWithEvents(with) => with.command.as_open(),
             _ => None,
         }
     }

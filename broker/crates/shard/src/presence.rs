@@ -3,6 +3,8 @@
 //! The shard of a client id makes its events, in the order of its log, and retains the latest. An event is *due* until the leader has
 //! found its receivers; then it leaves through the outboxes. Deliberately absent: which clients have presence. Their nodes decide that.
 
+mod client_events;
+mod emqx;
 mod listing;
 mod payload;
 mod publishing;
@@ -16,6 +18,9 @@ use mqtt_model::encoding::Chunks;
 use mqtt_model::identity::{ClientId, ConnectionId, NodeIncarnation};
 use serde::{Deserialize, Serialize};
 
+use self::client_events::ClientEvents;
+pub(crate) use self::client_events::ClientEventsDraft;
+pub use self::client_events::{ClientEvent, Details, WithEvents};
 pub use self::listing::{Listing, Wanted};
 pub use self::payload::{Payload, State};
 pub use self::publishing::Routed;
@@ -53,6 +58,9 @@ pub struct Peer {
     /// For how long an offline state is retained; 0: until the client returns.
     pub offline_expiry_seconds: u32,
 }
+
+/// A connection with presence. It has details if it has client events.
+pub(crate) type Arrival = (Peer, Option<Details>);
 
 /// Why the state of a client has changed.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -102,6 +110,8 @@ pub(crate) struct Presence {
     connecting: CowMap<ClientId, Peer>,
     /// The events that are not published yet, by sequence number.
     due: CowMap<u64, Event>,
+    /// They share the sequence numbers and `due_bytes`.
+    pub(crate) client_events: ClientEvents,
     /// The last sequence number.
     sequence: u64,
     due_bytes: usize,
@@ -176,12 +186,21 @@ impl Online {
 
 impl Presence {
     /// The shard has accepted a CONNECT, which may have to wait.
-    pub(crate) fn expect(&mut self, client_id: &ClientId, peer: Peer) {
-        self.connecting.insert(client_id.clone(), peer);
+    pub(crate) fn expect(&mut self, client_id: &ClientId, (peer, details): Arrival) {
+        let has_state = details.as_ref().is_none_or(|details| !details.is_assigned);
+        if let Some(details) = details {
+            self.client_events.expect(client_id, peer.clone(), details);
+        }
+        if has_state {
+            self.connecting.insert(client_id.clone(), peer);
+        }
     }
 
     /// A CONNECT is answered. Within the delay, only another user or IP address makes an event.
-    pub(crate) fn connect(&mut self, client_id: &str, now_ms: u64) {
+    pub(crate) fn connect(&mut self, client_id: &ClientId, now_ms: u64) {
+        if let Some(event) = self.client_events.connect(client_id, now_ms) {
+            self.add_client_event(event, now_ms);
+        }
         let Some((client_id, peer)) = self.connecting.remove_entry(client_id) else { return };
         let before = self.online.remove(&client_id);
         if let Some(at_ms) = before.as_ref().and_then(Online::delay_ends_ms) {
@@ -197,6 +216,9 @@ impl Presence {
 
     /// A connection has ended. One whose CONNECT was not answered was never online.
     pub(crate) fn disconnect(&mut self, client_id: &ClientId, reason: Reason, now_ms: u64) {
+        if let Some(event) = self.client_events.disconnect(client_id, &reason, now_ms) {
+            self.add_client_event(event, now_ms);
+        }
         self.connecting.remove(client_id);
         let Some(online) = self.online.get_mut(client_id).filter(|online| online.left.is_none()) else { return };
         online.left = Some(Box::new((now_ms, reason)));
@@ -226,11 +248,22 @@ impl Presence {
         self.add(Event { client_id, at_ms, connected_at_ms: since_ms, peer, reason }, now_ms);
     }
 
-    /// Makes an event due. Sequence numbers follow the clock, so that they go on growing after a restore or a recovery.
+    /// Makes an event due.
     pub(crate) fn add(&mut self, event: Event, now_ms: u64) {
+        self.count(&event, now_ms);
+        self.due.insert(self.sequence, event);
+    }
+
+    /// Makes a client event due.
+    pub(crate) fn add_client_event(&mut self, event: ClientEvent, now_ms: u64) {
+        self.count(&event.event, now_ms);
+        self.client_events.due.insert(self.sequence, event);
+    }
+
+    /// Sequence numbers follow the clock, so that they go on growing after a restore or a recovery.
+    fn count(&mut self, event: &Event, now_ms: u64) {
         self.sequence = self.sequence.saturating_add(1).max(now_ms.saturating_mul(SEQUENCES_PER_MS));
         self.due_bytes += event.size();
-        self.due.insert(self.sequence, event);
     }
 
     /// The due events, in order.
@@ -244,7 +277,7 @@ impl Presence {
     }
 
     pub(crate) fn is_empty(&self) -> bool {
-        self.online.is_empty()
+        self.online.is_empty() && self.client_events.first_client().is_none()
     }
 
     /// Begins a snapshot of the presence as it is now.
@@ -274,6 +307,13 @@ impl Presence {
         presence.due_bytes = presence.due().map(Event::size).sum();
         Ok(presence)
     }
+
+    /// Restores the client events, which come later in a snapshot.
+    pub(crate) async fn read_client_events(&mut self, reader: &mut Reader<'_>) -> io::Result<()> {
+        self.client_events = ClientEvents::read(reader).await?;
+        self.due_bytes += self.client_events.due().map(|due| due.event.size()).sum::<usize>();
+        Ok(())
+    }
 }
 
 /// With this many, a sequence number stays below 2^53, and so exact in every reader of JSON.
@@ -285,22 +325,28 @@ impl Shard {
         &mut self,
         (origin, seq): Requester,
         command: PresenceCommand,
+        details: Option<Details>,
         effects: &mut Vec<Effect>,
     ) -> Option<Outcome> {
         // The sender may have learnt of the cluster's version before the leader, and an older snapshot would lose the states.
-        self.set_version(ClusterVersion::first_with(ClusterVersion::has_presence));
+        let capability =
+            if details.is_some() { ClusterVersion::has_client_events } else { ClusterVersion::has_presence };
+        self.set_version(ClusterVersion::first_with(capability));
         match command {
             PresenceCommand::Open(..) if self.presence.is_full() => Some(Outcome::Refused(Refusal::Unavailable)),
-            PresenceCommand::Open(open, peer) => self.open(origin, seq, open, Some(peer), effects),
+            PresenceCommand::Open(open, peer) => self.open(origin, seq, open, Some((peer, details)), effects),
             PresenceCommand::Close(close, reason) => Some(self.close(close, reason, effects)),
             PresenceCommand::Track(client_id, connection, peer) => {
-                Some(self.track(origin, &client_id, connection, peer))
+                Some(self.track(origin, &client_id, connection, (peer, details)))
             }
             PresenceCommand::Publish(events) => self.publish_presence((origin, seq), events.into_iter(), effects),
             PresenceCommand::Export => {
                 self.presence.delays.clear();
                 while let Some(client_id) = self.presence.online.keys().next().cloned() {
                     self.presence.go_offline(&client_id, self.now_ms);
+                }
+                while let Some(client_id) = self.presence.client_events.first_client().cloned() {
+                    self.presence.disconnect(&client_id, Reason::Restored, self.now_ms);
                 }
                 Some(Outcome::Done)
             }
@@ -312,12 +358,12 @@ impl Shard {
         origin: NodeIncarnation,
         client_id: &ClientId,
         connection: ConnectionId,
-        peer: Peer,
+        arrival: Arrival,
     ) -> Outcome {
         if self.sessions.get(client_id).is_none_or(|session| session.holder != Some(Holder { origin, connection })) {
             return Outcome::Stale;
         }
-        self.presence.expect(client_id, peer);
+        self.presence.expect(client_id, arrival);
         if !self.evictions.is_waiting(client_id) {
             self.presence.connect(client_id, self.now_ms);
         }

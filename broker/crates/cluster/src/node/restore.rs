@@ -1,7 +1,8 @@
 //! A node's answers to whoever restores a backup: settings go to the control group, and records to the shards.
 
+use mqtt_model::cluster_version::ClusterVersion;
 use mqtt_shard::QueuePolicy;
-use mqtt_shard::backup::{Failure, RestoreAnswer, RestoreRequest};
+use mqtt_shard::backup::{Failure, Record, RestoreAnswer, RestoreRequest};
 use mqtt_shard::ban::BanChange;
 use mqtt_shard::message_queue::Declaration;
 use tokio::sync::oneshot;
@@ -79,6 +80,9 @@ impl ClusterNode {
                 Err(Failure::Temporary("this node's store is full; enlarge it".to_owned()))
             }
             RestoreRequest::Store(shard, batch) => {
+                if batch.records.iter().any(|record| matches!(record, Record::ClientEvent(_))) {
+                    self.require_client_events().await?;
+                }
                 let (answer, answered) = oneshot::channel();
                 self.host().restore(shard, batch, answer);
                 let silent = || Failure::Temporary(format!("shard {} does not answer", shard.0));
@@ -92,6 +96,19 @@ impl ClusterNode {
                 Ok(RestoreAnswer::Restored(restore.and_then(|restore| restore.backup)))
             }
         }
+    }
+
+    /// A node of an older release could not read their records.
+    async fn require_client_events(&self) -> Result<(), Failure> {
+        let version = self.confirmed_control().await?.cluster_version;
+        if version.has_client_events() {
+            return Ok(());
+        }
+        let needed = ClusterVersion::first_with(ClusterVersion::has_client_events);
+        Err(Failure::Final(format!(
+            "its client events need cluster version {needed}, and this cluster has {version}; \
+             empty the data of all nodes, and leave out cluster.initial_version"
+        )))
     }
 
     async fn restore_settings(

@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use mqtt_model::identity::{Map, NodeId, stable_hash};
 use mqtt_model::message::QoS;
+use mqtt_model::presence::order_key;
 use mqtt_model::shared_subscription::{Kind, Member, Strategy, shared_filter};
 use mqtt_shard::bus::{Fallback, Recipient, RouteChange, RouteOwner};
 use rand::Rng;
@@ -149,7 +150,7 @@ impl Group {
             // The other strategies promise an order, which a member that lags would lose with its messages.
             Strategy::Sticky => best(stable_hash(self.subscription.as_bytes())),
             Strategy::HashClient => best(stable_hash(choice.publisher.as_bytes())),
-            Strategy::HashTopic => best(stable_hash(choice.topic.as_bytes())),
+            Strategy::HashTopic => best(stable_hash(order_key(choice.topic).as_bytes())),
         };
         let slot = slot?;
         let fallback = if served_late { self.fallback(slot) } else { None };

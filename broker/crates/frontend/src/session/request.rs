@@ -20,8 +20,6 @@ pub(crate) struct Opening {
     pub keep_alive_seconds: u16,
     /// The broker has lowered the Keep Alive and must tell the client ([MQTT-3.1.2-21]).
     pub keep_alive_lowered: bool,
-    /// The shard discards an earlier session.
-    pub clean_start: bool,
 }
 
 /// Refuses a CONNECT that asks for something the broker does not offer.
@@ -61,6 +59,7 @@ pub(crate) fn opening(connect: &Connect<'_>, client_id: ClientId, limits: &Clien
     let params = ConnectParams {
         client_id,
         is_assigned: connect.client_id.is_empty(),
+        clean_start: connect.clean_start,
         epoch: 0,
         persistent: false,
         has_will_delay: connect.will.is_some_and(|will| will.properties.int(PropertyId::WillDelayInterval) > Some(0)),
@@ -78,7 +77,7 @@ pub(crate) fn opening(connect: &Connect<'_>, client_id: ClientId, limits: &Clien
             .map_or(0, |maximum| limits.topic_aliases_max.min(maximum as u16)),
     };
     let keep_alive_seconds = if keep_alive_lowered { bound } else { asked };
-    Opening { params, keep_alive_seconds, keep_alive_lowered, clean_start: connect.clean_start }
+    Opening { params, keep_alive_seconds, keep_alive_lowered }
 }
 
 /// The will, for the shard to store.

@@ -11,6 +11,7 @@ const BOUNDS: BacklogBounds = BacklogBounds { items_max: 10, bytes_max: 10_000 }
 fn session(persistent: bool, receive_maximum: u16) -> Session {
     Session::new(ConnectParams {
         is_assigned: false,
+        clean_start: false,
         has_will_delay: false,
         awaits_wills: false,
         client_id: "c".into(),

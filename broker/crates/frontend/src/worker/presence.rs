@@ -1,28 +1,24 @@
 //! The worker's part in presence: it decides which clients have it, tells their shards who they are and why they leave, and finds the
 //! receivers of events.
 
+use mqtt_model::identity::ClientId;
 use mqtt_model::message::Message;
 use mqtt_model::presence::Settings;
 use mqtt_model::protocol::{Explained, ReasonCode};
 use mqtt_shard::bus::ToCluster;
-use mqtt_shard::presence::{Peer, PresenceCommand, Reason};
+use mqtt_shard::presence::{Details, Peer, PresenceCommand, Reason, WithEvents};
 use mqtt_shard::{Close, Open};
 
 use super::publish::delivery::Outgoing;
 use super::{Core, Ending};
 use crate::connection::{ConnectionKey, State};
 use crate::limits::PRESENCE_TRACKED_PER_TICK;
-use crate::session::ConnectParams;
 
 impl Core {
     /// Sends a CONNECT to its shard.
     pub(crate) fn tell_open(&mut self, key: ConnectionKey, open: Open) {
-        let peer = self.connections.at(key.slot).and_then(|connection| match &connection.state {
-            State::Opening(opening) => self.peer(key.slot, &opening.params),
-            _ => None,
-        });
-        self.tell(match peer {
-            Some(peer) => ToCluster::Presence(Box::new(PresenceCommand::Open(open, peer))),
+        self.tell(match self.arrival(key.slot) {
+            Some((_, peer, details)) => with_details(PresenceCommand::Open(open, peer), details),
             None => ToCluster::Open(open),
         });
     }
@@ -48,14 +44,9 @@ impl Core {
         self.next_untracked = ((end as usize) < self.connections.slab.capacity()).then_some(end);
         for slot in first..end {
             let Some(connection) = self.connections.at(slot) else { continue };
-            let params = match &connection.state {
-                State::Opening(opening) => &opening.params,
-                State::Open(session) => &session.params,
-                _ => continue,
-            };
-            let Some(peer) = self.peer(slot, params) else { continue };
+            let Some((client_id, peer, details)) = self.arrival(slot) else { continue };
             let id = self.id_of(ConnectionKey { slot, generation: connection.generation });
-            self.tell(ToCluster::Presence(Box::new(PresenceCommand::Track(params.client_id.clone(), id, peer))));
+            self.tell(with_details(PresenceCommand::Track(client_id, id, peer), details));
         }
     }
 
@@ -74,16 +65,50 @@ impl Core {
         self.policy.presence.as_ref().filter(|_| self.cluster_version.has_presence())
     }
 
-    /// `None` for a client without presence. An assigned client id is used once, as by a request of the admin API.
-    fn peer(&self, slot: u32, params: &ConnectParams) -> Option<Peer> {
+    /// `None` for a client without presence. An assigned client id is used once, so it has client events and no state.
+    fn arrival(&self, slot: u32) -> Option<(ClientId, Peer, Option<Details>)> {
         let (settings, connection) = (self.presence_settings()?, self.connections.at(slot)?);
-        (!params.is_assigned && settings.covers(connection.user.as_deref(), &params.client_id)).then(|| Peer {
+        let (params, keep_alive_seconds) = match &connection.state {
+            State::Opening(opening) => (&opening.params, opening.keep_alive_seconds),
+            State::Open(session) => (&session.params, connection.keep_alive_seconds),
+            _ => return None,
+        };
+        let listener = &connection.listener_state;
+        let may_have_events = self.cluster_version.has_client_events() && !listener.is_of_requests();
+        let node = settings.client_events_node.as_ref().filter(|_| may_have_events);
+        if (params.is_assigned && node.is_none()) || !settings.covers(connection.user.as_deref(), &params.client_id) {
+            return None;
+        }
+        let peer = Peer {
             user: connection.user.clone(),
             address: connection.peer.map(|address| address.to_string().into()),
             offline_delay_seconds: settings.offline_delay_seconds,
             offline_expiry_seconds: settings.offline_expiry_seconds,
-        })
+        };
+        let details = node.map(|node| Details {
+            node: node.clone(),
+            port: port(&listener.url).unwrap_or(0),
+            is_encrypted: listener.tls.is_some(),
+            protocol_level: params.version as u8,
+            keep_alive_seconds,
+            clean_start: params.clean_start,
+            session_expiry_seconds: params.session_expiry_seconds,
+            is_assigned: params.is_assigned,
+        });
+        Some((params.client_id.clone(), peer, details))
     }
+}
+
+fn with_details(command: PresenceCommand, details: Option<Details>) -> ToCluster {
+    match details {
+        Some(details) => ToCluster::PresenceWithEvents(Box::new(WithEvents { command, details })),
+        None => ToCluster::Presence(Box::new(command)),
+    }
+}
+
+/// The port in `SCHEME://HOST:PORT/PATH`.
+fn port(url: &str) -> Option<u16> {
+    url.split('/').nth(2)?.rsplit(':').next()?.parse().ok()
 }
 
 /// `None` for a lost connection, which a shard assumes.

@@ -128,6 +128,8 @@ capabilities! {
     has_fences: V7..;
     /// Workers tell each other which of their subscribers only look on: `docs/internals/flow-control.md`.
     has_onlooker_marks: V7..;
+    /// Shards publish the start and the end of each connection in EMQX's shape: `docs/internals/presence.md`.
+    has_client_events: V7..;
 }
 
 impl ClusterVersion {

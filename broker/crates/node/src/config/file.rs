@@ -206,7 +206,7 @@ pub struct Sessions {
 #[serde(deny_unknown_fields)]
 pub struct Presence {
     /// Publish and retain whether each client is online. A client whose id the broker has assigned has no presence.
-    /// Default: `true` if `users` or `client_ids` is set, otherwise `false`.
+    /// Default: `true` if `users` or `client_ids` is set or `emqx_events` is on, otherwise `false`.
     /// Reload: yes.
     pub enabled: Option<bool>,
     /// Only the clients of these users have presence. In each of at most 256 patterns, `*` stands for any text.
@@ -227,6 +227,11 @@ pub struct Presence {
     /// Range: 0 to 4294967295.
     /// Reload: yes.
     pub offline_expiry_seconds: Option<u64>,
+    /// Also publish the start and the end of each connection as EMQX does, on `$SYS/brokers/NODE/clients/ID/connected` and
+    /// `…/disconnected`. The events begin at cluster version 7.
+    /// Default: `false`.
+    /// Reload: yes.
+    pub emqx_events: Option<bool>,
 }
 
 /// An element of `listeners`.

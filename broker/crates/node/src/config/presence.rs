@@ -11,8 +11,9 @@ const OFFLINE_DELAY_SECONDS_MAX: u64 = 86_400;
 const PATTERNS_MAX: usize = 256;
 
 /// `None` if presence is off.
-pub(super) fn settings(file: file::Presence) -> Result<Option<Settings>, ConfigError> {
-    let is_enabled = file.enabled.unwrap_or(file.users.is_some() || file.client_ids.is_some());
+pub(super) fn settings(file: file::Presence, node_name: &str) -> Result<Option<Settings>, ConfigError> {
+    let has_events = file.emqx_events.unwrap_or(false);
+    let is_enabled = file.enabled.unwrap_or(file.users.is_some() || file.client_ids.is_some() || has_events);
     let expiry = file.offline_expiry_seconds.unwrap_or(OFFLINE_EXPIRY_SECONDS_DEFAULT);
     let delay = file.offline_delay_seconds.unwrap_or(0);
     let settings = Settings {
@@ -20,6 +21,7 @@ pub(super) fn settings(file: file::Presence) -> Result<Option<Settings>, ConfigE
         client_ids: patterns("presence.client_ids", file.client_ids)?,
         offline_delay_seconds: seconds("presence.offline_delay_seconds", delay, OFFLINE_DELAY_SECONDS_MAX)?,
         offline_expiry_seconds: seconds("presence.offline_expiry_seconds", expiry, u32::MAX.into())?,
+        client_events_node: has_events.then(|| node_name.into()),
     };
     Ok(is_enabled.then_some(settings))
 }
@@ -44,7 +46,7 @@ mod tests {
     use super::*;
 
     fn read(section: &str) -> Result<Option<Settings>, String> {
-        settings(serde_yaml::from_str(section).unwrap()).map_err(|error| error.to_string())
+        settings(serde_yaml::from_str(section).unwrap(), "n").map_err(|error| error.to_string())
     }
 
     #[test]
@@ -53,6 +55,14 @@ mod tests {
         assert_eq!(sections.map(|section| read(section).unwrap().is_some()), [false, true, true, true, false]);
         let defaults = read("enabled: true").unwrap().unwrap();
         assert_eq!((defaults.offline_delay_seconds, defaults.offline_expiry_seconds), (0, 2_592_000));
+    }
+
+    #[test]
+    fn client_events_turn_presence_on_unless_it_is_disabled() {
+        let sections =
+            ["emqx_events: true", "enabled: true", "emqx_events: false", "{ enabled: false, emqx_events: true }"];
+        let nodes = sections.map(|section| read(section).unwrap().map(|settings| settings.client_events_node));
+        assert_eq!(nodes, [Some(Some("n".into())), Some(None), None, None]);
     }
 
     #[test]

@@ -122,6 +122,7 @@ impl Shard {
         };
         let retained = retained.filter(is_wanted).filter(|message| !self.has_expired(message)).map(Record::Retained);
         let events = self.presence.due().cloned().map(Record::Presence);
+        let events = events.chain(self.presence.client_events.due().cloned().map(Box::new).map(Record::ClientEvent));
         let unassigned = self.unassigned.messages().filter_map(|message| Record::unassigned(message.clone()));
         let orphans = self.backlogs.orphans.iter().flat_map(|backlog| {
             Piece::of_backlog(backlog, self.queued.segments(), |item| Record::unassigned(item.message.decode()))

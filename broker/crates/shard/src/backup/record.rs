@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 use crate::command::Owner;
 use crate::message_queue::Origin;
 use crate::message_queue::pages::Progress;
-use crate::presence::Event;
+use crate::presence::{ClientEvent, Event};
 
 /// One item of a backup. A session comes before its subscriptions and messages, and a partition before its messages. Logs hold these
 /// types, so their bytes never change, and new variants go to the end.
@@ -53,6 +53,8 @@ pub enum Record {
     /// An event of presence that the restored cluster publishes. From cluster version 5 on.
     #[doc(hidden)]
     Presence(Event),
+    /// A client event that the restored cluster publishes. From cluster version 7 on.
+    ClientEvent(Box<ClientEvent>),
 }
 
 /// A persistent session without its subscriptions and messages.
@@ -200,6 +202,7 @@ impl Record {
             Record::Subscription { client_id, subscription, .. } => client_id.len() + subscription.filter.len(),
             Record::Partition(partition) => partition.filters.iter().map(|filter| filter.len()).sum(),
             Record::Presence(event) => event.size(),
+            Record::ClientEvent(due) => due.event.size(),
             Record::Complete | Record::Progress(_) => 0,
         }
     }

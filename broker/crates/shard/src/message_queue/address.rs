@@ -7,6 +7,7 @@ use std::str::FromStr;
 use std::sync::Arc;
 
 use mqtt_model::identity::stable_hash;
+use mqtt_model::presence::order_key;
 use serde::{Deserialize, Serialize};
 
 use super::command::Membership;
@@ -86,7 +87,7 @@ pub enum LeaseKind {
 impl PartitionId {
     /// The index of the partition that stores a topic, among so many.
     pub fn index_of(topic: &str, partitions: u16) -> u16 {
-        (stable_hash(topic.as_bytes()) % u64::from(partitions.max(1))) as u16
+        (stable_hash(order_key(topic).as_bytes()) % u64::from(partitions.max(1))) as u16
     }
 
     fn parse<'t>(fields: &mut impl Iterator<Item = &'t str>) -> Option<PartitionId> {

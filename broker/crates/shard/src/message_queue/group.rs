@@ -10,6 +10,7 @@ use std::ops::Bound;
 use std::sync::Arc;
 
 use mqtt_model::flow::Amount;
+use mqtt_model::presence::{is_client_event, order_key};
 use serde::{Deserialize, Serialize};
 
 use self::look_ahead::HotTopics;
@@ -30,7 +31,7 @@ pub(super) struct Group {
     /// The offsets in the window without a lease.
     waiting: BTreeSet<u64>,
     seats: BTreeMap<MemberKey, Seat>,
-    /// The leases of each topic, by offset, with their members. With [`Order::Topic`] those are all the same.
+    /// The leases of each [`order_key`], by offset, with their members. With [`Order::Topic`] those are all the same.
     topics: BTreeMap<Arc<str>, BTreeMap<(u64, LeaseKey), MemberKey>>,
     /// It may have something to do.
     is_awake: bool,
@@ -224,16 +225,17 @@ impl Group {
 
     pub(super) fn count_lease(&mut self, key: LeaseKey, member: MemberKey, topic: &Arc<str>, offset: u64) {
         self.seats.entry(member).and_modify(|seat| seat.in_flight += 1);
-        self.topics.entry(topic.clone()).or_default().insert((offset, key), member);
+        self.topics.entry(shared_order_key(topic)).or_default().insert((offset, key), member);
     }
 
     /// Ends a lease. Returns its message, which waits again, unless that was given up meanwhile.
     pub(super) fn end_lease(&mut self, key: LeaseKey, member: MemberKey, topic: &str, offset: u64) -> Option<&mut Job> {
         self.seats.entry(member).and_modify(|seat| seat.in_flight -= 1);
-        if let Some(leases) = self.topics.get_mut(topic) {
+        let order_key = order_key(topic);
+        if let Some(leases) = self.topics.get_mut(&*order_key) {
             leases.remove(&(offset, key));
             if leases.is_empty() {
-                self.topics.remove(topic);
+                self.topics.remove(&*order_key);
             }
         }
         let job = self.window.get_mut(&offset).filter(|job| job.lease == Some(key))?;
@@ -271,24 +273,31 @@ impl Group {
             if waiting_topic.as_ref() == Some(&job.topic) {
                 continue;
             }
-            let leases = self.topics.get(&job.topic).filter(|_| declaration.order == Order::Topic);
+            let (order_key, is_ordered) = (order_key(&job.topic), declaration.order == Order::Topic);
+            // The events of a client have several topics, and a member need not match them all.
+            let spans_topics = is_ordered && is_client_event(&job.topic);
+            let leases = self.topics.get(&*order_key).filter(|_| is_ordered);
             let last = leases.and_then(BTreeMap::last_key_value);
             let pinned = last.map(|(_, member)| *member);
             // A message that has come back holds its topic until the later ones have, too; then any member can have them in order.
             let has_come_back = last.is_some_and(|((last, _), _)| *last >= offset);
             if has_come_back || pinned.is_some_and(|member| self.passes_on(member, &job.topic, &free)) {
-                draining.insert(job.topic.clone());
+                draining.insert(shared_order_key(&job.topic));
             }
             // If a message has to wait for room, so have the later ones of its topic: nobody gets more room meanwhile.
             let takes = |member: &MemberKey| match pinned {
-                Some(pinned) => *member == pinned,
-                None => self.seats.get(member).is_some_and(|seat| intersects(&seat.filter, &job.topic)),
+                Some(pinned) if *member != pinned => false,
+                Some(_) if !spans_topics => true,
+                _ => self.seats.get(member).is_some_and(|seat| intersects(&seat.filter, &job.topic)),
             };
-            let must_wait = draining.contains(&job.topic)
+            let must_wait = draining.contains(&*order_key)
                 || pinned.is_some_and(|pinned| !self.seats.get(&pinned).is_some_and(has_room));
             let Some(member) =
                 (!must_wait).then(|| free.iter().position(takes)).flatten().and_then(|place| free.remove(place))
             else {
+                if spans_topics && self.matches(&job.topic) {
+                    draining.insert(shared_order_key(&job.topic));
+                }
                 waiting_topic = Some(job.topic.clone());
                 continue;
             };
@@ -306,7 +315,7 @@ impl Group {
     /// Whether a member gets no more of one of its topics, because it has others and one of the `free` members is idle. Under a
     /// backlog its leases of the topic would never all end, and added members would get nothing.
     fn passes_on(&self, member: MemberKey, topic: &str, free: &VecDeque<MemberKey>) -> bool {
-        let of_topic = self.topics.get(topic).map_or(0, BTreeMap::len);
+        let of_topic = self.topics.get(&*order_key(topic)).map_or(0, BTreeMap::len);
         let is_idle = |seat: &Seat| seat.in_flight == 0 && intersects(&seat.filter, topic);
         self.seats.get(&member).is_some_and(|seat| usize::from(seat.in_flight) > of_topic)
             && free.iter().filter_map(|other| self.seats.get(other)).any(is_idle)
@@ -319,6 +328,11 @@ impl Group {
         free.rotate_left(free.partition_point(|member| Some(*member) <= self.state.rotation));
         free
     }
+}
+
+/// The [`order_key`], without a copy where it is the topic.
+fn shared_order_key(topic: &Arc<str>) -> Arc<str> {
+    if is_client_event(topic) { order_key(topic).into() } else { topic.clone() }
 }
 
 /// Whether some topic matches both topic filters. A topic name is a filter that matches only itself.

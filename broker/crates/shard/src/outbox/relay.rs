@@ -422,7 +422,7 @@ impl Shard {
             OnBehalfOf::Nobody => {
                 let is_for_member =
                     message.recipient.as_deref().is_some_and(|to| PartitionAddress::parse(to).is_none());
-                (is_for_member && !message.topic.starts_with(presence::TOPIC_PREFIX)).then_some(RelayKind::Move)
+                (is_for_member && !presence::is_event(&message.topic)).then_some(RelayKind::Move)
             }
             OnBehalfOf::Over { .. } => None,
             behalf @ OnBehalfOf::Exchange { .. } => {

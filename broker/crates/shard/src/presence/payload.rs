@@ -51,7 +51,7 @@ impl Payload {
 }
 
 impl Reason {
-    fn name(&self) -> &'static str {
+    pub(super) fn name(&self) -> &'static str {
         match self {
             Reason::Connected => "connected",
             Reason::ClientDisconnect => "client_disconnect",
@@ -83,16 +83,19 @@ impl Event {
             connected_at: time(self.connected_at_ms),
             sequence,
         };
+        Message::new(MessageFields { retain: true, ..self.json_fields(topic(&self.client_id), &payload, sequence) })
+    }
+
+    pub(super) fn json_fields(&self, topic: String, payload: &impl Serialize, sequence: u64) -> MessageFields {
         let properties = PropertiesBuilder::new().text(PropertyId::ContentType, "application/json");
-        Message::new(MessageFields {
-            topic: topic(&self.client_id).into(),
+        MessageFields {
+            topic: topic.into(),
             // Plain data can always be JSON.
-            payload: serde_json::to_vec(&payload).unwrap_or_default().into(),
+            payload: serde_json::to_vec(payload).unwrap_or_default().into(),
             qos: QoS::AtLeastOnce,
-            retain: true,
             properties: properties.properties().raw().to_vec().into(),
             serial: (keyed_hash(self.client_id.as_bytes()) ^ sequence).max(1),
             ..MessageFields::default()
-        })
+        }
     }
 }

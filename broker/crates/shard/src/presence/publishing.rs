@@ -1,4 +1,5 @@
 //! The publication of due events: each becomes the retained state of its client, and enters the outboxes, in one command.
+//! A client event only enters the outboxes.
 
 use std::vec;
 
@@ -11,6 +12,7 @@ use crate::command::{Effect, Fanout, Outcome};
 use crate::limits;
 use crate::outbox::{OnBehalfOf, Requester};
 use crate::retained::amount;
+use crate::snapshot::cow_map::CowMap;
 use crate::state_machine::Shard;
 use crate::steps::Rest;
 
@@ -35,13 +37,24 @@ impl Shard {
         let is_crowded = self.traffic.bytes() > limits::PRESENCE_OUTBOX_BYTES_MAX / 4;
         let is_ready =
             |sequence: u64| !is_crowded || sequence / SEQUENCES_PER_MS + limits::PRESENCE_WAIT_MS <= now_ms();
-        let mut bytes = 0;
-        let batch = self.presence.due.iter().take_while(|(sequence, event)| {
-            let is_within = bytes < limits::PRESENCE_BATCH_BYTES_MAX;
-            bytes += event.size();
-            is_within && is_ready(**sequence)
-        });
-        batch.map(|(sequence, event)| (*sequence, event.message(*sequence))).collect()
+        let (mut states, mut events) =
+            (self.presence.due.iter().peekable(), self.presence.client_events.due.iter().peekable());
+        let (mut batch, mut bytes) = (Vec::new(), 0);
+        while bytes < limits::PRESENCE_BATCH_BYTES_MAX {
+            let next_state = states.peek().map_or(u64::MAX, |(sequence, _)| **sequence);
+            if let Some((&sequence, due)) =
+                events.next_if(|(sequence, _)| **sequence < next_state && is_ready(**sequence))
+            {
+                bytes += due.event.size();
+                batch.push((sequence, due.message(sequence)));
+            } else if let Some((&sequence, due)) = states.next_if(|(sequence, _)| is_ready(**sequence)) {
+                bytes += due.size();
+                batch.push((sequence, due.message(sequence)));
+            } else {
+                break;
+            }
+        }
+        batch
     }
 
     /// Publishes the next of these events. The answer follows the last, because a new subscriber waits for it (K8).
@@ -53,13 +66,17 @@ impl Shard {
     ) -> Option<Outcome> {
         let Some(Routed { sequence, message, fanout }) = events.next() else { return Some(Outcome::Done) };
         self.defer(Rest::PublishPresence(requester, events));
-        self.presence.due.keys().next().filter(|first| **first == sequence)?;
-        let event = self.presence.due.remove(&sequence)?;
+        let (event, is_state) = match take_first(&mut self.presence.due, sequence) {
+            Some(event) => (event, true),
+            None => (take_first(&mut self.presence.client_events.due, sequence)?.event, false),
+        };
         self.presence.due_bytes -= event.size();
         if faults::has(Bug::LosePresence) && event.reason == Reason::NodeLost {
             return None;
         }
-        self.retain_state(&event, message.clone());
+        if is_state {
+            self.retain_state(&event, message.clone());
+        }
         let copies = fanout.destinations.len() + fanout.recipients.len();
         if copies > 0 && self.traffic.bytes() + copies * message.size() > limits::PRESENCE_OUTBOX_BYTES_MAX {
             self.dropped_queue_full += copies as u64;
@@ -95,4 +112,9 @@ impl Shard {
         (is_short && shares.of(author).bytes >= limits::PRESENCE_STATES_BYTES_MIN)
             || shares.admit(author, amount(state), None, self.queue_policy.per_shard.retained()).is_err()
     }
+}
+
+fn take_first<E: Clone + Serialize>(due: &mut CowMap<u64, E>, sequence: u64) -> Option<E> {
+    due.keys().next().filter(|first| **first == sequence)?;
+    due.remove(&sequence)
 }

@@ -6,7 +6,7 @@ use mqtt_model::message::Subscription;
 
 use crate::command::{Close, CloseCause, Effect, Evicted, Holder, Open, Outcome, Refusal};
 use crate::outbox::relay::abandon;
-use crate::presence::{Peer, Reason};
+use crate::presence::{Arrival, Reason};
 use crate::queue::Queue;
 use crate::session::subscriptions::{LeftBehind, SESSION_WORK};
 use crate::session::{Session, Sessions, session_amount};
@@ -22,7 +22,7 @@ impl Shard {
         origin: NodeIncarnation,
         seq: u64,
         open: Open,
-        peer: Option<Peer>,
+        arrival: Option<Arrival>,
         effects: &mut Vec<Effect>,
     ) -> Option<Outcome> {
         let client_id = open.client_id.clone();
@@ -51,6 +51,9 @@ impl Shard {
         let has_room = |will| self.wills.admits(&client_id, will, has) && self.has_room_for_will(will, has);
         if full || !open.will.as_deref().is_none_or(has_room) {
             return Some(Outcome::Refused(Refusal::Quota));
+        }
+        if open.clean_start {
+            self.presence.client_events.discard(&client_id);
         }
         self.evict(&client_id, Evicted::TakenOver, effects);
         if open.clean_start || has_expired {
@@ -88,8 +91,8 @@ impl Shard {
         self.backlogs.check(session);
         session.tell_members(true, effects);
         self.work += session.memberships_work();
-        if let Some(peer) = peer {
-            self.presence.expect(&client_id, peer);
+        if let Some(arrival) = arrival {
+            self.presence.expect(&client_id, arrival);
         }
         let has_will_in_flight = self.wills.is_in_flight(&client_id);
         if self.evictions.wait(&client_id, (origin, seq), has_will_in_flight, self.now_ms) {

@@ -124,6 +124,9 @@ impl Shard {
             (self.space.reserves, self.space.absences, self.refusals) = reader.value().await?;
             self.load_exchange_parts(reader, |exchange, other| exchange.other_receiver = Some(other)).await?;
         }
+        if self.version.has_client_events() {
+            self.presence.read_client_events(reader).await?;
+        }
         reader.budget.drop_all(messages).await;
         Ok(client_ids)
     }

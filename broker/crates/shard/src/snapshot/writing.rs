@@ -16,7 +16,7 @@ use super::originals::Originals;
 use super::records::SessionRecord;
 use super::sequence::Sequence;
 use super::{STEP_WORK_MAX, WORK_BYTES};
-use crate::presence::PresenceDraft;
+use crate::presence::{ClientEventsDraft, PresenceDraft};
 use crate::queue::stored::Stored;
 use crate::retained::Retained;
 use crate::retained::entry::RetainedEntry;
@@ -40,6 +40,7 @@ struct Writer {
     wills: WillsDraft,
     unassigned: StraysDraft,
     presence: PresenceDraft,
+    client_events: ClientEventsDraft,
     /// Where the search for client ids resumes; `None` once it has found all.
     search: Option<SessionPlace>,
     /// The sessions that are not written to their end.
@@ -105,6 +106,7 @@ impl Writer {
             wills: shard.wills.draft(),
             unassigned: shard.unassigned.draft(),
             presence: shard.presence.draft(),
+            client_events: shard.presence.client_events.draft(),
             search: Some(SessionPlace::default()),
             client_ids: BTreeSet::new(),
             next_item: None,
@@ -121,6 +123,7 @@ impl Writer {
             .or_else(|| shard.wills.write_some(&mut self.wills))
             .or_else(|| shard.unassigned.write_some(&mut self.unassigned))
             .or_else(|| shard.presence.write_some(&mut self.presence))
+            .or_else(|| shard.presence.client_events.write_some(&mut self.client_events))
     }
 
     fn find_client_ids(&mut self, sessions: &Sessions) -> Option<usize> {
@@ -165,7 +168,7 @@ impl Writer {
 
     /// Joins all parts in the order of the format.
     fn into_image(self) -> Image {
-        let Writer { mut frozen, wills, unassigned, presence, mut out, .. } = self;
+        let Writer { mut frozen, wills, unassigned, presence, client_events, mut out, .. } = self;
         frozen.renumber(|message| out.messages.place(message));
         let (version, mut head) = (frozen.version, frozen.header);
         wills.append_to(&mut head);
@@ -220,6 +223,9 @@ impl Writer {
         if frozen.version.has_fixed_reserves() {
             head.extend(frozen.shortage);
             out.other_receivers.append_to(&mut head);
+        }
+        if version.has_client_events() {
+            client_events.append_to(&mut head);
         }
         Image { head: head.finish(), kept: out.messages.places.all }
     }

@@ -53,7 +53,7 @@ struct Loan {
 
 /// Whether a message is a will or a presence event.
 pub(crate) fn may_use_reserve(version: ClusterVersion, message: &MessageView<'_>) -> bool {
-    version.has_queue_reserve() && (message.serial == WILL_SERIAL || message.topic.starts_with(presence::TOPIC_PREFIX))
+    version.has_queue_reserve() && (message.serial == WILL_SERIAL || presence::is_event(message.topic))
 }
 
 impl ReserveState {

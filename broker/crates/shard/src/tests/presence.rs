@@ -6,7 +6,7 @@ use mqtt_model::presence::topic;
 use super::*;
 use crate::backup::{Record, RestoreBatch};
 use crate::message_queue::Catalog;
-use crate::presence::{Listing, Payload, Peer, PresenceCommand, Reason, Routed, State, Wanted};
+use crate::presence::{Details, Listing, Payload, Peer, PresenceCommand, Reason, Routed, State, Wanted, WithEvents};
 
 fn peer(address: &str) -> Peer {
     Peer {
@@ -313,4 +313,34 @@ fn k19_a_full_queue_that_refuses_messages_stores_events_within_its_reserve() {
     let beyond = "x".repeat(limits::QUEUE_RESERVE_BYTES as usize / 2);
     let outcomes = [(); 2].map(|()| given.publish(&topic("large"), &beyond));
     assert_eq!(outcomes, [Outcome::Stored(1), Outcome::Refused(Refusal::Quota)]);
+}
+
+#[test]
+fn client_events_outlast_a_snapshot_ignore_the_delay_and_are_published_once() {
+    let mut given = Given::default();
+    let (epoch, _) = given.open(NODE_B, durable("watcher", 9));
+    given.subscribe("watcher", epoch, "$SYS/brokers/#", QoS::AtLeastOnce);
+    let details = Details { node: "a".into(), is_encrypted: true, protocol_level: 3, ..Details::default() };
+    let with_events = |command| Command::PresenceWithEvents(Box::new(WithEvents { command, details: details.clone() }));
+    let (open, peer) = (durable("c", 1), delayed("[2001:db8::7]:4711"));
+    let track = PresenceCommand::Track("c".into(), open.connection, peer.clone());
+    let opened = given.say(NODE_A, with_events(PresenceCommand::Open(open, peer)));
+    let Outcome::Opened { epoch, .. } = opened else { panic!("{opened:?}") };
+    let snapshot = given.shard.snapshot().to_bytes();
+    given.shard.restore(&snapshot).unwrap();
+    assert_eq!(given.say(NODE_A, with_events(track)), Outcome::Done);
+    given.say(NODE_A, close("c", epoch, CloseCause::WithWill));
+
+    let batch = given.batch(&Fanout { here: true, ..Fanout::default() });
+    assert_eq!(
+        Vec::from_iter(batch.iter().map(|routed| &*routed.message.topic)),
+        ["$SYS/brokers/a/clients/c/connected", "$SYS/presence/c", "$SYS/brokers/a/clients/c/disconnected"]
+    );
+    let end: serde_json::Value = serde_json::from_slice(&batch[2].message.payload).unwrap();
+    let fields = ["username", "ipaddress", "proto_name", "reason"].map(|key| &end[key]);
+    assert_eq!(fields, ["ann", "2001:db8::7", "MQIsdp", "ssl_closed"]);
+    for _leader in 0..2 {
+        given.say(NODE_B, PresenceCommand::Publish(batch.clone()).into());
+    }
+    assert_eq!((given.shard.totals().queued_items, given.shard.totals().retained_items), (2, 1));
 }

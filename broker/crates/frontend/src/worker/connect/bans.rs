@@ -110,7 +110,7 @@ impl Core {
     pub(crate) fn refuse_opening_if_banned(&mut self, key: ConnectionKey) -> Option<ClientId> {
         let connection = self.connections.at(key.slot).filter(|connection| connection.generation == key.generation)?;
         let State::Opening(opening) = &connection.state else { return None };
-        if opening.clean_start {
+        if opening.params.clean_start {
             return None;
         }
         let who = Who { user: connection.user.as_deref().unwrap_or_default(), ..(&opening.params).into() };

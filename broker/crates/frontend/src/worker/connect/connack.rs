@@ -46,7 +46,7 @@ impl Core {
         match (std::mem::replace(&mut connection.state, State::Closing { shut: false }), outcome) {
             // The policy has changed while the shard was asked.
             (State::Opening(opening), Outcome::Opened { epoch, .. })
-                if !opening.clean_start
+                if !opening.params.clean_start
                     && let Some(lost) = lost_access(&self.policy, connection, &opening.params.client_id) =>
             {
                 self.refuse_opening(key.slot, &opening.params, ReasonCode::NOT_AUTHORIZED.with_reason(lost.words));

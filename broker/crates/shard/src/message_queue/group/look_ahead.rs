@@ -5,6 +5,8 @@ use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use mqtt_model::presence::{is_client_event, order_key};
+
 use super::{Group, Job, intersects};
 use crate::limits;
 use crate::message_queue::parked::Deliveries;
@@ -62,7 +64,7 @@ impl Group {
         self.window.iter().filter(|(_, job)| job.lease.is_none()).map(|(offset, job)| (*offset, job))
     }
 
-    fn matches(&self, topic: &str) -> bool {
+    pub(super) fn matches(&self, topic: &str) -> bool {
         self.seats.values().any(|seat| intersects(&seat.filter, topic))
     }
 
@@ -71,7 +73,7 @@ impl Group {
         if self.parked.is_full() {
             return;
         }
-        let is_unmatched = |topic: &str| !self.topics.contains_key(topic) && !self.matches(topic);
+        let is_unmatched = |topic: &str| !self.topics.contains_key(&*order_key(topic)) && !self.matches(topic);
         let unmatched: Vec<u64> =
             self.waiting_jobs().filter(|(_, job)| is_unmatched(&job.topic)).map(|(offset, _)| offset).collect();
         for offset in unmatched {
@@ -91,6 +93,8 @@ impl Group {
         let (total, members) = (topics.values().map(|(bytes, _)| bytes).sum::<usize>(), self.members());
         let mut hot: Vec<_> =
             topics.into_iter().filter(|(_, (bytes, _))| bytes * QUIET_PARTS * members >= total).collect();
+        // The client's events on its other topics would pass a parked one.
+        hot.retain(|(topic, _)| !is_client_event(topic));
         hot.sort_by_key(|(_, (bytes, _))| Reverse(*bytes));
         hot.truncate(members);
         let quiet = total - hot.iter().map(|(_, (bytes, _))| bytes).sum::<usize>();
