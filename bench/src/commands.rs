@@ -16,11 +16,10 @@ use mqtt_bench::scale::Growth;
 use mqtt_bench::scenario::{self, Kind, Scenario};
 use mqtt_bench::side_by_side::{self, LOAD_CORE, Plan};
 use mqtt_bench::{
-    backlog, backup, bars, bridges, broadcast, failover, fleet, floor, instructions, load, plot, running, scale, storm,
-    trie,
+    backlog, backup, bars, bridges, broadcast, failover, fleet, floor, load, plot, running, scale, storm, trie,
 };
 
-use crate::devices;
+use crate::{devices, instructions};
 
 /// The allocator of the broker, since the trie is measured in this process.
 #[global_allocator]
@@ -51,6 +50,10 @@ enum What {
     /// Run a load process of `fan-out`
     #[command(hide = true)]
     FanOutLoad(devices::fan_out::Share),
+    /// Measure a fleet whose logins and rights come from a back end, as it connects at once and through outages
+    Sources(devices::sources::Options),
+    /// Count the instructions for a message without sources and with a cached answer, beside those of another build
+    SourcesCost(devices::sources::cost::Options),
     /// Download and build the brokers that Debian does not have, into the user's cache
     Peers {
         /// Build only these
@@ -306,6 +309,8 @@ pub(crate) fn main() -> Result<()> {
         What::Devices(asked) => devices::run(&our_broker(asked.nodes.broker.clone())?, &asked),
         What::FanOut(asked) => devices::fan_out::run(&our_broker(asked.nodes.broker.clone())?, &asked),
         What::FanOutLoad(share) => devices::fan_out::serve(share),
+        What::Sources(asked) => devices::sources::run(&our_broker(asked.nodes.broker.clone())?, &asked),
+        What::SourcesCost(asked) => devices::sources::cost::run(&our_broker(asked.broker.clone())?, &asked),
         What::Peers { which } => peers::build(&which),
         What::Load { address, scenario, seconds } => {
             let [Scenario { kind: Kind::Closed(load), .. }] =

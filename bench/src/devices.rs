@@ -13,6 +13,7 @@ mod nodes;
 mod options;
 mod reasons;
 mod rounds;
+pub(crate) mod sources;
 mod steps;
 mod thread;
 

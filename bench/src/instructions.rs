@@ -1,5 +1,5 @@
 //! Instructions that the broker executes for a message, counted by callgrind. Unlike a time, the number hardly changes when the machine is
-//! busy, so a test can hold it.
+//! busy, so a test can hold it. The library and the program each compile this module, so that the ways are not exported.
 
 mod record;
 
@@ -28,19 +28,19 @@ const COUNTED: u32 = 4_000;
 const PATIENCE: Duration = Duration::from_secs(60);
 
 /// One way of a message through the broker.
-struct Way {
-    name: &'static str,
+pub(crate) struct Way {
+    pub(crate) name: &'static str,
     qos: u8,
-    subscribers: u16,
+    pub(crate) subscribers: u16,
     /// The subscribers' sessions outlive their connections: messages pass the replicated log.
-    persistent: bool,
+    pub(crate) persistent: bool,
     /// Number of threads that handle the message. All others are not counted: they do by time what they do.
     threads: usize,
     /// A count may be so many times the recorded one.
     growth_max: f64,
 }
 
-const WAYS: [Way; 5] = [
+pub(crate) const WAYS: [Way; 5] = [
     Way { name: "qos0", qos: 0, subscribers: 1, persistent: false, threads: 1, growth_max: 1.03 },
     Way { name: "qos0-to-20", qos: 0, subscribers: 20, persistent: false, threads: 1, growth_max: 1.03 },
     Way { name: "qos1", qos: 1, subscribers: 1, persistent: false, threads: 1, growth_max: 1.03 },
@@ -51,7 +51,9 @@ const WAYS: [Way; 5] = [
 
 /// Counts all ways through the broker at `program`, a release build.
 pub fn count(program: &Path) -> Result<Counts> {
-    WAYS.iter().map(|way| Ok((way.name.to_owned(), way.count(program).with_context(|| way.name.to_owned())?))).collect()
+    WAYS.iter()
+        .map(|way| Ok((way.name.to_owned(), way.count(program, None).with_context(|| way.name.to_owned())?)))
+        .collect()
 }
 
 /// What is wrong with `counted`, by the growth that each way is allowed.
@@ -60,8 +62,9 @@ pub fn judge(counted: &Counts, recorded: &Counts) -> Vec<String> {
 }
 
 impl Way {
-    fn count(&self, program: &Path) -> Result<u64> {
-        let broker = Counted::start(program)?;
+    /// `config` is the text of a configuration file.
+    pub(crate) fn count(&self, program: &Path, config: Option<&str>) -> Result<u64> {
+        let broker = Counted::start(program, config)?;
         let subscribers: Vec<_> = (0..self.subscribers)
             .map(|n| Client {
                 persistent: self.persistent,
@@ -152,12 +155,14 @@ struct Counted {
 }
 
 impl Counted {
-    fn start(program: &Path) -> Result<Counted> {
+    fn start(program: &Path, config: Option<&str>) -> Result<Counted> {
         let folder = tempfile::tempdir()?;
         let address = TcpListener::bind("127.0.0.1:0")?.local_addr()?;
+        config.map(|text| fs::write(folder.path().join("broker.yaml"), text)).transpose()?;
         let process = Command::new("valgrind")
             .args(["--tool=callgrind", "--separate-threads=yes", "--callgrind-out-file=counts"])
             .arg(program)
+            .args(config.map(|_| "--config=broker.yaml"))
             .args(["--workers", "1", "--allow-anonymous", "--listen", &format!("mqtt://{address}")])
             .current_dir(folder.path())
             .stdin(Stdio::null())

@@ -7,7 +7,13 @@ mod commands;
 #[cfg(target_os = "linux")]
 mod devices;
 #[cfg(target_os = "linux")]
+#[expect(unreachable_pub, reason = "the library exports a part of this module")]
+mod instructions;
+#[cfg(target_os = "linux")]
 mod loopback;
+
+#[cfg(target_os = "linux")]
+use mqtt_bench::{client, wire};
 
 fn main() -> anyhow::Result<()> {
     #[cfg(target_os = "linux")]

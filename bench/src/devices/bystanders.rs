@@ -10,7 +10,7 @@ use anyhow::Result;
 use mqtt_bench::wire;
 use tokio::time::{sleep, timeout_at};
 
-use super::connection::{Connection, Failure};
+use super::connection::{Connection, Failure, Login};
 use super::options::DEVICES_MAX;
 use super::reasons::Reasons;
 use super::thread::{Shared, Thread};
@@ -57,17 +57,18 @@ struct Wait {
 struct Client {
     number: usize,
     node: SocketAddr,
+    login: Option<Login<'static>>,
     all: Shared<Bystanders>,
     /// Its session is new, and has had no SUBACK.
     must_subscribe: bool,
 }
 
-pub(super) fn spawn(all: &Shared<Bystanders>, nodes: &[SocketAddr]) -> Result<Thread> {
+pub(super) fn spawn(all: &Shared<Bystanders>, nodes: &[SocketAddr], login: Option<Login<'static>>) -> Result<Thread> {
     let homes = nodes.iter().copied().cycle().take(BYSTANDERS + nodes.len());
     let wait = |node| Some(Wait { node, answer: Answer::Puback, since: Instant::now() });
     *all.lock() =
         Bystanders { disturbed: nodes.to_vec(), waits: homes.clone().map(wait).collect(), ..Bystanders::default() };
-    let run = |(number, node)| Client { number, node, all: all.clone(), must_subscribe: false }.run();
+    let run = |(number, node)| Client { number, node, login, all: all.clone(), must_subscribe: false }.run();
     Thread::spawn("bystanders", homes.enumerate().map(run))
 }
 
@@ -161,7 +162,7 @@ impl Client {
     }
 
     async fn connect(&self, id: &str, persistent: bool) -> Result<Connection, Failure> {
-        Connection::open(DEVICES_MAX + 1 + self.number as u32, self.node, id, persistent).await
+        Connection::open_as(DEVICES_MAX + 1 + self.number as u32, self.node, id, persistent, self.login).await
     }
 
     /// Begins to wait for a PUBACK, unless it does already.

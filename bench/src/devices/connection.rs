@@ -16,10 +16,18 @@ const INPUT_BYTES: usize = 2048;
 /// The buffer grows by so much for a packet that does not fit.
 const INPUT_GROWTH_BYTES: usize = 64 << 10;
 const CLOSE_MAX: Duration = Duration::from_secs(10);
+const CONNECT_FLAGS_OFFSET: usize = 7;
+const CLEAN_SESSION: u8 = 0b10;
 const CLOSED: Failure = "closed";
 
 /// Why a client did not get what it wanted.
 pub(super) type Failure = &'static str;
+
+#[derive(Clone, Copy)]
+pub(super) struct Login<'l> {
+    pub(super) user: &'l str,
+    pub(super) password: &'l str,
+}
 
 pub(super) struct Connection {
     pub(super) session_present: bool,
@@ -37,10 +45,20 @@ impl Connection {
         id: &str,
         persistent: bool,
     ) -> Result<Connection, Failure> {
+        Connection::open_as(address, node, id, persistent, None).await
+    }
+
+    pub(super) async fn open_as(
+        address: u32,
+        node: SocketAddr,
+        id: &str,
+        persistent: bool,
+        login: Option<Login<'_>>,
+    ) -> Result<Connection, Failure> {
         let socket = socket_of(address).and_then(|socket| socket.set_zero_linger().map(|()| socket));
         let stream =
             socket.or(Err("no socket: raise `ulimit -n`"))?.connect(node).await.or(Err("no TCP connection"))?;
-        let (input, output) = (Vec::with_capacity(INPUT_BYTES), wire::connect(id, persistent));
+        let (input, output) = (Vec::with_capacity(INPUT_BYTES), connect(id, persistent, login));
         let mut connection = Connection { session_present: false, stream, input, output, packet_id: 0 };
         match connection.receive().await.or(Err("closed before CONNACK"))?[..] {
             [0x20, 2, flags, 0] => Ok(Connection { session_present: flags == 1, ..connection }),
@@ -113,6 +131,14 @@ impl Connection {
         self.packet_id = self.packet_id % u16::MAX + 1;
         self.packet_id
     }
+}
+
+fn connect(id: &str, persistent: bool, login: Option<Login<'_>>) -> Vec<u8> {
+    let Some(Login { user, password }) = login else { return wire::connect(id, persistent) };
+    let mut packet = wire::login(id, user, password);
+    let flags = wire::header_len(&packet) + CONNECT_FLAGS_OFFSET;
+    packet[flags] |= if persistent { 0 } else { CLEAN_SESSION };
+    packet
 }
 
 /// Publishes one message from a connection of its own, and blocks until its PUBACK.

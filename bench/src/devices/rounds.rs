@@ -81,7 +81,7 @@ impl<'r> Rounds<'r> {
         }
         self.threads = vec![
             fleet::spawn(&self.fleet, self.options.awake, &self.nodes.serving)?,
-            bystanders::spawn(&self.bystanders, &self.nodes.addresses(USUAL))?,
+            bystanders::spawn(&self.bystanders, &self.nodes.addresses(USUAL), None)?,
         ];
         self.report("start", |rounds| {
             if rounds.fleet.lock().devices[0].is_known {

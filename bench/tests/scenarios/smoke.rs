@@ -207,8 +207,18 @@ fn a_small_fan_out_reaches_the_sessions_of_every_load_process() {
 }
 
 #[test]
+#[ignore = "e2e/soak benchmark"]
+fn a_few_devices_of_a_back_end_get_in_within_its_bound_and_return_after_its_outages() {
+    let Run { stdout, .. } =
+        measure("sources --devices 90 --requests-max 4 --interval 1 --outage-seconds 8 --port 18420");
+    assert!(stdout.contains("at most 4 requests at once"), "{stdout}");
+    assert_eq!(stdout.matches("acknowledged messages have arrived").count(), 3, "{stdout}");
+    assert!(stdout.contains("server unavailable"), "{stdout}");
+}
+
+#[test]
 fn a_broker_that_is_not_there_is_an_error_that_says_what_to_do() {
-    for command in ["run", "storm", "devices", "fan-out"] {
+    for command in ["run", "storm", "devices", "fan-out", "sources", "sources-cost"] {
         let Run { succeeded, stderr, .. } = run(Path::new("/nowhere/mqtt-broker"), command);
         assert!(!succeeded && stderr.contains("cargo build --release -p mqtt-broker"), "{stderr}");
     }
