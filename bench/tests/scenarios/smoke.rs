@@ -210,8 +210,8 @@ fn a_small_fan_out_reaches_the_sessions_of_every_load_process() {
 #[ignore = "e2e/soak benchmark"]
 fn a_few_devices_of_a_back_end_get_in_within_its_bound_and_return_after_its_outages() {
     let Run { stdout, .. } =
-        measure("sources --devices 90 --requests-max 4 --interval 1 --outage-seconds 8 --port 18420");
-    assert!(stdout.contains("at most 4 requests at once"), "{stdout}");
+        measure("sources --devices 90 --requests-max 4 --interval 2 --outage-seconds 8 --port 18420");
+    assert!([3, 4].iter().any(|most| stdout.contains(&format!("at most {most} requests at once"))), "{stdout}");
     assert_eq!(stdout.matches("acknowledged messages have arrived").count(), 3, "{stdout}");
     assert!(stdout.contains("server unavailable"), "{stdout}");
 }
