@@ -17,6 +17,17 @@ pub(super) fn run(folder: &Path, words: &str) -> (bool, String, String) {
     (done.status.success(), String::from_utf8(done.stdout).unwrap(), String::from_utf8(done.stderr).unwrap())
 }
 
+/// A folder with these files.
+pub(super) fn folder_with<'n>(files: impl IntoIterator<Item = (&'n str, impl AsRef<[u8]>)>) -> tempfile::TempDir {
+    let folder = tempfile::tempdir().unwrap();
+    for (name, content) in files {
+        let path = folder.path().join(name);
+        std::fs::create_dir_all(path.parent().unwrap()).unwrap();
+        std::fs::write(path, content).unwrap();
+    }
+    folder
+}
+
 /// The resources. Panics if a name or the schema of a definition in crds/ would make Kubernetes refuse one; rules in CEL are not applied.
 pub(super) fn resources(yaml: &str) -> Vec<Value> {
     let documents: Vec<Value> =
@@ -80,10 +91,13 @@ fn fits(schema: &Value, value: &Value) {
     let is_either = schema["x-kubernetes-int-or-string"] == true;
     let is_open = schema["x-kubernetes-preserve-unknown-fields"] == true;
     let is_valid = match value {
+        _ if is_open && schema["properties"].is_null() && schema["items"].is_null() => true,
         Value::Object(fields) => {
             // `config` holds settings of the broker, which the definition does not list.
             let known = fields.iter().filter(|(name, _)| *name != "config");
-            known.for_each(|(name, field)| fits(&schema["properties"][name], field));
+            known.for_each(|(name, field)| {
+                fits(schema["properties"].get(name).unwrap_or(&schema["additionalProperties"]), field)
+            });
             let mut required = schema["required"].as_array().into_iter().flatten();
             (is_a("object") || is_open) && required.all(|name| fields.contains_key(name.as_str().unwrap()))
         }

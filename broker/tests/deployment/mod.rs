@@ -1,9 +1,11 @@
 //! Clusters without Kubernetes, set up as a user does: `mqtt-broker local`, three VMs and compose; and moving in from Mosquitto.
 
 mod certificates;
+mod import_back_ends;
 mod import_conf;
 mod import_emqx;
 mod import_retained;
+mod import_sources;
 mod import_users;
 mod imported;
 mod limited_broker;

@@ -1,4 +1,4 @@
-//! The arguments of `mqtt-broker ctl import emqx`.
+//! The arguments of `mqtt-broker ctl import emqx` and `emqx-conf`.
 
 use std::path::PathBuf;
 
@@ -34,4 +34,28 @@ pub struct EmqxUsers {
     /// Where the users go.
     #[command(flatten)]
     pub target: ImportTarget,
+}
+
+/// The configuration of an EMQX, and what it keeps elsewhere.
+#[derive(Clone, Debug, Args)]
+pub struct EmqxConf {
+    /// The emqx.conf or cluster.hocon; or YAML with an EMQX resource or a Compose service
+    pub(crate) file: PathBuf,
+    /// Folder in which to look for the paths that it names [default: this machine, then beside the file]
+    #[arg(long, value_name = "FOLDER")]
+    pub(crate) root: Option<PathBuf>,
+    /// File with EMQX_* variables, as NAME=VALUE; repeat it for several. Those of the environment take precedence
+    #[arg(long, value_name = "FILE")]
+    pub(crate) env_file: Vec<PathBuf>,
+    /// The users of the built-in database, as for `import emqx` [default: its bootstrap_file]
+    #[arg(long, value_name = "FILE")]
+    pub(crate) built_in_users: Option<PathBuf>,
+    /// The rules of the built-in database, written like acl.conf; /dev/null if it has none
+    #[arg(long, value_name = "FILE")]
+    pub(crate) built_in_rules: Option<PathBuf>,
+    /// Write DIR/broker.yaml and its files, for `mqtt-broker --config`, instead of printing resources
+    #[arg(long, value_name = "DIR", conflicts_with_all = ["broker", "namespace"])]
+    pub(crate) out: Option<PathBuf>,
+    #[command(flatten)]
+    pub(crate) target: ImportTarget,
 }

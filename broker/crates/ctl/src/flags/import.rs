@@ -58,6 +58,8 @@ pub enum ImportFiles {
     /// Print MqttUsers and their Secrets with the passwords of EMQX's built-in database, and name superusers and what is left out. It
     /// needs no broker
     Emqx(super::EmqxUsers),
+    /// Print an MqttBroker and Secrets for a whole configuration of EMQX 5, and name each setting that is left out. It needs no broker
+    EmqxConf(super::EmqxConf),
     /// Print MqttUsers and their Secrets with the passwords and rules of Mosquitto's files, and name each line that needs a look. It
     /// needs no broker
     Mosquitto(MosquittoFiles),
@@ -96,6 +98,9 @@ pub struct MosquittoConf {
     /// Folder in which to look for the paths that it names, if Mosquitto's files were copied from a machine or a container
     #[arg(long, value_name = "FOLDER")]
     pub root: Option<PathBuf>,
+    /// Write DIR/broker.yaml and its files, for `mqtt-broker --config`, instead of printing resources
+    #[arg(long, value_name = "DIR", conflicts_with_all = ["broker", "namespace"])]
+    pub(crate) out: Option<PathBuf>,
     /// The broker that it becomes.
     #[command(flatten)]
     pub target: ImportTarget,

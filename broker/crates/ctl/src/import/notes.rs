@@ -37,6 +37,15 @@ impl Notes {
         }
     }
 
+    /// Adds a note about a setting. A line may have many settings, and each must be named.
+    pub(super) fn add_setting(&mut self, line: usize, what: String, is_left_out: bool) {
+        self.left_out.extend(is_left_out.then_some(line));
+        let notes = self.by_line.entry(line).or_default();
+        if notes.last() != Some(&what) {
+            notes.push(what);
+        }
+    }
+
     pub(super) fn leave_out(&mut self, line: usize, what: String) {
         self.left_out.insert(line);
         self.add(line, what);
@@ -50,7 +59,11 @@ impl Report {
     }
 
     pub(super) fn add_file(&mut self, file: &Path, notes: Notes) {
-        self.add_places(notes, |line| format!("{}:{line}", file.display()));
+        self.add_places(notes, |line| match line {
+            // A default or a variable has no line.
+            0 => file.display().to_string(),
+            line => format!("{}:{line}", file.display()),
+        });
     }
 
     /// Adds notes whose numbers `place` names.
@@ -75,11 +88,15 @@ impl Report {
         self.notes.iter().map(|note| format!("# {note}\n")).collect()
     }
 
-    /// Fails if anything is left out.
+    /// Fails if anything is left out of the printed resources.
     pub(super) fn judge(&self, allows_partial: bool) -> Result<()> {
+        self.judge_as("the printed resources", allows_partial)
+    }
+
+    pub(super) fn judge_as(&self, results: &str, allows_partial: bool) -> Result<()> {
         ensure!(
             self.left_out == 0 || allows_partial,
-            "the printed resources lack {} of the lines; correct those as the notes say, or accept that with --allow-partial",
+            "{results} lack {} of the lines; correct those as the notes say, or accept that with --allow-partial",
             self.left_out
         );
         Ok(())

@@ -7,18 +7,18 @@ use anyhow::{Context as _, Result, ensure};
 use mqtt_auth::{Acl, Passwords, entries, generate_password};
 use serde_json::{Value, json};
 
+use super::go_auth::BackEnds;
 use super::listeners::Served;
 use super::settings::Setting;
 use super::{FILE_BYTES_MAX, Translation};
-
-/// Begins a file that Mosquitto did not have, since a key of a Secret should not be empty.
-const NEW_FILE: &str = "# Made by mqtt-broker ctl import.\n";
+use crate::import::manifest::NEW_FILE;
 
 /// Who may connect to the broker, and what they may do.
 pub(super) struct Access {
     passwords: Option<String>,
     users: BTreeSet<String>,
     acl: Option<String>,
+    sources: Vec<Value>,
     has_anonymous: bool,
     /// The operator finds no way for a bridge without one.
     has_plain_listener: bool,
@@ -36,7 +36,14 @@ impl Access {
         let acl = acl.or_else(|| (served.has_plugin && passwords.is_some()).then(|| NEW_FILE.to_owned()));
         let has_plain_listener = served.listeners.iter().any(|listener| listener["type"] == "mqtt");
         let has_anonymous = served.has_anonymous;
-        Ok(Access { passwords, users, acl, has_anonymous, has_plain_listener })
+        Ok(Access { passwords, users, acl, sources: Vec::new(), has_anonymous, has_plain_listener })
+    }
+
+    /// Lets the back ends of go-auth decide. The access control list then has only the bridges.
+    pub(super) fn use_back_ends(&mut self, BackEnds { sources, hashes }: BackEnds) {
+        let lines: String = hashes.iter().map(|(user, hash)| format!("{user}:{hash}\n")).collect();
+        (self.passwords, self.acl) = (Some(NEW_FILE.to_owned() + &lines), Some(NEW_FILE.to_owned()));
+        (self.users, self.sources) = (hashes.into_keys().collect(), sources);
     }
 
     /// Lets a bridge read and write these filters, and returns its field `broker`.
@@ -66,6 +73,12 @@ impl Access {
             !self.users.contains(&user),
             connection.invalid(&format!("its user {user} exists already; rename the connection"))
         );
+        // A back end must not admit anybody under the name that has the bridge's rights.
+        if let Some(at) = self.sources.iter().position(|source| source["passwordFile"].is_object()) {
+            self.sources.remove(at);
+            translation
+                .note(connection, "needs a user, so the password file alone decides about the names that it has");
+        }
         let (password, line) = generate_password(&user, false)?;
         self.passwords.get_or_insert_default().push_str(&line);
         if let Some(acl) = &mut self.acl {
@@ -85,15 +98,18 @@ impl Access {
     /// Adds the Secrets, and returns the field `auth` of the `MqttBroker`.
     pub(super) fn into_auth(self, translation: &mut Translation<'_>) -> Result<Value> {
         let mut auth = json!({ "allowAnonymous": self.has_anonymous.then_some(true) });
+        auth["clientId"] = json!("Any");
+        if translation.writes_folder() || !self.sources.is_empty() {
+            auth["deniedWill"] = json!("Drop");
+        }
+        auth["sources"] = json!(Some(self.sources).filter(|sources| !sources.is_empty()));
         for (key, text) in [("passwords", self.passwords), ("acls", self.acl)] {
             let Some(text) = text else { continue };
             ensure!(
                 text.len() as u64 <= FILE_BYTES_MAX,
                 "with the users of the bridges, auth.{key} exceeds the 1 MiB of a Secret"
             );
-            let name = format!("{}-imported-{key}", translation.manifest.broker());
-            translation.manifest.add_secret(&name, &[(key, &text)]);
-            auth[key] = json!({ "secretName": name });
+            auth[key] = translation.manifest.add_auth_file(key, &text);
         }
         Ok(auth)
     }

@@ -18,7 +18,10 @@ pub(super) fn translate(
     access: &mut Access,
     translation: &mut Translation<'_>,
 ) -> Result<usize> {
-    let (routes, version) = match why_left_out(&section) {
+    let apart = translation
+        .writes_folder()
+        .then_some("without Kubernetes, a bridge is the program mqtt-bridge, with a file of its own");
+    let (routes, version) = match why_left_out(&section).or(apart) {
         Some(why) => {
             translation.leave_out(&head, why);
             (Vec::new(), "")
@@ -62,7 +65,7 @@ pub(super) fn translate(
                 (spec["from"]["filters"], spec["to"]["mqtt"]) = (json!(locals(outbound)), mqtt);
             }
         }
-        translation.manifest.add("MqttBridge", name, &spec);
+        translation.manifest.add_bridge(name, &spec);
     }
     leftovers::name(section, translation);
     Ok(routes.len())

@@ -2,7 +2,8 @@
 //! a bridge's traffic has no effect. Any other is left out, which fails the import.
 
 use super::Translation;
-use super::settings::{Section, Setting, is_among};
+use super::settings::{Section, Setting};
+use crate::import::translation::is_among;
 
 const NOT_NEEDED: [(&str, &str); 10] = [
     (
@@ -11,9 +12,9 @@ const NOT_NEEDED: [(&str, &str); 10] = [
     ),
     (
         "log_dest log_facility log_timestamp log_timestamp_format log_type connection_messages websockets_log_level",
-        "pods log to standard error; see log.filter",
+        "brokers log to standard error; see log.filter",
     ),
-    ("pid_file user", "Kubernetes runs the brokers"),
+    ("pid_file user", "Kubernetes or a service manager runs the broker"),
     ("memory_limit", "brokers keep within resources.limits.memory"),
     ("socket_domain", "the Service has the addresses; see service.ipFamilies"),
     (
@@ -96,7 +97,7 @@ pub(super) fn name(section: Section, translation: &mut Translation<'_>) {
             }
             (Some(why), _) => translation.note(setting, &format!("is not needed: {why}")),
             (_, Some(why)) => translation.leave_out(setting, why),
-            _ if is_of_plugin => translation.leave_out(setting, "there are no plugins"),
+            _ if is_of_plugin => translation.leave_out(setting, "no plugin that comes along has it"),
             _ => translation.leave_out(setting, "the resources have no such setting"),
         }
     }

@@ -6,6 +6,7 @@ use anyhow::{Context as _, Result};
 use mqtt_runtime::pem;
 use serde_json::{Value, json};
 
+use super::plugins::GO_AUTH;
 use super::settings::{Section, Setting};
 use super::{Translation, leftovers};
 
@@ -15,8 +16,6 @@ const CONNECTIONS_MAX: i64 = 10_000_000;
 const ORIGINS_MAX: usize = 64;
 
 const DEFAULT_PORT: u16 = 1883;
-/// Keys that load a plugin, which may have decided who does what.
-const PLUGINS: &str = "plugin auth_plugin global_plugin plugin_load";
 
 /// The listeners of the `MqttBroker`, and who is admitted by them.
 #[derive(Default)]
@@ -24,6 +23,7 @@ pub(super) struct Served {
     pub listeners: Vec<Value>,
     pub password_file: Option<Setting>,
     pub acl_file: Option<Setting>,
+    pub go_auth: Option<Setting>,
     pub has_anonymous: bool,
     pub has_certified_users: bool,
     pub has_plugin: bool,
@@ -38,21 +38,18 @@ struct Candidate {
     is_anonymous: bool,
     password_file: Option<Setting>,
     acl_file: Option<Setting>,
+    go_auth: Option<Setting>,
+    host: Option<String>,
     rest: Section,
 }
 
 pub(super) fn translate(
     sections: Vec<Section>,
     global: &mut Section,
+    has_plugin: bool,
     translation: &mut Translation<'_>,
 ) -> Result<Served> {
-    let plugins = global.take_all(PLUGINS);
-    for plugin in &plugins {
-        let why = "there are no plugins. Since it may have restricted clients, nobody is anonymous, and only an acl_file gives rights; \
-                   see auth.http and auth.jwt";
-        translation.leave_out(plugin, why);
-    }
-    let shared = global.take_all("allow_anonymous password_file acl_file");
+    let shared = global.take_all(&format!("allow_anonymous password_file acl_file {GO_AUTH}"));
     let (mut candidates, is_alone) = (Vec::new(), sections.len() == 1);
     for mut section in sections {
         let head = section.take("listener port");
@@ -66,10 +63,12 @@ pub(super) fn translate(
         candidates.extend(Candidate::new(head, section, &shared, translation)?);
     }
     // A broker has one pair of files, so it gets the strictest.
-    let leading = candidates.iter().min_by_key(|one| (one.acl_file.is_none(), one.password_file.is_none()));
-    let (password_file, acl_file) =
-        leading.map(|one| (one.password_file.clone(), one.acl_file.clone())).unwrap_or_default();
-    let mut served = Served { password_file, acl_file, has_plugin: !plugins.is_empty(), ..Served::default() };
+    let leading = candidates
+        .iter()
+        .min_by_key(|one| (one.go_auth.is_none(), one.acl_file.is_none(), one.password_file.is_none()));
+    let (password_file, acl_file, go_auth) =
+        leading.map(|one| (one.password_file.clone(), one.acl_file.clone(), one.go_auth.clone())).unwrap_or_default();
+    let mut served = Served { password_file, acl_file, go_auth, has_plugin, ..Served::default() };
     for candidate in candidates {
         match candidate.conflict(&served) {
             Some(why) => drop_listener(candidate.head.as_ref(), &candidate.own_settings(&shared), why, translation),
@@ -104,6 +103,9 @@ impl Candidate {
             _ if has("mount_point") => {
                 Some("there is no mount_point, and without it the clients would reach other topics")
             }
+            _ if has("bind_interface") && translation.writes_folder() => {
+                Some("there is no bind_interface; write the address behind the port")
+            }
             _ if has("psk_hint") => Some("there is no TLS with pre-shared keys; use certificates"),
             _ if has("certfile") != has("keyfile") || has("tls_engine") => Some("TLS needs a certfile and a keyfile"),
             _ if matches!(value("require_certificate"), Some("true" | "1")) && !(has("cafile") && has("certfile")) => {
@@ -120,8 +122,21 @@ impl Candidate {
             |key: &str| rest.take(key).or_else(|| shared.iter().rfind(|setting| setting.key == key).cloned());
         let (password_file, acl_file, anonymous) =
             (access("password_file"), access("acl_file"), access("allow_anonymous"));
+        let go_auth = access(GO_AUTH);
+        if rest.0.iter().any(|one| one.key == "use_username_as_clientid" && one.is_true().unwrap_or(true)) {
+            let acl = acl_file.as_ref().map(|file| translation.read(file)).transpose()?.unwrap_or_default();
+            if go_auth.is_some() || mqtt_auth::entries(&acl).any(|(_, rule)| rule.contains("%c")) {
+                let why = "clients choose their own ids here; base rights on the user name, and remove use_username_as_clientid";
+                drop_listener(head.as_ref(), &rest.0, why, translation);
+                return Ok(None);
+            }
+        }
         let anonymous = rest.take("listener_allow_anonymous").or(anonymous);
         let mut is_anonymous = anonymous.as_ref().map(Setting::is_true).transpose()?.unwrap_or(false);
+        if let Some(setting) = anonymous.as_ref().filter(|_| is_anonymous && go_auth.is_some()) {
+            translation.note(setting, "has no effect: go-auth allows nothing without a user name");
+            is_anonymous = false;
+        }
 
         let bound = rest.take("bind_address").map(|setting| (setting.first_word().to_owned(), setting));
         let bound = bound.or_else(|| match &head {
@@ -129,7 +144,9 @@ impl Candidate {
             // Without a listener, Mosquitto 2 serves only its own machine.
             None => Some(("localhost".to_owned(), anonymous.filter(|_| is_anonymous)?)),
         });
-        if let Some((host, setting)) = bound.filter(|(host, _)| !host.starts_with('#')) {
+        let bound = bound.filter(|(host, _)| !host.starts_with('#'));
+        let host = bound.as_ref().map(|(host, _)| host.clone()).or(head.is_none().then(|| "localhost".to_owned()));
+        if let Some((host, setting)) = bound.filter(|_| !translation.writes_folder()) {
             let address = host.parse::<IpAddr>().ok();
             if is_anonymous && (host == "localhost" || address.is_some_and(|address| address.is_loopback())) {
                 is_anonymous = false;
@@ -142,7 +159,7 @@ impl Candidate {
                     .note(&setting, "loses its address: every pod can reach the port, unless you set listeners[].from");
             }
         }
-        Ok(Some(Candidate { head, port, is_web_socket, is_anonymous, password_file, acl_file, rest }))
+        Ok(Some(Candidate { head, port, is_web_socket, is_anonymous, password_file, acl_file, go_auth, host, rest }))
     }
 
     /// Why it cannot stand beside the listeners that are served.
@@ -159,7 +176,9 @@ impl Candidate {
                 .any(|setting| setting.key == "use_identity_as_username" && setting.is_true().unwrap_or(false));
         let has_same_users =
             is_same(&self.password_file, &served.password_file) || self.password_file.is_none() && needs_no_password;
-        if !(has_same_users && is_same(&self.acl_file, &served.acl_file)) {
+        if !is_same(&self.go_auth, &served.go_auth) {
+            Some("its plugins differ from another listener's, and all listeners of a broker have the same sources")
+        } else if !(has_same_users && is_same(&self.acl_file, &served.acl_file)) {
             Some(
                 "its password_file or acl_file differs from another listener's, and a broker has one of each; merge them",
             )
@@ -177,11 +196,12 @@ impl Candidate {
     }
 
     fn serve(self, served: &mut Served, translation: &mut Translation<'_>) -> Result<()> {
-        let Candidate { port, is_web_socket, is_anonymous, mut rest, .. } = self;
+        let Candidate { port, is_web_socket, is_anonymous, host, mut rest, .. } = self;
         let pair = rest.take("certfile").zip(rest.take("keyfile"));
         let kind = format!("{}{}", if is_web_socket { "ws" } else { "mqtt" }, if pair.is_some() { "s" } else { "" });
         let (name, is_anonymous) = (format!("{kind}-{port}"), is_anonymous && !served.has_plugin);
-        let mut listener = json!({ "name": name, "type": kind, "port": port, "allowAnonymous": is_anonymous });
+        let mut listener =
+            json!({ "name": name, "type": kind, "host": host, "port": port, "allowAnonymous": is_anonymous });
         if let Some(pair) = pair {
             let secret = format!("{}-{name}", translation.manifest.broker());
             listener["tls"] = tls(&secret, &pair, &mut rest, translation)?;

@@ -6,7 +6,9 @@ use anyhow::{Context as _, Result, bail, ensure};
 use mqtt_auth::entries;
 use mqtt_runtime::bounded_file;
 
+use super::plugins::Plugin;
 use super::{FILE_BYTES_MAX, Translation};
+use crate::import::translation::{Placed, is_among};
 
 /// Settings of all files together.
 const SETTINGS_MAX: usize = 10_000;
@@ -14,7 +16,7 @@ const SETTINGS_MAX: usize = 10_000;
 /// Keys about the latest `listener`.
 const OF_LISTENER: &str = "accept_protocol_versions bind_interface cafile capath certfile ciphers ciphers_tls1.3 crlfile dhparamfile \
     disable_client_cert_date_checks enable_proxy_protocol http_dir keyfile listener_allow_anonymous listener_auto_id_prefix max_connections \
-    max_qos maximum_qos max_topic_alias max_topic_alias_broker mount_point protocol proxy_protocol_v2_require_tls psk_hint require_certificate \
+    max_qos maximum_qos max_topic_alias max_topic_alias_broker mount_point plugin_use protocol proxy_protocol_v2_require_tls psk_hint require_certificate \
     socket_domain tls_engine tls_engine_kpass_sha1 tls_keyform tls_version use_identity_as_username use_subject_as_username \
     use_username_as_clientid websockets_origin";
 /// Keys that are about it only with `per_listener_settings true`.
@@ -46,6 +48,7 @@ pub(super) struct Conf {
     pub listeners: Vec<Section>,
     /// Each with its line `connection`.
     pub connections: Vec<(Setting, Section)>,
+    pub plugins: Vec<Plugin>,
 }
 
 /// The state of reading.
@@ -54,10 +57,6 @@ struct Reader {
     conf: Conf,
     is_per_listener: bool,
     settings: usize,
-}
-
-pub(super) fn is_among(key: &str, keys: &str) -> bool {
-    keys.split(' ').any(|one| one == key)
 }
 
 impl Conf {
@@ -88,7 +87,7 @@ impl Reader {
                 file.display()
             );
             let setting = Setting { file: file.to_owned(), line, key: key.to_owned(), value: value.trim().to_owned() };
-            let Conf { global, listeners, connections } = &mut self.conf;
+            let Conf { global, listeners, connections, plugins } = &mut self.conf;
             match key {
                 "include_dir" if is_main => {
                     for included in included(&setting, translation)? {
@@ -106,6 +105,13 @@ impl Reader {
                     connection = Some(connections.len());
                     connections.push((setting, Section::default()));
                 }
+                "plugin" | "auth_plugin" | "global_plugin" | "plugin_load" => {
+                    let listener = (self.is_per_listener && key != "global_plugin").then_some(listener);
+                    plugins.push(Plugin { head: setting, listener, options: Section::default() });
+                }
+                _ if let Some(plugin) = plugins.last_mut().filter(|_| Plugin::has_option(key)) => {
+                    plugin.options.0.push(setting)
+                }
                 _ if is_among(key, OF_LISTENER) || self.is_per_listener && is_among(key, OF_ACCESS) => {
                     listeners[listener].0.push(setting);
                 }
@@ -121,10 +127,18 @@ impl Reader {
 }
 
 /// The files of an `include_dir`, in Mosquitto's order.
-fn included(setting: &Setting, translation: &Translation<'_>) -> Result<Vec<PathBuf>> {
-    let folder = translation.path(setting);
-    let paths = std::fs::read_dir(&folder).and_then(|entries| entries.map(|entry| Ok(entry?.path())).collect());
-    let mut paths: Vec<PathBuf> = paths.with_context(|| setting.unreadable(&folder))?;
+fn included(setting: &Setting, translation: &mut Translation<'_>) -> Result<Vec<PathBuf>> {
+    let has_files = |folder: &Path| files_of(folder).is_ok_and(|files| !files.is_empty());
+    let mut folder = translation.path_where(setting, has_files);
+    if !has_files(&folder) {
+        folder = translation.path(setting);
+    }
+    files_of(&folder).with_context(|| setting.unreadable(&folder))
+}
+
+fn files_of(folder: &Path) -> std::io::Result<Vec<PathBuf>> {
+    let paths = std::fs::read_dir(folder)?.map(|entry| Ok(entry?.path()));
+    let mut paths = paths.collect::<std::io::Result<Vec<_>>>()?;
     paths.retain(|path| path.extension().is_some_and(|extension| extension == "conf"));
     paths.sort_by_cached_key(|path| (path.as_os_str().to_ascii_lowercase(), path.clone()));
     Ok(paths)
@@ -145,6 +159,12 @@ impl Section {
     pub(super) fn take_if(&mut self, key: &str, wanted: bool) -> Result<Option<Setting>> {
         let Some(setting) = self.take(key) else { return Ok(None) };
         Ok((setting.is_true()? == wanted).then_some(setting))
+    }
+}
+
+impl Placed for Setting {
+    fn place(&self) -> (&Path, usize, &str) {
+        (&self.file, self.line, &self.key)
     }
 }
 
