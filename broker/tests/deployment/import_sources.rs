@@ -105,8 +105,8 @@ fn whatever_is_left_out_of_an_emqx_is_named_and_closes() {
 #[ignore = "e2e/test processes"]
 fn a_denial_that_cannot_be_expressed_denies_more() {
     let acl = r#"{allow, {listener, "a"}, all, ["a"]}. {deny, {user, {re, "^(?!b)"}}, publish, ["b"]}. {deny, {user, "c"}, all, ["${x}"]}."#;
-    let folder = folder_with([("emqx.conf", ""), ("acl.conf", acl)]);
-    let (is_whole, _, config) = import(folder.path(), "emqx-conf emqx.conf");
+    let folder = folder_with([("data/configs/cluster.hocon", ""), ("etc/acl.conf", acl)]);
+    let (is_whole, _, config) = import(folder.path(), "emqx-conf data/configs/cluster.hocon");
     let rules = json!([{ "permission": "deny", "action": "publish", "topics": ["b"] }, { "permission": "deny", "action": "all", "username": "c" }]);
     assert_eq!((is_whole, &config["auth"]["sources"][0]["rules"]), (false, &rules));
 }

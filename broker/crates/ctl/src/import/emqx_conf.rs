@@ -114,7 +114,12 @@ impl Emqx<'_> {
         let named = [&path, &*in_image.to_string_lossy()].map(|path| self.translation.rooted(path));
         // The dashboard saves its rules as authz/acl.conf, and the acl.conf beside emqx.conf is then out of date.
         let beside = self.translation.beside(&path, if path.ends_with("authz/acl.conf") { 2 } else { 1 });
-        named.into_iter().filter(|_| is_named).chain(beside).find(|path| may_exist(path))
+        // The given file may be the one in data/configs.
+        let installation = self.translation.home.join("../..");
+        let is_saved = self.translation.home.join(".").canonicalize().is_ok_and(|home| home.ends_with("data/configs"));
+        let installed =
+            in_image.strip_prefix("/opt/emqx").ok().filter(|_| is_saved).map(|rest| installation.join(rest));
+        named.into_iter().filter(|_| is_named).chain(installed).chain(beside).find(|path| may_exist(path))
     }
 
     /// The same for the path in a setting, which must exist.

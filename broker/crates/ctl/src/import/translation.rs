@@ -98,13 +98,10 @@ impl<'a> Translation<'a> {
     pub(super) fn beside(&self, path: &str, levels_min: usize) -> Vec<PathBuf> {
         let levels: Vec<&str> = path.split(['/', '\\']).filter(|level| !level.is_empty()).collect();
         let above = self.home.file_name().and(self.home.parent()).map_or_else(|| self.home.join(".."), Path::to_owned);
-        let mut places = Vec::new();
-        for count in (levels_min..=levels.len().min(LEVELS_MAX)).rev() {
-            let end = levels[levels.len() - count..].join("/");
-            places.push(self.home.join(&end));
-            places.extend((count > 1).then(|| above.join(&end)));
-        }
-        places
+        let ends = |min: usize| {
+            (min..=levels.len().min(LEVELS_MAX)).rev().map(|count| levels[levels.len() - count..].join("/"))
+        };
+        ends(levels_min).map(|end| self.home.join(end)).chain(ends(2).map(|end| above.join(end))).collect()
     }
 
     /// Notes something about a setting that comes along, or that is not needed.

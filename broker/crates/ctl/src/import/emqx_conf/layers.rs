@@ -35,12 +35,15 @@ pub(super) fn read(emqx: &mut Emqx<'_>) -> Result<Node> {
     let mut reader = Reader { emqx, files: 0 };
     let main = match main {
         Some((text, line)) => Some(reader.parse(&text, (file, line), 0)?),
-        None => reader.layer(&["etc", "../../etc"], "emqx.conf")?,
+        None => reader.layer("${EMQX_ETC_DIR}", "emqx.conf")?,
     };
+    if main.is_none() {
+        let what = "is not found; if you have changed it, copy it beside this file";
+        reader.emqx.translation.note(&Node::empty(file, 0, "emqx.conf"), what);
+    }
     let data = main.as_ref().and_then(|main| main.get("node.data_dir")?.text().ok());
     let saved = format!("{}/configs", reader.emqx.variables.get("EMQX_NODE__DATA_DIR").or(data).unwrap_or("data"));
-    let (base, cluster) =
-        (reader.layer(&["etc", "../../etc"], "base.hocon")?, reader.layer(&[&saved], "cluster.hocon")?);
+    let (base, cluster) = (reader.layer("${EMQX_ETC_DIR}", "base.hocon")?, reader.layer(&saved, "cluster.hocon")?);
     if cluster.is_none() {
         let what =
             "is not found; if you have set anything in the dashboard, copy it from data/configs beside this file";
@@ -52,7 +55,7 @@ pub(super) fn read(emqx: &mut Emqx<'_>) -> Result<Node> {
         reader.emqx.close(&variable, "its value is not in the file; give it with --env-file");
     }
     for name in OVERRIDES {
-        reader.layer(&[&saved], name)?.into_iter().for_each(|layer| root.merge(layer));
+        reader.layer(&saved, name)?.into_iter().for_each(|layer| root.merge(layer));
     }
     let mut root = hocon::resolve(&root, &emqx.variables)?;
     root.name(String::new());
@@ -61,17 +64,12 @@ pub(super) fn read(emqx: &mut Emqx<'_>) -> Result<Node> {
 
 impl Reader<'_, '_> {
     /// The file of this name, which may be the one that the user has given.
-    fn layer(&mut self, folders: &[&str], name: &str) -> Result<Option<Node>> {
+    fn layer(&mut self, folder: &str, name: &str) -> Result<Option<Node>> {
         let given = &self.emqx.wanted.file;
         if given.ends_with(name) {
             return self.file(given, 0).map(Some);
         }
-        // Only the files of data/configs have EMQX's own etc two folders up.
-        let is_saved = std::path::absolute(given)?.parent().is_some_and(|folder| folder.ends_with("configs"));
-        let mut folders = folders.iter().filter(|folder| is_saved || **folder != "../../etc");
-        let Some(found) = folders.find_map(|folder| self.emqx.find(&format!("{folder}/{name}"))) else {
-            return Ok(None);
-        };
+        let Some(found) = self.emqx.find(&format!("{folder}/{name}")) else { return Ok(None) };
         self.emqx.translation.note(&Node::empty(given, 0, name), &format!("is read from {}", found.display()));
         self.file(&found, 0).map(Some)
     }
