@@ -221,3 +221,27 @@ fn whatever_is_left_out_of_go_auth_closes() {
         assert_eq!((is_whole, outline(&config).as_str()), (is_expected_whole, expected), "{lines}: {notes}");
     }
 }
+
+#[test]
+#[ignore = "e2e/test processes"]
+fn an_empty_folder_of_this_machine_does_not_hide_the_included_files() {
+    let main = "listener 1\nallow_anonymous true\ninclude_dir etc/conf.d";
+    let folder = folder_with([
+        ("etc/conf.d/README", ""),
+        ("copy/config/m.conf", main),
+        ("copy/conf.d/a.conf", "allow_anonymous false"),
+    ]);
+    assert_eq!(outline(&import(folder.path(), "mosquitto-conf copy/config/m.conf").2), "1");
+}
+
+#[test]
+#[ignore = "e2e/test processes"]
+fn more_rules_than_a_broker_takes_give_nothing() {
+    for (rules, flags, why) in
+        [(10_001, "", "more than 10000 rules"), (9_000, "", "bytes that"), (9_000, " --out out", "larger than")]
+    {
+        let folder = folder_with([("emqx.conf", String::new()), ("acl.conf", "{allow, all}.".repeat(rules))]);
+        let (is_done, yaml, said) = run(folder.path(), &format!("emqx-conf emqx.conf{flags}"));
+        assert!(!is_done && yaml.is_empty() && said.contains(why), "{said}");
+    }
+}

@@ -7,6 +7,8 @@ use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context as _, Result, ensure};
+use mqtt_runtime::limits::CONFIG_BYTES_MAX;
+use mqtt_runtime::yaml_limits;
 use serde_json::{Map, Value, json};
 
 use super::manifest::{Manifest, NEW_FILE, VERBATIM, pruned};
@@ -36,6 +38,10 @@ pub(super) fn write(manifest: &Manifest<'_>, comments: &str, out: &Path) -> Resu
         "it has a {CONFIGURATION} that no import has written; move that away, or give another folder"
     );
     let text = format!("{NEW_FILE}{comments}{}", block(&folder.configuration(), ""));
+    ensure!(
+        text.len() as u64 <= CONFIG_BYTES_MAX && yaml_limits::check(&text).is_ok(),
+        "{CONFIGURATION} would be larger than a broker reads; use fewer rules, with placeholders"
+    );
     for (path, text) in folder.files.into_iter().chain([(file, text.as_str())]) {
         write_private(&path, text).with_context(|| format!("cannot write {}", path.display()))?;
     }

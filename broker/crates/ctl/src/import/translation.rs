@@ -7,7 +7,7 @@ use anyhow::{Context as _, Result, ensure};
 use mqtt_runtime::{bounded_file, note};
 
 use super::folder;
-use super::manifest::Manifest;
+use super::manifest::{Manifest, pruned};
 use super::notes::{Notes, Report};
 use super::resources::{self, Owner};
 use crate::flags::{ImportTarget, Output};
@@ -16,6 +16,8 @@ use crate::flags::{ImportTarget, Output};
 pub(super) const FILE_BYTES_MAX: u64 = 1 << 20;
 /// What the definition of `MqttBroker` accepts.
 const BROKER_NAME_BYTES_MAX: usize = 52;
+/// What the operator accepts, as JSON.
+const SOURCES_BYTES_MAX: usize = 128 << 10;
 /// The most levels of a path that are looked for beside the configuration.
 const LEVELS_MAX: usize = 16;
 
@@ -77,6 +79,10 @@ impl<'a> Translation<'a> {
         report.tell();
         report.sum_up(&summary?);
         let Some(out) = self.out else {
+            ensure!(
+                pruned(&self.manifest.spec["auth"]["sources"]).to_string().len() <= SOURCES_BYTES_MAX,
+                "the sources exceed the {SOURCES_BYTES_MAX} bytes that an MqttBroker takes; use fewer rules, with placeholders"
+            );
             let said = resources::print(&(report.comments() + &self.manifest.into_yaml()), output);
             return report.judge(self.allows_partial).and(said);
         };

@@ -10,6 +10,7 @@ use super::Emqx;
 use super::erlang::{self, Term};
 use super::placeholders::OF_RULES;
 use crate::import::back_ends::{RULES_MAX, capitalized, is_filter};
+use crate::import::translation::FILE_BYTES_MAX;
 
 /// The fields of a rule, all of which must hold.
 type Conditions = Map<String, Value>;
@@ -51,7 +52,7 @@ pub(super) fn translate(text: &str, file: &Path, emqx: &mut Emqx<'_>) -> Result<
         let clients = clients.unwrap_or_else(|_| vec![Conditions::new()]);
         ensure!(
             rules.len() + clients.len() <= RULES_MAX
-                && (clients.len() * rule.to_string().len()) as u64 <= super::translation::FILE_BYTES_MAX,
+                && (clients.len() * rule.to_string().len()) as u64 <= FILE_BYTES_MAX,
             "{}:{line}: there are more than {RULES_MAX} rules, or this one is too long; use placeholders",
             file.display()
         );
@@ -113,6 +114,8 @@ fn clients_of(who: &Term, emqx: &Emqx<'_>) -> Result<Vec<Conditions>> {
 
 fn both(first: &[Conditions], second: &[Conditions]) -> Result<Vec<Conditions>> {
     ensure!(first.len() * second.len() <= RULES_MAX, "it has more than {RULES_MAX} alternatives");
+    let bytes = json!(first).to_string().len() * second.len() + json!(second).to_string().len() * first.len();
+    ensure!(bytes as u64 <= FILE_BYTES_MAX, "its alternatives are too long");
     first.iter().flat_map(|one| second.iter().map(|other| united(one.clone(), other))).collect()
 }
 

@@ -129,11 +129,24 @@ impl Reader {
 /// The files of an `include_dir`, in Mosquitto's order.
 fn included(setting: &Setting, translation: &mut Translation<'_>) -> Result<Vec<PathBuf>> {
     let has_files = |folder: &Path| files_of(folder).is_ok_and(|files| !files.is_empty());
+    // A Mosquitto on this machine may have an empty folder at the same path.
     let mut folder = translation.path_where(setting, has_files);
     if !has_files(&folder) {
-        folder = translation.path(setting);
+        let home = translation.home.join(".");
+        let sibling = Path::new(&setting.value).file_name().map(|name| home.join("..").join(name));
+        folder = match sibling.filter(|one| has_files(one) && one.canonicalize().ok() != home.canonicalize().ok()) {
+            Some(sibling) => {
+                translation.note(setting, &format!("is read from {}", sibling.display()));
+                sibling
+            }
+            None => translation.path(setting),
+        };
     }
-    files_of(&folder).with_context(|| setting.unreadable(&folder))
+    let files = files_of(&folder).with_context(|| setting.unreadable(&folder))?;
+    if files.is_empty() {
+        translation.note(setting, &format!("adds nothing, since {} has no .conf file", folder.display()));
+    }
+    Ok(files)
 }
 
 fn files_of(folder: &Path) -> std::io::Result<Vec<PathBuf>> {
