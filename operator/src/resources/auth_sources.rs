@@ -82,7 +82,12 @@ pub(crate) struct AuthSource {
 /// The place of the password file among the sources.
 #[derive(Serialize, Deserialize, KubeSchema, Clone, Debug, PartialEq)]
 #[serde(rename_all = "camelCase")]
-pub(crate) struct PasswordFileSource {}
+pub(crate) struct PasswordFileSource {
+    /// Users of the password file, or of certificates, who may use every topic.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(length(max = 1000))]
+    pub superusers: Vec<String>,
+}
 
 #[derive(Serialize, Deserialize, JsonSchema, Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum OnDeny {
