@@ -36,6 +36,11 @@ fn a_token_as_user_name_reaches_the_check_of_topics_and_no_log() {
     for (secret, name) in [("another", "HS256"), (SECRET, "HS512"), (SECRET, "none"), (SECRET, "RS256")] {
         assert_eq!(stage.login(&signed(secret, name, &claims), ""), 0x86, "{name}");
     }
+    let basic =
+        base64::Engine::encode(&base64::engine::general_purpose::STANDARD, signed("another", "HS256", &claims) + ":");
+    let request = mqtt_test_support::http::Request::new("POST /api/v1/publish")
+        .header("authorization", &format!("Basic {basic}"));
+    assert_eq!(request.body(r#"{"topic": "a"}"#).send(stage.broker.admin).unwrap().status, 401);
     let listings = ["clients", "refusals", "users", "trace?client_id=door"]
         .map(|path| stage.broker.ask(&format!("GET /api/v1/{path}")));
     let shown = listings.concat() + &std::fs::read_to_string(stage.broker.path("log")).unwrap();
