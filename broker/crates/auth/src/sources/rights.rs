@@ -2,17 +2,19 @@
 //!
 //! An allowed filter becomes a read rule of the connection, and lasts as long as the subscription. Deliveries therefore never wait.
 
+mod publishes;
+
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
 use mqtt_model::message::QoS;
-use smallvec::SmallVec;
 use tokio::sync::oneshot;
 
+use self::publishes::Publishes;
 use super::topics::Remote;
 use super::{Decider, Decision, Decisions, Subject, TopicRequest};
-use crate::limits::{CONNECTION_DECISION_AGE_MAX, CONNECTION_DECISIONS_BYTES_MAX, ENDED_SUBSCRIPTIONS_KEPT};
+use crate::limits::ENDED_SUBSCRIPTIONS_KEPT;
 use crate::{Granted, Login, Policy};
 
 /// The rights of one connection.
@@ -23,8 +25,7 @@ pub struct Rights {
     granted: Granted,
     /// The decisions behind those filters, by subscription.
     subscriptions: foldhash::HashMap<Arc<str>, Box<Decision>>,
-    publishes: foldhash::HashMap<Box<str>, SmallVec<[Remembered; 1]>>,
-    publish_bytes: usize,
+    publishes: Publishes,
     /// The answers for the packet that has waited.
     answered: BTreeMap<(Arc<str>, QoS), Decision>,
     /// The answers that are awaited may be older than a change.
@@ -33,33 +34,12 @@ pub struct Rights {
     cache_clears: u64,
 }
 
-#[derive(Debug)]
-struct Remembered {
-    qos: QoS,
-    retain: bool,
-    allows: bool,
-    until_ms: u64,
-    by: Decider,
-}
-
-/// The memory of a remembered topic beside its text.
-const TOPIC_BYTES: usize = 96;
-
 impl Rights {
     /// The rights of a client that has yet to log in.
     pub fn new(subject: Arc<Subject>) -> Rights {
         let (subscriptions, publishes, answered) = Default::default();
         let granted = Granted::copy_of(None);
-        Rights {
-            subject,
-            granted,
-            subscriptions,
-            publishes,
-            publish_bytes: 0,
-            answered,
-            is_outdated: false,
-            cache_clears: 0,
-        }
+        Rights { subject, granted, subscriptions, publishes, answered, is_outdated: false, cache_clears: 0 }
     }
 
     /// The client.
@@ -100,20 +80,17 @@ impl Rights {
     /// Whether the client may publish a message; `None` if a server has to be asked. `now_ms` is the time of any steady clock.
     #[inline]
     pub fn may_publish(&mut self, policy: &Policy, request: TopicRequest<'_>, now_ms: u64) -> Option<bool> {
-        match self.remembered(request) {
-            Some(remembered) if now_ms < remembered.until_ms => Some(remembered.allows),
-            _ => self.decide_publish(policy, request, now_ms),
-        }
+        self.publishes.allows(request, now_ms).or_else(|| self.decide_publish(policy, request, now_ms))
     }
 
     /// The last decision about such a message.
     pub fn last_publish(&self, request: TopicRequest<'_>) -> Option<Decision> {
-        self.remembered(request).map(Remembered::decision)
+        self.publishes.decision(request)
     }
 
     /// The topics of recent messages, with the last decision about each.
     pub fn publishes(&self) -> impl Iterator<Item = (&str, Decision)> {
-        self.publishes.iter().filter_map(|(topic, all)| Some((&**topic, all.last()?.decision())))
+        self.publishes.all()
     }
 
     /// The decision about a topic or filter of the current packet; `None` if a server has to be asked.
@@ -193,41 +170,17 @@ impl Rights {
         before.into_iter().for_each(|(ended, decision)| review(&ended, QoS::AtLeastOnce, Some(decision)));
     }
 
-    #[inline]
-    fn remembered(&self, request: TopicRequest<'_>) -> Option<&Remembered> {
-        self.publishes.get(request.topic)?.iter().find(|one| (one.qos, one.retain) == (request.qos, request.retain))
-    }
-
     #[inline(never)]
     fn decide_publish(&mut self, policy: &Policy, request: TopicRequest<'_>, now_ms: u64) -> Option<bool> {
         let decision = self.decide(policy, request);
         self.answered.clear();
-        let Decision { allows, by, valid_for, .. } = decision?;
-        let TopicRequest { topic, qos, retain, .. } = request;
-        if !self.publishes.contains_key(topic) {
-            self.make_room(now_ms);
-            self.publish_bytes += TOPIC_BYTES + topic.len();
-        }
-        let until_ms = now_ms + valid_for.min(CONNECTION_DECISION_AGE_MAX).as_millis() as u64;
-        let of_topic = self.publishes.entry(topic.into()).or_default();
-        of_topic.retain(|one| (one.qos, one.retain) != (qos, retain));
-        of_topic.push(Remembered { qos, retain, allows, until_ms, by });
-        Some(allows)
-    }
-
-    /// Expired decisions go before the table grows. At the limit all go, and come again from the caches of the sources.
-    fn make_room(&mut self, now_ms: u64) {
-        if self.publish_bytes >= CONNECTION_DECISIONS_BYTES_MAX {
-            (self.publishes, self.publish_bytes) = Default::default();
-        } else if self.publishes.len() == self.publishes.capacity() {
-            self.publishes.retain(|_, of_topic| of_topic.iter().any(|one| now_ms < one.until_ms));
-            self.publish_bytes = self.publishes.keys().map(|topic| TOPIC_BYTES + topic.len()).sum();
-        }
+        self.publishes.put(request, decision.as_ref()?, now_ms);
+        decision.map(|decision| decision.allows)
     }
 
     #[cold]
     fn forget_publishes(&mut self) {
-        (self.publishes, self.publish_bytes) = Default::default();
+        self.publishes = Publishes::default();
         self.is_outdated = true;
     }
 
@@ -236,18 +189,6 @@ impl Rights {
         for (filter, decision) in &self.subscriptions {
             let filter = TopicRequest::subscribe(filter, QoS::AtMostOnce).without_share();
             self.granted.allowed.insert(filter, &decision.exceptions);
-        }
-    }
-}
-
-impl Remembered {
-    fn decision(&self) -> Decision {
-        Decision {
-            allows: self.allows,
-            by: self.by.clone(),
-            exceptions: Vec::new(),
-            valid_for: Duration::ZERO,
-            is_remote: false,
         }
     }
 }
