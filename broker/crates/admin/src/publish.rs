@@ -117,7 +117,7 @@ impl Attempt {
         body: Body,
     ) -> Result<ReasonCode, Failure> {
         if let Caller::Password { user, .. } = caller {
-            self.user = Some(mqtt_auth::sources::without_token(user).to_owned());
+            self.user = Some(shared.node.auth.clone().policy().shown_username(user).to_owned());
         }
         let workers = &shared.node.workers;
         let worker = workers.get(publishes.count.fetch_add(1, Ordering::Relaxed) % workers.len().max(1));

@@ -14,6 +14,8 @@ fn without_an_answer_nothing_is_allowed_acknowledged_or_withdrawn() {
     assert!(may_publish(&mut cached, "known"));
     watcher.gets("known");
 
+    server.answer("/topics", Some((401, "")));
+    assert!(!may_publish(&mut cached, "refused"), "a wrong key of the broker opens nothing");
     server.answer("/topics", Some((503, "")));
     server.answer("hangs", None);
     server.answer("babbles", Some((200, "<html>")));

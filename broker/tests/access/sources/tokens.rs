@@ -88,3 +88,33 @@ fn a_name_that_no_claim_proves_is_no_user_of_the_access_control_list() {
     let token = signed(SECRET, "HS256", &json!({"exp": at(600)}));
     assert_eq!(["ann", "root"].map(|user| stage.login(user, &token)), [0, 0x86]);
 }
+
+#[test]
+#[ignore = "e2e/test processes"]
+fn an_opaque_token_for_a_server_is_hidden_and_required() {
+    let server = Server::start();
+    let login = format!("login: {{ url: 'http://{}/', encoding: form }}", server.address);
+    let stage = Stage::start(&format!(
+        "sources: [{{ name: go, http: {{ format: status, headers: {{ Authorization: 'Bearer ${{username}}' }}, {login} }} }}]"
+    ));
+    server.answer("opaque-2", Some((401, "")));
+    let _connected = stage.connect(Connect::clean(V5, "door"), "opaque-1");
+    assert_eq!(
+        ([stage.login("opaque-2", "x"), stage.login("", "x")], server.asked("content-length: 0")),
+        ([0x86; 2], 2)
+    );
+    let shown = stage.broker.ask("GET /api/v1/clients") + &std::fs::read_to_string(stage.broker.path("log")).unwrap();
+    assert!(shown.contains("client:door") && !shown.contains("opaque"), "{shown}");
+}
+
+#[test]
+#[ignore = "e2e/test processes"]
+fn a_client_that_outlives_its_token_loses_its_rules() {
+    let jwt = "secret_file: FOLDER/secret, disconnect_at_expiry: false, clock_skew_seconds: 0, publish_claim: publ";
+    let stage = Stage::start(&format!("jwt: [{{ {WAIVED}, {jwt} }}]"));
+    let token = signed(SECRET, "HS256", &json!({"sub": "ann", "exp": at(6).to_string(), "publ": ["a"]}));
+    let mut ann = stage.dial(Connect::clean(V5, "door"), "", &token);
+    ann.accepted();
+    assert!(may_publish(&mut ann, "a"));
+    stage.broker.until("the rules have expired", || !may_publish(&mut ann, "a"));
+}

@@ -176,14 +176,14 @@ impl Gate {
 
     /// Remembers whether the source denies these credentials, so that no later source accepts them during its outage.
     pub(super) fn note_denial(&self, attempt: &Attempt, is_denied: bool) {
-        if let Some(tag) = self.denial_tag(attempt) {
+        for tag in self.denial_tags(attempt) {
             let kept_for = if is_denied { SOURCE_DENIAL_AGE_MAX } else { Duration::ZERO };
             lock(&self.cache).put(tag, attempt.subject.claimed_user(), &Denial, kept_for);
         }
     }
 
     pub(super) fn has_denied(&self, attempt: &Attempt) -> bool {
-        self.denial_tag(attempt).is_none_or(|tag| lock(&self.cache).get::<Denial>(&tag, Duration::MAX).is_some())
+        self.denial_tags(attempt).any(|tag| lock(&self.cache).get::<Denial>(&tag, Duration::MAX).is_some())
     }
 
     /// Forgets the answers about a user, or all. Returns their number.
@@ -196,9 +196,10 @@ impl Gate {
         SourceStatus { in_flight, waiting, cached, ..lock(&self.health).report() }
     }
 
-    fn denial_tag(&self, attempt: &Attempt) -> Option<Tag> {
-        // No user has an empty name.
-        self.tag(&[b"", attempt.subject.username().as_bytes(), &attempt.password])
+    /// A client that comes again has the same password, or with a new token the same client id. No user has an empty name.
+    fn denial_tags(&self, Attempt { subject, password, .. }: &Attempt) -> impl Iterator<Item = Tag> {
+        let name = subject.username().as_bytes();
+        self.tag(&[b"", name, password]).into_iter().chain(self.tag(&[b"", name, b"", subject.client_id.as_bytes()]))
     }
 
     fn tag(&self, parts: &[&[u8]]) -> Option<Tag> {

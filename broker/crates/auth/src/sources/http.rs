@@ -19,6 +19,7 @@ use rustls::sign::SingleCertAndKey;
 use self::request::{Rendered, Secrets};
 pub use self::settings::{Encoding, Field, Format, HttpSettings, Method, RequestSettings};
 use super::gate::{Answer, Answered, Failure};
+use super::template::Placeholder;
 use super::{Attempt, Check, Gate, LoginReply, Options, Role, Ruling, Source, Unavailable, Values, read_secret};
 use crate::limits::SOURCE_ANSWER_BYTES_MAX;
 
@@ -48,18 +49,34 @@ impl Source for Http {
                 return LoginReply::Unavailable;
             };
             let Some(values) = attempt.values() else { return LoginReply::Unknown("the password is not UTF-8") };
+            // mosquitto-go-auth refuses such a client itself, so its servers need not.
+            let lacks = |wanted| {
+                self.settings.sends(request, &wanted) && values.get(&wanted).is_none_or(|text| text.is_empty())
+            };
+            if !matches!(self.settings.format, Format::Emqx | Format::Native)
+                && (lacks(Placeholder::Username) || lacks(Placeholder::Password))
+            {
+                return LoginReply::Unknown("the client has no user name, or no password");
+            }
             let Some(rendered) = Rendered::new(&self.settings, request, &loaded.secrets, values) else {
                 return LoginReply::Denied(UNSENDABLE);
             };
             let send = async || {
                 let (status, body) = self.send(&loaded, &rendered).await?;
-                answer::of_login(
+                let mut reply = answer::of_login(
                     self.settings.format,
                     status,
                     body,
                     &attempt.subject,
                     &self.options.ignored_rule_fields,
-                )
+                )?;
+                if let LoginReply::Accepted(login) = &mut reply
+                    && self.settings.has_token_in_username()
+                    && *login.user == *attempt.subject.username()
+                {
+                    login.user = attempt.subject.nameless_user();
+                }
+                Ok(reply)
             };
             attempt
                 .ask(gate, &rendered.question("login"), send)
@@ -130,9 +147,7 @@ impl Http {
         };
         let send = async || {
             let (status, body) = self.send(&loaded, &rendered).await?;
-            let allows = answer::read(self.settings.format, status, body)?.allows;
-            let rule = (!status.is_success()).then(|| format!("status {}", status.as_u16()).into());
-            Ok(Ruling { allows, rule, ..Ruling::NO_MATCH })
+            answer::of_topic(self.settings.format, status, body, values.request.is_none())
         };
         let answered = gate.ask(check.caller, &rendered.question(key), send).await?;
         Ok(Ruling { valid_for: answered.fresh_for, ..answered.answer })

@@ -64,6 +64,8 @@ pub enum LoginReply {
 pub struct LoginRights {
     pub(crate) is_superuser: bool,
     pub(crate) rules: TopicRules,
+    /// From this time since 1970 on, a client that has outlived the token with its rules is denied every topic.
+    pub(crate) expires_at: Option<Duration>,
     /// The values of `${client_attrs.NAME}`.
     pub(crate) attributes: BTreeMap<String, String>,
 }
@@ -246,6 +248,7 @@ impl LoginRights {
         LoginRights {
             is_superuser: fields.get("is_superuser").is_some_and(is_true),
             rules,
+            expires_at: None,
             attributes: attributes
                 .filter_map(|(name, value)| Some((name.clone(), value.as_str()?.to_owned())))
                 .collect(),

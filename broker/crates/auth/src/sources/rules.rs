@@ -104,7 +104,7 @@ impl TopicRules {
     }
 
     /// Their memory, roughly.
-    pub(super) fn bytes(&self) -> usize {
+    pub(crate) fn bytes(&self) -> usize {
         self.0.iter().map(|rule| 2 * (size_of::<Rule>() + rule.label.len())).sum()
     }
 
@@ -115,6 +115,7 @@ impl TopicRules {
             let applies = |pattern: &Pattern| match pattern {
                 Pattern::Exactly(filter) => **filter == *request.topic,
                 Pattern::Filter(template) => rule.filter_for(template, subject, name).is_some_and(|filter| {
+                    let filter = if rule.allows { filter } else { with_reserved_level(filter, request.topic) };
                     let is_covered = covers(&filter, request.topic);
                     if !is_covered && request.action != Action::Publish && overlaps(&filter, request.topic) {
                         exceptions.push(Exception {
@@ -227,6 +228,15 @@ impl Pattern {
             "{text:?} is no topic filter: + stands alone in its level, and # alone in the last one"
         );
         Ok(Pattern::Filter(template))
+    }
+}
+
+/// Lets a wildcard at the beginning of a filter stand for the topic's first level, if that has a `$`. Whoever denies `#` means those too.
+fn with_reserved_level<'f>(filter: Cow<'f, str>, topic: &str) -> Cow<'f, str> {
+    let rest = if filter == "#" { Some("/#") } else { filter.strip_prefix('+') };
+    match rest.zip(topic.split('/').next().filter(|level| level.starts_with('$'))) {
+        Some((rest, level)) => format!("{level}{rest}").into(),
+        None => filter,
     }
 }
 

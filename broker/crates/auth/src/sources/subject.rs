@@ -9,8 +9,9 @@ use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use serde_json::Value;
 use tokio::time::Instant;
 
+use super::{Entry, Kind};
 use crate::limits::TOKEN_USER_BYTES_MAX;
-use crate::{Client, Login};
+use crate::{Client, Login, Policy};
 
 /// The client of one connection.
 #[derive(Clone)]
@@ -82,8 +83,12 @@ impl Subject {
         match self.username.as_ref().map(|name| (name, token_in(name))) {
             Some((name, None)) if !name.is_empty() => name.clone(),
             Some((_, Some(token))) if let Some(subject) = claim_sub(token) => format!("token:{subject}").into(),
-            _ => format!("client:{}", self.client_id).into(),
+            _ => self.nameless_user(),
         }
+    }
+
+    pub(super) fn nameless_user(&self) -> Arc<str> {
+        format!("client:{}", self.client_id).into()
     }
 
     /// The user name in rules, which is never a token.
@@ -104,9 +109,21 @@ impl fmt::Debug for Subject {
     }
 }
 
-/// The user name of a CONNECT, as logs and listings may show it.
+const HIDDEN: &str = "(a token)";
+
+impl Policy {
+    /// The user name of a CONNECT, as logs and listings may show it. A token for a server may look like any name.
+    pub fn shown_username<'a>(&self, username: &'a str) -> &'a str {
+        let takes_tokens =
+            |entry: &Arc<Entry>| matches!(&entry.settings.kind, Kind::Http(server) if server.has_token_in_username());
+        let is_public = || username.is_empty() || self.passwords.as_ref().is_some_and(|file| file.contains(username));
+        if self.sources.entries.iter().any(takes_tokens) && !is_public() { HIDDEN } else { without_token(username) }
+    }
+}
+
+/// A user name, unless it is a JSON Web Token.
 pub fn without_token(username: &str) -> &str {
-    if token_in(username).is_some() { "(a token)" } else { username }
+    if token_in(username).is_some() { HIDDEN } else { username }
 }
 
 /// The JSON Web Token at the end of a text, also behind a word such as `Bearer`.

@@ -53,6 +53,15 @@ fn a_rule_applies_only_under_all_its_conditions() {
 }
 
 #[test]
+fn a_wildcard_denies_topics_with_a_dollar_and_allows_none() {
+    for (permission, filter) in [("deny", "#"), ("deny", "+/a"), ("allow", "#")] {
+        let policy =
+            policy("", &[(true, json!([{"permission": permission, "topics": [filter]}]))], permission == "deny");
+        assert!(!may_publish(&policy, "door", "$x/a"), "{permission} {filter}");
+    }
+}
+
+#[test]
 fn a_name_widens_no_rule() {
     let policy = policy("", &[(true, json!([{"permission": "allow", "topics": ["${clientid}/#"]}]))], false);
     for (client_id, topic) in
@@ -86,7 +95,7 @@ fn each_response_has_its_meaning() {
         (Emqx, 200, r#"{"result":"deny"}"#, "deny"),
         (Emqx, 403, r#"{"result":"deny"}"#, "deny"),
         (Emqx, 200, r#"{"result":"ignore"}"#, "next"),
-        (Emqx, 403, r#"{"result":"allow"}"#, "next"),
+        (Emqx, 403, r#"{"result":"allow"}"#, "next or deny"),
         (Emqx, 404, "", "next"),
         (Emqx, 404, "404 page not found", "invalid"),
         (Emqx, 201, r#"{"result":"allow"}"#, "invalid"),
@@ -95,6 +104,7 @@ fn each_response_has_its_meaning() {
         (Emqx, 500, r#"{"result":"deny"}"#, "outage"),
         (Status, 201, "anything", "allow"),
         (Status, 401, "", "deny"),
+        (Status, 404, "<html>", "invalid"),
         (Status, 302, "", "invalid"),
         (Status, 429, "", "outage"),
         (GoAuthJson, 200, r#"{"Ok":true,"Error":""}"#, "allow"),
@@ -108,7 +118,8 @@ fn each_response_has_its_meaning() {
         (Native, 200, r#"{"allow":true}"#, "allow"),
         (Native, 204, "", "invalid"),
     ] {
-        let meaning = match answer::read(format, StatusCode::from_u16(status).unwrap(), Ok(body.into())) {
+        let meaning = match answer::of_topic(format, StatusCode::from_u16(status).unwrap(), Ok(body.into()), false) {
+            Ok(Ruling { allows: None, rule: Some(_), .. }) => "next or deny",
             Ok(decided) => decided.allows.map_or("next", |allows| if allows { "allow" } else { "deny" }),
             Err(Failure::Invalid(_)) => "invalid",
             Err(Failure::Outage(_)) => "outage",

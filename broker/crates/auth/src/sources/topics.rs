@@ -55,7 +55,7 @@ pub struct Check<'a> {
 pub struct Ruling {
     /// `None`: the next source decides.
     pub(super) allows: Option<bool>,
-    /// The rule that applies.
+    /// The rule that applies. Without `allows`, it denies what no later source allows.
     pub(super) rule: Option<Arc<str>>,
     /// Its earlier rules about a part of the filter.
     pub(super) exceptions: Vec<Exception>,
@@ -180,7 +180,11 @@ impl Policy {
         }
         let request = TopicRequest { topic: request.without_share(), ..request };
         if let Some(crate::Login { source: Some(name), rights: Some(rights), .. }) = &subject.login {
-            let ruling = if rights.is_superuser { Ruling::superuser() } else { rights.rules.decide(subject, request) };
+            let ruling = match rights.expires_at.map_or(Duration::MAX, |at| at.saturating_sub(crate::wall_time())) {
+                _ if rights.is_superuser => Ruling::superuser(),
+                Duration::ZERO => Ruling::by_rule(false, "the token has expired"),
+                valid_for => Ruling { valid_for, ..rights.rules.decide(subject, request) },
+            };
             if decision.add(name, ruling).is_some() {
                 return Ok(decision);
             }
@@ -337,7 +341,9 @@ impl Decision {
         self.valid_for = self.valid_for.min(ruling.valid_for);
         self.exceptions
             .extend(ruling.exceptions.into_iter().map(|one| Exception { source: Some(source.clone()), ..one }));
-        (self.allows, self.by) = (ruling.allows?, Decider::Source(source.clone(), ruling.rule));
+        if ruling.allows.is_some() || ruling.rule.is_some() {
+            (self.allows, self.by) = (ruling.allows == Some(true), Decider::Source(source.clone(), ruling.rule));
+        }
         ruling.allows
     }
 }

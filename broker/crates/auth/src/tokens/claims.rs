@@ -29,8 +29,10 @@ pub(super) fn login(
         Some(_) => return Err("the token is for another audience than auth.jwt[].audience"),
         None => return Err("the token names no audience in the claim of auth.jwt[].audience_claim"),
     }
-    // The standard allows fractions.
-    let seconds = |name: &str| Some(claims.get(name)?.as_f64()? as u64);
+    // The standard allows fractions, and some issuers write a text.
+    let seconds = |name: &str| {
+        claims.get(name).and_then(|time| time.as_f64().map(|time| time as u64).or_else(|| time.as_str()?.parse().ok()))
+    };
     let skew = settings.clock_skew.as_secs();
     let never = (settings.waivers.expiry && !claims.contains_key("exp")).then_some(u64::MAX);
     let ends =
@@ -46,7 +48,7 @@ pub(super) fn login(
     for (path, wanted) in &settings.claims {
         // A client without a user name does not match a claim that is empty.
         let wanted = wanted.render_with(|placeholder| client.get(placeholder));
-        if !find(claims, path).zip(wanted).is_some_and(|(claim, wanted)| has_value(claim, &wanted)) {
+        if !find(claims, path).zip(wanted).is_some_and(|(claim, wanted)| has_value(path, claim, &wanted)) {
             return Err("a claim of the token is missing, or differs from its value in `claims`");
         }
     }
@@ -59,7 +61,7 @@ pub(super) fn login(
         granted: rules.map(|rules| granted(rules).map(Arc::new).ok_or(invalid)).transpose()?,
         issuer: Some(issuer.clone()),
         source: None,
-        rights: rights(settings, claims)
+        rights: rights(settings, claims, ends.saturating_add(skew))
             .ok_or("the token's claim of publish_claim, subscribe_claim or acl_claim is invalid")?
             .shared(),
         has_verified_username: settings.user_prefix.is_empty() && settings.is_user_of_connect
@@ -77,24 +79,25 @@ fn user<'c>(settings: &IssuerSettings, claims: &'c Claims) -> Result<&'c str, &'
     Ok(user)
 }
 
-fn has_value(claim: &Value, wanted: &str) -> bool {
+fn has_value(name: &str, claim: &Value, wanted: &str) -> bool {
     match claim {
         Value::String(text) => text == wanted,
-        Value::Array(all) => all.iter().any(|one| one == wanted),
+        Value::Array(all) => name == "aud" && all.iter().any(|one| one == wanted),
         Value::Number(_) | Value::Bool(_) => wanted == claim.to_string().as_str(),
         Value::Null | Value::Object(_) => false,
     }
 }
 
-fn rights(settings: &IssuerSettings, claims: &Claims) -> Option<LoginRights> {
+fn rights(settings: &IssuerSettings, claims: &Claims, ends: u64) -> Option<LoginRights> {
     let claim = |path: &Option<String>| path.as_ref().and_then(|path| find(claims, path)).unwrap_or(&Value::Null);
     let mut rules = TopicRules::default();
     rules.extend_from_acl(claim(&settings.acl_claim), &[]).ok()?;
     rules.extend_from_filters(RuleAction::Publish, claim(&settings.publish_claim)).ok()?;
     rules.extend_from_filters(RuleAction::Subscribe, claim(&settings.subscribe_claim)).ok()?;
+    let expires_at = (settings.waivers.disconnect && rules.bytes() > 0).then(|| Duration::from_secs(ends));
     Some(match settings.acl_claim {
-        Some(_) => LoginRights::of_fields(claims, rules),
-        None => LoginRights { rules, ..LoginRights::default() },
+        Some(_) => LoginRights { expires_at, ..LoginRights::of_fields(claims, rules) },
+        None => LoginRights { rules, expires_at, ..LoginRights::default() },
     })
 }
 

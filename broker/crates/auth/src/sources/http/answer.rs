@@ -11,17 +11,18 @@ use super::Format;
 use crate::sources::gate::Failure;
 use crate::sources::login_server::Reply;
 use crate::sources::rules::TopicRules;
-use crate::sources::{LoginReply, LoginRights, Subject};
+use crate::sources::{LoginReply, LoginRights, Ruling, Subject};
 use crate::{Login, wall_time};
 
 /// A response that is a decision.
-pub(crate) struct Decided {
+struct Decided {
     /// `None`: the next source decides.
-    pub allows: Option<bool>,
+    allows: Option<bool>,
     fields: Map<String, Value>,
+    is_page_not_found: bool,
 }
 
-pub(crate) fn read(format: Format, status: StatusCode, body: Result<Bytes>) -> Result<Decided, Failure> {
+fn read(format: Format, status: StatusCode, body: Result<Bytes>) -> Result<Decided, Failure> {
     let text = body.as_deref().ok().and_then(|body| std::str::from_utf8(body).ok()).unwrap_or_default();
     let text = text.trim_start_matches('\u{feff}');
     let fields = fields(text);
@@ -44,23 +45,35 @@ pub(crate) fn read(format: Format, status: StatusCode, body: Result<Bytes>) -> R
         Format::GoAuthText => (body.is_ok() && !text.trim_start().starts_with('<')).then_some(Some(text == "ok")),
         Format::Native => fields.get("allow").and_then(Value::as_bool).map(Some),
     };
+    let is_page_not_found = status == StatusCode::NOT_FOUND && fields.is_empty() && !text.trim().is_empty();
     let allows = match (status.as_u16(), said) {
         (408 | 429 | 500..=599, _) => return Err(Failure::Outage(anyhow!("the answer is {status}"))),
         (200..=299, Some(allows)) => allows,
         (400..=499, _) if format != Format::Emqx || said == Some(Some(false)) => Some(false),
-        // That is how a proxy answers while the server is away, and the next source may allow everything.
-        (404, _) if fields.is_empty() && !text.trim().is_empty() => {
-            return Err(Failure::Invalid(anyhow!(
-                "the answer is a page for {status}; check the url, and the proxies on the way"
-            )));
-        }
         (400..=499, _) => None,
         _ => {
             let error = || anyhow!("the answer ({status}) is no decision in its format, {}", expected(format));
             return Err(Failure::Invalid(body.err().unwrap_or_else(error)));
         }
     };
-    Ok(Decided { allows, fields })
+    Ok(Decided { allows, fields, is_page_not_found })
+}
+
+/// What a response says about a topic, or with `is_superuser_check` about all of them.
+pub(crate) fn of_topic(
+    format: Format,
+    status: StatusCode,
+    body: Result<Bytes>,
+    is_superuser_check: bool,
+) -> Result<Ruling, Failure> {
+    let Decided { allows, is_page_not_found, .. } = read(format, status, body)?;
+    // Many servers simply have no address for superusers.
+    if is_page_not_found && !is_superuser_check {
+        return Err(page_not_found());
+    }
+    // A server that refuses the broker's own headers must not open every topic.
+    let is_refusal = matches!(status.as_u16(), 401 | 403) || allows == Some(false) && !status.is_success();
+    Ok(Ruling { allows, rule: is_refusal.then(|| format!("status {}", status.as_u16()).into()), ..Ruling::NO_MATCH })
 }
 
 pub(super) fn of_login(
@@ -71,13 +84,14 @@ pub(super) fn of_login(
     ignored_fields: &[String],
 ) -> Result<LoginReply, Failure> {
     let whole = body.as_ref().ok().cloned().unwrap_or_default();
-    let Decided { allows, fields } = read(format, status, body)?;
+    let Decided { allows, fields, is_page_not_found } = read(format, status, body)?;
     let why = |of_body| match status.as_u16() {
         401 | 403 => "the server answers 401 or 403: it refuses the client, or the broker's headers",
         400.. => "the server answers with a status 4xx: it refuses the client, or the request is wrong",
         _ => of_body,
     };
     match (allows, format) {
+        (None, _) if is_page_not_found => Err(page_not_found()),
         (None, _) => Ok(LoginReply::Unknown(why("the server answers `ignore`"))),
         (Some(false), _) => Ok(LoginReply::Denied(why("the server refuses the client"))),
         (Some(true), Format::Emqx) => accept_for_emqx(&fields, subject, ignored_fields).map_err(Failure::Invalid),
@@ -105,6 +119,12 @@ fn accept_for_emqx(fields: &Map<String, Value>, subject: &Subject, ignored_field
     if valid_for.is_zero() {
         return Ok(LoginReply::Denied("the login has expired: `expire_at` is over"));
     }
+    // Rules with `${clientid}` count on it.
+    if field("clientid_override").as_str().is_some_and(|id| !id.is_empty() && *id != *subject.client_id) {
+        return Ok(LoginReply::Denied(
+            "the broker replaces no client id; have the client use that of `clientid_override`",
+        ));
+    }
     let mut rules = TopicRules::default();
     rules.extend_from_acl(field("acl"), ignored_fields).context("`acl` of the answer")?;
     let login = Login::as_claimed(subject, LoginRights::of_fields(fields, rules));
@@ -119,6 +139,11 @@ fn fields(text: &str) -> Map<String, Value> {
         return serde_urlencoded::from_str(text).unwrap_or_default();
     }
     serde_json::from_str(text).unwrap_or_default()
+}
+
+/// That is how a proxy answers while the server is away.
+fn page_not_found() -> Failure {
+    Failure::Invalid(anyhow!("the answer is a page for 404 Not Found; check the url, and the proxies on the way"))
 }
 
 fn expected(format: Format) -> &'static str {

@@ -6,7 +6,7 @@ use std::path::PathBuf;
 
 use bytes::Bytes;
 use http_body_util::Full;
-use hyper::header::{ACCEPT, CONTENT_TYPE, HeaderName, HeaderValue};
+use hyper::header::{ACCEPT, CONTENT_LENGTH, CONTENT_TYPE, HeaderName, HeaderValue};
 use hyper::{Request, Uri};
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use serde_json::{Map, Value};
@@ -91,6 +91,10 @@ impl<'a> Rendered<'a> {
             Method::Get => hyper::Method::GET,
             Method::Put => hyper::Method::PUT,
         };
+        // The client leaves it out for an empty body, which some servers refuse.
+        if self.settings.method != Method::Get {
+            request.headers_mut().insert(CONTENT_LENGTH, self.body.len().into());
+        }
         for (name, value) in &self.headers {
             request.headers_mut().insert(name, value.clone());
         }

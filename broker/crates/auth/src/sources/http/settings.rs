@@ -9,6 +9,7 @@ use hyper::header::{HeaderName, HeaderValue};
 use serde::Deserialize;
 use serde_json::Value;
 
+use crate::sources::template::Placeholder;
 use crate::sources::{Scope, Template, check_web_address};
 
 /// An HTTP server.
@@ -181,6 +182,19 @@ impl HttpSettings {
         .filter_map(|(key, request, scope)| Some((key, request.as_ref()?, scope)))
     }
 
+    /// Whether a request tells the server this value.
+    pub(super) fn sends(&self, request: &RequestSettings, wanted: &Placeholder) -> bool {
+        let mut templates =
+            request.fields.values().flat_map(Field::templates).chain(self.headers.values()).chain([&request.url]);
+        templates.any(|template| template.placeholders().any(|placeholder| placeholder == wanted))
+    }
+
+    /// Whether the user name is the client's whole credential, in the header `Authorization`.
+    pub(crate) fn has_token_in_username(&self) -> bool {
+        self.headers.iter().any(|(name, value)| name.eq_ignore_ascii_case("authorization") && value.has_username())
+            && self.login.as_ref().is_some_and(|login| !self.sends(login, &Placeholder::Password))
+    }
+
     pub(super) fn secret_files(&self) -> impl Iterator<Item = &PathBuf> {
         self.header_files.values().chain(self.requests().flat_map(|(_, request, _)| request.field_files.values()))
     }
@@ -215,11 +229,15 @@ impl RequestSettings {
 
 impl Field {
     fn check(&self, scope: Scope) -> Result<()> {
+        self.templates().into_iter().try_for_each(|template| template.check(scope))
+    }
+
+    fn templates(&self) -> Vec<&Template> {
         match self {
-            Field::Text(template) => template.check(scope),
-            Field::List(fields) => fields.iter().try_for_each(|field| field.check(scope)),
-            Field::Object(fields) => fields.values().try_for_each(|field| field.check(scope)),
-            Field::Constant(_) => Ok(()),
+            Field::Text(template) => vec![template],
+            Field::List(fields) => fields.iter().flat_map(Field::templates).collect(),
+            Field::Object(fields) => fields.values().flat_map(Field::templates).collect(),
+            Field::Constant(_) => Vec::new(),
         }
     }
 }

@@ -168,7 +168,10 @@ impl Core {
             (ProofStep::ScramDelay { exchange, last, .. }, _) => return self.judge(key, *exchange, &last),
             (_, Verdict::Outage(source)) => return self.end_for_outage(key, &source),
             (_, Verdict::Busy) => return self.refuse_unproven(key, busy()),
-            (_, Verdict::Refused(reasons)) => {
+            (_, Verdict::Refused(mut reasons)) => {
+                if self.policy.passwords.as_ref().is_some_and(|file| file.is_empty() && file.devices().is_none()) {
+                    reasons.retain(|(_, why)| *why != UNKNOWN_USER);
+                }
                 self.connections.counters.authentications_failed += 1;
                 let told = ReasonCode::BAD_USER_NAME_OR_PASSWORD;
                 let reasons =

@@ -132,7 +132,7 @@ impl Core {
         let Some(ban) = self.banning.naming(connection, who.client_id, Some(who.user), self.now_ms()) else {
             return false;
         };
-        self.observers.log_banned(connection, who, ban);
+        self.observers.log_banned(connection, Who { user: self.policy.shown_username(who.user), ..who }, ban);
         true
     }
 }

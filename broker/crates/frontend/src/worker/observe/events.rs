@@ -4,7 +4,6 @@ use std::fmt;
 use std::fmt::Display;
 use std::sync::atomic::Ordering;
 
-use mqtt_auth::sources::without_token;
 use mqtt_model::message::Message;
 use mqtt_model::protocol::{Connect, Explained, ReasonCode, Version};
 use mqtt_shard::ban::Ban;
@@ -32,7 +31,7 @@ impl<'w> From<&Connect<'w>> for Who<'w> {
     fn from(connect: &Connect<'w>) -> Who<'w> {
         Who {
             client_id: connect.client_id,
-            user: without_token(connect.user_name.unwrap_or_default()),
+            user: connect.user_name.unwrap_or_default(),
             version: Some(connect.version),
         }
     }
@@ -69,7 +68,11 @@ impl Core {
             happened,
             // Each request is assigned another, which would keep its repetitions from counting as one refusal.
             client_id: if is_request { "" } else { who.client_id },
-            user: if who.user.is_empty() { connection.user.as_deref().unwrap_or_default() } else { who.user },
+            user: if who.user.is_empty() {
+                connection.user.as_deref().unwrap_or_default()
+            } else {
+                self.policy.shown_username(who.user)
+            },
             address: connection.peer,
             listener: &connection.listener_state.url,
             version: who.version,
@@ -167,7 +170,7 @@ impl Observers {
         self.client_log.record(&ClientEvent {
             happened: Happened::Refused,
             client_id: who.client_id,
-            user: without_token(who.user),
+            user: who.user,
             address: connection.peer,
             listener: &connection.listener_state.url,
             version: who.version,

@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use mqtt_auth::Grant;
-use mqtt_auth::sources::{TopicRequest, without_token};
+use mqtt_auth::sources::TopicRequest;
 use mqtt_model::message::{Message, QoS};
 use mqtt_model::protocol::{Acknowledgement, Packet, ReasonCode, parse_filter};
 use mqtt_model::shared_subscription::Member;
@@ -194,7 +194,7 @@ impl Core {
             Packet::Connect(connect) => {
                 let user = connect
                     .user_name
-                    .map(without_token)
+                    .map(|name| self.policy.shown_username(name))
                     .map_or_else(|| "no user".to_owned(), |user| format!("user {user}"));
                 let begin = if connect.clean_start { "a new session" } else { "its session, if there is one" };
                 ("CONNECT", format!("{user}, wants {begin}, keep alive {} s", connect.keep_alive_seconds))

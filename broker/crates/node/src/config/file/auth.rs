@@ -163,7 +163,7 @@ pub struct Jwt {
     /// Default: `claim`.
     /// Reload: yes.
     pub user_from: Option<String>,
-    /// Claims by name, each with the value that it must have or list, such as `${username}`.
+    /// Claims by name, each with the value that it must have, such as `${username}`. `aud` may list further ones.
     /// Default: none.
     /// Reload: yes.
     pub claims: Option<BTreeMap<String, Template>>,
@@ -171,7 +171,7 @@ pub struct Jwt {
     /// Default: `true`.
     /// Reload: yes.
     pub require_expiry: Option<bool>,
-    /// Disconnect a client when its token expires.
+    /// Disconnect a client when its token expires. Otherwise it stays, but is denied new topics if the token had lists of them.
     /// Default: `true`.
     /// Reload: yes.
     pub disconnect_at_expiry: Option<bool>,
