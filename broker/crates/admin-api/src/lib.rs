@@ -34,8 +34,10 @@ pub mod quotas;
 pub mod rebalance;
 pub mod recovery;
 pub mod retained;
+pub mod roles;
 pub mod sessions;
 pub mod settings;
+pub mod stored_users;
 pub mod subscriptions;
 pub mod topics;
 

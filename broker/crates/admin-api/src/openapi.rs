@@ -28,8 +28,10 @@ const MODULES: &[fn(&mut Document)] = &[
     crate::recovery::describe,
     crate::presence::describe,
     crate::retained::describe,
+    crate::roles::describe,
     crate::sessions::describe,
     crate::settings::describe,
+    crate::stored_users::describe,
     crate::subscriptions::describe,
     crate::topics::describe,
 ];
@@ -47,7 +49,7 @@ pub fn document() -> Value {
     // A type that occurs in both has the schema of requests, which every answer meets.
     let mut schemas = document.answers.take_definitions(true);
     schemas.extend(document.requests.take_definitions(true));
-    let token = "The token of `admin.token_file`; that of `admin.read_token_file` reads only.";
+    let token = "The token of `admin.token_file`; that of `admin.read_token_file` reads only, and those of `admin.provisioners` manage stored users.";
     json!({
         "openapi": "3.1.0",
         "info": { "title": "Admin API of mqtt-broker", "version": env!("CARGO_PKG_VERSION"), "description": DESCRIPTION },

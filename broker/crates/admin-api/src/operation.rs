@@ -57,7 +57,7 @@ macro_rules! operations {
 }
 
 /// A request whose answer is an `A`.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub struct Request<A> {
     /// The method.
     pub method: Method,

@@ -13,7 +13,7 @@ use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
 
 use super::server::RequestAddress;
-use super::{Shared, publish, refuse};
+use super::{Provisioner, Shared, publish, refuse, stored_users};
 
 /// Asks for the name and password of an MQTT user.
 pub(super) const BASIC_CHALLENGE: HeaderValue =
@@ -26,6 +26,8 @@ pub(super) enum Caller {
     Administrator,
     /// Has the reading token.
     Reader,
+    /// Has a token that manages some stored users.
+    Provisioner(Arc<Provisioner>),
     /// Claims to be an MQTT user, which a worker has yet to check.
     Password { user: String, password: Vec<u8> },
     /// The same with a signed token.
@@ -59,6 +61,12 @@ fn caller(shared: &Shared, request: &Request) -> Result<Caller, Response> {
         (_, Some(token)) if bears(request, token) && reads => Ok(Caller::Reader),
         (_, Some(token)) if bears(request, token) => {
             forbidden("this token may read and change nothing; admin.token_file has the other")
+        }
+        _ if let Some(provisioner) = tokens.provisioners.iter().find(|one| bears(request, &one.token.0)) => {
+            match request.uri().path().starts_with(stored_users::PATH) {
+                true => Ok(Caller::Provisioner(provisioner.clone())),
+                false => forbidden("this token of admin.provisioners may only manage stored users"),
+            }
         }
         // Who names a user must get that user's rules, also where no token is needed.
         _ if publishes && request.headers().contains_key(header::AUTHORIZATION) => {

@@ -10,6 +10,7 @@ mod bans;
 mod clients;
 mod cluster;
 mod console;
+mod dynamic_security;
 mod health;
 mod large_bodies;
 pub mod limits;
@@ -35,6 +36,7 @@ mod router;
 mod server;
 mod sessions;
 mod settings;
+mod stored_users;
 mod subscriptions;
 mod topics;
 mod traces;
@@ -59,6 +61,7 @@ use mqtt_cluster::links::net::tls::TlsFiles;
 use mqtt_cluster::node::api::{ClusterHandle, ClusterRequest};
 use mqtt_frontend::client_log::ClientLog;
 use mqtt_frontend::listener::ListenerState;
+use mqtt_frontend::listener::tls::Loaded;
 use mqtt_frontend::worker::WorkerHandle;
 use mqtt_runtime::clock::Clock;
 use mqtt_runtime::log_rate::LogRate;
@@ -72,6 +75,7 @@ use tokio::time::timeout;
 use self::health::Pulse;
 pub use self::monitoring::Monitor;
 pub use self::probe::{Probe, probe_shards};
+pub use self::stored_users::provisioner::Provisioner;
 
 /// The data that the server shows.
 pub struct AdminState {
@@ -95,6 +99,8 @@ pub struct AdminState {
     pub peer_files: Option<TlsFiles>,
     /// The tokens for `/api`, which may change.
     pub tokens: Box<dyn Fn() -> Tokens + Send + Sync>,
+    /// The certificate of `admin.tls`, which may change.
+    pub certificate: Box<dyn Fn() -> Option<Arc<Loaded>> + Send + Sync>,
     /// The users and their rules.
     pub auth: AuthHandle,
     /// `/metrics` needs no token.
@@ -121,6 +127,8 @@ pub struct Tokens {
     pub write: Vec<Arc<String>>,
     /// For requests that only read.
     pub read: Option<Arc<String>>,
+    /// For requests about the stored users of some roles.
+    pub provisioners: Arc<Vec<Arc<Provisioner>>>,
 }
 
 /// A request of an administrator.
@@ -140,6 +148,8 @@ struct Shared {
     /// Limits the lines about requests that were not allowed.
     denied: Mutex<LogRate>,
     rebalance: rebalance::OwnRun,
+    /// Held while a chosen password is hashed.
+    hashing: Arc<tokio::sync::Mutex<()>>,
 }
 
 impl Shared {
@@ -157,13 +167,19 @@ pub struct AdminListeners {
     pub all: TcpListener,
     /// Only for health checks.
     pub probes: Option<TcpListener>,
+    /// For all requests, with TLS.
+    pub tls: Option<TcpListener>,
 }
 
 /// Opens the addresses for [`serve`].
 ///
 /// # Errors
 /// If an address cannot be used.
-pub async fn bind(listen: SocketAddr, probe_listen: Option<SocketAddr>) -> Result<AdminListeners> {
+pub async fn bind(
+    listen: SocketAddr,
+    probe_listen: Option<SocketAddr>,
+    tls_listen: Option<SocketAddr>,
+) -> Result<AdminListeners> {
     let bind = async |key: &str, address| {
         let bound = TcpListener::bind(address).await;
         bound.with_context(|| format!("{key}: {address}: cannot listen on this address; choose another"))
@@ -173,7 +189,11 @@ pub async fn bind(listen: SocketAddr, probe_listen: Option<SocketAddr>) -> Resul
         None => None,
         Some(address) => Some(bind("admin.probe_listen", address).await?),
     };
-    Ok(AdminListeners { all, probes })
+    let tls = match tls_listen {
+        None => None,
+        Some(address) => Some(bind("admin.tls.listen", address).await?),
+    };
+    Ok(AdminListeners { all, probes, tls })
 }
 
 /// Serves until the process ends. Without listeners, it only answers what other members ask.
@@ -185,19 +205,32 @@ pub fn serve(listeners: Option<AdminListeners>, node: AdminState) -> BoxFuture<'
 
 async fn run(listeners: Option<AdminListeners>, node: AdminState) {
     let pulse = Pulse::new(node.cluster.heartbeat.clone());
-    let shared = Arc::new(Shared { node, pulse, denied: Mutex::default(), rebalance: rebalance::OwnRun::default() });
+    let shared = Arc::new(Shared {
+        node,
+        pulse,
+        denied: Mutex::default(),
+        rebalance: rebalance::OwnRun::default(),
+        hashing: Arc::default(),
+    });
     tokio::spawn(monitoring::watch(shared.clone()));
     tokio::spawn(sessions::end_abandoned(shared.clone()));
     tokio::spawn(proofs::exchange(shared.clone()));
+    tokio::spawn(dynamic_security::serve(shared.clone()));
     let members = members::answer_members(shared.clone());
     let Some(listeners) = listeners else { return members.await };
     let probes = async {
         match listeners.probes {
-            Some(listener) => server::run(listener, router::for_probes(shared.clone())).await,
+            Some(listener) => server::run(listener, router::for_probes(shared.clone()), &|| None).await,
             None => std::future::pending().await,
         }
     };
-    tokio::join!(server::run(listeners.all, router::for_all(shared.clone())), probes, members);
+    let router = router::for_all(shared.clone());
+    let tls = async {
+        if let Some(listener) = listeners.tls {
+            server::run(listener, router.clone(), &shared.node.certificate).await;
+        }
+    };
+    tokio::join!(server::run(listeners.all, router.clone(), &|| None), tls, probes, members);
 }
 
 /// An error response of the API, with the cause and the remedy.

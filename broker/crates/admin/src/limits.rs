@@ -31,6 +31,18 @@ pub const ADMIN_HEAD: Duration = Duration::from_secs(10);
 pub const ADMIN_EXCHANGE: Duration = Duration::from_secs(10);
 /// How long an admin request waits for the cluster.
 pub const ADMIN_REQUEST_WAIT: Duration = Duration::from_secs(5);
+/// How long a request about stored users waits. A revocation may have to outlast the lease of a lost node.
+pub const USER_REQUEST_WAIT: Duration = ADMIN_EXCHANGE.saturating_sub(Duration::from_millis(500));
+/// How long a list of stored users goes on searching to fill its page.
+pub const USER_SEARCH_TIME: Duration = Duration::from_secs(2);
+/// Bytes of a batch of users or roles.
+pub const USER_BATCH_BYTES_MAX: u64 = 2 << 20;
+/// Chosen passwords in a batch, which must be hashed within one exchange.
+pub const USER_BATCH_PASSWORDS_MAX: usize = 16;
+/// Commands of dynamic security in one message.
+pub const CONTROL_COMMANDS_MAX: usize = 10_000;
+/// Bytes of the clients and roles in one response of dynamic security.
+pub const CONTROL_RESPONSE_BYTES_MAX: usize = 4 << 20;
 /// How long the count or deletion of the retained messages of a filter goes on asking shards. Then it fails.
 pub const RETAINED_SEARCH_WAIT: Duration = Duration::from_secs(5);
 /// How long it takes at most, with the answers that it still waits for.

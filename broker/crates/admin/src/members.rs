@@ -3,8 +3,8 @@
 //!
 //! Questions and answers travel as JSON on the links between nodes, so that neighbouring versions understand each other.
 
-use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 use std::sync::Arc;
 
@@ -27,7 +27,7 @@ use tokio::time::timeout;
 
 use super::{
     Shared, ask, bans, clients, ending, monitoring, no_answer, node, presence, proofs, rebalance, refusals, refuse,
-    sessions, topics,
+    sessions, stored_users, topics,
 };
 use crate::limits::{ADMIN_REQUEST_WAIT, MEMBER_ANSWER_BYTES_MAX, MEMBER_QUESTIONS_MAX, TRACE_EVENTS_MAX, TRACES_MAX};
 
@@ -41,6 +41,8 @@ pub(super) enum Question {
     Clients(ClientsWanted),
     /// Users with connections to it, and the number of these.
     Users { after: String, limit: usize },
+    /// The same for just these users.
+    ConnectionsOf(BTreeSet<Arc<str>>),
     /// The stored session of this client id, if the node leads its shard.
     Session(String),
     /// Disconnect this client; answered by its client id if it was connected.
@@ -287,6 +289,7 @@ async fn answer(shared: &Arc<Shared>, question: Question) -> Result<Part, Respon
             let users = users.into_iter().take(limit + 1);
             Ok(Part::of(users.map(|(user, connections)| UserConnections { user, connections }).collect(), limit))
         }
+        Question::ConnectionsOf(names) => stored_users::listing::connections_here(shared, names).await,
         Question::Session(client_id) => {
             let session = sessions::stored_session(shared, client_id).await?;
             Ok(Part::of(session.into_iter().collect(), 1))

@@ -16,7 +16,7 @@ use super::authorization::{authorize, authorize_console, authorize_metrics};
 use super::{
     Shared, backup, bans, clients, cluster, console, health, large_bodies, limits, message_queues, metrics, monitoring,
     node, presence, publish, queue_limits, quotas, rebalance, recovery, refuse, restore, retained, sessions, settings,
-    subscriptions, topics, traces, users,
+    stored_users, subscriptions, topics, traces, users,
 };
 
 pub(super) fn for_probes(shared: Arc<Shared>) -> Router {
@@ -78,6 +78,7 @@ pub(super) fn for_all(shared: Arc<Shared>) -> Router {
         .merge(rebalance::routes())
         .merge(retained::routes())
         .merge(sessions::routes())
+        .merge(stored_users::routes())
         .merge(topics::routes())
         .method_not_allowed_fallback(wrong_method)
         .fallback(not_found)
@@ -122,6 +123,9 @@ async fn bound_body(request: Request, next: Next) -> Response {
         (&Method::POST, "/api/v1/publish") => return next.run(request).await,
         (&Method::POST, "/api/v1/retained") => (limits::RETAINED_BODY_BYTES_MAX, "send fewer messages at a time"),
         (&Method::POST, "/api/v1/restore") => (limits::RESTORE_BODY_BYTES_MAX, "use `mqtt-broker ctl backup restore`"),
+        (&Method::POST, "/api/v1/stored-users" | "/api/v1/roles") => {
+            (limits::USER_BATCH_BYTES_MAX, "send fewer at a time")
+        }
         _ => (
             limits::ADMIN_BODY_BYTES_MAX,
             "send less, or check a larger configuration with `mqtt-broker --check-config`",

@@ -18,13 +18,16 @@ use hyper::server::conn::http1;
 use hyper::service::{Service as _, service_fn};
 use hyper_util::rt::TokioIo;
 use hyper_util::service::TowerToHyperService;
+use mqtt_admin_api::Connection;
 use mqtt_frontend::listener::StepScheduler;
+use mqtt_frontend::listener::tls::Loaded;
 use mqtt_runtime::descriptors::within_reserve;
 use mqtt_runtime::log_rate::LogRate;
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::watch;
 use tokio::task::AbortHandle;
 use tokio::time::{Instant, sleep, timeout};
+use tokio_rustls::TlsAcceptor;
 
 use crate::limits::{
     ACCEPT_RETRY_MS, ADMIN_CONNECTIONS_MAX, ADMIN_CONNECTIONS_PER_ADDRESS_MAX, ADMIN_EXCHANGE, ADMIN_HEAD, ADMIN_IDLE,
@@ -34,8 +37,8 @@ use crate::limits::{
 #[derive(Clone, Copy, Debug)]
 pub(super) struct RequestAddress(pub IpAddr);
 
-/// Accepts connections until it is dropped. A failed accept does not stop it.
-pub(super) async fn run(listener: TcpListener, router: Router) {
+/// Accepts connections until it is dropped. A failed accept does not stop it. With a `certificate`, they have TLS.
+pub(super) async fn run(listener: TcpListener, router: Router, certificate: &(dyn Fn() -> Option<Arc<Loaded>> + Sync)) {
     let (mut places, scheduler) = (Places::default(), StepScheduler::default());
     let mut log_rate = LogRate::default();
     loop {
@@ -52,7 +55,8 @@ pub(super) async fn run(listener: TcpListener, router: Router) {
         let address = peer.ip().to_canonical();
         places.make_room(address);
         let heard = Arc::new(AtomicBool::new(false));
-        let task = tokio::spawn(exchange(stream, address, router.clone(), heard.clone(), scheduler.clone()));
+        let task =
+            tokio::spawn(exchange(stream, certificate(), address, router.clone(), heard.clone(), scheduler.clone()));
         places.taken.push_back(Place { address, since: Instant::now(), heard, task: task.abort_handle() });
     }
 }
@@ -119,6 +123,7 @@ impl Drop for Places {
 
 async fn exchange(
     stream: TcpStream,
+    certificate: Option<Arc<Loaded>>,
     address: IpAddr,
     router: Router,
     heard: Arc<AtomicBool>,
@@ -133,7 +138,13 @@ async fn exchange(
         request.extensions_mut().insert(RequestAddress(address));
         TowerToHyperService::new(router.clone()).call(request)
     });
-    let connection = http1::Builder::new().keep_alive(false).serve_connection(TokioIo::new(stream), service);
+    let connection = async move {
+        let stream: Box<dyn Connection> = match certificate {
+            Some(certificate) => Box::new(TlsAcceptor::from(certificate.config.clone()).accept(stream).await?),
+            None => Box::new(stream),
+        };
+        Ok(http1::Builder::new().keep_alive(false).serve_connection(TokioIo::new(stream), service).await?)
+    };
     let deadline = async {
         match timeout(ADMIN_HEAD, has_head.changed()).await {
             Ok(_) => sleep(ADMIN_EXCHANGE).await,
@@ -147,7 +158,7 @@ async fn exchange(
     }
 }
 
-fn note(done: hyper::Result<()>) {
+fn note(done: anyhow::Result<()>) {
     if let Err(error) = done {
         tracing::debug!(%error, "an admin connection failed");
     }

@@ -12,10 +12,11 @@ use super::Shared;
 use super::members::{List, Question, gather};
 use super::pages::{PagingQuery, bounded};
 
+pub(super) const LIST: List<User> = List { key: |user| user.user.clone(), join: Some(add) };
+
 pub(super) async fn list(State(shared): State<Arc<Shared>>, paging: PagingQuery) -> Result<Json<UserPage>, Response> {
     let (after, limit) = bounded(paging)?;
-    let list = List::<User> { key: |user| user.user.clone(), join: Some(add) };
-    Ok(gather(&shared, Question::Users { after, limit }, limit, list).await?.page(identity))
+    Ok(gather(&shared, Question::Users { after, limit }, limit, LIST).await?.page(identity))
 }
 
 /// The clients of a user are connected to several nodes.

@@ -7,6 +7,7 @@
 mod acl;
 mod authenticate;
 mod checking;
+pub mod generated;
 pub mod limits;
 mod lines;
 pub mod login_server;

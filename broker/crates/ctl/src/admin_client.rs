@@ -1,19 +1,24 @@
 //! The client of the admin API as the commands use it: it blocks, and its errors name flags.
 
 use std::net::SocketAddr;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
 
 use anyhow::{Context as _, Result, anyhow};
 use bytes::Bytes;
 use hyper::StatusCode;
 use mqtt_admin_api::limits::{ADMIN_PAGE_MAX, ANSWER_BYTES_MAX};
-use mqtt_admin_api::{Client, Error, Page, Request, Verbatim};
+use mqtt_admin_api::{Client, Connection, Dial, Error, Page, Request, Verbatim};
+use mqtt_http::tls;
 use mqtt_runtime::credential_variables::{ADMIN_TOKEN, Secret};
 use mqtt_runtime::limits::VALUE_FILE_BYTES_MAX;
 use mqtt_runtime::terminal::printable;
-use mqtt_runtime::{note, settings_file};
+use mqtt_runtime::{note, pem, settings_file};
 use serde::de::DeserializeOwned;
 use serde_json::json;
+use tokio::net::TcpStream;
+use tokio_rustls::TlsConnector;
+use tokio_rustls::rustls::pki_types::ServerName;
 
 use crate::output::tell_missing;
 
@@ -61,11 +66,29 @@ pub(crate) struct AdminClient {
     pub address: SocketAddr,
     token: Option<Token>,
     answer_bytes_max: usize,
+    /// Opens connections with TLS.
+    dial: Option<Dial>,
 }
 
 impl AdminClient {
     pub(crate) fn new(address: SocketAddr, token: Option<Token>) -> AdminClient {
-        AdminClient { address, token, answer_bytes_max: PLAIN_ANSWER_BYTES_MAX }
+        AdminClient { address, token, answer_bytes_max: PLAIN_ANSWER_BYTES_MAX, dial: None }
+    }
+
+    /// The same client for a broker that has a certificate for `host`.
+    pub(crate) fn with_tls(self, host: &str, ca_file: Option<&Path>) -> Result<AdminClient> {
+        let connector = TlsConnector::from(Arc::new(tls::trusting(ca_file.map(pem::authorities).transpose()?)?));
+        let name = ServerName::try_from(host.to_owned())?;
+        let dial: Dial = Arc::new(move |address| {
+            let (connector, name) = (connector.clone(), name.clone());
+            Box::pin(async move {
+                let stream = connector.connect(name, TcpStream::connect(address).await?).await.map_err(|error| {
+                    std::io::Error::other(format!("{:#}; check --admin and --admin-ca-file", tls::explain(error)))
+                })?;
+                Ok(Box::new(stream) as Box<dyn Connection>)
+            })
+        });
+        Ok(AdminClient { dial: Some(dial), ..self })
     }
 
     /// The same client for answers that may hold the largest message.
@@ -117,7 +140,7 @@ impl AdminClient {
     fn client(&self) -> Result<Client> {
         let token = self.token.as_ref().map(Token::read).transpose()?;
         let client = Client::new(self.address, token.map(|token| token.trim().to_owned()));
-        Ok(Client { answer_bytes_max: self.answer_bytes_max, ..client })
+        Ok(Client { answer_bytes_max: self.answer_bytes_max, dial: self.dial.clone().unwrap_or(client.dial), ..client })
     }
 
     fn explain(&self, error: Error) -> anyhow::Error {

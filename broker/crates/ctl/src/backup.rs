@@ -1,6 +1,6 @@
 //! `mqtt-broker ctl backup`: takes a backup through the admin API, or reads, restores, lists or removes backups.
 
-mod bar;
+pub(crate) mod bar;
 mod brokers;
 mod captures;
 mod interruption;

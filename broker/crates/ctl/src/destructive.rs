@@ -1,5 +1,5 @@
-//! The question before `disconnect`, `queue purge` and `queue delete --discard`. Scripts run them without `--yes`, so it is asked only
-//! at a terminal.
+//! The question before `disconnect`, `queue purge`, `queue delete --discard`, `user delete` and `role delete`. Scripts run them without
+//! `--yes`, so it is asked only at a terminal.
 
 use std::io::{IsTerminal as _, stdin};
 
@@ -9,7 +9,7 @@ use mqtt_runtime::terminal::printable;
 
 use crate::admin_client::AdminClient;
 use crate::confirm::confirm;
-use crate::flags::{Question, QueueQuestion};
+use crate::flags::{Question, QueueQuestion, RoleAction, UserAction};
 use crate::output::counted;
 use crate::queue;
 
@@ -31,6 +31,10 @@ pub(super) fn ask_first(question: &Question, broker: &AdminClient) -> Result<()>
             let found = describe(name)?.groups.into_iter().find(|found| found.name == *group);
             let backlog = found.and_then(|found| found.backlog);
             format!("remove {} from group {group} of queue {name}", messages(backlog))
+        }
+        Question::User(UserAction::Delete { name, yes: false }) => format!("delete the user {name} with its sessions"),
+        Question::Role(RoleAction::Delete { name, yes: false }) => {
+            format!("delete the role {name}, whose users lose its rules")
         }
         _ => return Ok(()),
     };

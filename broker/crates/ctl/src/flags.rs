@@ -15,6 +15,7 @@ mod queue;
 mod rebalance;
 mod sessions;
 mod topics;
+mod users;
 
 use std::path::PathBuf;
 
@@ -33,6 +34,7 @@ pub use self::queue::*;
 pub use self::rebalance::*;
 pub use self::sessions::*;
 pub use self::topics::*;
+pub use self::users::*;
 
 /// The place of `help` in the list of commands: at its end, where the order is alphabetical.
 const BESIDE_HELP: usize = 999;
@@ -43,13 +45,16 @@ pub struct AdminAccess {
     /// The broker's configuration file, for the address and the token of its admin API
     #[arg(long, global = true, value_name = "FILE", env = "MQTT_BROKER_CONFIG")]
     pub config: Option<PathBuf>,
-    /// Address of an admin API, with or without http://; a name stands for all of its addresses. Repeat it to ask several brokers [default: that of the
+    /// Address of an admin API, also as http:// or https://; a name stands for all of its addresses. Repeat it to ask several brokers [default: that of the
     /// configuration, or without one 127.0.0.1:2883]
     #[arg(long, global = true, value_name = "HOST:PORT", env = "MQTT_BROKER_ADMIN", value_delimiter = ',')]
     pub admin: Vec<String>,
     /// File with the token of the admin API [default: the token in MQTT_BROKER_ADMIN_TOKEN, or that of the configuration]
     #[arg(long, global = true, value_name = "FILE")]
     pub token_file: Option<PathBuf>,
+    /// Authority of the certificate of an admin API at https:// (PEM) [default: those of the system]
+    #[arg(long, global = true, value_name = "FILE")]
+    pub admin_ca_file: Option<PathBuf>,
 }
 
 /// The arguments of `mqtt-broker ctl`.
@@ -241,6 +246,12 @@ pub enum Question {
     /// The bridges, with their states, backlogs and counts
     #[command(display_order = BESIDE_HELP)]
     Bridges,
+    /// Enrol, rotate, revoke, list and import stored users. It needs the setting `auth.stored_users`
+    #[command(subcommand, display_order = BESIDE_HELP)]
+    User(UserAction),
+    /// The roles that give stored users their rights
+    #[command(subcommand, display_order = BESIDE_HELP)]
+    Role(RoleAction),
     /// The quotas, and how far each is used up
     #[command(display_order = BESIDE_HELP)]
     Quotas,

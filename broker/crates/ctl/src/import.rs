@@ -11,6 +11,7 @@ mod resources;
 mod retained;
 mod rules;
 mod source;
+pub(crate) mod stored;
 mod users;
 
 use anyhow::Result;

@@ -48,6 +48,7 @@ mod subscriptions;
 mod support_bundle;
 mod topics;
 mod trace;
+mod users;
 mod why;
 
 use std::time::Duration;
@@ -85,6 +86,7 @@ fn run(asked: &CtlArguments, locator: &Locator) -> Result<()> {
             return pub_sub::publish(to, locator, Message { retain: *retain, ..Message::new(topic, payload, qos) });
         }
         Question::Backup(arguments) => return backup::run(asked, locator, arguments),
+        Question::User(action) => return users::run(asked, locator, action),
         Question::Import(wanted) => return import::run(asked, locator, wanted),
         Question::Sub { queue: Some(queue), since, count, seconds, .. } => {
             let wanted = Replay { queue: queue.clone(), since: since.clone(), count: *count, seconds: *seconds };
@@ -120,6 +122,7 @@ fn ask_admin_api(asked: &CtlArguments, broker: &AdminClient) -> Result<()> {
         Question::AboutTopics(question) => topics::ask(asked, broker, question)?,
         Question::Presence(wanted) => presence::ask(asked, broker, wanted)?,
         Question::Queue(question) => queue::ask(asked, broker, question)?,
+        Question::Role(action) => users::ask_about_roles(asked, broker, action)?,
         Question::Clients { search, limit } => clients::list(asked, broker, search.as_deref(), *limit)?,
         Question::Disconnect { client_id, .. } => clients::disconnect(broker, client_id)?,
         Question::Sessions { limit, sort, search } => {
@@ -151,6 +154,7 @@ fn ask_admin_api(asked: &CtlArguments, broker: &AdminClient) -> Result<()> {
         | Question::Sub { .. }
         | Question::Backup(_)
         | Question::Import(_)
+        | Question::User(_)
         | Question::Drill { .. } => String::new(),
         Question::Finalize => {
             let raised = broker.verbatim(finalize_cluster())?;

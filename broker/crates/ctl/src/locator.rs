@@ -41,15 +41,24 @@ impl Locator {
         let local = (self.read_config)(self.access.config.as_deref())?;
         let mut addresses = Vec::new();
         for name in &self.access.admin {
-            let wrong = || format!("--admin {name}: give HOST:PORT or http://HOST:PORT");
-            ensure!(!host_and_port(name).contains('/'), wrong());
-            addresses.extend(host_and_port(name).to_socket_addrs().with_context(wrong)?);
+            let wrong = || format!("--admin {name}: give HOST:PORT or http://HOST:PORT, or https://HOST:PORT for TLS");
+            let secure = name.strip_prefix("https://").map(|rest| rest.trim_end_matches('/'));
+            let address = secure.unwrap_or(host_and_port(name));
+            ensure!(!address.contains('/'), wrong());
+            ensure!(
+                secure.is_some() || self.access.admin_ca_file.is_none(),
+                "--admin {name}: with --admin-ca-file, write https://{address}"
+            );
+            let tls_host =
+                secure.and_then(|address| address.rsplit_once(':')).map(|(host, _)| host.trim_matches(['[', ']']));
+            addresses.extend(address.to_socket_addrs().with_context(wrong)?.map(|address| (address, tls_host)));
         }
         if addresses.is_empty() {
             let default = self.access.config.is_none().then_some(ADMIN_DEFAULT);
-            addresses.push(
+            addresses.push((
                 local.admin.or(default).context("the configuration has no admin.listen: give --config or --admin")?,
-            );
+                None,
+            ));
         }
         addresses.sort();
         addresses.dedup();
@@ -57,8 +66,14 @@ impl Locator {
         let is_usable = |path: &PathBuf| local.token.is_none() || File::open(path).is_ok();
         let configured = local.token_file.filter(is_usable).map(Token::File).or(local.token.map(Token::Variable));
         let token = self.access.token_file.clone().map(Token::File).or(configured);
-        let client = |address| AdminClient::new(reachable(address), token.clone());
-        Ok(addresses.into_iter().map(client).collect())
+        let client = |(address, tls_host)| {
+            let client = AdminClient::new(reachable(address), token.clone());
+            match tls_host {
+                Some(host) => client.with_tls(host, self.access.admin_ca_file.as_deref()),
+                None => Ok(client),
+            }
+        };
+        addresses.into_iter().map(client).collect()
     }
 
     /// A locator for each name of `--admin`, so that one that does not resolve hides no other.

@@ -64,6 +64,7 @@ pub use self::observe::counters::{Counters, PublishedCounters};
 pub use self::observe::topics::questions::{SeenLevel, SeenTopic, TopicOrder, TopicRate, TopicsRequest};
 use self::peers::Peers;
 #[doc(hidden)]
+pub use self::publish::control::{ControlQueue, ControlRequest};
 pub use self::rebalance::{Candidate, CandidatesWanted, RebalanceRequest};
 use self::slow_handshakes::SlowHandshakes;
 use self::timeouts::ticks;
@@ -105,6 +106,7 @@ pub struct WorkerChannels {
     /// running.
     peers: Vec<mpsc::WeakUnboundedSender<Vec<ToWorker>>>,
     counters: Arc<PublishedCounters>,
+    control: Arc<ControlQueue>,
 }
 
 /// The other threads' ends of a worker's channels.
@@ -118,6 +120,8 @@ pub struct WorkerHandle {
     pub admin_requests: mpsc::Sender<AdminRequest>,
     /// The counters of the worker.
     pub counters: Arc<PublishedCounters>,
+    /// The commands of dynamic security; the same queue for all workers of a node.
+    pub control: Arc<ControlQueue>,
 }
 
 /// Creates the channels for the `workers` workers of a node.
@@ -127,6 +131,7 @@ pub fn channels(
 ) -> Vec<(WorkerChannels, WorkerHandle)> {
     let (senders, receivers): (Vec<_>, Vec<_>) = (0..workers).map(|_| mpsc::unbounded_channel()).unzip();
     let peers: Vec<_> = senders.iter().map(mpsc::UnboundedSender::downgrade).collect();
+    let control = Arc::<ControlQueue>::default();
     let ends = senders.into_iter().zip(receivers);
     ends.map(|(commands_sender, commands)| {
         let (accepted_sender, accepted) = mpsc::channel(ACCEPTED_MAX);
@@ -139,12 +144,14 @@ pub fn channels(
             admin_requests,
             peers: peers.clone(),
             counters: counters.clone(),
+            control: control.clone(),
         };
         let handle = WorkerHandle {
             commands: commands_sender,
             accepted: accepted_sender,
             admin_requests: asks_sender,
             counters,
+            control: control.clone(),
         };
         (channels, handle)
     })
@@ -159,9 +166,10 @@ pub fn spawn(config: WorkerConfig, channels: WorkerChannels) -> io::Result<()> {
 /// Runs a worker until all its handles are dropped. Must be called where [`spawn_local`] works. Dropping the future closes
 /// every connection.
 pub async fn run(config: WorkerConfig, channels: WorkerChannels) {
-    let WorkerChannels { to_cluster, mut commands, mut accepted, mut admin_requests, peers, counters } = channels;
+    let WorkerChannels { to_cluster, mut commands, mut accepted, mut admin_requests, peers, counters, control } =
+        channels;
     let cluster = ClusterLink::new(config.index, to_cluster);
-    let core = RefCell::new(Core::new(config, cluster, Peers::new(peers), counters));
+    let core = RefCell::new(Core::new(config, cluster, Peers::new(peers), counters, control));
     let worker =
         Rc::new(Worker { core, handshakes: StepScheduler::default(), slow_handshakes: SlowHandshakes::default() });
     let mut tasks = Tasks { worker: worker.clone(), handles: Vec::new() };

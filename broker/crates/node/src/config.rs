@@ -5,6 +5,7 @@
 //! value and the remedy. Deliberately absent: whether a named host, certificate or directory exists; that shows when it
 //! is used.
 
+mod admin_access;
 mod credentials;
 mod devices;
 mod earlier_names;
@@ -206,6 +207,10 @@ pub struct Admin {
     pub open_metrics: bool,
     /// `/api` needs no token, from any address and by any host name.
     pub allow_anonymous: bool,
+    /// A further address with TLS, and its certificate.
+    pub tls: Option<(std::net::SocketAddr, ListenTls)>,
+    /// The tokens that only manage stored users.
+    pub provisioners: Vec<file::Provisioner>,
 }
 
 impl Admin {
@@ -218,6 +223,8 @@ impl Admin {
             token: None,
             read_token_file: None,
             open_metrics: true,
+            tls: None,
+            provisioners: Vec::new(),
             allow_anonymous: false,
         }
     }
@@ -668,7 +675,11 @@ fn admin(run: &Run, file: Option<file::Admin>, credentials: &Credentials) -> Res
             format!("it contradicts admin.token_file and admin.read_token_file, and {ADMIN_TOKEN}; remove it, or them");
         return Err(ConfigError::value(key, true, &remedy));
     }
+    let provisioners = file.as_ref().and_then(|file| file.provisioners.clone()).unwrap_or_default();
+    admin_access::check_provisioners(&provisioners, token.is_some() || token_file.is_some())?;
     Ok(Some(Admin {
+        provisioners,
+        tls: file.as_ref().and_then(|file| file.tls.clone()).map(admin_access::tls).transpose()?,
         listen,
         allow_anonymous,
         probe_listen: probe_listen.map(|text| listen::socket_address("admin.probe_listen", text)).transpose()?,

@@ -83,7 +83,10 @@ pub async fn start(config: Config, run: Run, set_log_filter: Option<SetLogFilter
     let listeners = bind_listeners(&config)?;
     let admin = match &config.admin {
         None => None,
-        Some(asked) => Some((mqtt_admin::bind(asked.listen, asked.probe_listen).await?, AdminTokens::read(asked)?)),
+        Some(asked) => {
+            let tls_listen = asked.tls.as_ref().map(|(address, _)| *address);
+            Some((mqtt_admin::bind(asked.listen, asked.probe_listen, tls_listen).await?, AdminTokens::read(asked)?))
+        }
     };
     let (policy, auth) = start_auth(&config)?;
     let (to_cluster, from_workers) = mpsc::unbounded_channel();
@@ -212,6 +215,10 @@ pub async fn start(config: Config, run: Run, set_log_filter: Option<SetLogFilter
         spans: span_counts,
         peer_files,
         listener_states,
+        certificate: Box::new({
+            let tokens = tokens.clone();
+            move || tokens.certificate.load_full()
+        }),
         tokens: Box::new(move || tokens.in_force()),
         auth: auth.clone(),
         open_metrics,

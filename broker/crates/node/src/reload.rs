@@ -18,13 +18,15 @@ use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use anyhow::{Context as _, Result};
-use arc_swap::ArcSwapOption;
+use arc_swap::{ArcSwap, ArcSwapOption};
 pub use mqtt_admin::ReloadRequest;
-use mqtt_admin::Tokens;
+use mqtt_admin::{Provisioner, Tokens};
 pub use mqtt_admin_api::settings::Report;
 use mqtt_auth::{Acl, Issuer, IssuerSettings, KeySet, KeySource, Passwords, Policy, Warning, login_server};
 use mqtt_frontend::listener::ListenerState;
+use mqtt_frontend::listener::tls;
 use mqtt_runtime::bounded_file;
+use mqtt_runtime::credential_variables::Secret;
 use mqtt_runtime::limits::REVOCATION_FILES_MAX;
 use mqtt_runtime::settings_file::{self, is_stream};
 use tokio::sync::{mpsc, watch};
@@ -35,7 +37,7 @@ pub(crate) use self::passwords::at_start as passwords_at_start;
 pub use self::passwords::of_user as passwords_of_user;
 use self::text::Text;
 use crate::config::flags::Run;
-use crate::config::{Admin, Config, Source, Stamp, source};
+use crate::config::{Admin, Config, Source, Stamp, file, source};
 use crate::limits::{TOKEN_KEYS_BYTES_MAX, VALUE_FILE_BYTES_MAX};
 
 /// Interval at which files are checked. A changed file is read when it looks the same twice, so that a file is not read
@@ -46,7 +48,7 @@ const LOOK: Duration = Duration::from_secs(1);
 const WARNINGS_MAX: usize = 20;
 
 /// The tokens that `/api` requires; `None`: no token.
-#[derive(Debug, Default)]
+#[derive(Default)]
 pub struct AdminTokens {
     /// Token for all requests, from the environment.
     pub of_variable: Option<Arc<String>>,
@@ -54,6 +56,10 @@ pub struct AdminTokens {
     pub write: ArcSwapOption<String>,
     /// Token for requests that only read.
     pub read: ArcSwapOption<String>,
+    /// Tokens that only manage stored users.
+    pub provisioners: ArcSwap<Vec<Arc<Provisioner>>>,
+    /// The certificate of `admin.tls`.
+    pub certificate: ArcSwapOption<tls::Loaded>,
 }
 
 impl AdminTokens {
@@ -63,16 +69,44 @@ impl AdminTokens {
     /// If a file cannot be read or is empty; the error names it.
     pub fn read(admin: &Admin) -> Result<AdminTokens> {
         let read = |key, path: &Option<PathBuf>| path.as_deref().map(|path| read_token(key, path)).transpose();
+        let certificate = admin.tls.as_ref().map(|(_, files)| tls::load(files)).transpose().context("admin.tls")?;
         Ok(AdminTokens {
             of_variable: admin.token.clone().map(|token| Arc::new(token.0)),
             write: ArcSwapOption::from_pointee(read("admin.token_file", &admin.token_file)?),
             read: ArcSwapOption::from_pointee(read("admin.read_token_file", &admin.read_token_file)?),
+            provisioners: ArcSwap::from_pointee(
+                admin.provisioners.iter().map(read_provisioner).collect::<Result<_>>()?,
+            ),
+            certificate: ArcSwapOption::from_pointee(certificate),
         })
     }
 
     pub(crate) fn in_force(&self) -> Tokens {
         let write = self.of_variable.iter().cloned().chain(self.write.load_full()).collect();
-        Tokens { write, read: self.read.load_full() }
+        Tokens { write, read: self.read.load_full(), provisioners: self.provisioners.load_full() }
+    }
+
+    /// A provisioner whose file cannot be read keeps its token, and gets its new roles.
+    fn reload_provisioning(&self, admin: &Admin, report: &mut Report) {
+        let before = self.provisioners.load_full();
+        let provisioners = admin.provisioners.iter().filter_map(|wanted| {
+            let read = read_provisioner(wanted);
+            let token = read
+                .as_ref()
+                .ok()
+                .or(before.iter().find(|known| known.name == wanted.name))
+                .map(|known| known.token.clone());
+            note(report, format!("token of the provisioner {}", wanted.name), read);
+            Some(Arc::new(Provisioner { name: wanted.name.clone(), token: token?, roles: wanted.roles.clone() }))
+        });
+        self.provisioners.store(Arc::new(provisioners.collect()));
+        if let Some((_, files)) = &admin.tls {
+            note(
+                report,
+                "admin.tls".to_owned(),
+                tls::load(files).map(|read| self.certificate.store(Some(Arc::new(read)))),
+            );
+        }
     }
 }
 
@@ -218,6 +252,7 @@ impl Reloader {
         policy.acl = acl_in_force(&self.config, policy.acl);
         self.policy.send_replace(Arc::new(policy));
         if let Some(admin) = &self.config.admin {
+            self.tokens.reload_provisioning(admin, &mut report);
             let files = [
                 ("admin.token_file", &admin.token_file, &self.tokens.write),
                 ("admin.read_token_file", &admin.read_token_file, &self.tokens.read),
@@ -279,6 +314,9 @@ impl Reloader {
         }));
         if let Some(admin) = &config.admin {
             files.extend(admin.token_file.iter().chain(&admin.read_token_file));
+            files.extend(admin.provisioners.iter().map(|provisioner| &provisioner.token_file));
+            let certificates = admin.tls.iter().flat_map(|(_, tls)| &tls.certificates);
+            files.extend(certificates.flat_map(|files| [&files.cert_file, &files.key_file]));
         }
         for tls in config.listeners.iter().filter_map(|listen| listen.tls.as_ref()) {
             files.extend(tls.certificates.iter().flat_map(|files| [&files.cert_file, &files.key_file]));
@@ -370,4 +408,9 @@ fn read_token(key: &'static str, path: &Path) -> Result<String> {
     let token = text.trim().to_owned();
     anyhow::ensure!(!token.is_empty(), "{key}: {name}: is empty; write a token into it");
     Ok(token)
+}
+
+fn read_provisioner(file::Provisioner { name, token_file, roles }: &file::Provisioner) -> Result<Arc<Provisioner>> {
+    let token = Secret(read_token("admin.provisioners", token_file)?);
+    Ok(Arc::new(Provisioner { name: name.clone(), token, roles: roles.clone() }))
 }

@@ -10,6 +10,7 @@ use std::sync::atomic::Ordering;
 
 use mqtt_admin_api::monitoring::Severity;
 use mqtt_admin_api::node::{FAULT_KINDS, Fault};
+use mqtt_frontend::listener::tls;
 use mqtt_runtime::pem;
 use mqtt_runtime::x509::validity::Validity;
 
@@ -31,6 +32,9 @@ pub(crate) fn faults(shared: &Shared) -> Vec<Fault> {
         let here = listener.connections.load(Ordering::Relaxed).min(clients) as usize;
         let connected = Connected { here, anywhere: clients > 0 || others_have_clients };
         faults.extend(refusals::fault(&place, &node.client_log.tally(&listener.url), connected));
+    }
+    if let Some(certificate) = (node.certificate)() {
+        faults.extend(certificates::faults(&format!("the admin API of {name}"), tls::validities(&certificate), now));
     }
     // The next link is made with what the files have then. A file that cannot be read is told as a failed reload.
     if let Some(files) = &node.peer_files {

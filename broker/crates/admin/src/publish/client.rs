@@ -104,7 +104,7 @@ impl fmt::Display for Refusal {
 
 fn credentials(caller: &Caller) -> Credentials {
     match caller {
-        Caller::Administrator | Caller::Reader => Credentials::default(),
+        Caller::Administrator | Caller::Reader | Caller::Provisioner(_) => Credentials::default(),
         Caller::Password { user, password } => {
             Credentials { user_name: Some(user.clone()), password: Some(password.to_vec()), authentication: None }
         }

@@ -50,7 +50,7 @@ async fn a_borrowed_name_gets_no_metrics_that_are_not_open() {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let address = listener.local_addr().unwrap();
     let closed = AdminState { open_metrics: false, ..state(cluster, Vec::new(), None) };
-    tokio::spawn(serve(Some(AdminListeners { all: listener, probes: None }), closed));
+    tokio::spawn(serve(Some(AdminListeners { all: listener, probes: None, tls: None }), closed));
     for (host, code) in [("rebound.example.com", 401), ("localhost", 200)] {
         assert_eq!(ask_as(address, host, "GET /metrics", "").await.0, code, "{host}");
     }

@@ -167,7 +167,7 @@ async fn a_request_that_the_cluster_never_answers_is_answered_in_time() {
     let (mut channels, cluster) = api::channels();
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let address = listener.local_addr().unwrap();
-    let listeners = AdminListeners { all: listener, probes: None };
+    let listeners = AdminListeners { all: listener, probes: None, tls: None };
     tokio::spawn(serve(Some(listeners), state(cluster, Vec::new(), None)));
     let asked = tokio::spawn(async move { ask(address, "POST /api/v1/cluster/members/mqtt-1/leave", "").await });
     let held = async {

@@ -21,7 +21,7 @@ async fn the_openapi_document_has_every_route_and_no_other() {
     let mut routed = Vec::new();
     for route in routes.split(".route(").skip(1) {
         let path = route.split('"').nth(1).unwrap();
-        for method in ["get", "put", "post", "delete"] {
+        for method in ["get", "put", "post", "patch", "delete"] {
             if route.contains(&format!("{method}(")) {
                 routed.push((path.to_owned(), method.to_uppercase()));
             }
@@ -72,7 +72,7 @@ fn resolved(part: &Value) -> &Value {
 /// Every operation: path, method, and its description.
 pub(crate) fn operations() -> Vec<(String, String, Value)> {
     let paths = DOCUMENT["paths"].as_object().unwrap();
-    let methods = ["get", "put", "post", "delete"];
+    let methods = ["get", "put", "post", "patch", "delete"];
     let of_path = |(path, all): (&String, &Value)| {
         let operations = methods.iter().filter(|method| !all[**method].is_null());
         operations.map(|method| (path.clone(), method.to_uppercase(), all[*method].clone())).collect::<Vec<_>>()

@@ -31,7 +31,10 @@ async fn beside(answers: Value) -> std::net::SocketAddr {
     });
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let address = listener.local_addr().unwrap();
-    tokio::spawn(serve(Some(AdminListeners { all: listener, probes: None }), state(cluster, Vec::new(), None)));
+    tokio::spawn(serve(
+        Some(AdminListeners { all: listener, probes: None, tls: None }),
+        state(cluster, Vec::new(), None),
+    ));
     address
 }
 

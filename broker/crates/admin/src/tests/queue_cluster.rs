@@ -59,7 +59,7 @@ impl QueueCluster {
         });
         let all = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let address = all.local_addr().unwrap();
-        tokio::spawn(serve(Some(AdminListeners { all, probes: None }), state(cluster, Vec::new(), token)));
+        tokio::spawn(serve(Some(AdminListeners { all, probes: None, tls: None }), state(cluster, Vec::new(), token)));
         QueueCluster { address, queues }
     }
 

@@ -177,7 +177,7 @@ pub(super) async fn start_beating(
     let workers = workers(2, counted);
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let address = listener.local_addr().unwrap();
-    let listeners = AdminListeners { all: listener, probes: None };
+    let listeners = AdminListeners { all: listener, probes: None, tls: None };
     tokio::spawn(serve(Some(listeners), state(cluster, workers, token)));
     (address, heartbeat)
 }
@@ -219,7 +219,12 @@ pub(super) fn state(cluster: ClusterHandle, workers: Vec<WorkerHandle>, token: O
         cluster,
         workers,
         listener_states: vec![ListenerState::plain(true)],
-        tokens: Box::new(move || Tokens { write: write.iter().cloned().collect(), read: read.clone() }),
+        tokens: Box::new(move || Tokens {
+            write: write.iter().cloned().collect(),
+            read: read.clone(),
+            provisioners: Arc::default(),
+        }),
+        certificate: Box::new(|| None),
         auth: AuthHandle::open(ClientLimits::default()),
         open_metrics: true,
         allow_anonymous: false,

@@ -9,12 +9,12 @@ const BAR_WIDTH: usize = 30;
 
 /// It is erased when it is dropped.
 #[derive(Default)]
-pub(super) struct Bar {
+pub(crate) struct Bar {
     next_at: Option<Instant>,
 }
 
 impl Bar {
-    pub(super) fn show(&mut self, done: u64, all: u64) {
+    pub(crate) fn show(&mut self, done: u64, all: u64) {
         let now = Instant::now();
         if self.next_at.is_some_and(|at| now < at) {
             return;

@@ -2,14 +2,15 @@
 //! quotes a password or a hash.
 
 mod csv;
-mod export;
-mod hash;
+pub(super) mod export;
+pub(super) mod hash;
 
 use std::collections::BTreeMap;
 
 use anyhow::{Context as _, Result, ensure};
 use mqtt_auth::check_user_name;
 
+pub(super) use self::csv::rows;
 use self::export::{Export, Record};
 use super::notes::{Notes, Report};
 use super::resources::{self, Owner};
@@ -58,6 +59,12 @@ pub(super) fn print(wanted: &EmqxUsers, output: Output) -> Result<()> {
 
 fn users_of<'r>(records: &'r [Record], wanted: &EmqxUsers, notes: &mut Notes) -> Result<BTreeMap<&'r str, User>> {
     let mut users = BTreeMap::new();
+    let hashing = hash::Hashing {
+        algorithm: wanted.algorithm.clone(),
+        salt_position: wanted.salt_position.clone(),
+        mac_fun: wanted.mac_fun.clone(),
+        iterations: wanted.iterations,
+    };
     for record in records {
         let (number, name) = (record.number, record.user.as_str());
         let hash = match record.fault {
@@ -67,7 +74,7 @@ fn users_of<'r>(records: &'r [Record], wanted: &EmqxUsers, notes: &mut Notes) ->
                     .to_owned())
             }
             None if users.contains_key(name) => Err(format!("{name:?} is in the file twice; remove one of them")),
-            None => hash::convert(name, &record.password, wanted)?.map_err(|why| format!("{name:?}: {why}")),
+            None => hash::convert(name, &record.password, &hashing)?.map_err(|why| format!("{name:?}: {why}")),
         };
         let refusal = |hash: &str| users::why_refused(name, hash).filter(|_| !wanted.as_password_file);
         let hash = match hash.and_then(|hash| refusal(&hash).map_or(Ok(hash), Err)) {

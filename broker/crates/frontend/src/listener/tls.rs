@@ -41,6 +41,11 @@ impl Loaded {
     }
 }
 
+/// The dates of all that was read.
+pub fn validities(loaded: &Loaded) -> &[Validity] {
+    &loaded.validities
+}
+
 /// Reads and checks the files.
 ///
 /// # Errors

@@ -31,7 +31,7 @@ use super::lifetime::Leaving;
 use super::observe::Observers;
 use super::peers::Peers;
 use super::subscribe::retained::RetainedRetry;
-use super::{Connections, Ending, PublishedCounters, WorkerConfig};
+use super::{Connections, ControlQueue, Ending, PublishedCounters, WorkerConfig};
 use crate::connection::ConnectionKey;
 use crate::router::Router;
 
@@ -56,6 +56,7 @@ pub(crate) struct Core {
     pub commands: CommandQueue,
     pub cluster: ClusterLink,
     pub peers: Peers,
+    pub control: Arc<ControlQueue>,
     pub availability: Availability,
     pub banning: Banning,
     pub admission: AdmissionQueue,
@@ -79,6 +80,7 @@ impl Core {
         cluster: ClusterLink,
         peers: Peers,
         published: Arc<PublishedCounters>,
+        control: Arc<ControlQueue>,
     ) -> Core {
         let mut auth = config.auth;
         let policy = auth.policy();
@@ -99,6 +101,7 @@ impl Core {
             admission: AdmissionQueue::new(peers.workers()),
             cluster,
             peers,
+            control,
             availability: Availability::default(),
             banning: Banning::default(),
             openings: Openings::default(),

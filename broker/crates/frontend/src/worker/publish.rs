@@ -4,6 +4,7 @@
 //! others get it with the flush. [`receipts`] acknowledges it when they have confirmed it. At the other end, [`forwarded`] delivers
 //! the messages of other workers and nodes, and [`queued`] those from the queues of persistent sessions.
 
+pub(super) mod control;
 pub(super) mod delivery;
 pub(super) mod exactly_once;
 pub(super) mod fanout;
@@ -72,6 +73,9 @@ impl Core {
         }
         if let Err(why) = check_limits(session, publish, receive_maximum) {
             return self.break_off(key.slot, why);
+        }
+        if publish.topic.starts_with(control::PREFIX) && self.policy.stored_users().is_some() {
+            return self.control(key, publish);
         }
         let pressure = self.memory.pressure();
         if pressure > Pressure::None && takes_memory(pressure, &mut self.router, publish) {

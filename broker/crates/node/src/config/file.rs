@@ -527,6 +527,47 @@ pub struct Admin {
     /// Serve `/api` and the console without a token to every machine, under any host name. Excludes the token files.
     /// Default: `false`.
     pub allow_anonymous: Option<bool>,
+    /// Another address that serves the same as `listen`, with TLS.
+    pub tls: Option<AdminTls>,
+    /// Up to 32 tokens that may only manage [stored users](../devices.md#a-provisioning-service). They need `token_file`.
+    /// Default: none.
+    /// Reload: yes.
+    pub provisioners: Option<Vec<Provisioner>>,
+}
+
+/// The section `admin.tls`.
+#[derive(Clone, Debug, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct AdminTls {
+    /// Address of the HTTPS server: `HOST:PORT`.
+    /// Default: required.
+    pub listen: String,
+    /// The certificate and its intermediates (PEM or DER).
+    /// Default: required.
+    /// Reload: yes.
+    pub cert_file: PathBuf,
+    /// Its private key (PEM or DER).
+    /// Default: required.
+    /// Reload: yes.
+    pub key_file: PathBuf,
+}
+
+/// An element of `admin.provisioners`.
+#[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Provisioner {
+    /// The name under which its changes are logged.
+    /// Default: required.
+    /// Reload: yes.
+    pub name: String,
+    /// File with its token.
+    /// Default: required.
+    /// Reload: yes.
+    pub token_file: PathBuf,
+    /// It sees and manages the users that have at least one role, and only these. `pump-*` stands for all roles with that beginning.
+    /// Default: required.
+    /// Reload: yes.
+    pub roles: Vec<String>,
 }
 
 /// The section `queues`.

@@ -94,7 +94,8 @@ impl Reloader {
         let fixed_of_admin = |admin: &Option<Admin>| {
             admin.as_ref().map(|admin| {
                 let tokens = (admin.token_file.is_some() || admin.token.is_some(), admin.read_token_file.is_some());
-                (admin.listen, admin.probe_listen, admin.open_metrics, admin.allow_anonymous, tokens)
+                let tls_listen = admin.tls.as_ref().map(|(address, _)| *address);
+                (admin.listen, tls_listen, admin.probe_listen, admin.open_metrics, admin.allow_anonymous, tokens)
             })
         };
         let same_admin = fixed_of_admin(&admin) == fixed_of_admin(&old.admin);
@@ -131,6 +132,9 @@ impl Reloader {
         take(report, "auth.devices", &mut old.devices, devices);
         if same_admin {
             old.admin = admin;
+        } else if let Some((old, new)) = old.admin.as_mut().zip(admin) {
+            // A token that is withdrawn must not wait for the restart.
+            old.provisioners = new.provisioners;
         }
         // A key that was removed is named as it was written before.
         let names_before = mem::replace(&mut old.earlier_names, earlier_names);

@@ -8,7 +8,7 @@ use super::*;
 impl From<AdminAccess> for inner::AdminAccess {
     fn from(released: AdminAccess) -> Self {
         let AdminAccess { config, admin, token_file } = released;
-        Self { config, admin, token_file }
+        Self { config, admin, token_file, admin_ca_file: None }
     }
 }
 

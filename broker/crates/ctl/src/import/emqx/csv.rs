@@ -8,14 +8,14 @@ const END: &str = "\n\0";
 
 /// A row that has some text.
 #[derive(Debug, PartialEq)]
-pub(super) struct Row {
+pub(crate) struct Row {
     /// The line on which it begins, from 1.
     pub line: usize,
     /// Without the spaces around each field, unless they are within quotes.
     pub fields: Vec<String>,
 }
 
-pub(super) fn rows(text: &str, delimiter: char) -> Result<Vec<Row>> {
+pub(crate) fn rows(text: &str, delimiter: char) -> Result<Vec<Row>> {
     let text = text.replace("\r\r\n", "\n").replace("\r\n", "\n").replace('\r', "\n");
     let text = without_padding_before_quotes(&text, delimiter) + END;
     let mut reader = ReaderBuilder::new()

@@ -12,7 +12,7 @@ const DELIMITERS: [char; 4] = [',', ';', '\t', '|'];
 const COLUMNS: [&str; 6] = ["user_id", "password_hash", "salt", "password", "is_superuser", "namespace"];
 
 /// The users of a file.
-pub(super) struct Export {
+pub(crate) struct Export {
     pub records: Vec<Record>,
     /// The numbers of the records are lines; otherwise they count the users.
     pub has_lines: bool,
@@ -20,7 +20,7 @@ pub(super) struct Export {
 
 /// A user as EMQX has it.
 #[derive(Default)]
-pub(super) struct Record {
+pub(crate) struct Record {
     pub number: usize,
     pub user: String,
     pub password: Password,
@@ -31,7 +31,7 @@ pub(super) struct Record {
 }
 
 #[derive(Default)]
-pub(super) enum Password {
+pub(crate) enum Password {
     #[default]
     Missing,
     Clear(String),
@@ -44,7 +44,7 @@ pub(super) enum Password {
 }
 
 impl Export {
-    pub(super) fn parse(text: &str) -> Result<Export> {
+    pub(crate) fn parse(text: &str) -> Result<Export> {
         let has_lines = !text.trim_start().starts_with(['[', '{']);
         Ok(Export { records: if has_lines { of_csv(text)? } else { of_json(text)? }, has_lines })
     }
@@ -93,7 +93,7 @@ fn of_csv(text: &str) -> Result<Vec<Record>> {
 }
 
 /// Whether a text is a number as a spreadsheet shows one with many digits, such as an IMEI.
-fn is_rounded(text: &str) -> bool {
+pub(crate) fn is_rounded(text: &str) -> bool {
     text.split_once("E+")
         .is_some_and(|(digits, power)| digits.replace(',', ".").parse::<f64>().is_ok() && power.parse::<u8>().is_ok())
 }

@@ -6,7 +6,6 @@ use base64::engine::general_purpose::STANDARD;
 use mqtt_auth::{Passwords, hash_password};
 
 use super::export::Password;
-use crate::flags::EmqxUsers;
 
 /// Bytes of the salt that EMQX 4 puts before a hash.
 const JOINED_SALT_BYTES: usize = 4;
@@ -14,8 +13,16 @@ const JOINED_SALT_BYTES: usize = 4;
 /// The hash, or why this user has none.
 type Converted = Result<String, String>;
 
+/// The `password_hash_algorithm` of an authenticator, as far as it is known.
+pub(crate) struct Hashing {
+    pub algorithm: Option<String>,
+    pub salt_position: Option<String>,
+    pub mac_fun: Option<String>,
+    pub iterations: Option<u32>,
+}
+
 /// Fails if a flag is missing.
-pub(super) fn convert(user: &str, password: &Password, flags: &EmqxUsers) -> Result<Converted> {
+pub(crate) fn convert(user: &str, password: &Password, flags: &Hashing) -> Result<Converted> {
     let algorithm = || {
         flags.algorithm.as_deref().context(
             "the file has hashes: give --algorithm, the `password_hash_algorithm.name` of EMQX's authenticator",
@@ -76,7 +83,7 @@ fn digest(algorithm: &str, position: &str, salt: &[u8], hash: &str) -> Option<St
     Some(format!("${}${position}${}${hash}", function_name(algorithm), STANDARD.encode(salt)))
 }
 
-fn function_name(of_emqx: &str) -> &str {
+pub(crate) fn function_name(of_emqx: &str) -> &str {
     if of_emqx == "sha" { "sha1" } else { of_emqx }
 }
 

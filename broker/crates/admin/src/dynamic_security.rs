@@ -1,0 +1,166 @@
+//! Mosquitto's dynamic security protocol, translated into edits of stored users and roles. Back ends compare its errors, so those that
+//! Mosquitto has are worded alike. Deliberately absent: groups, and other default access than Mosquitto's.
+
+mod clients;
+mod command;
+mod roles;
+
+use std::sync::Arc;
+
+use mqtt_frontend::worker::{AdminRequest, ControlRequest};
+use mqtt_model::message::{Message, MessageFields};
+use mqtt_shard::Outcome;
+use mqtt_shard::bus::ToWorker;
+use mqtt_shard::users::{CHANGES_MAX, Entry, Key, Kind, Search};
+use serde_json::{Value, json};
+
+use self::command::Command;
+use crate::limits::{CONTROL_COMMANDS_MAX, CONTROL_RESPONSE_BYTES_MAX};
+use crate::stored_users::editor::{Author, Editor};
+use crate::stored_users::failure::Failure;
+use crate::{Shared, large_bodies};
+
+const RESPONSE_TOPIC: &str = "$CONTROL/dynamic-security/v1/response";
+const DEFAULT_ACCESS: [(&str, bool); 4] =
+    [("publishClientSend", false), ("publishClientReceive", true), ("subscribe", false), ("unsubscribe", true)];
+
+/// Answers the requests of this node's clients, one after the other.
+pub(super) async fn serve(shared: Arc<Shared>) {
+    let Some(first) = shared.node.workers.first() else { return };
+    while let Some(request) = first.control.next().await {
+        let payload = format!(r#"{{"responses":[{}]}}"#, respond(&shared, &request).await.join(","));
+        let ControlRequest { connection, token, .. } = request;
+        let Some(worker) = shared.node.workers.get(usize::from(connection.worker)) else { continue };
+        // Both fail only while the node ends.
+        let _ = token
+            .map(|token| worker.commands.send(vec![ToWorker::Published { connection, token, outcome: Outcome::Done }]));
+        let response =
+            MessageFields { topic: RESPONSE_TOPIC.into(), payload: payload.into(), ..MessageFields::default() };
+        let _ = worker.admin_requests.send(AdminRequest::Publish(Message::new(response))).await;
+    }
+}
+
+/// The response to each command, in JSON.
+async fn respond(shared: &Arc<Shared>, request: &ControlRequest) -> Vec<String> {
+    let unknown = |error: &str| json!({ "command": "Unknown command", "error": error }).to_string();
+    // Programs in C may send the end of their string too.
+    let payload = request.payload.strip_suffix(b"\0").unwrap_or(&request.payload);
+    let Ok(document) = large_bodies::json::<Value>(payload) else { return vec![unknown("Payload not valid JSON")] };
+    let Some(commands) = document["commands"].as_array() else { return vec![unknown("Invalid/missing commands")] };
+    if commands.len() > CONTROL_COMMANDS_MAX {
+        return vec![unknown(&format!("Send at most {CONTROL_COMMANDS_MAX} commands at a time"))];
+    }
+    let author = Author::Client { user: request.user.clone(), client_id: request.client_id.clone() };
+    let (mut responses, mut room, mut outage) = (Vec::new(), CONTROL_RESPONSE_BYTES_MAX, None);
+    for command in commands.iter().map(Command) {
+        let Ok(name) = command.required("command") else {
+            responses.push(unknown(if command.0.is_object() { "Missing command" } else { "Command not an object" }));
+            continue;
+        };
+        let mut response = json!({ "command": name });
+        let result = async {
+            if let Some(data) =
+                command.text("correlationData").map_err(|_| Failure::invalid("Invalid correlationData data type."))?
+            {
+                response["correlationData"] = data.into();
+            }
+            // Each would wait as long again, and may depend on the one that has failed.
+            outage.clone().map_or(Ok(()), |what| Err(Failure::Unavailable(what)))?;
+            let data = run(&Editor::new(shared, author.clone(), request.address)?, name, command, room).await?;
+            room = room.checked_sub(data.as_ref().map_or(0, |data| data.to_string().len())).ok_or_else(too_large)?;
+            Ok(data)
+        };
+        match result.await {
+            Ok(None) => {}
+            Ok(Some(data)) => response["data"] = data,
+            Err(Failure::Unavailable(what)) => response["error"] = outage.insert(what).as_str().into(),
+            Err(failure) => response["error"] = words(&failure).into(),
+        }
+        responses.push(response.to_string());
+    }
+    responses
+}
+
+/// Returns the `data` of the response, of which a list has at most `room` bytes.
+async fn run(editor: &Editor, name: &str, command: Command<'_>, room: usize) -> Result<Option<Value>, Failure> {
+    let (user, role) = (command.required("username"), command.required("rolename"));
+    let edit = match name.to_ascii_lowercase().as_str() {
+        "getclient" => return Ok(Some(json!({ "client": clients::shown(&editor.get(Key::user(user?)).await?) }))),
+        "getrole" => return Ok(Some(json!({ "role": roles::shown(&editor.get(Key::role(role?)).await?) }))),
+        "listclients" => return list(editor, Kind::User, command, room).await.map(Some),
+        "listroles" => return list(editor, Kind::Role, command, room).await.map(Some),
+        "getdefaultaclaccess" => {
+            return Ok(Some(
+                json!({ "acls": DEFAULT_ACCESS.map(|(kind, allows)| json!({ "acltype": kind, "allow": allows })) }),
+            ));
+        }
+        "setdefaultaclaccess" => return keep_default_access(command).map(|()| None),
+        "createclient" => return clients::create(editor, user?, command).await.map(|()| None),
+        "createrole" => return roles::create(editor, role?, command).await.map(|()| None),
+        "deleteclient" => return command::delete(editor, Key::user(user?)).await.map(|()| None),
+        "deleterole" => return roles::delete(editor, role?).await.map(|()| None),
+        "modifyclient" => clients::modify(user?, command)?,
+        "enableclient" => clients::set_disabled(user?, false)?,
+        "disableclient" => clients::set_disabled(user?, true)?,
+        "setclientid" => clients::set_client_id(user?, command)?,
+        "setclientpassword" => clients::set_password(user?, command)?,
+        "addclientrole" => clients::add_role(user?, command)?,
+        "removeclientrole" => return clients::remove_role(editor, user?, role?).await.map(|()| None),
+        "modifyrole" => roles::modify(role?, command)?,
+        "addroleacl" => roles::add_acl(role?, command)?,
+        "removeroleacl" => roles::remove_acl(role?, command)?,
+        other if other.contains("group") => return Err(clients::no_groups()),
+        _ => return Err(Failure::invalid("Unknown command")),
+    };
+    editor.make(edit).await.map(|_| None)
+}
+
+async fn list(editor: &Editor, kind: Kind, command: Command<'_>, mut room: usize) -> Result<Value, Failure> {
+    let (key, shown): (_, fn(&Entry) -> Value) =
+        if kind == Kind::User { ("clients", clients::shown) } else { ("roles", roles::shown) };
+    let is_verbose = command.flag("verbose")?.unwrap_or(false);
+    let count = usize::try_from(command.number("count", -1)?).ok().filter(|count| *count > 0).unwrap_or(usize::MAX);
+    let mut offset = usize::try_from(command.number("offset", 0)?).unwrap_or(0);
+    let (mut search, mut items) = (Search::all(kind, CHANGES_MAX as u32), Vec::new());
+    loop {
+        let page = editor.renewed().search(search.clone()).await?;
+        for entry in page.entries.iter().skip(offset).take(count - items.len()) {
+            let item = if is_verbose { shown(entry) } else { json!(entry.name) };
+            room = room.checked_sub(item.to_string().len()).ok_or_else(too_large)?;
+            items.push(item);
+        }
+        offset = offset.saturating_sub(page.entries.len());
+        match page.next {
+            Some(next) if items.len() < count => search.after = next,
+            _ => return Ok(json!({ "totalCount": page.total, key: items })),
+        }
+    }
+}
+
+fn keep_default_access(command: Command<'_>) -> Result<(), Failure> {
+    for acl in command.list("acls")?.ok_or_else(|| Failure::invalid("Missing/invalid actions array"))? {
+        let (kind, allows) = (acl.required("acltype")?, acl.flag("allow")?);
+        if !DEFAULT_ACCESS.iter().any(|(known, default)| known.eq_ignore_ascii_case(kind) && allows == Some(*default)) {
+            return Err(Failure::Invalid(format!(
+                "The default access of {kind} cannot be changed; give the clients a last role for it"
+            )));
+        }
+    }
+    Ok(())
+}
+
+fn too_large() -> Failure {
+    Failure::Invalid(format!(
+        "The response has more than {CONTROL_RESPONSE_BYTES_MAX} bytes; ask for less, with count and offset"
+    ))
+}
+
+fn words(failure: &Failure) -> String {
+    let noun = |key: &Key| if key.kind == Kind::User { "Client" } else { "Role" };
+    match failure {
+        Failure::NotFound(key) => format!("{} not found", noun(key)),
+        Failure::Exists(key) => format!("{} already exists", noun(key)),
+        Failure::UnknownRole(_) => "Role not found".to_owned(),
+        other => other.to_string(),
+    }
+}

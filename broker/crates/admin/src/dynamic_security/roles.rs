@@ -1,0 +1,128 @@
+//! The commands about roles and their ACLs, which are rules.
+
+use mqtt_admin_api::roles::{ACL_TYPES, RoleRule, RoleSettings, RuleAction, RulePermission};
+use mqtt_model::protocol::parse_filter;
+use mqtt_shard::users::{CHANGES_MAX, Entry, Key, Kind, Record, Role, Search};
+use serde_json::{Value, json};
+
+use super::clients::without_role;
+use super::command::{self, Command, without_unset};
+use crate::stored_users::editor::{Edit, Editor};
+use crate::stored_users::failure::Failure;
+use crate::stored_users::roles;
+
+pub(super) async fn create(editor: &Editor, name: &str, command: Command<'_>) -> Result<(), Failure> {
+    let mut role = RoleSettings::default();
+    read(command)?(&mut role)?;
+    command::create(editor, roles::edit(name, role)).await
+}
+
+pub(super) fn modify(name: &str, command: Command<'_>) -> Result<Edit, Failure> {
+    Ok(edit(name, read(command)?))
+}
+
+/// Takes the role from its clients too, so that a new role of that name gives them nothing. A repetition finishes that.
+pub(super) async fn delete(editor: &Editor, name: &str) -> Result<(), Failure> {
+    let deleted = command::delete(editor, Key::role(name)).await;
+    let mut after = matches!(deleted, Ok(()) | Err(Failure::NotFound(_))).then(|| "".into());
+    while let Some(last) = after {
+        let editor = editor.renewed();
+        let page = editor
+            .search(Search { role: Some(name.into()), after: last, ..Search::all(Kind::User, CHANGES_MAX as u32) })
+            .await?;
+        editor.make_all(page.entries.iter().map(|user| without_role(&user.name, name)).collect()).await?;
+        after = page.next;
+    }
+    deleted
+}
+
+pub(super) fn add_acl(name: &str, command: Command<'_>) -> Result<Edit, Failure> {
+    let new = rule(command)?;
+    Ok(edit(name, move |RoleSettings { rules, .. }| {
+        if rules.iter().any(|rule| is_same_acl(rule, &new)) {
+            return Err(Failure::invalid("ACL with this topic already exists"));
+        }
+        rules.insert(
+            rules.iter().position(|rule| rule.acl_order() > new.acl_order()).unwrap_or(rules.len()),
+            new.clone(),
+        );
+        Ok(())
+    }))
+}
+
+pub(super) fn remove_acl(name: &str, command: Command<'_>) -> Result<Edit, Failure> {
+    let old = rule(command)?;
+    Ok(edit(name, move |RoleSettings { rules, .. }| {
+        match rules.extract_if(.., |rule| is_same_acl(rule, &old)).count() {
+            0 => Err(Failure::invalid("ACL not found")),
+            _ => Ok(()),
+        }
+    }))
+}
+
+pub(super) fn shown(entry: &Entry) -> Value {
+    let Some(role) = entry.role().map(with_acls) else { return Value::Null };
+    let acls = ACL_TYPES.iter().flat_map(|(name, action)| {
+        role.rules.iter().filter(move |rule| rule.action == *action).map(move |RoleRule { topic, priority, permission, .. }| {
+            json!({ "acltype": name, "topic": topic, "priority": priority, "allow": *permission == RulePermission::Allow })
+        })
+    });
+    let acls = Vec::from_iter(acls);
+    without_unset(
+        json!({ "rolename": entry.name, "textname": role.display_name, "textdescription": role.description, "acls": acls }),
+    )
+}
+
+/// What changes a role.
+trait Change: Fn(&mut RoleSettings) -> Result<(), Failure> + Send + Sync + 'static {}
+
+impl<F: Fn(&mut RoleSettings) -> Result<(), Failure> + Send + Sync + 'static> Change for F {}
+
+fn edit(name: &str, change: impl Change) -> Edit {
+    let key = Key::role(name);
+    Edit::new(key.clone(), move |stored| {
+        let Some(Record::Role(role)) = stored else { return Err(Failure::NotFound(key.clone())) };
+        let mut role = with_acls(role);
+        change(&mut role)?;
+        roles::record(&role).map(Some)
+    })
+}
+
+/// A rule for all actions is two ACLs.
+fn with_acls(role: &Role) -> RoleSettings {
+    let role = roles::settings(role);
+    let split = |rule: RoleRule| match rule.action {
+        RuleAction::All => {
+            [RuleAction::Publish, RuleAction::Subscribe].map(|action| RoleRule { action, ..rule.clone() }).to_vec()
+        }
+        _ => vec![rule],
+    };
+    RoleSettings { rules: role.rules.into_iter().flat_map(split).collect(), ..role }
+}
+
+fn read(command: Command<'_>) -> Result<impl Change + use<>, Failure> {
+    if command.flag("allowwildcardsubs")? == Some(false) {
+        return Err(Failure::invalid("allowwildcardsubs cannot be false; allow each filter with subscribeLiteral"));
+    }
+    let (display_name, description) = (command.text("textname")?, command.text("textdescription")?);
+    let mut rules =
+        command.list("acls")?.map(|acls| acls.into_iter().map(rule).collect::<Result<Vec<_>, _>>()).transpose()?;
+    rules.iter_mut().for_each(|rules| rules.sort_by_key(RoleRule::acl_order));
+    Ok(move |role: &mut RoleSettings| {
+        display_name.iter().for_each(|text| role.display_name.clone_from(text));
+        description.iter().for_each(|text| role.description.clone_from(text));
+        rules.iter().for_each(|rules| role.rules.clone_from(rules));
+        Ok(())
+    })
+}
+
+fn rule(acl: Command<'_>) -> Result<RoleRule, Failure> {
+    let (kind, topic) = (acl.required("acltype")?, acl.required("topic")?);
+    parse_filter(topic).ok_or_else(|| Failure::invalid("Invalid ACL topic"))?;
+    let rule = RoleRule::of_acl(kind, topic, acl.flag("allow")? == Some(true), acl.number("priority", 0)?);
+    rule.ok_or_else(|| Failure::invalid("Unknown acltype"))
+}
+
+fn is_same_acl(one: &RoleRule, other: &RoleRule) -> bool {
+    one.action == other.action && one.topic == other.topic
+}

@@ -1,0 +1,275 @@
+//! Makes every change of a user or a role: it reads the record, edits it, checks the result, stores it if the record is still the same,
+//! and logs that.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::net::IpAddr;
+use std::sync::Arc;
+
+use mqtt_admin_api::stored_users::{ChangeOutcome, Changed};
+use mqtt_auth::{Policy, generated};
+use mqtt_cluster::node::users::{UserFailure, UserStore};
+use mqtt_shard::users::{CHANGES_MAX, Change, Condition, Entry, Key, Kind, Outcome, Page, Record, Search, User};
+use tokio::task::spawn_blocking;
+use tokio::time::{Instant, timeout_at};
+
+use super::change_log;
+use super::failure::Failure;
+use super::provisioner::Provisioner;
+use crate::Shared;
+use crate::limits::USER_REQUEST_WAIT;
+
+/// Who asks.
+#[derive(Clone)]
+pub(crate) enum Author {
+    Administrator,
+    Provisioner(Arc<Provisioner>),
+    /// A client of dynamic security.
+    Client {
+        user: Option<Arc<str>>,
+        client_id: Arc<str>,
+    },
+}
+
+#[derive(Clone)]
+pub(crate) struct Editor {
+    pub(super) shared: Arc<Shared>,
+    store: UserStore,
+    policy: Arc<Policy>,
+    author: Author,
+    address: Option<IpAddr>,
+    deadline: Instant,
+}
+
+/// The new record for the stored one; `None` if there is none. It is called again if somebody else was faster.
+type Rewrite = dyn Fn(Option<&Record>) -> Result<Option<Record>, Failure> + Send + Sync;
+
+/// A change that is asked for.
+pub(crate) struct Edit {
+    pub key: Key,
+    /// The password that the user gets if it needs one.
+    pub generated: Option<String>,
+    /// It hashes a chosen password.
+    pub is_slow: bool,
+    /// The revision that the record must have; 0 if there must be none.
+    revision: Option<u64>,
+    rewrite: Arc<Rewrite>,
+}
+
+/// A change that may be stored.
+struct Draft {
+    change: Change,
+    /// The roles that the user did not have before.
+    new_roles: Vec<Key>,
+    password: Option<String>,
+    words: String,
+}
+
+impl Edit {
+    pub(crate) fn new(
+        key: Key,
+        rewrite: impl Fn(Option<&Record>) -> Result<Option<Record>, Failure> + Send + Sync + 'static,
+    ) -> Edit {
+        Edit { key, generated: None, is_slow: false, revision: None, rewrite: Arc::new(rewrite) }
+    }
+
+    pub(crate) fn delete(key: Key) -> Edit {
+        Edit::new(key, |_| Ok(None))
+    }
+
+    /// Changes a user that exists.
+    pub(crate) fn of_user(
+        name: &str,
+        change: impl Fn(&mut User) -> Result<(), Failure> + Send + Sync + 'static,
+    ) -> Edit {
+        let key = Key::user(name);
+        Edit::new(key.clone(), move |stored| {
+            let Some(Record::User(mut user)) = stored.cloned() else { return Err(Failure::NotFound(key.clone())) };
+            change(&mut user).map(|()| Some(Record::User(user)))
+        })
+    }
+
+    pub(crate) fn at(self, revision: Option<u64>) -> Edit {
+        Edit { revision, ..self }
+    }
+}
+
+impl Editor {
+    pub(crate) fn new(shared: &Arc<Shared>, author: Author, address: Option<IpAddr>) -> Result<Editor, Failure> {
+        let policy = shared.node.auth.clone().policy();
+        if policy.stored_users().is_none() {
+            let what = "stored users are off; set auth.stored_users, or spec.auth.storedUsers of the MqttBroker";
+            return Err(Failure::Conflict(what.to_owned()));
+        }
+        let (store, deadline) =
+            (UserStore::new(shared.node.cluster.requests.clone()), Instant::now() + USER_REQUEST_WAIT);
+        Ok(Editor { shared: shared.clone(), store, policy, author, address, deadline })
+    }
+
+    /// The same with a new deadline, for the next step of a long job.
+    pub(crate) fn renewed(&self) -> Editor {
+        Editor { deadline: Instant::now() + USER_REQUEST_WAIT, ..self.clone() }
+    }
+
+    pub(crate) async fn get(&self, key: Key) -> Result<Entry, Failure> {
+        let entry = self.get_all(vec![key.clone()]).await?.pop().flatten().ok_or(Failure::NotFound(key))?;
+        self.check_author(&entry.record).map(|()| entry)
+    }
+
+    pub(super) async fn get_all(&self, keys: Vec<Key>) -> Result<Vec<Option<Entry>>, Failure> {
+        self.in_time(self.store.get(keys)).await
+    }
+
+    pub(crate) async fn search(&self, search: Search) -> Result<Page, Failure> {
+        self.in_time(self.store.search(search)).await
+    }
+
+    /// Fails if the author may neither see nor store this record.
+    pub(super) fn check_author(&self, record: &Record) -> Result<(), Failure> {
+        match &self.author {
+            Author::Provisioner(provisioner) => provisioner.check(record),
+            Author::Administrator | Author::Client { .. } => Ok(()),
+        }
+    }
+
+    pub(crate) async fn make(&self, edit: Edit) -> Result<Changed, Failure> {
+        self.make_all(vec![edit]).await?.remove(0)
+    }
+
+    /// Makes up to [`CHANGES_MAX`] edits, each by itself, and returns a result for each.
+    pub(crate) async fn make_all(&self, edits: Vec<Edit>) -> Result<Vec<Result<Changed, Failure>>, Failure> {
+        let mut results = BTreeMap::new();
+        while results.len() < edits.len() {
+            let open: Vec<usize> = (0..edits.len()).filter(|index| !results.contains_key(index)).collect();
+            let stored = self.get_all(open.iter().map(|index| edits[*index].key.clone()).collect()).await?;
+            let mut drafts = Vec::new();
+            for (index, stored) in open.into_iter().zip(stored) {
+                match self.draft(&edits[index], stored).await {
+                    Ok(draft) => drafts.push((index, draft)),
+                    Err(failure) => drop(results.insert(index, Err(failure))),
+                }
+            }
+            let unknown = self.absent(drafts.iter().flat_map(|(_, draft)| draft.new_roles.clone()).collect()).await?;
+            drafts.retain(|(index, draft)| {
+                let role = draft.new_roles.iter().find(|role| unknown.contains(role));
+                results.extend(role.map(|role| (*index, Err(Failure::UnknownRole(role.name.to_string())))));
+                role.is_none()
+            });
+            let outcomes = self.store(&drafts).await?;
+            results.extend(
+                drafts
+                    .into_iter()
+                    .zip(outcomes)
+                    .filter_map(|((index, draft), outcome)| Some((index, draft.result(&outcome)?))),
+            );
+        }
+        Ok(results.into_values().collect())
+    }
+
+    async fn draft(&self, edit: &Edit, stored: Option<Entry>) -> Result<Draft, Failure> {
+        let (revision, old) = stored.map(|entry| (entry.revision, entry.record)).unzip();
+        match &old {
+            Some(old) => self.check_author(old)?,
+            None => self.check_new_name(&edit.key)?,
+        }
+        let new = self.rewrite(edit, &old).await?;
+        new.iter().try_for_each(|new| self.check_author(new))?;
+        // A request that is repeated finds its own result.
+        match edit.revision.filter(|wanted| *wanted != revision.unwrap_or(0) && new != old) {
+            Some(0) => return Err(Failure::Exists(edit.key.clone())),
+            Some(_) => return Err(Failure::Stale(edit.key.clone())),
+            None => {}
+        }
+        let had = |name| user(&old).is_some_and(|old| old.roles.iter().any(|role| role.name == name));
+        let roles = user(&new).into_iter().flat_map(|user| &user.roles);
+        let new_roles = roles.filter(|role| !had(role.name.clone())).map(|role| Key::role(&*role.name)).collect();
+        let hash = user(&new).and_then(|user| user.password.as_ref());
+        let password =
+            edit.generated.clone().filter(|password| hash.is_some_and(|hash| *hash.0 == generated::hash(password)));
+        let words = change_log::difference(old.as_ref(), new.as_ref());
+        let change = Change {
+            key: edit.key.clone(),
+            record: new,
+            condition: revision.map_or(Condition::Absent, Condition::Revision),
+        };
+        change.check().map_err(Failure::Invalid)?;
+        Ok(Draft { change, new_roles, password, words })
+    }
+
+    fn check_new_name(&self, Key { kind, name }: &Key) -> Result<(), Failure> {
+        if matches!(&**name, "." | "..") {
+            return Err(Failure::Invalid(format!("name: {name:?} cannot be a part of a URL; choose another")));
+        }
+        if *kind == Kind::User && self.policy.has_file_user(name) {
+            let what = format!(
+                "the name {name:?} belongs to the password file, the access control list or an MqttUser; manage it there"
+            );
+            return Err(Failure::Conflict(what));
+        }
+        Ok(())
+    }
+
+    /// Slow hashes are made one at a time, off the thread that accepts connections. A revocation never waits for them.
+    async fn rewrite(&self, edit: &Edit, old: &Option<Record>) -> Result<Option<Record>, Failure> {
+        if !edit.is_slow {
+            return (edit.rewrite)(old.as_ref());
+        }
+        let turn = timeout_at(self.deadline, self.shared.hashing.clone().lock_owned()).await;
+        let turn =
+            turn.map_err(|_| Failure::unavailable("this node is busy hashing other passwords; send fewer at a time"))?;
+        let (rewrite, old) = (edit.rewrite.clone(), old.clone());
+        spawn_blocking(move || (rewrite(old.as_ref()), turn).0).await.map_err(Failure::unavailable)?
+    }
+
+    async fn absent(&self, keys: BTreeSet<Key>) -> Result<BTreeSet<Key>, Failure> {
+        let mut absent = BTreeSet::new();
+        for keys in Vec::from_iter(keys).chunks(CHANGES_MAX) {
+            let found = self.get_all(keys.to_vec()).await?;
+            absent.extend(keys.iter().zip(found).filter(|(_, found)| found.is_none()).map(|(key, _)| key.clone()));
+        }
+        Ok(absent)
+    }
+
+    /// A record that stays the same is stored too: only that answer says that every node has closed its connections (K20).
+    async fn store(&self, drafts: &[(usize, Draft)]) -> Result<Vec<Outcome>, Failure> {
+        let changes = drafts.iter().map(|(_, draft)| draft.change.clone()).collect();
+        let logged: Vec<_> = drafts.iter().map(|(_, draft)| (draft.change.key.clone(), draft.words.clone())).collect();
+        let Editor { store, author, address, .. } = self.clone();
+        // A task of its own, so that the change is logged although its author hangs up.
+        let task = tokio::spawn(async move {
+            let outcomes = store.change(changes).await;
+            change_log::write(&author, address, &logged, &outcomes);
+            outcomes
+        });
+        self.in_time(async { task.await.unwrap_or(Err(UserFailure::Unavailable)) }).await
+    }
+
+    async fn in_time<T>(&self, asked: impl Future<Output = Result<T, UserFailure>>) -> Result<T, Failure> {
+        Ok(timeout_at(self.deadline, asked).await.unwrap_or(Err(UserFailure::Unavailable))?)
+    }
+}
+
+impl Draft {
+    /// `None` if somebody else has changed the record since it was read.
+    fn result(self, outcome: &Outcome) -> Option<Result<Changed, Failure>> {
+        let (outcome, revision) = match *outcome {
+            Outcome::Created(revision) => (ChangeOutcome::Created, Some(revision)),
+            Outcome::Changed(revision) => (ChangeOutcome::Changed, Some(revision)),
+            Outcome::Unchanged(revision) => (ChangeOutcome::Unchanged, Some(revision)),
+            Outcome::Deleted => (ChangeOutcome::Deleted, None),
+            Outcome::NotFound => (ChangeOutcome::Absent, None),
+            Outcome::Conflict(_) => return None,
+            Outcome::Full => return Some(Err(Failure::Full)),
+        };
+        Some(Ok(Changed {
+            name: self.change.key.name.to_string(),
+            outcome,
+            revision,
+            password: self.password,
+            error: None,
+        }))
+    }
+}
+
+fn user(record: &Option<Record>) -> Option<&User> {
+    if let Some(Record::User(user)) = record { Some(user) } else { None }
+}

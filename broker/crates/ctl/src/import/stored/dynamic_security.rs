@@ -1,0 +1,230 @@
+//! Mosquitto's dynamic-security.json. A client gets its own roles, then those of its groups, then one for the default access: the order
+//! in which Mosquitto asks them.
+
+use std::borrow::Cow;
+use std::cmp::Reverse;
+use std::collections::{BTreeMap, BTreeSet};
+
+use anyhow::{Context as _, Result};
+use mqtt_admin_api::roles::{RoleRule, RoleSettings};
+use mqtt_admin_api::stored_users::UserSettings;
+use mqtt_runtime::note;
+use serde::Deserialize;
+use serde::de::IgnoredAny;
+
+use super::Contents;
+
+const DEFAULT_ROLE: &str = "default-access";
+/// The priority of the roles that are not a client's own, so that a role which it gets later comes before them.
+const INHERITED: i32 = i32::MIN;
+
+#[derive(Default, Deserialize)]
+#[serde(default)]
+struct File<'t> {
+    #[serde(rename = "defaultACLAccess")]
+    default_access: BTreeMap<String, bool>,
+    #[serde(rename = "anonymousGroup")]
+    anonymous_group: Option<String>,
+    #[serde(borrow)]
+    clients: Vec<Client<'t>>,
+    groups: Vec<Group>,
+    #[serde(borrow)]
+    roles: Vec<Role<'t>>,
+}
+
+#[derive(Default, Deserialize)]
+#[serde(default)]
+struct Client<'t> {
+    #[serde(borrow)]
+    username: Cow<'t, str>,
+    #[serde(alias = "clientId", alias = "clientID")]
+    clientid: Option<String>,
+    #[serde(alias = "textName")]
+    textname: Option<String>,
+    #[serde(alias = "textDescription")]
+    textdescription: Option<String>,
+    disabled: bool,
+    password: Option<String>,
+    salt: String,
+    iterations: u32,
+    encoded_password: Option<String>,
+    roles: Vec<Link>,
+}
+
+#[derive(Default, Deserialize)]
+#[serde(default)]
+struct Group {
+    groupname: String,
+    roles: Vec<Link>,
+    clients: Vec<Link>,
+}
+
+#[derive(Default, Deserialize)]
+#[serde(default)]
+struct Role<'t> {
+    #[serde(borrow)]
+    rolename: Cow<'t, str>,
+    #[serde(alias = "textName")]
+    textname: String,
+    #[serde(alias = "textDescription")]
+    textdescription: String,
+    allowwildcardsubs: Option<bool>,
+    acls: Vec<Acl>,
+}
+
+#[derive(Default, Deserialize)]
+#[serde(default)]
+struct Acl {
+    acltype: String,
+    topic: String,
+    allow: bool,
+    priority: i32,
+}
+
+#[derive(Deserialize)]
+struct Link {
+    #[serde(rename = "rolename", alias = "username")]
+    name: String,
+    priority: Option<i32>,
+}
+
+/// Whether JSON is such a file, rather than one of EMQX.
+pub(super) fn is_meant(text: &str) -> bool {
+    serde_json::from_str::<BTreeMap<String, IgnoredAny>>(text)
+        .is_ok_and(|keys| keys.contains_key("clients") || keys.contains_key("roles"))
+}
+
+pub(super) fn read(text: &str) -> Result<Contents> {
+    let file: File<'_> = serde_json::from_str(text).context("it is no valid dynamic-security.json")?;
+    let line_ends = Vec::from_iter(text.match_indices('\n').map(|(at, _)| at));
+    let line_of = |name: &Cow<'_, str>| {
+        let at = match name {
+            Cow::Borrowed(name) => name.as_ptr().addr().checked_sub(text.as_ptr().addr()),
+            Cow::Owned(name) => text.find(&serde_json::json!(name).to_string()),
+        };
+        1 + line_ends.partition_point(|end| Some(*end) < at)
+    };
+    let (mut contents, mut refused) = (Contents::default(), BTreeSet::new());
+    for role in &file.roles {
+        match role.settings() {
+            Ok(settings) => contents.roles.push((line_of(&role.rolename), settings)),
+            Err(error) => {
+                contents.errors.push((line_of(&role.rolename), format!("role {:?}: {error}", role.rolename)));
+                refused.insert(&*role.rolename);
+            }
+        }
+    }
+    let default_role = file.default_role();
+    let mut groups = BTreeMap::<&str, BTreeMap<_, &Group>>::new();
+    for (group, member) in file.groups.iter().flat_map(|group| group.clients.iter().map(move |member| (group, member)))
+    {
+        groups.entry(&member.name).or_default().insert((Reverse(member.priority()), &group.groupname), group);
+    }
+    for client in &file.clients {
+        let of_groups = groups
+            .get(&*client.username)
+            .into_iter()
+            .flat_map(BTreeMap::values)
+            .flat_map(|group| in_order(&group.roles));
+        let user = client.settings(of_groups.map(|(name, _)| name).chain(default_role.as_ref().map(|_| DEFAULT_ROLE)));
+        let error = user.roles.iter().flatten().find(|role| refused.contains(role.as_str()));
+        let error = error.map(|role| format!("the user has the role {role:?}, which is not imported"));
+        contents.add_user(line_of(&client.username), error.map_or(Ok(user), Err));
+    }
+    file.tell_differences(default_role.is_some());
+    contents.roles.extend(default_role.map(|role| (1, role)));
+    Ok(contents)
+}
+
+impl File<'_> {
+    /// The role that stands for the default access, if that is not the usual one.
+    fn default_role(&self) -> Option<RoleSettings> {
+        let allows = |kind: &str| self.default_access.get(kind) == Some(&true);
+        let opened = [("publishClientSend", "publishClientSend"), ("subscribe", "subscribePattern")];
+        let mut rules = Vec::from_iter(
+            opened.iter().filter(|(key, _)| allows(key)).flat_map(|(_, kind)| RoleRule::of_acl(kind, "#", true, 0)),
+        );
+        if !allows("publishClientReceive") {
+            // `#` covers no topic that begins with `$`.
+            let levels = self.roles.iter().flat_map(|role| &role.acls).filter_map(|acl| acl.topic.split('/').next());
+            let reserved =
+                levels.filter(|level| level.starts_with('$') && *level != "$share").map(|level| format!("{level}/#"));
+            let filters = BTreeSet::from_iter(reserved.chain(["#".to_owned()]));
+            rules.extend(filters.iter().flat_map(|filter| RoleRule::of_acl("publishClientReceive", filter, false, 0)));
+        }
+        (!rules.is_empty()).then(|| RoleSettings {
+            name: Some(DEFAULT_ROLE.to_owned()),
+            rules,
+            ..RoleSettings::default()
+        })
+    }
+
+    fn tell_differences(&self, has_default_role: bool) {
+        if !self.groups.is_empty() {
+            note!("groups are not stored: their members get their roles");
+        }
+        if let Some(group) = &self.anonymous_group {
+            note!("anonymousGroup {group:?} is not imported; give anonymous clients their rules in auth.acl_file");
+        }
+        if has_default_role {
+            note!("defaultACLAccess becomes the last role of each user, {DEFAULT_ROLE}; give it to later users too");
+        }
+        if self.default_access.get("unsubscribe") == Some(&false) {
+            note!("defaultACLAccess denies unsubscribing, which is always allowed here");
+        }
+    }
+}
+
+impl Client<'_> {
+    fn settings<'r>(&'r self, inherited: impl Iterator<Item = &'r str>) -> UserSettings {
+        let (mut roles, mut role_priorities) = (Vec::new(), BTreeMap::new());
+        for (name, priority) in in_order(&self.roles).into_iter().chain(inherited.map(|name| (name, INHERITED))) {
+            role_priorities.entry(name.to_owned()).or_insert_with(|| {
+                roles.push(name.to_owned());
+                priority
+            });
+        }
+        let in_parts = self.password.as_ref().map(|hash| format!("$7${}${}${hash}", self.iterations, self.salt));
+        let password_hash = self.encoded_password.clone().or(in_parts);
+        UserSettings {
+            name: Some(self.username.to_string()),
+            password: None,
+            certificate: Some(password_hash.is_none()),
+            password_hash,
+            roles: Some(roles),
+            role_priorities,
+            client_id: self.clientid.clone(),
+            disabled: Some(self.disabled),
+            display_name: self.textname.clone(),
+            description: self.textdescription.clone(),
+        }
+    }
+}
+
+impl Role<'_> {
+    fn settings(&self) -> Result<RoleSettings, String> {
+        if self.allowwildcardsubs == Some(false) {
+            return Err("allowwildcardsubs cannot be false; allow each filter with subscribeLiteral".to_owned());
+        }
+        let rule = |Acl { acltype, topic, allow, priority }: &Acl| {
+            RoleRule::of_acl(acltype, topic, *allow, *priority)
+                .ok_or_else(|| format!("the acltype {acltype:?} is unknown"))
+        };
+        let mut rules = self.acls.iter().map(rule).collect::<Result<Vec<_>, _>>()?;
+        rules.sort_by_key(RoleRule::acl_order);
+        let (display_name, description) = (self.textname.clone(), self.textdescription.clone());
+        Ok(RoleSettings { name: Some(self.rolename.to_string()), rules, display_name, description })
+    }
+}
+
+impl Link {
+    fn priority(&self) -> i32 {
+        self.priority.unwrap_or(-1)
+    }
+}
+
+fn in_order(roles: &[Link]) -> Vec<(&str, i32)> {
+    let mut roles = Vec::from_iter(roles.iter().map(|role| (role.name.as_str(), role.priority())));
+    roles.sort_by_key(|(name, priority)| (Reverse(*priority), *name));
+    roles
+}
