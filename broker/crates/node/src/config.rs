@@ -6,6 +6,7 @@
 //! is used.
 
 mod admin_access;
+mod auth_sources;
 mod credentials;
 mod devices;
 mod earlier_names;
@@ -25,6 +26,7 @@ mod warnings;
 
 use std::path::{Path, PathBuf};
 
+pub use auth_sources::AuthSources;
 #[doc(hidden)]
 pub use devices::Devices;
 pub use error::ConfigError;
@@ -129,6 +131,8 @@ pub struct Config {
     pub jwt: Vec<IssuerSettings>,
     /// The server that decides about logins that neither a password nor a token decides.
     pub login_server: Option<LoginServerSettings>,
+    /// The further sources of logins and rights.
+    pub auth_sources: AuthSources,
     /// The log filter; `None`: the default.
     pub log_filter: Option<String>,
     /// The format of the log.
@@ -320,8 +324,7 @@ impl Config {
     pub(crate) fn policy(&self) -> Policy {
         Policy {
             passwords: None,
-            issuers: [].into(),
-            server: None,
+            sources: Default::default(),
             acl: None,
             limits: self.limits.clone(),
             consumer_stall: self.consumer_stall,
@@ -354,13 +357,14 @@ impl Config {
         let replication = file.replication.unwrap_or_default();
         let limits = file.limits.unwrap_or_default();
         let auth = file.auth.unwrap_or_default();
-        let password_file = run.password_file.clone().or(auth.password_file);
+        let password_file = run.password_file.clone().or(auth.password_file.clone());
         let user = credentials.user(password_file.as_deref())?;
         let has_passwords = password_file.is_some() || user.is_some();
+        let auth_sources = AuthSources::new(&auth, has_passwords)?;
         let jwt = login::issuers(auth.jwt.unwrap_or_default())?;
         let login_server =
             auth.http.map(|http| login::server(http, auth.ignored_rule_fields.unwrap_or_default())).transpose()?;
-        let has_users = has_passwords || !jwt.is_empty() || login_server.is_some();
+        let has_users = has_passwords || !jwt.is_empty() || login_server.is_some() || auth_sources.has_users();
         let trusted_proxies = proxies::networks("trusted_proxies", &file.trusted_proxies.unwrap_or_default())?;
         let urls =
             if run.listen.is_empty() && file.listeners.is_none() { run.default_listen.as_slice() } else { &run.listen };
@@ -380,6 +384,7 @@ impl Config {
             cluster: file.cluster.map(|cluster| peers(run.advertise.clone(), &node_name, cluster)).transpose()?,
             restore_from: file.restore_from,
             awaits_restore: file.awaits_restore.unwrap_or(false),
+            presence: presence::settings(file.presence.unwrap_or_default(), &node_name)?,
             node_name,
             listeners,
             trusted_proxies,
@@ -390,6 +395,7 @@ impl Config {
             client_id: client_id_rule(auth.client_id, authenticates)?,
             jwt,
             login_server,
+            auth_sources,
             acl_file: run.acl_file.clone().or(auth.acl_file),
             acl_mode: auth.acl_mode.unwrap_or_default(),
             log_format: file.log.as_ref().map(|log| log.format).unwrap_or_default(),
@@ -450,7 +456,6 @@ impl Config {
             edge_packet_bytes_max: limits.edge_packet_bytes_max(),
             limits: limits.resolve()?,
             absence_seconds_max: absence_seconds_max(&sessions)?,
-            presence: presence::settings(file.presence.unwrap_or_default())?,
             shared_subscriptions: strategy(file.shared_subscriptions.and_then(|shared| shared.strategy))?,
         };
         config.check_restore()?;
