@@ -6,6 +6,7 @@ mod budget;
 mod inherited;
 mod inputs;
 mod objects;
+mod outdated_config;
 mod step;
 mod volumes;
 
@@ -27,16 +28,15 @@ pub(crate) use self::{error::Error, report::tell_unreadable};
 use crate::{
     backups, bridges,
     broker::{
-        build::{BuildInput, build, config_sha256, users_sha256},
-        legacy,
-        mounted::Files,
+        build::{BuildInput, build, users_sha256},
+        config_files, legacy,
         names::Names,
         observe::{Observed, observe},
         plan::plan,
         rebalance,
         rival::{self, Rival},
         status::{self, Outcome},
-        validate::{ValidBroker, is_paused, permit, validate},
+        validate::{ValidBroker, broker_version, is_paused, permit, validate},
     },
     controller::Context,
     kubernetes::event::Event,
@@ -77,7 +77,7 @@ async fn take_steps(broker: Arc<MqttBroker>, context: Arc<Context>) -> Result<Ac
     observed.since = context.memory.compare(&broker.uid().unwrap_or_default(), &observed, (context.now)());
 
     let valid = validate(&broker).and_then(|valid| permit(&valid, &context.settings).map(|()| valid));
-    let (outcome, failure) = match valid {
+    let (mut outcome, failure) = match valid {
         Err(invalid) => (Outcome::Invalid(invalid), None),
         Ok(valid) if valid.paused => (Outcome::Paused, None),
         Ok(valid) => match carry_out(valid, &broker, &mut observed, &context).await {
@@ -92,9 +92,9 @@ async fn take_steps(broker: Arc<MqttBroker>, context: Arc<Context>) -> Result<Ac
     };
 
     if !matches!(outcome, Outcome::Applied { .. }) && !is_paused(&broker) {
-        budget::follow_health(&broker, &observed, &context).await;
+        Box::pin(budget::follow_health(&broker, &observed, &context)).await;
     }
-    volumes::look_after(&broker, &mut observed, &outcome, &context).await;
+    volumes::reconcile(&broker, &mut observed, &mut outcome, &context).await;
 
     let mut broker = broker;
     if legacy::stays_open(&broker.spec, &broker.uid().unwrap_or_default(), &observed) {
@@ -107,9 +107,9 @@ async fn take_steps(broker: Arc<MqttBroker>, context: Arc<Context>) -> Result<Ac
     if let Some(event) = status::overflow(&observed) {
         context.recorder.tell(&broker.object_ref(&()), event, &context.metrics, now).await;
     }
-    let queues_due = queues::look_after(&broker, &observed, &outcome, &status, &context).await;
-    let bridges_due = bridges::look_after(&broker, &observed, &outcome, &context).await;
-    let is_rebalancing = rebalance::look_after(&broker, &observed, &outcome, &status, &context).await;
+    let queues_due = queues::reconcile(&broker, &observed, &outcome, &status, &context).await;
+    let bridges_due = bridges::reconcile(&broker, &observed, &outcome, &context).await;
+    let is_rebalancing = rebalance::reconcile(&broker, &observed, &outcome, &status, &context).await;
     if let Some(error) = failure {
         return Err(error);
     }
@@ -132,23 +132,24 @@ async fn carry_out(
     if let Some(pods) = plan.legacy_pods() {
         pods.check(&valid.spec)?;
     }
+    broker_version::check(&valid.spec, &plan.image, &plan.record.history)?;
     let accounts: Vec<Account> = users.iter().filter_map(|(_, verdict)| verdict.clone().ok()).collect();
-    let prepared =
-        build(&BuildInput { broker: valid, plan: &plan, credentials, observed, settings, accounts: &accounts });
-    let config_sha256 = config_sha256(&prepared.config_map);
-    let files = Files { config_sha256: config_sha256.clone(), users_sha256: users_sha256(&prepared.users) };
-    objects::check_config(&prepared, observed, credentials, context).await?;
+    let input = BuildInput { broker: valid, plan: &plan, credentials, observed, settings, accounts: &accounts };
+    let mut prepared = build(&input);
+    let config_sha256 = config_files::sha256(config_files::of_template(&prepared.config_map, &plan.restart_hash));
+    let users_sha256 = users_sha256(&prepared.users).unwrap_or_default();
+    objects::check_config(&prepared, &plan, observed, credentials, context).await?;
+    Box::pin(outdated_config::update(&mut prepared.config_map, &input, &context.brokers)).await;
 
-    let (resources, mut failures) = objects::apply(prepared, &files, valid, observed, context).await?;
-    observed.users_wait =
-        users::tell(&users, broker, observed, files.users_sha256.as_deref().unwrap_or_default(), context).await;
+    let (resources, mut failures) = objects::apply(prepared, valid, observed, context).await?;
+    observed.users_wait = users::tell(&users, broker, observed, &users_sha256, context).await;
     users::count(&users, valid, observed, context).await;
     objects::patch_claims(&plan, valid, context).await?;
     failures
         .extend(Box::pin(inherited::patch_pods_and_claims(&resources.stateful_set, valid, observed, context)).await);
     report::record_changes(broker, valid, &plan, renews_certificates, observed, context).await;
 
-    observed.restore = backups::restore::look_after(broker, &plan, observed, context).await;
+    observed.restore = backups::restore::reconcile(broker, &plan, observed, context).await;
     let step_failure = step::advance_cluster(&plan, valid, broker, observed, credentials, context).await;
     Ok(Outcome::Applied { plan: Box::new(plan), resources: Box::new(resources), config_sha256, failures, step_failure })
 }

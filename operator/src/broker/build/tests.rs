@@ -30,6 +30,7 @@ fn yaml(spec: &str, change: impl Fn(&mut Draft)) -> String {
         peers_service,
         client_services,
         disruption_budget,
+        surplus_budget,
         network_policy,
         pod_monitor,
         certificates,
@@ -47,6 +48,7 @@ fn yaml(spec: &str, change: impl Fn(&mut Draft)) -> String {
         Some(serde_yaml::to_string(&config_map)),
         Some(serde_yaml::to_string(&peers_service)),
         disruption_budget.map(|budget| serde_yaml::to_string(&budget)),
+        surplus_budget.map(|budget| serde_yaml::to_string(&budget)),
         network_policy.map(|policy| serde_yaml::to_string(&policy)),
         pod_monitor.map(|monitor| serde_yaml::to_string(&monitor)),
         Some(serde_yaml::to_string(&stateful_set)),
@@ -66,7 +68,7 @@ fn yaml(spec: &str, change: impl Fn(&mut Draft)) -> String {
 }
 
 #[track_caller]
-fn assert_snapshot(name: &str, built: &str) {
+pub(super) fn assert_snapshot(name: &str, built: &str) {
     let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("src/broker/build/snapshots").join(name);
     if std::env::var_os("UPDATE_SNAPSHOTS").is_some() {
         std::fs::write(&path, built).unwrap();

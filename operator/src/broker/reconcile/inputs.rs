@@ -51,6 +51,10 @@ pub(super) async fn gather(
 ) -> Result<Inputs, Abort> {
     legacy::label(observed, &valid.names, context).await.map_err(Error::from)?;
     look_for_secrets(observed, &valid, &context.client).await.map_err(Error::observe)?;
+    let keys = observed.cluster_record.as_deref().map(ClusterRecord::unreadable_keys).unwrap_or_default();
+    if !keys.is_empty() {
+        return Err(Error::Record { secret: valid.names.cluster_secret(), keys }.into());
+    }
     if let Some(object) = velero::awaited(broker, &valid, observed, (context.now)()) {
         return Err(Error::Restoring(object).into());
     }
@@ -66,7 +70,7 @@ pub(super) async fn gather(
     let (credentials, renews_certificates) = complete_credentials(&valid, observed, context)?;
     let salt_key = stored.and_then(|record| record.salt_key).map_or_else(new_token, Ok).map_err(Error::Pki)?;
     let foundation = complete_record(&valid, stays_open, &salt_key, observed, context).await?;
-    let users = users::look_after(&valid, observed, &salt_key, context).await?;
+    let users = users::reconcile(&valid, observed, &salt_key, context).await?;
     Ok(Inputs { valid, credentials, renews_certificates, foundation, users })
 }
 
@@ -109,6 +113,7 @@ async fn complete_record(
     let legacy_pods = record.legacy_pods.or_else(|| LegacyPods::find(valid, observed));
     let pod_ids = pod_ids::find(valid, observed, &context.client).await.map_err(Error::observe)?;
     let record = ClusterRecord {
+        disruption_budget: valid.spec.pod_disruption_budget.clone(),
         pod_ids,
         unlimited_queues,
         stays_open,
