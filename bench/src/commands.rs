@@ -54,6 +54,8 @@ enum What {
     Sources(devices::sources::Options),
     /// Count the instructions for a message without sources and with a cached answer, beside those of another build
     SourcesCost(devices::sources::cost::Options),
+    /// Measure the import of stored users, their memory, and one more user, beside Mosquitto's dynamic security
+    Enrolment(devices::enrolment::Options),
     /// Download and build the brokers that Debian does not have, into the user's cache
     Peers {
         /// Build only these
@@ -311,6 +313,7 @@ pub(crate) fn main() -> Result<()> {
         What::FanOutLoad(share) => devices::fan_out::serve(share),
         What::Sources(asked) => devices::sources::run(&our_broker(asked.nodes.broker.clone())?, &asked),
         What::SourcesCost(asked) => devices::sources::cost::run(&our_broker(asked.broker.clone())?, &asked),
+        What::Enrolment(asked) => devices::enrolment::run(&our_broker(asked.nodes.broker.clone())?, &asked),
         What::Peers { which } => peers::build(&which),
         What::Load { address, scenario, seconds } => {
             let [Scenario { kind: Kind::Closed(load), .. }] =

@@ -6,6 +6,7 @@
 mod bystanders;
 mod connection;
 mod device;
+pub(crate) mod enrolment;
 pub(crate) mod fan_out;
 mod fleet;
 mod folder;

@@ -14,6 +14,7 @@ mod process;
 mod quota;
 mod round;
 mod tally;
+mod users;
 
 use std::path::Path;
 use std::sync::atomic::{AtomicBool, Ordering};

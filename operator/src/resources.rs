@@ -24,6 +24,7 @@ mod login;
 mod monitoring;
 mod network;
 mod pod_template;
+mod provisioning;
 mod queue;
 mod rebalance;
 mod secret_key;
@@ -37,7 +38,8 @@ mod user;
 pub(crate) use self::{
     access::*, auth_sources::*, availability::*, backup::*, backup_job::*, behaviour::*, bridge::*, config::*,
     confinement::*, devices::*, inherited_metadata::*, issuer::*, listeners::*, login::*, monitoring::*, network::*,
-    pod_template::*, queue::*, rebalance::*, secret_key::*, spread::*, status::*, storage::*, upgrade::*, user::*,
+    pod_template::*, provisioning::Provisioning, queue::*, rebalance::*, secret_key::*, spread::*, status::*,
+    storage::*, upgrade::*, user::*,
 };
 
 // These have public paths.

@@ -10,7 +10,7 @@ use anyhow::{Context as _, Result, ensure};
 
 use super::options::{Options, Share};
 use super::quota::{CGROUPS, Quota};
-use super::{client, presence};
+use super::{client, presence, users};
 use crate::running::Running;
 use crate::side_by_side::BROKER_CORE;
 use crate::{broker, cluster, tls};
@@ -27,6 +27,8 @@ pub(super) struct Nodes {
     quotas: Vec<Quota>,
     logs: Vec<BufReader<fs::File>>,
     killed: Option<usize>,
+    /// What has yet to run before the users can log in.
+    enrolment: Vec<Command>,
 }
 
 impl Nodes {
@@ -46,8 +48,11 @@ impl Nodes {
                 command.arg("--tls-key").arg(folder.path().join(tls::KEY_FILE));
             }
         }
-        let password = options.passwords.then(|| format!("p{:x}", rand::random::<u64>()));
-        if let Some(password) = &password {
+        let password = (options.passwords || options.users.is_some()).then(|| format!("p{:x}", rand::random::<u64>()));
+        let mut enrolment = Vec::new();
+        if let Some(password) = password.as_ref().filter(|_| options.users.is_some()) {
+            enrolment = users::prepare(program, folder.path(), nodes[0], options, password)?;
+        } else if let Some(password) = &password {
             let file = folder.path().join(PASSWORD_FILE);
             write_users(program, &file, options.devices + options.early_clients(), password)?;
             for command in &mut commands {
@@ -62,7 +67,7 @@ impl Nodes {
             running.log_files().map(|file| fs::File::open(file).map(BufReader::new)).collect::<Result<_, _>>()?;
         let share =
             Share { first: 0, count: options.devices, nodes, retry_ms: options.retry_ms, certificate, password };
-        Ok(Nodes { running, share, quotas, logs, killed: None })
+        Ok(Nodes { running, share, quotas, logs, killed: None, enrolment })
     }
 
     /// Starts a killed node again, and waits until every node leads its share. A node's quota begins only then.
@@ -72,6 +77,7 @@ impl Nodes {
         }
         self.running.wait_until_all_accept("mqtt-broker", |node| cluster::wait_until_ready(node, Duration::ZERO))?;
         cluster::wait_until_all_lead(&self.running.nodes)?;
+        self.enrolment.drain(..).try_for_each(users::enrol)?;
         self.quotas.iter().zip(self.running.process_ids()).try_for_each(|(quota, process)| quota.add(process))
     }
 

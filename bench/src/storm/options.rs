@@ -29,6 +29,9 @@ pub struct Options {
     /// Give each device a user, whose password is hashed by `mqtt-broker passwd`
     #[arg(long)]
     pub(super) passwords: bool,
+    /// Give each device a user with a generated password and a rule, which are kept here
+    #[arg(long, value_enum, conflicts_with = "passwords")]
+    pub(super) users: Option<Users>,
     /// Turn on presence. A phase then also waits until the admin API counts every client as online
     #[arg(long)]
     pub(super) presence: bool,
@@ -56,6 +59,15 @@ pub struct Options {
     /// Directory that keeps the logs of the nodes, as round-1-node-0.log
     #[arg(long, value_name = "DIR")]
     pub(super) logs: Option<PathBuf>,
+}
+
+/// Where users and their rules are.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
+pub(super) enum Users {
+    /// A password file and an access control list
+    File,
+    /// Stored users with a role
+    Stored,
 }
 
 /// What happens to a cluster that has all devices.
@@ -107,7 +119,12 @@ impl Options {
             self.nodes,
             self.cpu_percent.map(|percent| format!(" with {percent} % of a core each")).unwrap_or_default(),
             if self.tls { ", with TLS" } else { "" },
-            if self.passwords { ", with passwords" } else { "" },
+            match self.users {
+                Some(Users::File) => ", with users in a file",
+                Some(Users::Stored) => ", with stored users",
+                None if self.passwords => ", with passwords",
+                None => "",
+            },
             if self.presence { ", with presence" } else { "" },
         )
     }

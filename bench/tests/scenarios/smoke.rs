@@ -223,3 +223,17 @@ fn a_broker_that_is_not_there_is_an_error_that_says_what_to_do() {
         assert!(!succeeded && stderr.contains("cargo build --release -p mqtt-broker"), "{stderr}");
     }
 }
+
+#[test]
+#[ignore = "e2e/soak benchmark"]
+fn stored_users_are_measured_beside_a_file_and_beside_mosquitto() {
+    let Run { stdout, .. } = measure("enrolment --users 2000 --mosquitto-users 500 --settle-seconds 0 --port 18420");
+    for figure in ["import: 2000 users", "bystanders: 0 disconnects", "bytes for a user", "beside 3000", "beside 1500"]
+    {
+        assert!(stdout.contains(figure), "{figure}: {stdout}");
+    }
+    for users in ["file", "stored"] {
+        let Run { stdout, .. } = measure(&format!("storm --devices 12 --bystanders 3 --rounds 1 --users {users}"));
+        assert_eq!(row(&stdout, "devices in"), [12], "{stdout}");
+    }
+}

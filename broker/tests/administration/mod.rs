@@ -12,6 +12,7 @@ mod sessions;
 mod steps;
 mod terminal;
 mod topics;
+mod users;
 
 use mqtt_test_support::broker::Broker;
 

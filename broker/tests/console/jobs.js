@@ -2,6 +2,7 @@
 
 const assert = require("node:assert/strict");
 const { EXACT_JSON, until } = require("./plant.js");
+const { enrolAndRevoke } = require("./users.js");
 
 async function findTheFlooder({ operator, round }) {
   await operator.visit("overview");
@@ -222,5 +223,5 @@ async function seeWhatHappened({ operator, round }) {
 
 module.exports = [
   findTheFlooder, readTopics, findAndPlotAValue, findTheGrowingQueue, emptyAQueue, keepOneOut, removeRetainedMessages,
-  removeAbandonedSessions, learnWhyItWasRefused, publish, seeWhatHappened,
+  removeAbandonedSessions, learnWhyItWasRefused, publish, seeWhatHappened, enrolAndRevoke,
 ];

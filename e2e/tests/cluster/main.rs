@@ -37,6 +37,7 @@ mod side;
 mod sources;
 mod stop;
 mod storage_class;
+mod stored_users;
 mod story;
 mod teams;
 mod upgrade;
@@ -134,6 +135,9 @@ static TESTS: &[Test] = &[
     }),
     Test("a_service_account_logs_in_with_its_token", CLUSTER, 180, Any, |on| {
         Box::pin(users::a_service_account_logs_in_with_its_token(&on.cluster))
+    }),
+    Test("a_device_is_enrolled_restored_and_revoked", CLUSTER, 600, Local, |on| {
+        Box::pin(stored_users::a_device_is_enrolled_restored_and_revoked(&on.cluster))
     }),
     Test("devices_work_beside_a_user_whose_password_is_rotated", CLUSTER, 600, Any, |on| {
         Box::pin(devices::devices_work_beside_a_user_whose_password_is_rotated(&on.cluster))

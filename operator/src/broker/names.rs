@@ -82,6 +82,9 @@ pub const PEER_PORT: i32 = 7883;
 /// Port for health, metrics and the admin API.
 pub const ADMIN_PORT: i32 = 8080;
 
+/// Port of the admin API with TLS.
+pub(crate) const ADMIN_TLS_PORT: i32 = 8082;
+
 /// Port of health alone, for the probes of the nodes: whoever fills the admin port can't have a broker restarted.
 pub const PROBE_PORT: i32 = 8081;
 

@@ -5,7 +5,7 @@ use kube::KubeSchema;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::{AuthSource, ConfinedNamespace, Decision, DeniedWill, Devices, Jwt, LoginServer};
+use super::{AuthSource, ConfinedNamespace, Decision, DeniedWill, Devices, Jwt, LoginServer, Provisioning};
 
 /// Authentication and authorization of clients.
 #[derive(Serialize, Deserialize, KubeSchema, Clone, Debug, Default, PartialEq)]
@@ -13,6 +13,8 @@ use super::{AuthSource, ConfinedNamespace, Decision, DeniedWill, Devices, Jwt, L
 #[x_kube(
     validation = Rule::new("!has(self.serviceAccounts) || !(has(self.passwords) || has(self.acls) || (has(self.allowAnonymous) && self.allowAnonymous))")
         .message("auth.serviceAccounts needs MqttUsers: remove auth.passwords, auth.acls and auth.allowAnonymous"),
+    validation = Rule::new("!has(self.provisioning) || (has(self.storedUsers) && self.storedUsers)")
+        .message("auth.provisioning manages stored users: set auth.storedUsers"),
     validation = Rule::new("!has(self.devices) || !(has(self.allowAnonymous) && self.allowAnonymous)")
         .message("auth.devices is for clients that log in: set allowAnonymous at a listener, not in auth"),
     validation = Rule::new("!has(self.sources) || self.sources.all(a, self.sources.exists_one(b, b.name == a.name))")
@@ -37,6 +39,15 @@ pub(crate) struct Auth {
     /// logged in. With this field, whatever no rule allows is denied.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub devices: Option<Devices>,
+
+    /// Keep users and roles in the cluster, where the admin API, `kubectl mqtt user` and the console manage them. A change restarts the
+    /// brokers one by one. Defaults to false.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub stored_users: Option<bool>,
+
+    /// Tokens that only manage stored users, and the admin API with TLS on port 8082 of the Service `NAME-admin`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub provisioning: Option<Provisioning>,
 
     /// How access rules apply.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -160,7 +171,14 @@ impl Auth {
 
     /// Whether somebody may log in without a password of the broker.
     pub(crate) fn has_other_logins(&self) -> bool {
-        !self.jwt.is_empty() || self.http.is_some() || self.sources.iter().any(AuthSource::decides_logins)
+        self.stores_users()
+            || !self.jwt.is_empty()
+            || self.http.is_some()
+            || self.sources.iter().any(AuthSource::decides_logins)
+    }
+
+    pub(crate) fn stores_users(&self) -> bool {
+        self.stored_users == Some(true)
     }
 
     /// Whether `confinedNamespaces` has this one.

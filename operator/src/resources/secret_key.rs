@@ -3,7 +3,7 @@
 use kube::KubeSchema;
 use serde::{Deserialize, Serialize};
 
-use super::{AuthSource, Jwt, MqttBrokerSpec};
+use super::{AuthSource, Jwt, MqttBrokerSpec, Provisioning};
 
 /// Key of a certificate authority, unless the resource names another.
 pub const CA_KEY: &str = "ca.crt";
@@ -57,6 +57,11 @@ impl MqttBrokerSpec {
         let sources = self.auth.sources.iter().flat_map(AuthSource::secrets);
         let http = self.auth.http.iter().flat_map(|one| [(&one.ca_secret, CA_KEY), (&one.token_secret, TOKEN_KEY)]);
         let database = self.database().map(|(database, _)| (&database.ca_secret, CA_KEY));
-        http.chain(database).filter_map(|(secret, key)| Some(secret.as_ref()?.or(key))).chain(jwt).chain(sources)
+        let provisioning = self.auth.provisioning.iter().flat_map(Provisioning::secrets);
+        http.chain(database)
+            .filter_map(|(secret, key)| Some(secret.as_ref()?.or(key)))
+            .chain(jwt)
+            .chain(sources)
+            .chain(provisioning)
     }
 }

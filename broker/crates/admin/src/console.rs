@@ -54,6 +54,7 @@ const SCRIPTS: &[(&str, &str)] = files![
     "pages/topics.js",
     "pages/trace.js",
     "pages/try.js",
+    "pages/users.js",
 ];
 
 pub(super) fn routes() -> Router<Arc<Shared>> {

@@ -145,6 +145,10 @@
   accepts: { spec: { image: i, replicas: 3, auth: { serviceAccounts: {}, allowAnonymous: false } } }
   rejects: { spec: { image: i, replicas: 3, auth: { serviceAccounts: {}, passwords: { secretName: a } } } }
   says: auth.serviceAccounts needs MqttUsers
+- rule: provisioning needs stored users
+  accepts: { spec: { replicas: 3, auth: { storedUsers: true, provisioning: { tlsSecretName: a } } } }
+  rejects: { spec: { replicas: 3, auth: { provisioning: { tlsSecretName: a } } } }
+  says: auth.provisioning manages stored users
 - rule: devices log in
   accepts: { spec: { replicas: 3, auth: { devices: { allow: [{ topic: of/%u }] }, allowAnonymous: false } } }
   rejects: { spec: { replicas: 3, auth: { devices: {}, allowAnonymous: true } } }

@@ -26,6 +26,7 @@ pub(super) fn build(input: &BuildInput<'_>) -> Option<Value> {
         ("acl_file", acls.or_else(|| made(ACLS_KEY)).map(Value::from)),
         ("acl_mode", variant(&given.acl_mode)),
         ("devices", given.devices.as_ref().map(devices::section)),
+        ("stored_users", given.stores_users().then_some(Value::Bool(true))),
         ("jwt", (!issuers.is_empty()).then_some(issuers).map(Value::from)),
         ("http", given.http.as_ref().map(server)),
         ("ignored_rule_fields", given.ignored_rule_fields.as_ref().map(|fields| json!(fields))),

@@ -19,7 +19,7 @@ use crate::backups::restore::Stage;
 use crate::broker::cluster_record::ClusterRecord;
 use crate::broker::config_files;
 use crate::broker::listeners::{Listeners, Served};
-use crate::broker::names::{ADMIN_PORT, Names, PEER_PORT, PROBE_PORT, READ_TOKEN_KEY};
+use crate::broker::names::{ADMIN_PORT, ADMIN_TLS_PORT, Names, PEER_PORT, PROBE_PORT, READ_TOKEN_KEY};
 use crate::broker::peer_pki::CERTIFICATE_SUFFIX;
 use crate::broker::plan::storage;
 use crate::broker_client::QueueLimits;
@@ -153,6 +153,15 @@ fn content(input: &BuildInput<'_>) -> BTreeMap<String, Value> {
     });
     if spec.monitoring.has_api_readers() {
         admin["read_token_file"] = json!(format!("{ADMIN_DIR}/{READ_TOKEN_KEY}"));
+    }
+    if let Some(provisioning) = &spec.auth.provisioning {
+        let [cert_file, key_file] =
+            ["crt", "key"].map(|end| format!("{SECRETS_DIR}/{}/tls.{end}", provisioning.tls_secret_name));
+        admin["tls"] = json!({ "listen": listen_on.at(ADMIN_TLS_PORT), "cert_file": cert_file, "key_file": key_file });
+        let all = provisioning.provisioners.iter();
+        admin["provisioners"] = all
+            .map(|one| json!({ "name": one.name, "token_file": auth_section::file(&one.token), "roles": one.roles }))
+            .collect();
     }
     if matches!(input.plan.record.restore, Some(Stage::Wanted | Stage::Begun)) {
         content.insert("awaits_restore".to_owned(), json!(true));

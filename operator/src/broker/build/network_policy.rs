@@ -25,7 +25,7 @@ use super::{BuildInput, annotation, metadata};
 use crate::{
     broker::{
         listeners::PodPorts,
-        names::{ADMIN_PORT, OPERATOR, PEER_PORT, PROBE_PORT, RESTART_HASH_ANNOTATION},
+        names::{ADMIN_PORT, ADMIN_TLS_PORT, OPERATOR, PEER_PORT, PROBE_PORT, RESTART_HASH_ANNOTATION},
     },
     settings::{ALL_NAMESPACES, Settings},
 };
@@ -67,6 +67,11 @@ fn ingress(input: &BuildInput<'_>, brokers: NetworkPolicyPeer) -> Vec<NetworkPol
         rule(&[PEER_PORT], Some(vec![brokers])),
         rule(&[ADMIN_PORT], administrators(input.settings, &spec.monitoring.api_readers)),
     ]);
+    if let Some(provisioning) = &spec.auth.provisioning {
+        let neighbours =
+            NetworkPolicyPeer { pod_selector: Some(LabelSelector::default()), ..NetworkPolicyPeer::default() };
+        rules.push(rule(&[ADMIN_TLS_PORT], Some(provisioning.from.clone().unwrap_or_else(|| vec![neighbours]))));
+    }
     rules.push(rule(&MESH_PORTS, all_sources(&rules)));
     // In Istio's ambient mode, probes come from a link-local address instead of the node's.
     rules.push(rule(&[PROBE_PORT], None));
@@ -174,7 +179,7 @@ fn with_protocol(protocol: &str, ports: &[i32]) -> Vec<NetworkPolicyPort> {
 mod tests {
     use serde_json::{Value, json};
 
-    use crate::fixtures::Draft;
+    use crate::{broker::build::config_text, fixtures::Draft, resources::ListenerType};
 
     fn policy(spec: &str) -> Value {
         json!(Draft::of(spec).build().network_policy)["spec"].take()
@@ -222,6 +227,36 @@ mod tests {
         let hash = |spec: &str| Draft::of(spec).plan.restart_hash;
         assert_ne!(hash(spec), hash("{}"), "brokers take a second token only when they start");
         assert_eq!(hash(spec), hash(&spec.replace("keda", "keda, other")));
+    }
+
+    #[test]
+    fn a_provisioning_service_gets_its_token_and_a_way_to_the_port_with_tls_alone() {
+        let from = "from: [{podSelector: {matchLabels: {app: factory}}}],";
+        let spec = "{auth: {storedUsers: true, provisioning: {tlsSecretName: api, FROM
+            provisioners: [{name: factory, token: {secretName: tokens, key: a}, roles: [pump]}]}}}";
+        let (spec, of_namespace) = (&spec.replace("FROM", from), &spec.replace("FROM", ""));
+        let ingress = |spec: &str, port| rule(&policy(spec)["ingress"], port)["from"].take();
+        assert_eq!(ingress(spec, 8082), json!([{"podSelector": {"matchLabels": {"app": "factory"}}}]));
+        assert_eq!(ingress(of_namespace, 8082), json!([{"podSelector": {}}]));
+        assert_eq!(ingress(spec, 8080), ingress("{}", 8080));
+        assert_eq!(ListenerType::of_pod_port(8082), None);
+
+        let built = Draft::of(spec).build();
+        let ports = &json!(built.client_services.last())["spec"]["ports"];
+        assert_eq!(*ports, json!([{"name": "https", "port": 8082, "targetPort": 8082}]));
+        let config: Value = serde_yaml::from_str(config_text(&built.config_map).unwrap()).unwrap();
+        let provisioner =
+            json!({"name": "factory", "token_file": "/etc/mqtt-broker/secrets/tokens/a", "roles": ["pump"]});
+        assert_eq!(config["admin"]["provisioners"], json!([provisioner]));
+        assert_eq!(config["admin"]["tls"]["key_file"], "/etc/mqtt-broker/secrets/api/tls.key");
+        assert_eq!(config["auth"]["stored_users"], true);
+        let set = json!(built.stateful_set).to_string();
+        assert!(set.contains("/secrets/api") && set.contains("/secrets/tokens"), "{set}");
+
+        let hash = |spec: &str| Draft::of(spec).plan.restart_hash;
+        assert_eq!(hash(spec), hash(&of_namespace.replace("pump", "valve")));
+        assert_eq!(hash("{}"), hash("{auth: {storedUsers: false}}"));
+        assert_ne!(hash("{}"), hash("{auth: {storedUsers: true}}"));
     }
 
     #[test]

@@ -13,7 +13,7 @@ use super::{BuildInput, metadata};
 use crate::{
     broker::{
         listeners::{PodPorts, Served},
-        names::{ADMIN_PORT, PEER_PORT},
+        names::{ADMIN_PORT, ADMIN_TLS_PORT, PEER_PORT},
     },
     resources::{ListenerType, ServiceType},
 };
@@ -34,7 +34,7 @@ pub(super) fn peers(input: &BuildInput<'_>) -> Service {
     }
 }
 
-/// One for the listeners that share it, if any do, one for each other listener, and one for readers of the admin API.
+/// One for the listeners that share it, if any do, one for each other listener, and one for users of the admin API.
 pub(super) fn clients(input: &BuildInput<'_>) -> Vec<Service> {
     let mut by_service: BTreeMap<&str, Vec<&Served>> = BTreeMap::new();
     for one in input.listeners().published() {
@@ -42,21 +42,25 @@ pub(super) fn clients(input: &BuildInput<'_>) -> Vec<Service> {
     }
     let pods = PodPorts::all(input.observed);
     let services = by_service.into_iter().map(|(name, listeners)| for_clients(input, name, &listeners, &pods));
-    services.chain(input.broker.spec.monitoring.has_api_readers().then(|| admin(input))).collect()
+    services.chain(admin(input)).collect()
 }
 
 /// Unlike the headless Service, it leads only to ready brokers.
-fn admin(input: &BuildInput<'_>) -> Service {
-    let names = &input.broker.names;
-    Service {
+fn admin(input: &BuildInput<'_>) -> Option<Service> {
+    let (names, spec) = (&input.broker.names, &input.broker.spec);
+    let plain = spec.monitoring.has_api_readers().then(|| port("admin", ADMIN_PORT, "admin"));
+    // Pods have no name for this port, since a listener may have any.
+    let tls = ServicePort { target_port: Some(IntOrString::Int(ADMIN_TLS_PORT)), ..port("https", ADMIN_TLS_PORT, "") };
+    let ports: Vec<_> = plain.into_iter().chain(spec.auth.provisioning.as_ref().map(|_| tls)).collect();
+    (!ports.is_empty()).then(|| Service {
         metadata: metadata(input, names.admin_service()),
         spec: Some(ServiceSpec {
             selector: Some(names.selector_labels()),
-            ports: Some(vec![port("admin", ADMIN_PORT, "admin")]),
+            ports: Some(ports),
             ..ServiceSpec::default()
         }),
         ..Service::default()
-    }
+    })
 }
 
 fn for_clients(input: &BuildInput<'_>, name: &str, listeners: &[&Served], pods: &[PodPorts]) -> Service {

@@ -62,6 +62,8 @@ pub(crate) fn hash(
         ("secrets", json!(mounted), mounted.is_empty()),
         ("secretFolders", json!(folders), folders.is_empty()),
         ("onlyLogin", json!(only_login), !only_login),
+        ("storedUsers", json!(true), !spec.auth.stores_users()),
+        ("adminTls", json!(true), spec.auth.provisioning.is_none()),
         ("readToken", json!(true), !spec.monitoring.has_api_readers()),
     ];
     for (key, value, absent) in optional {

@@ -5,6 +5,15 @@ use std::collections::BTreeSet;
 use crate::resources::{Algorithm, Auth, Jwt};
 
 pub(super) fn check(auth: &Auth, report: &mut impl FnMut(&str, String)) {
+    if let Some(provisioning) = &auth.provisioning {
+        if !auth.stores_users() {
+            report("spec.auth.provisioning", "manages stored users: set auth.storedUsers".to_owned());
+        }
+        let mut names = BTreeSet::new();
+        for one in provisioning.provisioners.iter().filter(|one| !names.insert(&one.name)) {
+            report("spec.auth.provisioning.provisioners", format!("has the name {:?} twice: rename one", one.name));
+        }
+    }
     let mut issuers = BTreeSet::new();
     for (index, one) in auth.jwt.iter().enumerate() {
         let field = format!("spec.auth.jwt[{index}]");

@@ -49,6 +49,11 @@
  *   what: string }} Traced
  * @typedef {{ count: number, connected: number, invalid: string | null, missing: string[] }} BanCount
  * @typedef {{ kind: string, value: string, reason: string | null, created_at_ms: number, expires_at_ms: Figure }} Ban
+ * @typedef {{ name: string, roles: string[], client_id: string | null, disabled: boolean, certificate: boolean,
+ *   previous_password_until_ms: Figure, description: string, connections: number, revision: number }} StoredUser
+ * @typedef {{ permission: string, action: string, topic: string }} Rule
+ * @typedef {{ name: string, rules: Rule[], display_name: string, description: string, revision: number }} Role
+ * @typedef {{ name: string, outcome: string, password?: string }} Changed
  *
  * @typedef {{ payload_format_indicator?: number, content_type?: string, response_topic?: string,
  *   correlation_data_base64?: string, user_properties?: { name: string, value: string }[] }} Properties

@@ -24,6 +24,7 @@ import { retainedPage } from "./pages/retained.js";
 import { topicsPage } from "./pages/topics.js";
 import { tracePage } from "./pages/trace.js";
 import { tryPage } from "./pages/try.js";
+import { usersPage } from "./pages/users.js";
 
 /** @type {Record<string, () => import("./dom.js").Child>} */
 const PAGES = {
@@ -34,6 +35,7 @@ const PAGES = {
   client: clientPage,
   presence: presencePage,
   refusals: refusalsPage,
+  users: usersPage,
   bans: bansPage,
   topics: topicsPage,
   retained: retainedPage,
