@@ -33,6 +33,7 @@ fn of_password_file(text: &str) -> Result<Contents> {
             Some((_, hash)) if hash.starts_with("SCRAM-") => {
                 Err("a stored user has no SCRAM verifier; remove this line".to_owned())
             }
+Some((_, hash)) if hash.contains(":previous:") => Err("the user has two passwords; run `mqtt-broker passwd --end-previous` first".to_owned()),
             Some((name, hash)) => Ok(UserSettings {
                 name: Some(name.to_owned()),
                 password_hash: Some(hash.to_owned()),
