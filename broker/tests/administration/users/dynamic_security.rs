@@ -215,3 +215,15 @@ fn commands_need_a_rule_for_their_topic_and_reach_no_subscriber_or_log() {
     until_logged(broker, &[r#"["once"]"#, "user admin", "back-end"]);
     assert!(cluster.brokers.iter().all(|broker| !log(broker).contains("hunter2")));
 }
+
+#[test]
+#[ignore = "e2e/test processes"]
+fn a_rule_of_the_file_allows_commands_and_a_placeholder_or_the_default_does_not() {
+    let folder = tempfile::tempdir().unwrap();
+    fs::write(folder.path().join("users"), format!("admin:{HASH}\nann:{HASH}\n")).unwrap();
+    fs::write(folder.path().join("acl"), format!("pattern readwrite %c/#\nuser admin\ntopic write {TOPIC}\n")).unwrap();
+    let (_broker, address) = start(folder, "auth: { stored_users: true, password_file: FOLDER/users, acl_file: FOLDER/acl, no_match: allow }");
+    for (client_id, user, is_allowed) in [("a", "admin", true), ("b", "ann", false), ("$CONTROL", "ann", false)] {
+        assert_eq!(may_publish(&mut connected(address, &login(client_id, user, "secret")), TOPIC), is_allowed, "{client_id}");
+    }
+}

@@ -188,7 +188,7 @@ function removeRole({ name }) {
 
 /**
  * @param {[string, string]} verb
- * @param {import("../dom.js").Child} object
+ * @param {Node | (string | Node)[]} object
  * @param {string} consequence
  * @param {() => Promise<unknown>} request
  */

@@ -3,6 +3,8 @@
 use std::net::IpAddr;
 use std::sync::Arc;
 
+use mqtt_auth::sources::{Decider, Decision, TopicRequest};
+use mqtt_auth::stored;
 use mqtt_model::identity::{ClientId, ConnectionId};
 use mqtt_model::message::QoS;
 use mqtt_model::protocol::{Publish, ReasonCode};
@@ -10,7 +12,7 @@ use tokio::sync::{Mutex, OwnedSemaphorePermit, Semaphore, mpsc};
 
 use super::Publisher;
 use super::fanout::Fanout;
-use crate::connection::ConnectionKey;
+use crate::connection::{Connection, ConnectionKey};
 use crate::session::ConnectParams;
 use crate::worker::Core;
 
@@ -71,14 +73,7 @@ impl Core {
         let client_id = session.params.client_id.clone();
         let Some(connection) = self.connections.at(key.slot) else { return };
         let (user, address) = (connection.user.clone(), connection.peer.map(|peer| peer.ip()));
-        // Only a rule counts, and a wildcard covers no first level with `$`. Superusers and `auth.no_match` do not.
-        let has_rule = self
-            .policy
-            .acl
-            .as_ref()
-            .zip(connection.client())
-            .is_some_and(|(acl, client)| acl.may_publish(client, TOPIC));
-        if !has_rule || publish.topic != TOPIC {
+        if publish.topic != TOPIC || !self.may_control(connection, publish) {
             return self.deny_publish(
                 &Publisher { key, client_id, epoch, version, persistent, is_numbered: false, token },
                 publish,
@@ -95,6 +90,20 @@ impl Core {
             self.control.sender.send(ControlRequest { user, client_id, address, connection, token, payload, _room });
         if token.is_some() {
             self.add_receipt(key, publish, &Fanout { awaited: 1, ..Fanout::default() }, ReasonCode::SUCCESS);
+        }
+    }
+
+    /// Only a rule of a role or of the access control list counts. A wildcard covers no first level with `$`, and `%u` or `%c` must not.
+    fn may_control(&self, connection: &Connection, publish: &Publish<'_>) -> bool {
+        let Some(client) = connection.client() else { return false };
+        if client.user.into_iter().chain([client.client_id]).any(|name| name.starts_with('$')) {
+            return false;
+        }
+        let request = TopicRequest::publish(TOPIC, publish.qos, publish.retain);
+        let checks = connection.extras.topic_checks.as_ref();
+        match checks.and_then(|checks| checks.rights.decide(&self.policy, request)) {
+            Some(Decision { allows, by: Decider::Source(name, _), .. }) => allows && *name == *stored::NAME,
+            _ => self.policy.acl.as_ref().is_some_and(|acl| acl.may_publish(client, TOPIC)),
         }
     }
 }
