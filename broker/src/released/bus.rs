@@ -477,7 +477,7 @@ impl TryFrom<inner::ToWorker> for ToWorker {
             Bans { number, bans }, Serving(a), Fenced, Drain { rate }, CountedOlder { connection, count }, Revoked(a),
             CutOffAfter { ms }, Reader { connection, number, answer }, ClusterVersion(a),
             FindReceivers { token, messages };
-            inner::ToWorker::SpaceShort(_) => return Err(()),
+            inner::ToWorker::SpaceShort(_) | inner::ToWorker::ReviewUsers(_) => return Err(()),
         }))
     }
 }

@@ -69,6 +69,8 @@ pub struct Granted {
     rules: Vec<Rule>,
     ordered: OrderedRules,
     pub(crate) allowed: AllowedFilters,
+    /// The client has only what rules allow, also under an [open list](open_acl).
+    is_restricted: bool,
 }
 
 impl Granted {
@@ -82,10 +84,15 @@ impl Granted {
         Granted { ordered, ..Granted::copy_of(None) }
     }
 
+    pub(crate) fn restricted() -> Granted {
+        Granted { is_restricted: true, ..Granted::copy_of(None) }
+    }
+
     /// The rules of a login, to which one connection adds its filters.
     pub(crate) fn copy_of(login: Option<&Granted>) -> Granted {
         let (rules, ordered) = login.map(|login| (login.rules.clone(), login.ordered.clone())).unwrap_or_default();
-        Granted { rules, ordered, allowed: AllowedFilters::default() }
+        let is_restricted = login.is_some_and(|login| login.is_restricted);
+        Granted { rules, ordered, allowed: AllowedFilters::default(), is_restricted }
     }
 
     /// Their memory, roughly.
@@ -121,6 +128,7 @@ pub enum Grant {
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Acl {
     mode: AclMode,
+    is_open: bool,
     patterns: Vec<Rule>,
     anonymous: Vec<Rule>,
     devices: DeviceRules,
@@ -129,6 +137,16 @@ pub struct Acl {
     limits: BTreeMap<Box<str>, UserLimits>,
     confinements: Confinements,
     warnings: Vec<Warning>,
+}
+
+/// The list of a broker whose only rules are roles: clients other than stored users may use every topic, as without a list.
+pub fn open_acl() -> Acl {
+    Acl { is_open: true, ..Acl::default() }
+}
+
+/// Whether a list is that of [`open_acl`].
+pub fn is_open_acl(acl: &Acl) -> bool {
+    acl.is_open
 }
 
 impl Acl {
@@ -195,6 +213,9 @@ impl Acl {
 
     /// Whether one rule allows all of `asked`, and no `deny` rule that takes precedence `applies`.
     fn allows(&self, client: Client<'_>, wanted: Access, asked: &str, applies: impl Fn(&Rule) -> bool) -> bool {
+        if self.is_open && !client.granted.is_some_and(|granted| granted.is_restricted) {
+            return true;
+        }
         if self.is_outside(client, asked) {
             return false;
         }

@@ -10,7 +10,7 @@ use tokio::time::Instant;
 use super::checking::{Checked, Verdict};
 use super::scram::{Exchange, METHOD, ScramError, ScramVerifier};
 use super::sources::{Entry, Kind, Purpose, Subject};
-use super::{AuthHandle, Policy, tokens};
+use super::{AuthHandle, Policy, stored, tokens};
 
 /// The credentials of a CONNECT.
 #[derive(Clone, Copy, Debug, Default)]
@@ -66,7 +66,7 @@ impl AuthHandle {
     pub fn begin(&self, policy: &Policy, claim: Claim<'_>, now: Instant) -> AuthResult {
         // As in Mosquitto, a certificate is enough, and the password is ignored.
         if let Some(user) = claim.certified {
-            return AuthResult::Accepted(Some(user.clone()));
+            return self.check_certified(policy, user, &claim);
         }
         if let Some((method, data)) = claim.method {
             let words = match (method, &policy.passwords, !policy.sources.has_issuers()) {
@@ -105,6 +105,20 @@ impl AuthHandle {
                 AuthResult::Refused(ReasonCode::NOT_AUTHORIZED.with_reason(why))
             }
             Some(_) => AuthResult::Refused(ReasonCode::BAD_USER_NAME_OR_PASSWORD.into()),
+        }
+    }
+
+    /// The user of a certificate needs no record, but one that it has applies.
+    fn check_certified(&self, policy: &Policy, user: &Arc<str>, claim: &Claim<'_>) -> AuthResult {
+        if policy.stored_users().is_none() || !stored::may_be_name(user) || policy.has_file_user(user) {
+            return AuthResult::Accepted(Some(user.clone()));
+        }
+        // Refusals count for this user, and not for all that send no name from the same address.
+        let subject = Arc::new(Subject { username: Some(user.clone()), ..Subject::clone(&claim.subject()) });
+        let bytes = claim.bytes + claim.user.map_or(0, str::len) + claim.password.len();
+        match policy.sources.log_in(&self.checker, subject, &[], Purpose::Certificate(user.clone()), bytes) {
+            Checked::Wait(answer) => AuthResult::Pending { user: user.clone(), answer },
+            Checked::Right | Checked::Busy => AuthResult::Refused(busy()),
         }
     }
 
@@ -165,7 +179,7 @@ impl AuthHandle {
 fn name_to_check<'a>(policy: &Policy, claim: &Claim<'a>) -> Option<&'a str> {
     let wants_login = !(claim.anonymous && claim.password.is_empty());
     let may_know_it = |entry: &Arc<Entry>| match entry.settings.kind {
-        Kind::PasswordFile(_) => false,
+        Kind::PasswordFile(_) | Kind::StoredUsers => false,
         // A token names its user itself, so MQTT 5.0 needs no user name.
         Kind::Jwt(_) => !claim.password.is_empty(),
         Kind::LoginServer(_) => wants_login && claim.user.is_some(),

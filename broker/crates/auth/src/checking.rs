@@ -90,6 +90,7 @@ impl Drop for Reservation {
 pub struct PasswordChecker {
     shared: Arc<Shared>,
     has_threads: bool,
+    is_inline: bool,
 }
 
 struct Shared {
@@ -170,7 +171,12 @@ impl PasswordChecker {
             work: Condvar::new(),
             reservations: Mutex::default(),
         };
-        PasswordChecker { shared: Arc::new(shared), has_threads: false }
+        PasswordChecker { shared: Arc::new(shared), has_threads: false, is_inline: false }
+    }
+
+    /// A checker for simulations, which hashes on the calling thread and delays nobody.
+    pub fn inline() -> PasswordChecker {
+        PasswordChecker { is_inline: true, ..PasswordChecker::idle() }
     }
 
     /// Asks for a check of a password. `bytes` is the memory that the client uses while it waits.
@@ -303,12 +309,14 @@ impl PasswordChecker {
         bytes: usize,
         now: Instant,
     ) -> Checked {
-        if !self.has_threads {
+        if !self.has_threads && !self.is_inline {
             return Checked::Busy;
         }
         let (answer, wait) = oneshot::channel();
         let job = Job { client: client_key(peer, user), check, task, bytes, answer };
-        if !lock(&self.shared.queue).put(job, now) {
+        if self.is_inline {
+            run(&self.shared, job);
+        } else if !lock(&self.shared.queue).put(job, now) {
             return Checked::Busy;
         }
         self.shared.work.notify_one();
@@ -336,24 +344,27 @@ impl Shared {
 
 fn work(shared: &Arc<Shared>) {
     loop {
-        let Job { client, check, task, answer, .. } = next(shared);
-        let Some(check) = check else {
-            let _ = answer.send(Verdict::Right);
-            continue;
-        };
-        // A client that has disconnected needs no check, and its password does not count as wrong.
-        if answer.is_closed() {
-            continue;
-        }
-        let is_right = match task {
-            Task::Run(work) => {
-                work();
-                true
-            }
-            task => judge(shared, client, &check, &task),
-        };
-        let _ = answer.send(if is_right { Verdict::Right } else { Verdict::Wrong });
+        run(shared, next(shared));
     }
+}
+
+fn run(shared: &Shared, Job { client, check, task, answer, .. }: Job) {
+    let Some(check) = check else {
+        let _ = answer.send(Verdict::Right);
+        return;
+    };
+    // A client that has disconnected needs no check, and its password does not count as wrong.
+    if answer.is_closed() {
+        return;
+    }
+    let is_right = match task {
+        Task::Run(work) => {
+            work();
+            true
+        }
+        task => judge(shared, client, &check, &task),
+    };
+    let _ = answer.send(if is_right { Verdict::Right } else { Verdict::Wrong });
 }
 
 /// These threads have no runtime, and simulations do not use them, so they read the real time.

@@ -23,7 +23,7 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 pub use acl::{Acl, AclError, AclMode, Client, Grant, Granted};
 #[doc(hidden)]
-pub use acl::{Confinement, DeviceRules, read_rules};
+pub use acl::{Confinement, DeviceRules, is_open_acl, open_acl, read_rules};
 pub use authenticate::{AuthResult, Claim, busy, exchange};
 pub use checking::{Checked, PasswordChecker, Verdict};
 #[doc(hidden)]
@@ -38,6 +38,7 @@ pub use passwords::{WrittenPassword, check_user_name, generate_password, without
 pub use scram::{Exchange, METHOD as SCRAM_METHOD, ScramError, ScramVerifier};
 use sources::Sources;
 pub use sources::login_server::LoginServerSettings;
+pub use sources::stored;
 pub use tokens::{Algorithm, Issuer, IssuerSettings, KeySet, KeySource, Login, METHOD as TOKEN_METHOD, Waivers};
 use tokio::sync::watch;
 
@@ -162,10 +163,13 @@ impl Policy {
             let is_in_a_file = self.passwords.as_ref().is_some_and(|passwords| passwords.contains(user))
                 || self.acl.as_ref().is_some_and(|acl| acl.knows(user));
             let has_rules = |issuer: &Arc<Issuer>| issuer.settings.rules_claim.is_some();
-            !is_in_a_file && (self.sources.login_server().is_some() || self.sources.issuers().any(has_rules))
+            !is_in_a_file
+                && (self.sources.login_server().is_some()
+                    || self.stored_users().is_some()
+                    || self.sources.issuers().any(has_rules))
         };
         let by_source = || {
-            (self.sources.access.checks_topics || by_login())
+            (self.sources.access.checks_all_clients() || by_login())
                 && (!is_reserved(topic) || is_bridge_state(author.client_id, topic))
                 && !self.acl.as_ref().is_some_and(|acl| acl.denies(author, topic))
         };
@@ -185,6 +189,9 @@ impl Policy {
 
     /// Whether a client that has connected by a source other than the password file may stay connected.
     pub fn accepts(&self, login: &Login) -> bool {
+        if let Some(stored) = &login.stored {
+            return !(stored.has_record() && self.has_file_user(&login.user));
+        }
         let Some(issuer) = &login.issuer else {
             let is_there = |name| self.sources.of_logins().any(|entry| entry.settings.name == name);
             return login.source.clone().map_or_else(|| self.sources.login_server().is_some(), is_there);

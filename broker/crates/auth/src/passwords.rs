@@ -89,6 +89,24 @@ impl Proofs {
         self.find(password, |_| true).is_some()
     }
 
+    /// Its decoys, and further ones for those of the `samples` whose costs they lack.
+    pub(crate) fn with_decoys_like(&self, samples: impl Iterator<Item = Verifier>) -> Proofs {
+        let mut known = Vec::from_iter(self.others.iter().map(|decoy| decoy.cost()));
+        let lacking = samples.map(|sample| sample.cost()).filter(|cost| !take_one(&mut known, cost));
+        Proofs {
+            others: self.others.iter().cloned().chain(lacking.map(|cost| cost.decoy())).collect(),
+            ..Proofs::default()
+        }
+    }
+
+    /// The hashes of a user, each in the place of one of these decoys.
+    pub(crate) fn in_favour_of(self, own: Option<Arc<Verifier>>, previous: Option<Arc<Previous>>) -> Proofs {
+        let mut proofs = Proofs { own, previous, ..self };
+        let mut costs = Vec::from_iter(proofs.accepted().map(|hash| hash.cost()));
+        proofs.others.retain(|decoy| !take_one(&mut costs, &decoy.cost()));
+        proofs
+    }
+
     /// Whether the password is correct and its hash is fast.
     pub(super) fn verify_fast(&self, password: &[u8]) -> bool {
         self.find(password, Verifier::is_fast).is_some()
@@ -285,9 +303,7 @@ impl Passwords {
         let proofs = Proofs { own, previous, ..Proofs::default() };
         let mut costs: Vec<Cost> = proofs.accepted().map(|hash| hash.cost()).collect();
         // Each hash of the user takes the place of one decoy.
-        let mut is_replaced =
-            |cost: &Cost| costs.iter().position(|own| own == cost).map(|at| costs.remove(at)).is_some();
-        let others = self.decoys.iter().filter(|(cost, _)| !is_replaced(cost));
+        let others = self.decoys.iter().filter(|(cost, _)| !take_one(&mut costs, cost));
         Proofs { others: others.map(|(_, decoy)| decoy.clone()).collect(), ..proofs }
     }
 
@@ -314,6 +330,11 @@ impl Passwords {
     pub fn contains(&self, user: &str) -> bool {
         self.user(user).is_some()
     }
+}
+
+/// Removes one copy of a cost. False if there is none.
+fn take_one(costs: &mut Vec<Cost>, cost: &Cost) -> bool {
+    costs.iter().position(|own| own == cost).map(|at| costs.remove(at)).is_some()
 }
 
 impl Cost {
@@ -441,7 +462,7 @@ fn split_entry(line: &str) -> Option<(&str, &str)> {
 }
 
 /// Names the kind of a hash that cannot be used.
-fn why_unreadable(hash: &str) -> &'static str {
+pub(crate) fn why_unreadable(hash: &str) -> &'static str {
     match hash.split('$').collect::<Vec<_>>()[..] {
         ["PBKDF2", _, ..] => "the hash is mosquitto-go-auth's PBKDF2, but damaged, or its salt is not in Base64",
         ["", "2" | "2x", ..] => "the hash is bcrypt of the faulty versions $2$ and $2x$, which are not supported",

@@ -15,6 +15,7 @@ pub mod postgres;
 mod rights;
 pub mod rules;
 mod settings;
+pub mod stored;
 mod subject;
 mod template;
 mod topics;
@@ -105,6 +106,7 @@ impl Entry {
         let options = &settings.options;
         let source: Box<dyn Source> = match &settings.kind {
             Kind::PasswordFile(_) => Box::new(password_file::PasswordFile),
+            Kind::StoredUsers => Box::new(stored::StoredUsers::new()),
             Kind::Jwt(issuer) => Box::new(jwt::Jwt(Arc::new(Issuer::new((**issuer).clone())))),
             Kind::LoginServer(server) => Box::new(login_server::LoginServer::new(server.clone())),
             Kind::Http(server) => Box::new(http::Http::new((**server).clone(), options.clone())),

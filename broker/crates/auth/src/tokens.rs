@@ -103,6 +103,8 @@ pub struct Login {
     pub rights: Option<Arc<LoginRights>>,
     /// The source has accepted the user name of CONNECT, so sources of rights get that instead of `user`.
     pub has_verified_username: bool,
+    /// Set for a stored user.
+    pub stored: Option<Arc<crate::stored::StoredLogin>>,
 }
 
 /// Why a token is not accepted.

@@ -59,6 +59,9 @@ pub struct Counts {
     pub partitions: u64,
     /// Their messages.
     pub stored_messages: u64,
+    /// Stored users and roles.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub users: Option<u64>,
 }
 
 /// A complete backup in short.
@@ -90,6 +93,7 @@ impl Counts {
             Record::Retained(_) => &mut self.retained_messages,
             Record::Partition(_) => &mut self.partitions,
             Record::Stored(_) => &mut self.stored_messages,
+            Record::User(_) => self.users.get_or_insert(0),
             Record::Broadcast(broadcast) => {
                 self.queued_messages += broadcast.receivers.len() as u64;
                 return;
@@ -100,8 +104,9 @@ impl Counts {
 
     /// All records.
     pub fn records(&self) -> u64 {
-        let Counts { sessions, subscriptions, queued_messages, retained_messages, partitions, stored_messages } = *self;
-        [sessions, subscriptions, queued_messages, retained_messages, partitions, stored_messages]
+        let Counts { sessions, subscriptions, queued_messages, retained_messages, partitions, stored_messages, users } =
+            *self;
+        [sessions, subscriptions, queued_messages, retained_messages, partitions, stored_messages, users.unwrap_or(0)]
             .into_iter()
             .fold(0, u64::saturating_add)
     }

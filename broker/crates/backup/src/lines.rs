@@ -24,6 +24,7 @@ use mqtt_shard::limits::CLIENT_ID_BYTES_MAX;
 use mqtt_shard::message_queue::pages::{Progress, Surplus};
 use mqtt_shard::message_queue::{MessageId, Origin};
 use mqtt_shard::presence::Event;
+use mqtt_shard::users::{Change, Row};
 use mqtt_shard::wire::{join_rejections, split_rejections};
 use serde::de::{Error, Visitor};
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
@@ -135,6 +136,7 @@ pub(crate) enum Line {
         surplus: Option<(String, u64, u64)>,
     },
     Presence(Event),
+    User(Box<Row>),
     End {
         records: u64,
         #[serde(default)]
@@ -252,6 +254,7 @@ impl Line {
                 Line::Progress { group, paged, began, committed, kept_from, sought_at_ms, surplus }
             }
             Record::Presence(event) => Line::Presence(event),
+            Record::User(row) => Line::User(row),
             Record::Complete => return None,
         })
     }
@@ -341,6 +344,12 @@ impl Context {
                 let fits = (1..=CLIENT_ID_BYTES_MAX).contains(&event.client_id.len());
                 ensure!(fits, "{:?} is not a client id", event.client_id);
                 Record::Presence(event)
+            }
+            (Line::User(row), _) => {
+                ensure!(row.revision < NUMBER_MAX, "{} is not a revision", row.revision);
+                let record = row.clone().into_entry().map(|entry| entry.record);
+                Change { record, ..Change::delete(row.key.clone()) }.check().map_err(anyhow::Error::msg)?;
+                Record::User(row)
             }
             (Line::Unassigned { shared, message }, _) => {
                 Record::Unassigned { shared: checked_shared(shared)?, message: message.checked()? }

@@ -13,6 +13,7 @@ use mqtt_shard::backup::{
 };
 use mqtt_shard::limits::RESTORED_BANS_MAX;
 use mqtt_shard::message_queue::Catalog;
+use mqtt_shard::users::{self, State};
 use tokio::time::{Instant, sleep};
 
 use crate::file::{Reader, Summary};
@@ -171,6 +172,7 @@ impl<R: Read> Batches<R> {
             Record::Stored(stored) => of_partition(&stored.queue, stored.index),
             Record::Progress(record) => of_partition(&record.queue, record.index),
             Record::Presence(event) => Some(ShardId::of_client(&event.client_id, shards)),
+            Record::User(row) => Some(row.key.shard(shards)),
             Record::Complete => None,
         }
     }
@@ -197,6 +199,10 @@ impl<R: Read> Batches<R> {
 fn list_items(record: &Record) -> usize {
     match record {
         Record::Broadcast(broadcast) => broadcast.receivers.len(),
+        Record::User(row) => match &row.state {
+            State::Present(users::Record::Role(role)) => role.rules.len(),
+            state => state.user().map_or(0, |user| user.roles.len()),
+        },
         Record::Partition(partition) => partition.filters.len() + partition.histories.len(),
         Record::Stored(stored) => stored.finished_by.len() + stored.begun_by.len() + stored.rejected_by.len(),
         _ => 0,

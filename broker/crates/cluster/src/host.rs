@@ -45,6 +45,7 @@ use mqtt_shard::presence::PresenceCommand;
 use mqtt_shard::space::Outlook;
 use mqtt_shard::space::holders::HolderUsage;
 use mqtt_shard::space::quota::QuotaOutlook;
+use mqtt_shard::users::{UserAnswer, UserCommand, UserQuery};
 use mqtt_shard::{
     Command, Destination, Fanout, Outcome, Page, PublishOnce, SessionList, SharedGroups, StoredSession, Subscribed,
     Subscriptions, Totals,
@@ -592,6 +593,20 @@ impl Shards for ShardHost {
     ) {
         let command = Command::MessageQueues(QueueCommand::Change(partition, change));
         self.origin().administer(shard, command, answer, std::convert::identity);
+    }
+
+    fn query_users(&self, shard: ShardId, query: UserQuery) -> LocalFuture<Option<UserAnswer>> {
+        if faults::has(Bug::ReadStaleUsers) && matches!(query, UserQuery::Rows(_)) {
+            return Box::pin(std::future::ready(
+                self.replicas.group(shard).map(|group| group.with(|state| query.answer(state))),
+            ));
+        }
+        let answer = self.leaders.with(shard, |leader| leader.asked_users(query));
+        Box::pin(async move { answer?.await })
+    }
+
+    fn change_users(&self, shard: ShardId, command: UserCommand, answer: oneshot::Sender<()>) {
+        self.origin().administer(Some(shard), Command::Users(Box::new(command)), answer, drop);
     }
 
     fn partitions(&self) -> Vec<PartitionStatus> {

@@ -46,6 +46,7 @@ mod restore;
 pub mod retained;
 mod status;
 mod upgrade;
+pub mod users;
 
 use std::cell::{OnceCell, RefCell};
 use std::rc::{Rc, Weak};
@@ -104,6 +105,7 @@ struct ClusterNode {
     leader: RefCell<control_leader::ControlLeader>,
     replicas: replicas::Replicas,
     rebuilds: RefCell<rebuild::Rebuilds>,
+    users: users::Users,
     admin: admin::Admin,
 }
 
@@ -145,6 +147,7 @@ impl ClusterNode {
             leader: RefCell::default(),
             replicas: replicas::Replicas::new(),
             rebuilds: RefCell::default(),
+            users: users::Users::default(),
             admin,
         })
     }

@@ -118,6 +118,10 @@ bugs! {
     IgnoreOtherReceivers = "ignore-other-receivers",
     /// Clients that have gone keep what they have borrowed from the reserve of readers (K14).
     ForgiveLoans = "forgive-loans",
+    /// A login reads its user from a replica that may be behind (K20).
+    ReadStaleUsers = "read-stale-users",
+    /// A revocation is answered before the other nodes have closed the user's connections (K20).
+    RevokeLocally = "revoke-locally",
 }
 
 thread_local! {

@@ -24,3 +24,4 @@ pub mod spill_buffer;
 pub mod state_machine;
 pub mod steps;
 pub mod trie;
+pub mod users;

@@ -23,6 +23,7 @@ use mqtt_cluster::node::api::{
     self, ClusterChannels, ClusterConfig, ClusterHandle, ClusterRequest, ClusterWorld, Founding, IsRemovedUser,
     TakeOver,
 };
+use mqtt_cluster::node::users::{Logins, UserStore};
 use mqtt_frontend::client_log::ClientLog;
 use mqtt_frontend::listener::{self, ClientCapacity, Listener, ListenerState};
 use mqtt_frontend::worker::{self, WorkerConfig, WorkerHandle};
@@ -115,6 +116,7 @@ pub async fn start(config: Config, run: Run, set_log_filter: Option<SetLogFilter
         }
     });
     let (cluster_channels, cluster) = api::channels();
+    serve_stored_users(policy.subscribe(), &cluster).await;
     let quotas = watch::Sender::new(config.quotas.clone());
     let space = watch::Sender::new(config.space);
     let span_counts = Arc::<SpanCounts>::default();
@@ -224,6 +226,13 @@ pub async fn start(config: Config, run: Run, set_log_filter: Option<SetLogFilter
         tracing::info!("the console is at http://{address}/");
     }
     Ok(Node { cluster, ended, restore_failed, _reload: reload, sending })
+}
+
+/// Connects the source of `auth.stored_users`, if there is one, with the cluster thread.
+pub async fn serve_stored_users(policy: watch::Receiver<Arc<Policy>>, cluster: &ClusterHandle) {
+    let Some((cache, lookups)) = policy.borrow().stored_users().and_then(|source| source.connect()) else { return };
+    let is_file_user = Box::new(move |name: &str| policy.borrow().has_file_user(name));
+    UserStore::new(cluster.requests.clone()).serve(Logins { cache, is_file_user }, lookups).await;
 }
 
 /// Each listener with its sockets.

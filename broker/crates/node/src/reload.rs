@@ -24,7 +24,7 @@ pub use mqtt_admin::ReloadRequest;
 use mqtt_admin::Tokens;
 pub use mqtt_admin_api::settings::Report;
 use mqtt_auth::sources::Sources;
-use mqtt_auth::{Acl, Issuer, Passwords, Policy, Warning};
+use mqtt_auth::{Acl, Issuer, Passwords, Policy, Warning, is_open_acl, open_acl};
 use mqtt_frontend::listener::ListenerState;
 use mqtt_runtime::bounded_file;
 use mqtt_runtime::limits::REVOCATION_FILES_MAX;
@@ -307,9 +307,10 @@ pub(crate) fn acl_in_force(config: &Config, sources: &Sources, read: Option<Arc<
     let tokens_have_rules = sources.issuers().any(|issuer| issuer.settings.rules_claim.is_some());
     let has_rules = tokens_have_rules
         || sources.login_server().is_some()
-        || sources.access.checks_topics
+        || sources.access.checks_all_clients()
         || config.devices.is_some();
-    let acl = read.or_else(|| has_rules.then(Arc::default))?;
+    let acl = read.filter(|acl| !is_open_acl(acl)).or_else(|| has_rules.then(Arc::default));
+    let acl = acl.or_else(|| sources.stored_users().map(|_| Arc::new(open_acl())))?;
     let devices = config.devices.as_ref().map(|devices| devices.rules.clone()).unwrap_or_default();
     Some(Arc::new(Arc::unwrap_or_clone(acl).with_mode(config.acl_mode).with_devices(devices)))
 }

@@ -42,7 +42,7 @@ impl StateMachine for Shard {
         if self.version.has_space_rule() {
             queued = queued - self.queued.resident_bytes() + self.queued.snapshot_bytes();
         }
-        (queued + self.retained.bytes() + self.traffic.bytes()) as u64 + self.will_bytes()
+        (queued + self.retained.bytes() + self.traffic.bytes() + self.users.table.bytes()) as u64 + self.will_bytes()
     }
 
     fn segments(&self) -> Vec<Rc<Segment>> {
@@ -383,6 +383,7 @@ impl Shard {
                 Outcome::Done
             }
             Command::MessageQueues(command) => return self.queue_command((origin, seq), command, effects),
+            Command::Users(command) => self.user_command(*command),
             Command::Restore(batch) => Outcome::Restored(self.restore_batch(batch, effects)),
         })
     }

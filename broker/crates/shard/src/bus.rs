@@ -507,6 +507,8 @@ pub enum ToWorker {
         number: u64,
         bans: Bans,
     },
+    /// Stored users or roles have changed. The worker drops the receipt once it has applied that to all its connections (K20).
+    ReviewUsers(Arc<()>),
     /// Whether this node may accept CONNECT and PUBLISH now (K3). Starts as `false`.
     Serving(bool),
     /// The cluster declared this node unreachable while it was running: every connection has lost its client id, which

@@ -25,6 +25,7 @@ use crate::space::holders::{HolderLimits, Scope};
 use crate::space::payers::Collect;
 use crate::space::prospect::OtherReceiver;
 use crate::space::reserve::Reserves;
+use crate::users::UserCommand;
 
 /// One entry of a shard's log: a batch of commands.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
@@ -299,6 +300,8 @@ pub enum Command {
     },
     /// The origin has the answer to its command with this number, and stops the later messages of that flow itself (K5).
     HeardRefusal(Flow, u64),
+    /// A command for stored users and roles.
+    Users(Box<UserCommand>),
 }
 
 /// Why a message is relayed to another shard.

@@ -38,6 +38,7 @@ pub mod space;
 mod state_machine;
 mod steps;
 mod streams;
+pub mod users;
 pub mod window;
 pub mod wire;
 

@@ -7,7 +7,7 @@
 //! 5. As far as the cluster version has them: the digests of QoS 2 exchanges, the backlogs and message queues, the
 //!    [`SpaceRecord`](space::SpaceRecord), presence, the pending broadcasts, the planned sweep of each session, the bound on sessions
 //!    while memory is scarce, the limits of holders, the refused copies of QoS 2 exchanges, read rules, rejections and postponements;
-//!    then the reserves with their loans, the outages, recent refusals, and the other receivers of QoS 2 exchanges.
+//!    then the reserves with their loans, the outages, recent refusals, the other receivers of QoS 2 exchanges, and stored users.
 //! 6. The bytes of the queued messages, which are not decoded.
 //!
 //! `writing` encodes these while the shard goes on applying entries, and `loading` decodes them. Both work in steps.

@@ -37,6 +37,7 @@ use crate::session::{Attached, SessionPlace, Sessions};
 use crate::space::Space;
 use crate::steps::Rest;
 use crate::streams::{Expected, Streams};
+use crate::users::Users;
 
 /// The state of one shard.
 #[derive(Default)]
@@ -52,6 +53,7 @@ pub struct Shard {
     pub(crate) wills: Wills,
     pub(crate) evictions: Evictions,
     pub(crate) presence: Presence,
+    pub(crate) users: Users,
     pub(crate) queue_policy: QueuePolicy,
     /// Before this time, the shard does not try again to make room for messages.
     pub(crate) next_relief_ms: u64,

@@ -27,6 +27,7 @@ use crate::session::ended_incarnations::EndedIncarnation;
 use crate::session::subscriptions::{LeftBehind, Request};
 use crate::space::orders::Reclaim;
 use crate::state_machine::Shard;
+use crate::users::Purge;
 
 /// The remaining work of a long command.
 pub(crate) enum Rest {
@@ -64,6 +65,7 @@ pub(crate) enum Rest {
     PublishPresence(Requester, vec::IntoIter<Routed>),
     /// The restored sessions from this place on begin to expire.
     BeginExpiry(SessionPlace),
+    Purge(Purge),
 }
 
 impl Shard {
@@ -106,6 +108,7 @@ impl Shard {
             }
             Rest::Broadcast(broadcast) => return self.broadcast(broadcast, effects),
             Rest::ContinueBroadcast(count) => return self.continue_broadcast(count, effects),
+            Rest::Purge(purge) => return self.purge_some(purge, effects),
             Rest::Forget(left) => return self.forget(left, effects),
             Rest::Classify(place) => return self.classify_some(place),
             Rest::BeginExpiry(place) => return self.begin_expiry(place),

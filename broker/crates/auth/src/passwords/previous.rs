@@ -27,6 +27,11 @@ pub(crate) struct Previous {
 }
 
 impl Previous {
+    /// That of a stored user, for one login. Its use is counted, and not logged.
+    pub(crate) fn of(hash: Verifier) -> Previous {
+        Previous { hash: Arc::new(hash), scram: None, until: u64::MAX, is_logged: true.into() }
+    }
+
     /// Reads it from what a line has behind the user name. `Some(None)`: the line has a damaged one.
     pub(super) fn parse(fields: &str) -> Option<Option<Previous>> {
         let parse = |text: &str| {

@@ -16,7 +16,7 @@ use tokio::time::{Instant, timeout};
 
 use super::gate::{Answer, Answered, Caller, Class, Failure};
 use super::rules::{TopicRules, is_true};
-use super::{Entry, Gate, Sources, Subject, Unavailable, Values, executor};
+use super::{Entry, Gate, Kind, Sources, Subject, Unavailable, Values, executor};
 use crate::checking::Task;
 use crate::limits::SOURCE_GRACE;
 use crate::{Checked, Login, PasswordChecker, Proofs, Verdict};
@@ -30,6 +30,8 @@ pub struct Attempt {
     pub(super) purpose: Purpose,
     /// The memory that the client uses while it waits.
     pub(super) bytes: usize,
+    /// What a refusal computes in place of the decoys of the password file.
+    pub(super) decoys: RefCell<Option<Proofs>>,
     checker: PasswordChecker,
     verdict: RefCell<Option<oneshot::Sender<Verdict>>>,
 }
@@ -40,6 +42,8 @@ pub enum Purpose {
     Password(Proofs),
     /// A token as Authentication Data, which only issuers are asked about.
     Token,
+    /// A certificate of this user, which only stored users are asked about.
+    Certificate(Arc<str>),
 }
 
 /// What one source says of a login. The reasons are for administrators alone.
@@ -81,17 +85,28 @@ impl Sources {
         // Both are in the CONNECT, which waits, and in the attempt.
         let bytes = bytes + 2 * (subject.username().len() + password.len());
         let Some(reservation) = checker.reserve(subject.ip(), bytes) else { return Checked::Busy };
-        let is_asked = |entry: &&Arc<Entry>| matches!(purpose, Purpose::Password(_)) || entry.issuer().is_some();
+        let is_asked = |entry: &&Arc<Entry>| match purpose {
+            Purpose::Password(_) => true,
+            Purpose::Token => entry.issuer().is_some(),
+            Purpose::Certificate(_) => entry.settings.kind == Kind::StoredUsers,
+        };
         let entries: Vec<Arc<Entry>> = self.of_logins().filter(is_asked).cloned().collect();
         let (sender, receiver) = oneshot::channel();
         let (password, checker, verdict) = (password.to_vec(), checker.clone(), RefCell::new(Some(sender)));
-        let attempt = Attempt { subject, password, purpose, bytes, checker, verdict };
-        executor::spawn(async move || {
+        let attempt = Attempt { subject, password, purpose, bytes, decoys: RefCell::default(), checker, verdict };
+        // Without a server to ask, stored users log in on their workers, like those of a file.
+        let is_local = self.stored_users().is_some() && entries.iter().all(|entry| !entry.role().is_remote);
+        let task = async move || {
             let attempt = Rc::new(attempt);
             let verdict = decide(&entries, &attempt).await;
             drop(reservation);
             let _ = attempt.verdict.take().map(|sender| sender.send(verdict));
-        });
+        };
+        if is_local {
+            drop(spawn_local(task()))
+        } else {
+            executor::spawn(task)
+        }
         Checked::Wait(receiver)
     }
 }
@@ -176,10 +191,11 @@ impl Tally {
         // Also during an outage, or the passwords of other sources could be guessed without delay.
         if self.is_denied || self.unavailable.is_none() {
             // The time of a refusal does not tell whether the password file has the user.
-            if let Purpose::Password(decoys) = &attempt.purpose
+            if let Purpose::Password(of_file) = &attempt.purpose
+                && let decoys = attempt.decoys.take().unwrap_or_else(|| of_file.clone())
                 && decoys.own.is_none()
                 && !decoys.others.is_empty()
-                && attempt.verify(decoys.clone(), Task::FileHash).await.is_none()
+                && attempt.verify(decoys, Task::FileHash).await.is_none()
             {
                 return Verdict::Busy;
             }

@@ -31,6 +31,8 @@ pub struct SourceSettings {
 pub enum Kind {
     /// The users of `auth.password_file`, of whom these are superusers.
     PasswordFile(Vec<String>),
+    /// The users in the shards.
+    StoredUsers,
     /// An issuer of signed tokens.
     Jwt(Box<IssuerSettings>),
     /// `auth.http`.
@@ -67,6 +69,8 @@ pub struct Options {
 pub struct AccessSettings {
     /// The topics that the access control list leaves open go through the sources. Otherwise they are denied.
     pub checks_topics: bool,
+    /// That is so only for the roles of stored users.
+    pub has_only_roles: bool,
     /// A topic that nothing decides is allowed.
     pub allows_unmatched: bool,
     /// A denied PUBLISH or SUBSCRIBE ends the connection.
@@ -75,6 +79,19 @@ pub struct AccessSettings {
     pub drops_denied_will: bool,
     /// Sources get the user name that an anonymous client has sent.
     pub uses_unverified_user_names: bool,
+}
+
+impl AccessSettings {
+    /// The same beside stored users.
+    #[must_use]
+    pub fn with_roles(self) -> AccessSettings {
+        AccessSettings { checks_topics: true, has_only_roles: !self.checks_topics, ..self }
+    }
+
+    /// Whether sources decide about the topics of all clients.
+    pub fn checks_all_clients(self) -> bool {
+        self.checks_topics && !self.has_only_roles
+    }
 }
 
 impl SourceSettings {
@@ -88,6 +105,12 @@ impl SourceSettings {
     pub fn of_password_file(stops_at_denial: bool) -> SourceSettings {
         let options = Options { stops_at_denial, ..Options::default() };
         SourceSettings { name: "auth.password_file".into(), options, kind: Kind::PasswordFile(Vec::new()) }
+    }
+
+    /// `auth.stored_users`.
+    pub fn of_stored_users() -> SourceSettings {
+        let options = Options { stops_at_denial: true, ..Options::default() };
+        SourceSettings { name: super::stored::NAME.into(), options, kind: Kind::StoredUsers }
     }
 
     /// `auth.http`.
@@ -109,6 +132,7 @@ impl Kind {
     pub fn name(&self) -> &'static str {
         match self {
             Kind::PasswordFile(_) => "password_file",
+            Kind::StoredUsers => "stored_users",
             Kind::Jwt(_) => "jwt",
             Kind::LoginServer(_) | Kind::Http(_) => "http",
             Kind::Postgres(_) => "postgres",
@@ -119,7 +143,7 @@ impl Kind {
     /// Whether it decides about logins.
     pub fn has_users(&self) -> bool {
         match self {
-            Kind::PasswordFile(_) | Kind::Jwt(_) | Kind::LoginServer(_) => true,
+            Kind::PasswordFile(_) | Kind::StoredUsers | Kind::Jwt(_) | Kind::LoginServer(_) => true,
             Kind::Http(server) => server.login.is_some(),
             Kind::Postgres(database) => database.login_query.is_some(),
             Kind::Rules(_) => false,
@@ -129,7 +153,7 @@ impl Kind {
     /// The files whose change needs a reload.
     pub fn files(&self) -> Vec<&PathBuf> {
         match self {
-            Kind::PasswordFile(_) | Kind::Rules(_) => Vec::new(),
+            Kind::PasswordFile(_) | Kind::StoredUsers | Kind::Rules(_) => Vec::new(),
             Kind::Jwt(issuer) => issuer.keys.file().into_iter().collect(),
             Kind::LoginServer(server) => server.ca_file.iter().collect(),
             Kind::Http(server) => server.files().collect(),

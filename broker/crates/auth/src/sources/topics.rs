@@ -179,6 +179,11 @@ impl Policy {
             return Ok(Decision { allows, by: Decider::Acl, ..decision });
         }
         let request = TopicRequest { topic: request.without_share(), ..request };
+        if let Some(crate::Login { source: Some(name), stored: Some(stored), .. }) = &subject.login
+            && decision.add(name, stored.decide(subject, request)).is_some()
+        {
+            return Ok(decision);
+        }
         if let Some(crate::Login { source: Some(name), rights: Some(rights), .. }) = &subject.login {
             let ruling = if rights.is_superuser { Ruling::superuser() } else { rights.rules.decide(subject, request) };
             if decision.add(name, ruling).is_some() {

@@ -64,6 +64,7 @@ pub(super) fn login(
             .shared(),
         has_verified_username: settings.user_prefix.is_empty() && settings.is_user_of_connect
             || settings.is_token_in_username,
+        stored: None,
     })
 }
 

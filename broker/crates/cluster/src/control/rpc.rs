@@ -9,6 +9,7 @@ use mqtt_replication::{Position, Removal};
 use mqtt_shard::backup::{CaptureAnswer, CaptureRequest, Failure, ShardPosition};
 use mqtt_shard::ban::BanChange;
 use mqtt_shard::message_queue::{Declaration, QueueId};
+use mqtt_shard::users::{UserAnswer, UserQuery};
 use mqtt_shard::{QueuePolicy, policy_record};
 use serde::{Deserialize, Serialize};
 
@@ -160,6 +161,10 @@ pub(crate) enum ControlRequest {
         /// The digest of the last overview that the sender got.
         known_overview: Option<u64>,
     },
+    /// To the leader of a shard: a question about its users. Sent only from cluster version 7 on, as is the next.
+    QueryUsers(ShardId, UserQuery),
+    /// To one node: it applies the changes of a shard's users to its connections, up to this position of their feed.
+    FollowUsers(ShardId, u64),
 }
 
 /// The leader's answer.
@@ -216,4 +221,8 @@ pub(crate) enum ControlResponse {
     },
     /// The sender gets no lease and may not join, for the reason in its standing.
     Withdrawn(Standings),
+    /// The answer to [`ControlRequest::QueryUsers`].
+    Users(UserAnswer),
+    /// Whether [`ControlRequest::FollowUsers`] has succeeded.
+    FollowedUsers(bool),
 }

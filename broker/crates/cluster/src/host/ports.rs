@@ -25,6 +25,7 @@ use mqtt_shard::backup::{CaptureAnswer, CaptureRequest, Failure, RestoreBatch, R
 use mqtt_shard::bus::{ToCluster, ToWorker};
 use mqtt_shard::message_queue::{Catalog, Change, PartitionId, PartitionStatus, Query, QueryAnswer};
 use mqtt_shard::space::quota::{QuotaOutlook, Quotas};
+use mqtt_shard::users::{UserAnswer, UserCommand, UserQuery};
 use mqtt_shard::{
     Outcome, Page, QueuePolicy, SessionList, SharedGroups, StoredSession, Subscribed, Subscriptions, Totals,
 };
@@ -224,6 +225,12 @@ pub(crate) trait Shards {
         change: Change,
         answer: oneshot::Sender<Outcome>,
     );
+
+    /// Answers a question about users, if a majority confirms that this node leads their shard.
+    fn query_users(&self, shard: ShardId, query: UserQuery) -> LocalFuture<Option<UserAnswer>>;
+
+    /// Changes users. Not answered if this incarnation ends before, or the shard refuses.
+    fn change_users(&self, shard: ShardId, command: UserCommand, answer: oneshot::Sender<()>);
 
     /// The partitions of the shards that this node leads.
     fn partitions(&self) -> Vec<PartitionStatus>;

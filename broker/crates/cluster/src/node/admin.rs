@@ -68,6 +68,7 @@ impl ClusterNode {
             ClusterRequest::SetQueues { policy, answer } => send(answer, self.set_queue_policy(policy).await),
             ClusterRequest::MessageQueues(request) => self.queue_request(request).await,
             ClusterRequest::Bans(request) => self.ban_request(request).await,
+            ClusterRequest::Users(request) => self.user_request(request).await,
             ClusterRequest::Backup(request, answer) => send(answer, self.backup_request(request).await),
             ClusterRequest::Restore(request, answer) => send(answer, self.restore_request(request).await),
             ClusterRequest::SentRestore(request, answer) => send(answer, self.sent_restore_request(request).await),

@@ -37,6 +37,7 @@ use crate::node::bans::BanRequest;
 use crate::node::network::NetworkStatus;
 use crate::node::recovery::RecoveryPlan;
 use crate::node::retained::RetainedRequest;
+use crate::node::users::UserRequest;
 
 /// Whether a node without data may bootstrap a cluster.
 pub enum Founding {
@@ -183,6 +184,8 @@ pub enum ClusterRequest {
     MessageQueues(QueueRequest),
     /// A request about bans.
     Bans(BanRequest),
+    /// A request about stored users.
+    Users(UserRequest),
     /// A request of the program that takes a backup.
     Backup(BackupRequest, oneshot::Sender<Result<BackupAnswer, Failure>>),
     /// A request of the task that restores one, while [`Status::must_restore`] is set.

@@ -69,8 +69,7 @@ impl ClusterNode {
         if node == self.myself().node {
             return Some(self.reply(ask.clone()).await);
         }
-        // An administrator's question may be long, and leases wait for no administrator.
-        let lane = if is_for_administrator(ask) { Lane::Usual } else { Lane::Control };
+        let (lane, _) = lanes(ask);
         let request = Bytes::from(postcard::to_stdvec(ask).ok()?);
         let frame = |call| Frame::Ask { call, request };
         let answer = match ask {
@@ -82,8 +81,7 @@ impl ClusterNode {
 
     pub(super) fn receive_request(&self, from: NodeId, call: u64, request: &[u8]) {
         let request = postcard::from_bytes::<ControlRequest>(request);
-        // The answer to an administrator may be longer still.
-        let lane = if request.as_ref().is_ok_and(is_for_administrator) { Lane::Bulk } else { Lane::Control };
+        let lane = request.as_ref().map_or(Lane::Control, |request| lanes(request).1);
         self.spawn(|this| async move {
             let answer = match request {
                 Ok(request) => postcard::to_stdvec(&this.reply(request).await).ok().map(Bytes::from),
@@ -125,6 +123,13 @@ impl ClusterNode {
                 return ControlResponse::Capture(self.host().capture(backup, request).await);
             }
             ControlRequest::AwaitBans(version) => return ControlResponse::Control(self.await_bans(version).await),
+            ControlRequest::QueryUsers(shard, query) => {
+                let answer = self.host().query_users(shard, query).await;
+                return answer.map_or(ControlResponse::NotLeader(None), ControlResponse::Users);
+            }
+            ControlRequest::FollowUsers(shard, position) => {
+                return ControlResponse::FollowedUsers(self.follow_users(shard, position).await);
+            }
             ControlRequest::Survey => return ControlResponse::Surveyed(self.log_ends().await),
             ControlRequest::GoOnAlone { number, group, given_up } => {
                 let resumed = self.resume_alone(number, group, &given_up).await;
@@ -177,6 +182,11 @@ impl ClusterNode {
     }
 }
 
-fn is_for_administrator(request: &ControlRequest) -> bool {
-    matches!(request, ControlRequest::Inquire(_) | ControlRequest::Capture(..))
+/// The lanes of a request and of its answer. Leases wait for none that may be long.
+fn lanes(request: &ControlRequest) -> (Lane, Lane) {
+    match request {
+        ControlRequest::Inquire(_) | ControlRequest::Capture(..) => (Lane::Usual, Lane::Bulk),
+        ControlRequest::QueryUsers(..) => (Lane::Usual, Lane::Usual),
+        _ => (Lane::Control, Lane::Control),
+    }
 }

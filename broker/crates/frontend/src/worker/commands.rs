@@ -82,6 +82,7 @@ impl Core {
             ToWorker::FindReceivers { token, messages } => self.find_all_receivers(token, &messages),
             ToWorker::Choose { token, wanted } => self.choose(token, &wanted),
             ToWorker::Bans { number, bans } => self.follow_bans(number, bans),
+            ToWorker::ReviewUsers(receipt) => self.begin_user_review(receipt),
             ToWorker::Serving(serving) => self.availability.set_serving(serving, self.now()),
             ToWorker::Fenced => {
                 if !faults::has(Bug::IgnoreEviction) {

@@ -6,6 +6,7 @@ pub(super) mod admission;
 mod authentication;
 pub(super) mod bans;
 pub(super) mod connack;
+pub(super) mod stored_users;
 
 use mqtt_model::protocol::{ConnAck, Connect, Explained, Glimpse, ReasonCode, Version, encode_explained, glimpse};
 use mqtt_runtime::memory::Pressure;

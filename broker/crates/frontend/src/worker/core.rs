@@ -20,6 +20,7 @@ use super::cluster_link::ClusterLink;
 use super::connect::admission::Openings;
 use super::connect::bans::Banning;
 use super::connect::connack::Restoring;
+use super::connect::stored_users::UserReviews;
 use super::flow::admission_queue::AdmissionQueue;
 use super::flow::command_queue::CommandQueue;
 use super::flow::promises::Promises;
@@ -58,6 +59,7 @@ pub(crate) struct Core {
     pub peers: Peers,
     pub availability: Availability,
     pub banning: Banning,
+    pub user_reviews: UserReviews,
     pub admission: AdmissionQueue,
     pub openings: Openings,
     /// The session that the last command opened, until its subscriptions are routed.
@@ -101,6 +103,7 @@ impl Core {
             peers,
             availability: Availability::default(),
             banning: Banning::default(),
+            user_reviews: UserReviews::default(),
             openings: Openings::default(),
             restoring: None,
             leaving: Leaving::default(),

@@ -94,6 +94,7 @@ impl Core {
     pub(crate) fn poll_flush(&mut self, context: &mut Context<'_>) -> Poll<()> {
         self.disconnect_overflowed();
         let banning = self.continue_bans();
+        let reviewing = self.continue_user_reviews();
         let mut dirty = self.connections.turn.begin(context.waker());
         // This check comes after all reading and before all writing: everything that is acknowledged was read under a
         // lease that was still valid.
@@ -117,7 +118,7 @@ impl Core {
         }
         self.observers.end_turn();
         let has_reports = self.connections.slow.has_taken() || self.connections.members.has_reports();
-        let more = banning || leaving || admits || is_scheduling || has_reports;
+        let more = banning || reviewing || leaving || admits || is_scheduling || has_reports;
         self.connections.turn.end(dirty, more, context);
         Poll::Pending
     }

@@ -128,6 +128,8 @@ capabilities! {
     has_fences: V7..;
     /// Workers tell each other which of their subscribers only look on: `docs/internals/flow-control.md`.
     has_onlooker_marks: V7..;
+    /// Shards keep users and roles: `docs/internals/users.md`.
+    has_stored_users: V7..;
 }
 
 impl ClusterVersion {

@@ -25,6 +25,7 @@ const REQUESTS_MAX: u64 = 1_024;
 pub struct AuthSources {
     listed: Vec<SourceSettings>,
     access: AccessSettings,
+    pub(crate) stored_users: bool,
 }
 
 impl AuthSources {
@@ -56,17 +57,18 @@ impl AuthSources {
         }
         let access = AccessSettings {
             checks_topics: !listed.is_empty() || auth.no_match.is_some(),
+            has_only_roles: false,
             allows_unmatched: is_second("auth.no_match", auth.no_match.clone(), ["deny", "allow"])?,
             disconnects_on_denial: auth.disconnect_on_denial == Some(true),
             drops_denied_will: is_second("auth.denied_will", auth.denied_will.clone(), ["refuse", "drop"])?,
             uses_unverified_user_names: auth.unverified_user_names == Some(true),
         };
-        Ok(AuthSources { listed, access })
+        Ok(AuthSources { listed, access, stored_users: auth.stored_users == Some(true) })
     }
 
     /// Whether one of them decides about logins.
     pub(crate) fn has_users(&self) -> bool {
-        self.listed.iter().any(|source| source.kind.has_users())
+        self.stored_users || self.listed.iter().any(|source| source.kind.has_users())
     }
 }
 
@@ -79,6 +81,7 @@ impl Config {
             // `auth.http` also decides about the wrong passwords of the file's users.
             all.push(SourceSettings::of_password_file(self.login_server.is_none()));
         }
+        all.extend(self.auth_sources.stored_users.then(SourceSettings::of_stored_users));
         all.extend(self.login_server.clone().map(SourceSettings::of_login_server));
         all.extend_from_slice(listed);
         all
@@ -86,10 +89,11 @@ impl Config {
 
     pub(crate) fn access(&self) -> AccessSettings {
         let access = self.auth_sources.access;
-        AccessSettings {
+        let access = AccessSettings {
             checks_topics: access.checks_topics || self.jwt.iter().any(IssuerSettings::has_ordered_rules),
             ..access
-        }
+        };
+        if self.auth_sources.stored_users { access.with_roles() } else { access }
     }
 
     /// Whether clients can prove who they are in their CONNECT.

@@ -33,7 +33,7 @@ impl Reloader {
             client_id,
             jwt,
             login_server,
-            auth_sources,
+            mut auth_sources,
             log_filter,
             log_format,
             sys_interval_seconds,
@@ -116,6 +116,8 @@ impl Reloader {
         if password_file.is_some() == old.password_file.is_some() {
             old.password_file = password_file;
         }
+        changed("auth.stored_users", auth_sources.stored_users == old.auth_sources.stored_users);
+        auth_sources.stored_users = old.auth_sources.stored_users;
         // Only whether there are users at all is decided at the start.
         let has_users = old.has_passwords() || !jwt.is_empty() || login_server.is_some() || auth_sources.has_users();
         if has_users == old.has_users() {

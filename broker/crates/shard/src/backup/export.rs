@@ -137,6 +137,7 @@ impl Shard {
             })
             .chain(retained.chain(events).chain(unassigned).map(|record| Piece::of(vec![record])))
             .chain(orphans)
+            .chain(self.users.table.rows().map(|row| Piece::of(vec![Record::User(Box::new(row))])))
             .chain(self.message_queues.export(catalog, self.version));
         Export { pieces: Box::new(pieces), shared: Box::new(shared) }
     }

@@ -3,6 +3,7 @@
 use std::fmt;
 use std::sync::Arc;
 
+use mqtt_model::encoding::encoded_bytes;
 use mqtt_model::identity::ClientId;
 use mqtt_model::message::{Message, QoS, Subscription};
 use serde::{Deserialize, Serialize};
@@ -11,6 +12,7 @@ use crate::command::Owner;
 use crate::message_queue::Origin;
 use crate::message_queue::pages::Progress;
 use crate::presence::Event;
+use crate::users::Row;
 
 /// One item of a backup. A session comes before its subscriptions and messages, and a partition before its messages. Logs hold these
 /// types, so their bytes never change, and new variants go to the end.
@@ -53,6 +55,8 @@ pub enum Record {
     /// An event of presence that the restored cluster publishes. From cluster version 5 on.
     #[doc(hidden)]
     Presence(Event),
+    /// A stored user or role. From cluster version 7 on.
+    User(Box<Row>),
 }
 
 /// A persistent session without its subscriptions and messages.
@@ -200,6 +204,7 @@ impl Record {
             Record::Subscription { client_id, subscription, .. } => client_id.len() + subscription.filter.len(),
             Record::Partition(partition) => partition.filters.iter().map(|filter| filter.len()).sum(),
             Record::Presence(event) => event.size(),
+            Record::User(row) => encoded_bytes(row),
             Record::Complete | Record::Progress(_) => 0,
         }
     }

@@ -115,6 +115,7 @@ impl Shard {
                 is_full.then_some(Obstacle::Retained)
             }
             Record::Presence(_) => None,
+            Record::User(_) if !self.version.has_stored_users() => Some(Obstacle::Settings),
             _ => (!self.has_room_for(record.size())).then_some(Obstacle::Queues),
         }
     }
@@ -142,6 +143,7 @@ impl Shard {
             }
             Record::Presence(event) if self.version.has_presence() => self.presence.add(event, self.now_ms),
             Record::Progress(_) | Record::Presence(_) => {}
+            Record::User(row) => self.users.restore(&row),
             Record::Complete => {
                 self.message_queues.wake_all();
                 self.absences_from_ms = self.now_ms;

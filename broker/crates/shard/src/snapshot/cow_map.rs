@@ -53,6 +53,10 @@ impl<K: Clone + Ord + Serialize, V: Clone + Serialize> CowMap<K, V> {
         Some((key, value))
     }
 
+    pub(crate) fn into_keys(self) -> impl Iterator<Item = K> {
+        self.entries.into_keys()
+    }
+
     /// Begins a snapshot of the map as it is now.
     pub(crate) fn draft(&self) -> MapDraft<K, V> {
         MapDraft { originals: self.snapshots.begin(), written: Sequence::default() }

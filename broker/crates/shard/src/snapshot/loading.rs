@@ -26,6 +26,7 @@ use crate::session::shared_subscriptions::Strays;
 use crate::session::subscriptions::filter_work;
 use crate::session::wills::Wills;
 use crate::state_machine::Shard;
+use crate::users::Users;
 
 /// The shard of a snapshot, on the spill buffer of `replaced`.
 pub(crate) fn load(replaced: &Shard, bytes: Bytes) -> Steps<io::Result<Shard>> {
@@ -44,6 +45,7 @@ pub(super) fn dismantle(shard: &mut Shard) -> Steps<()> {
     let subscribers = mem::take(&mut shard.matching).into_subscribers();
     let swept = mem::take(&mut shard.sweeps).into_client_ids();
     let publishers = mem::take(&mut shard.publisher_epochs).into_client_ids();
+    let users = mem::take(&mut shard.users.table).into_rows();
     let (retained, expiries) = (shard.retained.take_entries(), mem::take(&mut shard.expiries));
     Steps::new(STEP_WORK_MAX, async move |mut budget| {
         for session in sessions {
@@ -53,6 +55,7 @@ pub(super) fn dismantle(shard: &mut Shard) -> Steps<()> {
         budget.drop_all(publishers).await;
         budget.drop_all(retained).await;
         budget.drop_all(expiries).await;
+        budget.drop_all(users).await;
     })
 }
 
@@ -123,6 +126,9 @@ impl Shard {
         if self.version.has_fixed_reserves() {
             (self.space.reserves, self.space.absences, self.refusals) = reader.value().await?;
             self.load_exchange_parts(reader, |exchange, other| exchange.other_receiver = Some(other)).await?;
+        }
+        if self.version.has_stored_users() {
+            self.users = Users::read(reader).await?;
         }
         reader.budget.drop_all(messages).await;
         Ok(client_ids)

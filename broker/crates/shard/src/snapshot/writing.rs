@@ -25,6 +25,7 @@ use crate::session::subscriptions::SESSION_WORK;
 use crate::session::wills::WillsDraft;
 use crate::session::{Session, SessionPlace, Sessions};
 use crate::state_machine::Shard;
+use crate::users::UsersDraft;
 
 /// A snapshot that is being written.
 #[derive(Default)]
@@ -40,6 +41,7 @@ struct Writer {
     wills: WillsDraft,
     unassigned: StraysDraft,
     presence: PresenceDraft,
+    users: UsersDraft,
     /// Where the search for client ids resumes; `None` once it has found all.
     search: Option<SessionPlace>,
     /// The sessions that are not written to their end.
@@ -105,6 +107,7 @@ impl Writer {
             wills: shard.wills.draft(),
             unassigned: shard.unassigned.draft(),
             presence: shard.presence.draft(),
+            users: shard.users.draft(),
             search: Some(SessionPlace::default()),
             client_ids: BTreeSet::new(),
             next_item: None,
@@ -121,6 +124,7 @@ impl Writer {
             .or_else(|| shard.wills.write_some(&mut self.wills))
             .or_else(|| shard.unassigned.write_some(&mut self.unassigned))
             .or_else(|| shard.presence.write_some(&mut self.presence))
+            .or_else(|| shard.users.write_some(&mut self.users))
     }
 
     fn find_client_ids(&mut self, sessions: &Sessions) -> Option<usize> {
@@ -165,7 +169,7 @@ impl Writer {
 
     /// Joins all parts in the order of the format.
     fn into_image(self) -> Image {
-        let Writer { mut frozen, wills, unassigned, presence, mut out, .. } = self;
+        let Writer { mut frozen, wills, unassigned, presence, users, mut out, .. } = self;
         frozen.renumber(|message| out.messages.place(message));
         let (version, mut head) = (frozen.version, frozen.header);
         wills.append_to(&mut head);
@@ -220,6 +224,9 @@ impl Writer {
         if frozen.version.has_fixed_reserves() {
             head.extend(frozen.shortage);
             out.other_receivers.append_to(&mut head);
+        }
+        if frozen.version.has_stored_users() {
+            users.append_to(&mut head);
         }
         Image { head: head.finish(), kept: out.messages.places.all }
     }

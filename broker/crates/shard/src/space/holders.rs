@@ -133,9 +133,14 @@ impl Shard {
 
     /// Whether the store has room for the will of a connecting client, in place of the one that its session has.
     pub(crate) fn has_room_for_will(&self, new: &Will, old: Option<&Will>) -> bool {
-        let limits = self.space.holder_limits.as_ref().filter(|_| self.space.applies);
         new.message.size() <= old.map_or(0, |old| old.message.size()).max(limits::SMALL_WILL_BYTES_MAX)
-            || limits.is_none_or(|limits| self.will_bytes() < limits.will_bytes_max)
+            || self.has_room_beside_messages()
+    }
+
+    /// Whether wills may grow. Stored users cannot shrink either, and grow only then.
+    pub(crate) fn has_room_beside_messages(&self) -> bool {
+        let limits = self.space.holder_limits.as_ref().filter(|_| self.space.applies);
+        limits.is_none_or(|limits| self.will_bytes() < limits.will_bytes_max)
     }
 
     pub(crate) fn holder_record(&self) -> HolderRecord {

@@ -26,7 +26,7 @@ const BUCKET_BITS: u32 = 4;
 /// The usage of a shard.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Usage {
-    /// Of its queues, sessions and retained messages, from cluster version 6 on of its wills, and from 7 on of its outboxes.
+    /// Of its queues, sessions and retained messages, from cluster version 6 on of its wills, and from 7 on of its outboxes and users.
     pub live_bytes: u64,
     /// The part of them in the queues of sessions.
     pub session_live_bytes: u64,
@@ -191,6 +191,7 @@ impl Shard {
         self.session_live_bytes()
             + in_outboxes
             + self.will_bytes()
+            + self.users.table.bytes() as u64
             + (messages + self.session_shares.bytes() / SESSION_MEMORY_PARTS) as u64
     }
 

@@ -9,6 +9,7 @@ use std::time::Duration;
 
 use mqtt_model::identity::NodeIncarnation;
 use mqtt_shard::limits::RETAINED_PAGE_ITEMS_MAX;
+use mqtt_shard::users::{UserAnswer, UserQuery};
 use mqtt_shard::{Destination, Page, SessionPlace, Shard};
 use tokio::task::yield_now;
 use tokio::time::{Instant, sleep, timeout};
@@ -113,6 +114,15 @@ impl Leader {
     /// A node asks to be told when the messages in the outboxes that are to be retained in `scope` have arrived.
     pub(crate) fn asked_outboxes(&mut self, from: NodeIncarnation, number: u64, scope: Scope) {
         self.answer_when_confirmed((from, number), Query::Outboxes(scope));
+    }
+
+    /// A node asks about stored users.
+    pub(crate) fn asked_users(&self, query: UserQuery) -> impl Future<Output = Option<UserAnswer>> + use<> {
+        let leader = self.me.clone();
+        async move {
+            leader.confirm().await.then_some(())?;
+            leader.with(|leader| leader.read(|state| query.answer(state)))
+        }
     }
 
     fn answer_when_confirmed(&mut self, request: Request, query: Query) {

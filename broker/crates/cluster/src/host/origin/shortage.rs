@@ -22,6 +22,8 @@ impl Origin {
                 group.with(adds).then_some(Refusal::Shortage)
             }),
             Command::Unsubscribe { .. } => of_stream(),
+            // These need no room in the store, but repeated requests must not pile up for a shard without a leader.
+            Command::Users(_) if self.is_unserved(shard) => Some(Refusal::Unavailable),
             // An administrator's message needs room like a client's. The broker's own replace each other.
             Command::Retain { message, .. } if !message.payload.is_empty() && !message.topic.starts_with("$SYS/") => {
                 self.admit(shard, message).err()

@@ -14,6 +14,7 @@ use mqtt_model::protocol::{
 };
 use tokio::time::Instant;
 
+use super::stored_users::reviewed;
 use crate::client_log::Happened;
 use crate::connection::{Authentication, Connection, ConnectionKey, Pause, Proof, ProofStep, Renewal, State, Token};
 use crate::limits::HELD_BYTES_MIN;
@@ -163,14 +164,15 @@ impl Core {
         let Some(connection) = self.connections.get(key) else { return };
         let State::Authenticating(proof) = &mut connection.state else { return };
         connection.pauses.lift(Pause::Authentication);
-        let proven = match (std::mem::replace(&mut proof.step, ProofStep::Scram(None)), verdict) {
+        let told =
+            if connection.certified { ReasonCode::NOT_AUTHORIZED } else { ReasonCode::BAD_USER_NAME_OR_PASSWORD };
+        let proven = match (std::mem::replace(&mut proof.step, ProofStep::Scram(None)), reviewed(verdict)) {
             (ProofStep::Scram(_) | ProofStep::Will, _) => return,
             (ProofStep::ScramDelay { exchange, last, .. }, _) => return self.judge(key, *exchange, &last),
             (_, Verdict::Outage(source)) => return self.end_for_outage(key, &source),
             (_, Verdict::Busy) => return self.refuse_unproven(key, busy()),
             (_, Verdict::Refused(reasons)) => {
                 self.connections.counters.authentications_failed += 1;
-                let told = ReasonCode::BAD_USER_NAME_OR_PASSWORD;
                 let reasons =
                     Vec::from_iter(reasons.iter().map(|(source, why)| format!("{why} (source {source})"))).join("; ");
                 let reasons = if reasons.is_empty() { "no source knows the client" } else { &reasons };
@@ -196,15 +198,19 @@ impl Core {
                 return self.admit(key, connect, Some(user));
             }
             Some(Proven::Token(login)) if self.policy.accepts(&login) => {
-                let user = login.user.clone();
+                let (user, is_stored) = (login.user.clone(), login.stored.is_some());
                 self.keep_token(key, *login);
-                if connect.properties.text(PropertyId::AuthenticationMethod) == Some(TOKEN_METHOD)
+                if !is_stored
+                    && connect.properties.text(PropertyId::AuthenticationMethod) == Some(TOKEN_METHOD)
                     && let Some(connection) = self.connections.get(key)
                 {
                     let authentication = Authentication { method: TOKEN_METHOD, last: String::new(), renewal: None };
                     connection.extras.authentication = Some(Box::new(authentication));
                 }
                 return self.admit(key, connect, Some(user));
+            }
+            Some(Proven::Token(login)) if login.stored.is_some() => {
+                "the stored user is ignored, since a file has its name"
             }
             Some(Proven::Token(_)) => "the access control list does not name the user of the token",
             // The user was removed from the file meanwhile or never existed.
@@ -249,7 +255,7 @@ impl Core {
     }
 
     /// Remembers the token with which a client has proven who it is.
-    fn keep_token(&mut self, key: ConnectionKey, login: Login) {
+    pub(super) fn keep_token(&mut self, key: ConnectionKey, login: Login) {
         let valid_for_ms = u64::try_from(login.valid_for.as_millis()).unwrap_or(u64::MAX);
         let ends_at_ms = self.connections.promises.clock().steady_ms().saturating_add(valid_for_ms);
         let Some(connection) = self.connections.get(key) else { return };

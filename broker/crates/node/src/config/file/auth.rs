@@ -33,6 +33,10 @@ pub struct Auth {
     /// denied.
     #[doc(hidden)]
     pub devices: Option<Devices>,
+    /// Clients may log in as the users that the cluster stores, which the admin API and `mqtt-broker ctl user` manage. They are asked after
+    /// `password_file` and before `http`. Whatever neither their roles nor other rules allow is denied to them. Set it on every node.
+    /// Default: `false`.
+    pub stored_users: Option<bool>,
     /// Issuers of signed tokens (JSON Web Tokens, OpenID Connect) that clients may send as their password.
     pub jwt: Option<Vec<Jwt>>,
     /// HTTP server that decides about logins that neither the password file nor a token decides.

@@ -30,7 +30,7 @@ pub struct Contents {
     pub history_bytes: u64,
     /// The presence states of offline clients.
     pub offline_state_bytes: u64,
-    /// The sessions themselves, their wills, and messages on their way to other shards or to members of shared subscriptions.
+    /// The sessions themselves, their wills, stored users, and messages on their way to other shards or to members of shared subscriptions.
     pub other_bytes: u64,
     /// The largest holders in order, each with its size and its fate.
     pub largest: Vec<(Holder, u64, Fate)>,

@@ -1,0 +1,62 @@
+//! Ends the persistent sessions of deleted users, so that the next owner of a name inherits no subscription and no message.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use mqtt_model::identity::ClientId;
+
+use super::Deletion;
+use crate::command::Effect;
+use crate::session::SessionPlace;
+use crate::state_machine::Shard;
+use crate::steps::Rest;
+
+/// The deletions that are remembered. Two nodes may finish the same one, and the later must spare the sessions of a new owner.
+const PURGED_MAX: usize = 2_048;
+
+/// The rest of that work. All sessions are found before the first ends, since the order of their table differs between replicas.
+pub(crate) struct Purge {
+    users: BTreeSet<Arc<str>>,
+    search: Option<SessionPlace>,
+    found: BTreeSet<ClientId>,
+}
+
+impl Shard {
+    pub(super) fn begin_purge(&mut self, mut deletions: Vec<Deletion>) {
+        let purged = &mut self.users.header.purged;
+        self.work += deletions.len();
+        deletions.retain(|deletion| !purged.contains(deletion));
+        let users = BTreeSet::from_iter(deletions.iter().map(|(_, name)| name.clone()));
+        purged.extend(deletions);
+        purged.drain(..purged.len().saturating_sub(PURGED_MAX));
+        if !users.is_empty() {
+            self.defer(Rest::Purge(Purge { users, search: Some(SessionPlace::default()), found: BTreeSet::new() }));
+        }
+    }
+
+    pub(crate) fn purge_some(&mut self, mut purge: Purge, effects: &mut Vec<Effect>) {
+        if let Some(place) = purge.search {
+            let (some, next) = self.sessions.some(place);
+            let owned = some.filter(|session| {
+                session.expiry_seconds > 0 && session.user().is_some_and(|user| purge.users.contains(user))
+            });
+            purge.found.extend(owned.map(|session| session.client_id.clone()));
+            self.work += SessionPlace::WORK;
+            self.defer(Rest::Purge(Purge { search: next, ..purge }));
+        } else if let Some(client_id) = purge.found.pop_first() {
+            self.defer(Rest::Purge(purge));
+            self.discard_wills(&client_id);
+            self.delete_session(&client_id, effects);
+        }
+    }
+
+    /// The end of a session would publish them. The node of its connection may not have reported the close yet.
+    fn discard_wills(&mut self, client_id: &ClientId) {
+        self.wills.cancel(client_id);
+        if let Some(session) = self.sessions.get_mut(client_id)
+            && let Some(will) = session.set_will(None)
+        {
+            self.wills.discard(&will, session.epoch, session.holder);
+        }
+    }
+}
