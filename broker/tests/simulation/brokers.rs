@@ -7,6 +7,7 @@ use std::rc::Rc;
 use std::sync::Arc;
 use std::time::Duration;
 
+use mqtt_auth::sources::{AccessSettings, Entry, SourceSettings, Sources};
 use mqtt_auth::{AuthHandle, PasswordChecker, Policy};
 use mqtt_broker::identity::{Incarnation, NodeId, NodeIncarnation};
 use mqtt_broker::replication::Settings;
@@ -17,6 +18,7 @@ use mqtt_cluster::node::api::{
     self, ClusterConfig, ClusterHandle, ClusterRequest, ClusterWorld, Contents, Founding, QueueRequest,
 };
 use mqtt_cluster::node::network::NetworkStatus;
+use mqtt_cluster::node::users::UserStore;
 use mqtt_frontend::listener::Accepted;
 use mqtt_frontend::worker::{self, WorkerConfig};
 use mqtt_shard::QueuePolicy;
@@ -59,6 +61,7 @@ pub(crate) struct Brokers {
     pub store_bytes: Cell<Option<u64>>,
     pub queues: RefCell<QueuePolicy>,
     pub presence: RefCell<Option<mqtt_model::presence::Settings>>,
+    pub has_stored_users: Cell<bool>,
     pub space: watch::Sender<api::SpaceSettings>,
     /// For the brokers that start from now on.
     pub slowness: Cell<Slowness>,
@@ -94,6 +97,7 @@ impl Brokers {
             store_bytes: Cell::new(None),
             queues: RefCell::new(QueuePolicy::unlimited()),
             presence: RefCell::default(),
+            has_stored_users: Cell::new(false),
             space: watch::Sender::default(),
             slowness: Cell::default(),
             spoil,
@@ -157,6 +161,11 @@ impl Brokers {
     /// What a host says of its links, if it runs.
     pub(crate) fn network(&self, host: &str) -> Option<NetworkStatus> {
         self.running.borrow().get(host).map(|running| running.cluster.network.borrow().clone())
+    }
+
+    /// The stored users through a host, if it runs.
+    pub(crate) fn users(&self, host: &str) -> Option<UserStore> {
+        Some(UserStore::new(self.running.borrow().get(host)?.cluster.requests.clone()))
     }
 
     pub(crate) fn contents(&self, host: &str) -> Option<Contents> {
@@ -287,6 +296,16 @@ impl Brokers {
     }
 }
 
+fn policy(brokers: &Brokers) -> anyhow::Result<Policy> {
+    let mut policy = Policy { presence: brokers.presence.borrow().clone(), ..Policy::default() };
+    if brokers.has_stored_users.get() {
+        let entries = [Entry::open(SourceSettings::of_stored_users())?].into();
+        policy.sources = Sources { entries, access: AccessSettings::default().with_roles() };
+        policy.acl = Some(Arc::new(mqtt_auth::open_acl()));
+    }
+    Ok(policy)
+}
+
 /// The process.
 async fn run(place: Place, brokers: &Rc<Brokers>) -> anyhow::Result<()> {
     let origin = NodeIncarnation { node: NodeId(place.node), incarnation: Incarnation(place.run << RUN_BITS) };
@@ -302,16 +321,13 @@ async fn run(place: Place, brokers: &Rc<Brokers>) -> anyhow::Result<()> {
         brokers.damaged.set(brokers.damaged.get() + 1);
     }
 
-    let policy = Arc::new(Policy { presence: brokers.presence.borrow().clone(), ..Policy::default() });
+    let policy = watch::channel(Arc::new(policy(brokers)?)).1;
     let (to_cluster, from_workers) = mpsc::unbounded_channel();
     let (mut accepted, mut to_workers) = (Vec::new(), Vec::new());
     for (index, (channels, handle)) in worker::channels(WORKERS, &to_cluster).into_iter().enumerate() {
         let seed = place.seed.wrapping_add(index as u64 + 1);
-        let (index, node, auth) = (
-            index as u16,
-            origin.node,
-            AuthHandle::new(watch::channel(policy.clone()).1, Arc::new(PasswordChecker::idle())),
-        );
+        let (index, node, auth) =
+            (index as u16, origin.node, AuthHandle::new(policy.clone(), Arc::new(PasswordChecker::inline())));
         let mut id_seed = [0; 32];
         id_seed[..8].copy_from_slice(&seed.to_be_bytes());
         let (clock, memory, client_log) = (clock.clone(), Default::default(), Default::default());
@@ -324,6 +340,7 @@ async fn run(place: Place, brokers: &Rc<Brokers>) -> anyhow::Result<()> {
     }
     drop(to_cluster);
     let (channels, cluster) = api::channels();
+    mqtt_node::node::serve_stored_users(policy, &cluster).await;
     let running = Running { accepted, next: 0, cluster };
     brokers.running.borrow_mut().insert(place.host.clone(), running);
 

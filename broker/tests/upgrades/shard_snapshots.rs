@@ -38,6 +38,9 @@ fn golden_bytes_of_shard_snapshots() {
             samples.push(("ReadRules".to_owned(), with_read_rules(version).snapshot().to_bytes().to_vec()));
             samples.push(("Rejections".to_owned(), with_rejections(version).snapshot().to_bytes().to_vec()));
         }
+        if version.has_stored_users() {
+            samples.push(("Users".to_owned(), with_users(version).snapshot().to_bytes().to_vec()));
+        }
         golden::check_lines(&format!("shard-snapshot-{}", snapshot[0]), samples.clone(), |bytes| {
             anyhow::ensure!(samples.iter().any(|(_, sample)| sample == bytes), "the same commands give another state");
             let mut shard = Shard::default();
@@ -47,6 +50,30 @@ fn golden_bytes_of_shard_snapshots() {
             Ok((shard.snapshot().to_bytes().to_vec(), totals))
         });
     }
+}
+
+/// A user, a role, an unfinished deletion and a tombstone.
+fn with_users(version: ClusterVersion) -> Shard {
+    use users::{Change, Key, PasswordHash, Record, Role, RoleBinding, Rule, RuleAction, User, UserCommand};
+
+    let roles = vec![RoleBinding { name: "device".into(), priority: -1 }];
+    let rules = vec![Rule { allows: true, action: RuleAction::All, topic: "%u/#".into(), priority: 2 }];
+    let mut changes = vec![
+        Change::put(
+            "ann",
+            Record::User(User { password: Some(PasswordHash("hash".into())), roles, ..User::default() }),
+        ),
+        Change::put("device", Record::Role(Role { rules, ..Role::default() })),
+    ];
+    for name in ["gone", "going"] {
+        changes.extend([Change::put(name, Record::User(User::default())), Change::delete(Key::user(name))]);
+    }
+    let (mut shard, gone) = (at_version(version), vec![(4, "gone".into())]);
+    let change = UserCommand::Change { batch: (NODE_A, 1), changes, is_store_full: false };
+    for command in [change, UserCommand::EndSessions(gone.clone()), UserCommand::FinishDeletions(gone)] {
+        apply(&mut shard, NODE_A, Command::Users(Box::new(command)));
+    }
+    shard
 }
 
 /// Leaves sessions, queues, an exchange, outboxes, a lease, a message without a member, a retained message, wills and an eviction.

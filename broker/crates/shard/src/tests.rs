@@ -28,6 +28,7 @@ mod snapshots;
 mod space;
 mod steps;
 mod sweeps;
+mod users;
 mod versions;
 mod wills;
 

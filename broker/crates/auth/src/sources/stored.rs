@@ -5,6 +5,8 @@
 
 mod login;
 mod roles;
+#[cfg(test)]
+mod tests;
 
 use std::sync::{Arc, Mutex};
 

@@ -43,7 +43,11 @@ impl Report {
             queues.len(),
             counts.stored_messages,
         );
-        let report = Report { json, text, is_beside_backup: false };
+        let mut report = Report { json, text, is_beside_backup: false };
+        if let Some(users) = counts.users {
+            report.json["users_and_roles"] = users.into();
+            report.text += &format!("stored users and roles {users}\n");
+        }
         if *is_encrypted { report.with("encrypted", "it is encrypted") } else { report }
     }
 

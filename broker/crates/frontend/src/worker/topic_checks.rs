@@ -21,6 +21,7 @@ use crate::listener::tls::certificate_names;
 use crate::transport::client_address::socket_address;
 use crate::transport::poll_after_others;
 
+const USER_SHARD_SILENT: &str = "a shard with stored users has not answered in time; try again in a moment";
 const NO_ANSWER: &str = "a source of rights does not answer; connect again, and repeat what was not acknowledged";
 
 /// The state of a connection whose topics go through the sources.
@@ -171,7 +172,8 @@ impl Core {
 
     /// Ends a connection for which a source has not decided, so that its client tries again.
     pub(crate) fn end_for_outage(&mut self, key: ConnectionKey, source: &str) {
-        let refusal = ReasonCode::SERVER_UNAVAILABLE.with_reason(LOGIN_SERVER_SILENT);
+        let words = if source == mqtt_auth::stored::NAME { USER_SHARD_SILENT } else { LOGIN_SERVER_SILENT };
+        let refusal = ReasonCode::SERVER_UNAVAILABLE.with_reason(words);
         let Some(session) = self.connections.session_at(key.slot) else {
             return self.refuse_unproven_as(key, refusal, &format_args!("{refusal} (source {source})"));
         };

@@ -18,6 +18,11 @@ fn golden_bytes_of_version_6() {
 }
 
 #[test]
+fn golden_bytes_of_stored_users() {
+    check_golden_bytes::<crate::users::Row>("shard-user-row");
+}
+
+#[test]
 fn golden_format_numbers_of_snapshots() {
     let format = |version| Shard { version, ..Shard::default() }.snapshot().to_bytes()[0];
     assert_eq!(ClusterVersion::ALL.map(format), [6, 8, 9, 10, 11, 12]);

@@ -95,12 +95,35 @@ pub async fn connect_with_will(
     identity: &Identity,
     will: Option<(&str, &str)>,
 ) -> Result<(Sender, Receiver, bool)> {
-    timeout(ANSWER_TIMEOUT, connect_without_limit(dial, identity, will)).await.context("no CONNACK in time")?
+    timeout(ANSWER_TIMEOUT, connect_without_limit(dial, identity, None, will)).await.context("no CONNACK in time")?
+}
+
+/// The same with a user name and a password.
+pub async fn log_in(
+    dial: &Dial,
+    identity: &Identity,
+    login: (&str, &str),
+    will: Option<(&str, &str)>,
+) -> Result<(Sender, Receiver, bool)> {
+    timeout(ANSWER_TIMEOUT, connect_without_limit(dial, identity, Some(login), will))
+        .await
+        .context("no CONNACK in time")?
+}
+
+/// The error for a CONNACK with this code.
+#[derive(Debug)]
+pub struct Refused(pub ReasonCode);
+
+impl std::fmt::Display for Refused {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        write!(f, "refused: {}", self.0.words())
+    }
 }
 
 async fn connect_without_limit(
     dial: &Dial,
     identity: &Identity,
+    login: Option<(&str, &str)>,
     will: Option<(&str, &str)>,
 ) -> Result<(Sender, Receiver, bool)> {
     let (read, write) = tokio::io::split(dial().await?);
@@ -125,8 +148,8 @@ async fn connect_without_limit(
             retain: false,
             properties: Properties::default(),
         }),
-        user_name: None,
-        password: None,
+        user_name: login.map(|(user, _)| user),
+        password: login.map(|(_, password)| password.as_bytes()),
     });
     sender.send(&packet).await?;
     loop {
@@ -135,7 +158,7 @@ async fn connect_without_limit(
             other => Err(format!("{other:?}")),
         })? {
             Some(Ok((ReasonCode::SUCCESS, session_present))) => session_present,
-            Some(Ok((reason, _))) => bail!("refused: {}", reason.words()),
+            Some(Ok((reason, _))) => bail!(Refused(reason)),
             Some(Err(other)) => bail!("instead of a CONNACK: {other}"),
             None => {
                 receiver.fill().await?;
