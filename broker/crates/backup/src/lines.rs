@@ -24,6 +24,7 @@ use mqtt_shard::limits::CLIENT_ID_BYTES_MAX;
 use mqtt_shard::message_queue::pages::{Progress, Surplus};
 use mqtt_shard::message_queue::{MessageId, Origin};
 use mqtt_shard::presence::{ClientEvent, Event};
+use mqtt_shard::users::{Change, Row};
 use mqtt_shard::wire::{join_rejections, split_rejections};
 use serde::de::{Error, Visitor};
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
@@ -136,6 +137,7 @@ pub(crate) enum Line {
     },
     Presence(Event),
     ClientEvent(Box<ClientEvent>),
+    User(Box<Row>),
     End {
         records: u64,
         #[serde(default)]
@@ -254,6 +256,7 @@ impl Line {
             }
             Record::Presence(event) => Line::Presence(event),
             Record::ClientEvent(event) => Line::ClientEvent(event),
+            Record::User(row) => Line::User(row),
             Record::Complete => return None,
         })
     }
@@ -349,6 +352,12 @@ impl Context {
                     ensure!((1..=CLIENT_ID_BYTES_MAX).contains(&name.len()), "{name:?} names no client or node");
                 }
                 Record::ClientEvent(due)
+            }
+            (Line::User(row), _) => {
+                ensure!(row.revision < NUMBER_MAX, "{} is not a revision", row.revision);
+                let record = row.clone().into_entry().map(|entry| entry.record);
+                Change { record, ..Change::delete(row.key.clone()) }.check().map_err(anyhow::Error::msg)?;
+                Record::User(row)
             }
             (Line::Unassigned { shared, message }, _) => {
                 Record::Unassigned { shared: checked_shared(shared)?, message: message.checked()? }

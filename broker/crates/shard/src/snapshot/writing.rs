@@ -25,6 +25,7 @@ use crate::session::subscriptions::SESSION_WORK;
 use crate::session::wills::WillsDraft;
 use crate::session::{Session, SessionPlace, Sessions};
 use crate::state_machine::Shard;
+use crate::users::UsersDraft;
 
 /// A snapshot that is being written.
 #[derive(Default)]
@@ -41,6 +42,7 @@ struct Writer {
     unassigned: StraysDraft,
     presence: PresenceDraft,
     client_events: ClientEventsDraft,
+    users: UsersDraft,
     /// Where the search for client ids resumes; `None` once it has found all.
     search: Option<SessionPlace>,
     /// The sessions that are not written to their end.
@@ -107,6 +109,7 @@ impl Writer {
             unassigned: shard.unassigned.draft(),
             presence: shard.presence.draft(),
             client_events: shard.presence.client_events.draft(),
+            users: shard.users.draft(),
             search: Some(SessionPlace::default()),
             client_ids: BTreeSet::new(),
             next_item: None,
@@ -124,6 +127,7 @@ impl Writer {
             .or_else(|| shard.unassigned.write_some(&mut self.unassigned))
             .or_else(|| shard.presence.write_some(&mut self.presence))
             .or_else(|| shard.presence.client_events.write_some(&mut self.client_events))
+            .or_else(|| shard.users.write_some(&mut self.users))
     }
 
     fn find_client_ids(&mut self, sessions: &Sessions) -> Option<usize> {
@@ -168,7 +172,7 @@ impl Writer {
 
     /// Joins all parts in the order of the format.
     fn into_image(self) -> Image {
-        let Writer { mut frozen, wills, unassigned, presence, client_events, mut out, .. } = self;
+        let Writer { mut frozen, wills, unassigned, presence, client_events, users, mut out, .. } = self;
         frozen.renumber(|message| out.messages.place(message));
         let (version, mut head) = (frozen.version, frozen.header);
         wills.append_to(&mut head);
@@ -226,6 +230,9 @@ impl Writer {
         }
         if version.has_client_events() {
             client_events.append_to(&mut head);
+        }
+        if frozen.version.has_stored_users() {
+            users.append_to(&mut head);
         }
         Image { head: head.finish(), kept: out.messages.places.all }
     }
