@@ -117,7 +117,7 @@ pub(crate) async fn connections_here(shared: &Shared, names: BTreeSet<Arc<str>>)
     while let Some(seen) = seen_to
         && let Some(name) = names.iter().find(|name| **name > seen)
     {
-        let after = name[..name.floor_char_boundary(name.len() - 1)].max(&seen);
+        let after = Ord::max(&name[..name.floor_char_boundary(name.len() - 1)], &*seen);
         let lists =
             ask_workers(shared, |answer| AdminRequest::Users { after: after.to_owned(), count: STEP_USERS, answer })
                 .await?;
