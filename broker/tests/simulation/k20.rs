@@ -126,7 +126,7 @@ impl Race {
                 Ok((sender, receiver, _)) if self.may_receive(life, host, "a CONNACK") => {
                     let _ = self.echo(life, host, sender, receiver).await;
                 }
-                Err(error) if let Some(Refused(reason)) = error.downcast_ref() => {
+                Err(ref error) if let Some(Refused(reason)) = error.downcast_ref() => {
                     let passes = [ReasonCode::SERVER_UNAVAILABLE, ReasonCode::SERVER_BUSY].contains(reason);
                     self.check(passes || life.is_being_revoked.get(), life, host, &error.to_string());
                 }
