@@ -212,6 +212,11 @@ impl Core {
             Some(Proven::Token(login)) if login.stored.is_some() => {
                 "the stored user is ignored, since a file has its name"
             }
+            Some(Proven::Token(login))
+                if login.issuer.as_ref().is_some_and(|issuer| issuer.settings.admits_any_name()) =>
+            {
+                "the token does not prove this user of the access control list; bind the user name in `claims`"
+            }
             Some(Proven::Token(_)) => "the access control list does not name the user of the token",
             // The user was removed from the file meanwhile or never existed.
             Some(Proven::Password(user)) => self.wrong_credential(&user),
