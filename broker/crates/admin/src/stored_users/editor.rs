@@ -213,11 +213,13 @@ impl Editor {
         if !edit.is_slow {
             return (edit.rewrite)(old.as_ref());
         }
-        let turn = timeout_at(self.deadline, self.shared.hashing.clone().lock_owned()).await;
-        let turn =
-            turn.map_err(|_| Failure::unavailable("this node is busy hashing other passwords; send fewer at a time"))?;
         let (rewrite, old) = (edit.rewrite.clone(), old.clone());
-        spawn_blocking(move || (rewrite(old.as_ref()), turn).0).await.map_err(Failure::unavailable)?
+        let rewritten = async {
+            let turn = self.shared.hashing.clone().lock_owned().await;
+            spawn_blocking(move || (rewrite(old.as_ref()), turn).0).await.map_err(Failure::unavailable)?
+        };
+        let busy = |_| Failure::unavailable("this node is too busy to hash the password; send fewer at a time");
+        timeout_at(self.deadline, rewritten).await.map_err(busy)?
     }
 
     async fn absent(&self, keys: BTreeSet<Key>) -> Result<BTreeSet<Key>, Failure> {
