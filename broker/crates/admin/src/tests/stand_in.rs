@@ -116,7 +116,7 @@ pub(super) async fn start_beating(
                     let _ = answer.send(other_members(&question));
                 }
                 ClusterRequest::AnswerMembers(_) | ClusterRequest::MessageQueues(_) => {}
-                ClusterRequest::Bans(_) | ClusterRequest::AskMember { .. } => {}
+                ClusterRequest::Bans(_) | ClusterRequest::Users(_) | ClusterRequest::AskMember { .. } => {}
                 ClusterRequest::Backup(..) | ClusterRequest::Restore(..) | ClusterRequest::SentRestore(..) => {}
                 ClusterRequest::Finalize(answer) => {
                     let _ = answer.send(Err(api::FinalizeError::Unreachable { name: "mqtt-2".into() }));
