@@ -11,7 +11,8 @@ use super::*;
 
 const TOPIC: &str = "$CONTROL/dynamic-security/v1";
 const RESPONSES: &str = "$CONTROL/dynamic-security/v1/response";
-const TOPICS: [&str; 5] = ["a/1", "a/hidden", "a/secret", "b/1", "c/1"];
+/// Whoever may subscribe to `b/+` receives the last one.
+const TOPICS: [&str; 5] = ["a/1", "a/hidden", "a/secret", "c/1", "b/1"];
 /// For `mosquitto_ctrl dynsec`.
 const SET_UP: &str = "createRole wide; createRole wide; createRole narrow; createRole feed; addRoleACL feed publishClientSend # allow
     addRoleACL wide publishClientSend a/# allow; addRoleACL wide publishClientSend a/# deny; addRoleACL wide publishClientSend a/secret deny 5
@@ -76,8 +77,10 @@ fn rights(address: SocketAddr) -> Vec<String> {
         filters.iter().filter(|filter| pump.subscribe(filter, 1) == 1).map(|filter| format!("subscribe {filter}")),
     );
     assert!(TOPICS.iter().all(|topic| may_publish(&mut feed, topic)));
-    rights.extend(pump.all().iter().map(|packet| format!("receive {}", packet.message(V5).topic)));
-    rights.dedup();
+    while rights.contains(&"subscribe b/+".to_owned()) && !rights.contains(&"receive b/1".to_owned()) {
+        rights.push(format!("receive {}", pump.message().topic));
+    }
+    pump.nothing();
     rights
 }
 
