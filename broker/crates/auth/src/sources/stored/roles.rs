@@ -28,14 +28,19 @@ pub(super) fn decide<'r>(
             RuleAction::Unsubscribe | RuleAction::UnsubscribeLiteral => false,
         };
         let Some(filter) = is_relevant.then(|| filter_of(rule, names)).flatten() else { continue };
-        let exception =
-            || overlaps(&filter, asked).then(|| Exception { allows: rule.allows, filter: (*filter).into() });
+        let label = || format!("role {role}, rule {number}");
+        let exception = || {
+            overlaps(&filter, asked).then(|| Exception {
+                allows: rule.allows,
+                filter: (*filter).into(),
+                source: None,
+                rule: label().into(),
+            })
+        };
         match rule.action {
             RuleAction::Receive => received.extend(exception()),
             RuleAction::SubscribeLiteral if filter != asked => {}
-            _ if covers(&filter, asked) => {
-                ruling = Some(Ruling::by_rule(rule.allows, format!("role {role}, rule {number}")))
-            }
+            _ if covers(&filter, asked) => ruling = Some(Ruling::by_rule(rule.allows, label())),
             _ => exceptions.extend(exception()),
         }
     }
@@ -112,6 +117,14 @@ mod tests {
             [(true, Subscribe, "a/b"), (false, Subscribe, "a/c"), (true, Subscribe, "#"), (false, Receive, "+/b")];
         let Ruling { allows, exceptions, .. } = ruling(&rules, "c", TopicRequest::subscribe("a/#", QoS::AtMostOnce));
         assert_eq!(allows, Some(true));
-        assert_eq!(exceptions, ["a/c", "+/b"].map(|filter| Exception { allows: false, filter: filter.into() }));
+        assert_eq!(
+            exceptions,
+            [("a/c", "role r, rule 2"), ("+/b", "role r, rule 4")].map(|(filter, rule)| Exception {
+                allows: false,
+                filter: filter.into(),
+                source: None,
+                rule: rule.into()
+            })
+        );
     }
 }
