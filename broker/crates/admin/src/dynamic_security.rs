@@ -21,6 +21,10 @@ use crate::stored_users::failure::Failure;
 use crate::{Shared, large_bodies};
 
 const RESPONSE_TOPIC: &str = "$CONTROL/dynamic-security/v1/response";
+/// They may come in any case, and responses have this one.
+const COMMANDS: &str = "getClient getRole listClients listRoles getDefaultACLAccess setDefaultACLAccess \
+    createClient createRole deleteClient deleteRole modifyClient enableClient disableClient setClientId \
+    setClientPassword addClientRole removeClientRole modifyRole addRoleACL removeRoleACL";
 const DEFAULT_ACCESS: [(&str, bool); 4] =
     [("publishClientSend", false), ("publishClientReceive", true), ("subscribe", false), ("unsubscribe", true)];
 
@@ -57,6 +61,7 @@ async fn respond(shared: &Arc<Shared>, request: &ControlRequest) -> Vec<String> 
             responses.push(unknown(if command.0.is_object() { "Missing command" } else { "Command not an object" }));
             continue;
         };
+        let name = COMMANDS.split(' ').find(|known| known.eq_ignore_ascii_case(name)).unwrap_or(name);
         let mut response = json!({ "command": name });
         let result = async {
             if let Some(data) =
@@ -84,32 +89,32 @@ async fn respond(shared: &Arc<Shared>, request: &ControlRequest) -> Vec<String> 
 /// Returns the `data` of the response, of which a list has at most `room` bytes.
 async fn run(editor: &Editor, name: &str, command: Command<'_>, room: usize) -> Result<Option<Value>, Failure> {
     let (user, role) = (command.required("username"), command.required("rolename"));
-    let edit = match name.to_ascii_lowercase().as_str() {
-        "getclient" => return Ok(Some(json!({ "client": clients::shown(&editor.get(Key::user(user?)).await?) }))),
-        "getrole" => return Ok(Some(json!({ "role": roles::shown(&editor.get(Key::role(role?)).await?) }))),
-        "listclients" => return list(editor, Kind::User, command, room).await.map(Some),
-        "listroles" => return list(editor, Kind::Role, command, room).await.map(Some),
-        "getdefaultaclaccess" => {
+    let edit = match name {
+        "getClient" => return Ok(Some(json!({ "client": clients::shown(&editor.get(Key::user(user?)).await?) }))),
+        "getRole" => return Ok(Some(json!({ "role": roles::shown(&editor.get(Key::role(role?)).await?) }))),
+        "listClients" => return list(editor, Kind::User, command, room).await.map(Some),
+        "listRoles" => return list(editor, Kind::Role, command, room).await.map(Some),
+        "getDefaultACLAccess" => {
             return Ok(Some(
                 json!({ "acls": DEFAULT_ACCESS.map(|(kind, allows)| json!({ "acltype": kind, "allow": allows })) }),
             ));
         }
-        "setdefaultaclaccess" => return keep_default_access(command).map(|()| None),
-        "createclient" => return clients::create(editor, user?, command).await.map(|()| None),
-        "createrole" => return roles::create(editor, role?, command).await.map(|()| None),
-        "deleteclient" => return command::delete(editor, Key::user(user?)).await.map(|()| None),
-        "deleterole" => return roles::delete(editor, role?).await.map(|()| None),
-        "modifyclient" => clients::modify(user?, command)?,
-        "enableclient" => clients::set_disabled(user?, false)?,
-        "disableclient" => clients::set_disabled(user?, true)?,
-        "setclientid" => clients::set_client_id(user?, command)?,
-        "setclientpassword" => clients::set_password(user?, command)?,
-        "addclientrole" => clients::add_role(user?, command)?,
-        "removeclientrole" => return clients::remove_role(editor, user?, role?).await.map(|()| None),
-        "modifyrole" => roles::modify(role?, command)?,
-        "addroleacl" => roles::add_acl(role?, command)?,
-        "removeroleacl" => roles::remove_acl(role?, command)?,
-        other if other.contains("group") => return Err(clients::no_groups()),
+        "setDefaultACLAccess" => return keep_default_access(command).map(|()| None),
+        "createClient" => return clients::create(editor, user?, command).await.map(|()| None),
+        "createRole" => return roles::create(editor, role?, command).await.map(|()| None),
+        "deleteClient" => return command::delete(editor, Key::user(user?)).await.map(|()| None),
+        "deleteRole" => return roles::delete(editor, role?).await.map(|()| None),
+        "modifyClient" => clients::modify(user?, command)?,
+        "enableClient" => clients::set_disabled(user?, false)?,
+        "disableClient" => clients::set_disabled(user?, true)?,
+        "setClientId" => clients::set_client_id(user?, command)?,
+        "setClientPassword" => clients::set_password(user?, command)?,
+        "addClientRole" => clients::add_role(user?, command)?,
+        "removeClientRole" => return clients::remove_role(editor, user?, role?).await.map(|()| None),
+        "modifyRole" => roles::modify(role?, command)?,
+        "addRoleACL" => roles::add_acl(role?, command)?,
+        "removeRoleACL" => roles::remove_acl(role?, command)?,
+        other if other.to_ascii_lowercase().contains("group") => return Err(clients::no_groups()),
         _ => return Err(Failure::invalid("Unknown command")),
     };
     editor.make(edit).await.map(|_| None)

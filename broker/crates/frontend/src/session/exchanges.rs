@@ -143,6 +143,11 @@ impl Exchanges {
         true
     }
 
+    /// Whether an exchange that is being released has had its PUBREC on this connection.
+    pub(crate) fn was_received_here(&self, packet_id: u16) -> bool {
+        self.open.get(&packet_id) == Some(&Phase::Releasing { counted: true })
+    }
+
     /// The shard has released the packet id, and PUBCOMP can be sent. False if it was not being released.
     pub(crate) fn end_release(&mut self, packet_id: u16) -> bool {
         let Some(&Phase::Releasing { counted }) = self.open.get(&packet_id) else { return false };

@@ -98,12 +98,15 @@ impl Core {
 
     /// The shard has released the packet id, or cannot.
     pub(crate) fn exchange_ended(&mut self, key: ConnectionKey, packet_id: u16, outcome: &Outcome) {
-        if !self.connections.session(key).is_some_and(|session| session.extras.exchanges.end_release(packet_id)) {
+        let Some(session) = self.connections.session(key) else { return };
+        // The shard knows only the exchanges of messages, and a command of dynamic security is none.
+        let is_known = session.extras.exchanges.was_received_here(packet_id);
+        if !session.extras.exchanges.end_release(packet_id) {
             return;
         }
         match outcome {
             Outcome::Done | Outcome::NotFound => {
-                let reason = found(*outcome == Outcome::Done);
+                let reason = found(is_known || *outcome == Outcome::Done);
                 self.send(key.slot, Packet::PubComp(acknowledgement(packet_id, reason)));
             }
             // A newer connection has taken the session over, and this one is about to be closed.
