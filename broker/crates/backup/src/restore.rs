@@ -13,6 +13,7 @@ use mqtt_shard::backup::{
 };
 use mqtt_shard::limits::RESTORED_BANS_MAX;
 use mqtt_shard::message_queue::Catalog;
+use mqtt_shard::users::{self, State};
 use tokio::time::{Instant, sleep};
 
 use crate::file::{Reader, Summary};
@@ -172,6 +173,7 @@ impl<R: Read> Batches<R> {
             Record::Progress(record) => of_partition(&record.queue, record.index),
             Record::Presence(event) => Some(ShardId::of_client(&event.client_id, shards)),
             Record::ClientEvent(due) => Some(ShardId::of_client(&due.event.client_id, shards)),
+            Record::User(row) => Some(row.key.shard(shards)),
             Record::Complete => None,
         }
     }
@@ -198,6 +200,10 @@ impl<R: Read> Batches<R> {
 fn list_items(record: &Record) -> usize {
     match record {
         Record::Broadcast(broadcast) => broadcast.receivers.len(),
+        Record::User(row) => match &row.state {
+            State::Present(users::Record::Role(role)) => role.rules.len(),
+            state => state.user().map_or(0, |user| user.roles.len()),
+        },
         Record::Partition(partition) => partition.filters.len() + partition.histories.len(),
         Record::Stored(stored) => stored.finished_by.len() + stored.begun_by.len() + stored.rejected_by.len(),
         _ => 0,

@@ -15,6 +15,7 @@ mod resources;
 mod retained;
 mod rules;
 mod source;
+pub(crate) mod stored;
 mod translation;
 mod users;
 mod yaml;

@@ -25,6 +25,7 @@ use crate::space::holders::{HolderLimits, Scope};
 use crate::space::payers::Collect;
 use crate::space::prospect::OtherReceiver;
 use crate::space::reserve::Reserves;
+use crate::users::UserCommand;
 
 /// One entry of a shard's log: a batch of commands.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
@@ -301,6 +302,8 @@ pub enum Command {
     HeardRefusal(Flow, u64),
     /// [`Command::Presence`] for a connection that has client events.
     PresenceWithEvents(Box<WithEvents>),
+    /// A command for stored users and roles.
+    Users(Box<UserCommand>),
 }
 
 /// Why a message is relayed to another shard.

@@ -10,6 +10,7 @@ use std::collections::BTreeMap;
 use anyhow::{Context as _, Result, ensure};
 use mqtt_auth::check_user_name;
 
+pub(super) use self::csv::rows;
 use self::export::{Export, Record};
 use super::notes::{Notes, Report};
 use super::resources::{self, Owner};

@@ -20,6 +20,7 @@ use super::cluster_link::ClusterLink;
 use super::connect::admission::Openings;
 use super::connect::bans::Banning;
 use super::connect::connack::Restoring;
+use super::connect::stored_users::UserReviews;
 use super::flow::admission_queue::AdmissionQueue;
 use super::flow::command_queue::CommandQueue;
 use super::flow::promises::Promises;
@@ -31,7 +32,7 @@ use super::lifetime::Leaving;
 use super::observe::Observers;
 use super::peers::Peers;
 use super::subscribe::retained::RetainedRetry;
-use super::{Connections, Ending, PublishedCounters, WorkerConfig};
+use super::{Connections, ControlQueue, Ending, PublishedCounters, WorkerConfig};
 use crate::connection::ConnectionKey;
 use crate::router::Router;
 
@@ -56,8 +57,10 @@ pub(crate) struct Core {
     pub commands: CommandQueue,
     pub cluster: ClusterLink,
     pub peers: Peers,
+    pub control: Arc<ControlQueue>,
     pub availability: Availability,
     pub banning: Banning,
+    pub user_reviews: UserReviews,
     pub admission: AdmissionQueue,
     pub openings: Openings,
     /// The session that the last command opened, until its subscriptions are routed.
@@ -79,6 +82,7 @@ impl Core {
         cluster: ClusterLink,
         peers: Peers,
         published: Arc<PublishedCounters>,
+        control: Arc<ControlQueue>,
     ) -> Core {
         let mut auth = config.auth;
         let policy = auth.policy();
@@ -99,8 +103,10 @@ impl Core {
             admission: AdmissionQueue::new(peers.workers()),
             cluster,
             peers,
+            control,
             availability: Availability::default(),
             banning: Banning::default(),
+            user_reviews: UserReviews::default(),
             openings: Openings::default(),
             restoring: None,
             leaving: Leaving::default(),

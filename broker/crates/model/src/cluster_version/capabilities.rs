@@ -130,6 +130,8 @@ capabilities! {
     has_onlooker_marks: V7..;
     /// Shards publish the start and the end of each connection in EMQX's shape: `docs/internals/presence.md`.
     has_client_events: V7..;
+    /// Shards keep users and roles: `docs/internals/users.md`.
+    has_stored_users: V7..;
 }
 
 impl ClusterVersion {

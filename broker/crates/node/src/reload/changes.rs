@@ -33,7 +33,7 @@ impl Reloader {
             client_id,
             jwt,
             login_server,
-            auth_sources,
+            mut auth_sources,
             log_filter,
             log_format,
             sys_interval_seconds,
@@ -95,7 +95,8 @@ impl Reloader {
         let fixed_of_admin = |admin: &Option<Admin>| {
             admin.as_ref().map(|admin| {
                 let tokens = (admin.token_file.is_some() || admin.token.is_some(), admin.read_token_file.is_some());
-                (admin.listen, admin.probe_listen, admin.open_metrics, admin.allow_anonymous, tokens)
+                let tls_listen = admin.tls.as_ref().map(|(address, _)| *address);
+                (admin.listen, tls_listen, admin.probe_listen, admin.open_metrics, admin.allow_anonymous, tokens)
             })
         };
         let same_admin = fixed_of_admin(&admin) == fixed_of_admin(&old.admin);
@@ -116,6 +117,8 @@ impl Reloader {
         if password_file.is_some() == old.password_file.is_some() {
             old.password_file = password_file;
         }
+        changed("auth.stored_users", auth_sources.stored_users == old.auth_sources.stored_users);
+        auth_sources.stored_users = old.auth_sources.stored_users;
         // Only whether there are users at all is decided at the start.
         let has_users = old.has_passwords() || !jwt.is_empty() || login_server.is_some() || auth_sources.has_users();
         if has_users == old.has_users() {
@@ -130,6 +133,9 @@ impl Reloader {
         take(report, "auth.devices", &mut old.devices, devices);
         if same_admin {
             old.admin = admin;
+        } else if let Some((old, new)) = old.admin.as_mut().zip(admin) {
+            // A token that is withdrawn must not wait for the restart.
+            old.provisioners = new.provisioners;
         }
         // A key that was removed is named as it was written before.
         let names_before = mem::replace(&mut old.earlier_names, earlier_names);

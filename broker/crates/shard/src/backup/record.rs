@@ -3,6 +3,7 @@
 use std::fmt;
 use std::sync::Arc;
 
+use mqtt_model::encoding::encoded_bytes;
 use mqtt_model::identity::ClientId;
 use mqtt_model::message::{Message, QoS, Subscription};
 use serde::{Deserialize, Serialize};
@@ -11,6 +12,7 @@ use crate::command::Owner;
 use crate::message_queue::Origin;
 use crate::message_queue::pages::Progress;
 use crate::presence::{ClientEvent, Event};
+use crate::users::Row;
 
 /// One item of a backup. A session comes before its subscriptions and messages, and a partition before its messages. Logs hold these
 /// types, so their bytes never change, and new variants go to the end.
@@ -55,6 +57,8 @@ pub enum Record {
     Presence(Event),
     /// A client event that the restored cluster publishes. From cluster version 7 on.
     ClientEvent(Box<ClientEvent>),
+    /// A stored user or role. From cluster version 7 on.
+    User(Box<Row>),
 }
 
 /// A persistent session without its subscriptions and messages.
@@ -203,6 +207,7 @@ impl Record {
             Record::Partition(partition) => partition.filters.iter().map(|filter| filter.len()).sum(),
             Record::Presence(event) => event.size(),
             Record::ClientEvent(due) => due.event.size(),
+            Record::User(row) => encoded_bytes(row),
             Record::Complete | Record::Progress(_) => 0,
         }
     }

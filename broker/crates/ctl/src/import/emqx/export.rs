@@ -93,7 +93,7 @@ fn of_csv(text: &str) -> Result<Vec<Record>> {
 }
 
 /// Whether a text is a number as a spreadsheet shows one with many digits, such as an IMEI.
-fn is_rounded(text: &str) -> bool {
+pub(crate) fn is_rounded(text: &str) -> bool {
     text.split_once("E+")
         .is_some_and(|(digits, power)| digits.replace(',', ".").parse::<f64>().is_ok() && power.parse::<u8>().is_ok())
 }
