@@ -212,3 +212,17 @@ fn mistakes_are_refused_with_their_remedy_and_repetitions_change_nothing() {
     client.nothing();
     assert!(admits(address, "a/b: ü", "chosen") && admits(address, "ann", "right"));
 }
+
+#[test]
+#[ignore = "e2e/test processes"]
+fn the_clients_of_a_previous_password_end_with_it_and_no_will_is_a_command() {
+    let (broker, address) = start(tempfile::tempdir().unwrap(), ON);
+    ctl(&broker, &["role", "set", "admin", "allow all $CONTROL/#"]).unwrap();
+    let first = run(&broker, "user create ann --role admin").unwrap();
+    dial(address, &login("will", "ann", &first).will("$CONTROL/dynamic-security/v1", "{}")).refused(NOT_AUTHORIZED, 5);
+    let mut old = connected(address, &login("old", "ann", &first));
+    let second = run(&broker, "user rotate ann --keep-previous 2s").unwrap();
+    let mut new = connected(address, &login("new", "ann", &second));
+    old.ended(0xa0);
+    new.nothing();
+}

@@ -13,6 +13,7 @@ use mqtt_runtime::memory::Pressure;
 
 use super::availability::Outage;
 use super::observe::events::Who;
+use super::publish::control;
 use super::{Core, Ending};
 use crate::client_log::Happened;
 use crate::connection::{ConnectionKey, State};
@@ -51,6 +52,12 @@ impl Core {
             return Err(Outage::Memory.explained());
         }
         request::check(connect)?;
+        if connect.will.is_some_and(|will| will.topic.starts_with(control::PREFIX))
+            && self.policy.stored_users().is_some()
+        {
+            return Err(ReasonCode::NOT_AUTHORIZED
+                .with_reason("a will is stored and delivered, so it cannot be a command of dynamic security"));
+        }
         self.check_connect_text(connect)
     }
 

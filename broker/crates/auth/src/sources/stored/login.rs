@@ -8,7 +8,7 @@ use mqtt_model::users::{PasswordHash, Record, Role, State};
 
 use super::{NAME, roles};
 use crate::sources::{Ruling, Subject, TopicRequest};
-use crate::{Granted, Login};
+use crate::{Granted, Login, wall_time};
 
 static RESTRICTED: LazyLock<Arc<Granted>> = LazyLock::new(|| Arc::new(Granted::restricted()));
 static SOURCE: LazyLock<Arc<str>> = LazyLock::new(|| NAME.into());
@@ -62,10 +62,11 @@ impl StoredLogin {
         if in_force.eq([&user].into_iter().chain(&roles).map(Arc::as_ptr)) {
             return Review::Same;
         }
+        let valid_for = self.time_left(user.state.as_ref()).unwrap_or(Duration::MAX);
         let stored = StoredLogin { user: Some(user), roles: roles.into(), ..self.clone() };
         Review::Changed(Box::new(Login {
             user: self.record.key.name.clone(),
-            valid_for: Duration::MAX,
+            valid_for,
             granted: stored.has_record().then(|| RESTRICTED.clone()),
             source: Some(SOURCE.clone()),
             stored: Some(Arc::new(stored)),
@@ -83,6 +84,12 @@ impl StoredLogin {
         let names = self.user.iter().flat_map(|user| &user.roles).map(|role| &*role.key.name);
         let roles = names.zip(&self.roles).filter_map(|(name, version)| Some((name, role_of(version)?)));
         roles::decide(roles, (&self.record.key.name, &subject.client_id), request)
+    }
+
+    /// For how long its password is still valid, if that is the previous one and has an end.
+    fn time_left(&self, state: Option<&State>) -> Option<Duration> {
+        let user = state?.user().filter(|user| self.proof.is_some() && user.password != self.proof)?;
+        Some(Duration::from_millis(user.previous.as_ref()?.until_ms?).saturating_sub(wall_time()))
     }
 
     fn revocation(&self, state: Option<&State>) -> Option<&'static str> {

@@ -280,10 +280,13 @@ impl Core {
         else {
             return Some(u32::MAX);
         };
-        let ends_at_ms = token.ends_at_ms;
+        let (ends_at_ms, is_stored) = (token.ends_at_ms, token.login.stored.is_some());
         match ends_at_ms.saturating_sub(self.connections.promises.clock().steady_ms()) {
             0 => {
-                let words = "the token of the client has expired: connect again with a new one";
+                let words = match is_stored {
+                    true => "the previous password of the user has expired: connect again with the new one",
+                    false => "the token of the client has expired: connect again with a new one",
+                };
                 self.disconnect(key.slot, ReasonCode::MAXIMUM_CONNECT_TIME.with_reason(words));
                 None
             }

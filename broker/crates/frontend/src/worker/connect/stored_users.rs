@@ -78,6 +78,8 @@ impl Core {
 
     fn change_rights(&mut self, key: ConnectionKey, login: Login) {
         self.keep_token(key, login);
+        // Its password may have an end now.
+        self.connections.check_at(key, self.now() + 1);
         let Some(connection) = self.connections.get(key) else { return };
         let had_will = may_publish_will(&self.policy, connection);
         identify(&self.policy, connection);

@@ -17,7 +17,7 @@ use crate::session::ConnectParams;
 use crate::worker::Core;
 
 /// With stored users, no client publishes a message to a topic with this beginning.
-pub(super) const PREFIX: &str = "$CONTROL/dynamic-security";
+pub(crate) const PREFIX: &str = "$CONTROL/dynamic-security";
 const TOPIC: &str = "$CONTROL/dynamic-security/v1";
 /// Bytes of the requests that wait on a node. A client that sends more is disconnected (0x89).
 const WAITING_BYTES_MAX: usize = 16 << 20;
