@@ -30,8 +30,13 @@ async fn another_machine_needs_no_token_only_if_anonymous_requests_are_allowed()
         let (_channels, cluster) = api::channels();
         let pulse = Pulse::new(cluster.heartbeat.clone());
         let node = AdminState { allow_anonymous, ..state(cluster, Vec::new(), None) };
-        let shared =
-            Arc::new(Shared { node, pulse, denied: Mutex::default(), rebalance: rebalance::OwnRun::default() });
+        let shared = Arc::new(Shared {
+            hashing: Default::default(),
+            node,
+            pulse,
+            denied: Mutex::default(),
+            rebalance: rebalance::OwnRun::default(),
+        });
         let service = hyper_util::service::TowerToHyperService::new(router::for_all(shared));
         for path in ["/api/v1/limits", "/"] {
             let from = RequestAddress([192, 0, 2, 1].into());
