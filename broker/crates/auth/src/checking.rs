@@ -648,7 +648,7 @@ mod tests {
         let client = check_ann(&other, &file, 1, "secret");
         let job = next(&other.shared);
         drop(client);
-        judge(&other.shared, &job.check.unwrap());
+        judge(&other.shared, job.client, &job.check.unwrap(), &job.task);
 
         checker.learn(other.verified().page(Position::default(), &[]), &file);
         assert!(matches!(right.try_recv(), Ok(Verdict::Right)));
@@ -784,7 +784,7 @@ mod tests {
         for attempt in 0..CHECK_FAILURES_FREE + 3 {
             let check = checker.check(address, "ann", proofs(), &attempt.to_be_bytes(), 0, Instant::now());
             let Checked::Wait(answer) = check else { panic!("attempt {attempt}") };
-            assert!(matches!(answer.await, Ok(Verdict::Wrong(""))));
+            assert!(matches!(answer.await, Ok(Verdict::Wrong)));
         }
         let start = Instant::now();
         assert!(matches!(checker.turn(address, "ann", 0, start), Checked::Wait(_)), "so does another way to prove it");

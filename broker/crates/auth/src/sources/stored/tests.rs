@@ -3,6 +3,8 @@
 use std::cell::RefCell;
 use std::rc::Rc;
 
+use aws_lc_rs::pbkdf2;
+use base64::prelude::{BASE64_STANDARD, Engine as _};
 use mqtt_model::users::{PreviousPassword, Record, RoleBinding};
 use tokio::sync::watch;
 use tokio::task::{LocalSet, spawn_local};
@@ -21,7 +23,9 @@ struct Seen {
 }
 
 fn slow_hash(password: &str) -> PasswordHash {
-    PasswordHash(bcrypt::hash_with_salt(password, 4, [7; 16]).unwrap().to_string().into())
+    let mut hash = [0; 64];
+    pbkdf2::derive(pbkdf2::PBKDF2_HMAC_SHA512, 200.try_into().unwrap(), b"salt", password.as_bytes(), &mut hash);
+    PasswordHash(format!("$7$200$c2FsdA==${}", BASE64_STANDARD.encode(hash)).into())
 }
 
 fn user() -> User {
