@@ -45,18 +45,18 @@ impl Stage {
     }
 
     async fn change(&self, changes: impl IntoIterator<Item = Change>) -> Vec<Outcome> {
-        self.0.users(HOSTS[0]).unwrap().change(changes.into_iter().collect()).await.unwrap()
+        self.0.users(HOSTS[0]).expect("the node runs").change(changes.into_iter().collect()).await.expect("an answer")
     }
 
     async fn try_log_in(&self, client_id: &str, login: (&str, &str), will: Option<&str>) -> Result<Client, ReasonCode> {
         match log_in(&self.0.dial(HOSTS[1]), &identity(client_id, true), login, will.map(|topic| (topic, ""))).await {
             Ok((sender, receiver, is_resumed)) => Ok(Client { sender, receiver, is_resumed }),
-            Err(error) => Err(error.downcast::<Refused>().unwrap().0),
+            Err(error) => Err(error.downcast::<Refused>().expect("a CONNACK").0),
         }
     }
 
     async fn ann(&self, client_id: &str) -> Client {
-        self.try_log_in(client_id, ("ann", PASSWORD), None).await.unwrap()
+        self.try_log_in(client_id, ("ann", PASSWORD), None).await.expect("a login")
     }
 
     async fn refusal(&self, name: &str, password: &str) -> Option<ReasonCode> {
@@ -64,14 +64,15 @@ impl Stage {
     }
 
     async fn anonymous(&self) -> Client {
-        let (sender, receiver, is_resumed) = connect(&self.0.dial(HOSTS[2]), &identity("other", false)).await.unwrap();
+        let (sender, receiver, is_resumed) =
+            connect(&self.0.dial(HOSTS[2]), &identity("other", false)).await.expect("a login");
         Client { sender, receiver, is_resumed }
     }
 
     async fn names(&self, mut search: Search) -> Vec<String> {
         let mut names = Vec::new();
         loop {
-            let page = self.0.users(HOSTS[2]).unwrap().search(search.clone()).await.unwrap();
+            let page = self.0.users(HOSTS[2]).expect("the node runs").search(search.clone()).await.expect("a page");
             assert!(page.entries.len() <= search.count as usize);
             names.extend(page.entries.iter().map(|entry| entry.name.to_string()));
             let Some(next) = page.next else { return names };
@@ -82,16 +83,16 @@ impl Stage {
 
 impl Client {
     async fn next(&mut self) -> Option<Event> {
-        Some(timeout(QUIET, self.receiver.next()).await.ok()?.unwrap())
+        Some(timeout(QUIET, self.receiver.next()).await.ok()?.expect("it is connected"))
     }
 
     async fn subscribes(&mut self, filter: &str) -> bool {
-        self.sender.subscribe(1, QoS::AtLeastOnce, &[filter]).await.unwrap();
-        self.next().await.unwrap().grants()
+        self.sender.subscribe(1, QoS::AtLeastOnce, &[filter]).await.expect("it is connected");
+        self.next().await.expect("a SUBACK").grants()
     }
 
     async fn publishes(&mut self, topic: &str) -> bool {
-        self.sender.publish(QoS::AtLeastOnce, false, 1, topic, b"").await.unwrap();
+        self.sender.publish(QoS::AtLeastOnce, false, 1, topic, b"").await.expect("it is connected");
         let Some(Event::PubAck { reason, .. }) = self.next().await else { panic!("no PUBACK for {topic}") };
         reason != ReasonCode::NOT_AUTHORIZED
     }
@@ -100,7 +101,7 @@ impl Client {
         let mut topics = Vec::new();
         while let Some(event) = self.next().await {
             let Event::Publish { topic, packet_id, .. } = event else { panic!("{event:?}") };
-            self.sender.acknowledge(packet_id).await.unwrap();
+            self.sender.acknowledge(packet_id).await.expect("it is connected");
             topics.push(topic);
         }
         topics
