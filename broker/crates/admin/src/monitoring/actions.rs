@@ -91,6 +91,7 @@ impl Action<'_> {
             ("POST", [job @ ("backup" | "drain" | "rebalance" | "recovery")]) => ("begin", "began", format!("a {job}")),
             ("DELETE", ["rebalance"]) => ("stop", "stopped", "the rebalance".to_owned()),
             ("POST", ["restore"]) => ("restore", "restored", "data from a backup".to_owned()),
+            ("DELETE", ["auth", "cache"]) => ("clear", "cleared", "the cached answers of auth.sources".to_owned()),
             ("POST", ["reload"]) => ("reload", "reloaded", "the settings".to_owned()),
             _ => return None,
         };
