@@ -617,6 +617,158 @@ spec:
                     required:
                     - secretName
                     type: object
+                  provisioning:
+                    description: Tokens that only manage stored users, and the admin API with TLS on port 8082 of the Service `NAME-admin`.
+                    nullable: true
+                    properties:
+                      from:
+                        description: |-
+                          Pods, namespaces and networks that the NetworkPolicy admits to that port, as in an ingress rule. Defaults to the pods of this
+                          namespace.
+                        items:
+                          properties:
+                            ipBlock:
+                              description: A network. It excludes the selectors.
+                              properties:
+                                cidr:
+                                  description: Such as `203.0.113.0/24`.
+                                  type: string
+                                except:
+                                  description: Networks inside it that are left out.
+                                  items:
+                                    type: string
+                                  maxItems: 64
+                                  type: array
+                              required:
+                              - cidr
+                              type: object
+                            namespaceSelector:
+                              description: Namespaces; `{}` selects all. Defaults to that of the MqttBroker.
+                              properties:
+                                matchExpressions:
+                                  description: Further requirements.
+                                  items:
+                                    properties:
+                                      key:
+                                        description: Name of a label.
+                                        type: string
+                                      operator:
+                                        description: The comparison.
+                                        enum:
+                                        - In
+                                        - NotIn
+                                        - Exists
+                                        - DoesNotExist
+                                        type: string
+                                      values:
+                                        description: Values for `In` and `NotIn`.
+                                        items:
+                                          type: string
+                                        maxItems: 64
+                                        type: array
+                                    required:
+                                    - key
+                                    - operator
+                                    type: object
+                                  maxItems: 64
+                                  type: array
+                                matchLabels:
+                                  additionalProperties:
+                                    type: string
+                                  description: Required labels.
+                                  type: object
+                              type: object
+                            podSelector:
+                              description: Pods in those namespaces. Defaults to all.
+                              properties:
+                                matchExpressions:
+                                  description: Further requirements.
+                                  items:
+                                    properties:
+                                      key:
+                                        description: Name of a label.
+                                        type: string
+                                      operator:
+                                        description: The comparison.
+                                        enum:
+                                        - In
+                                        - NotIn
+                                        - Exists
+                                        - DoesNotExist
+                                        type: string
+                                      values:
+                                        description: Values for `In` and `NotIn`.
+                                        items:
+                                          type: string
+                                        maxItems: 64
+                                        type: array
+                                    required:
+                                    - key
+                                    - operator
+                                    type: object
+                                  maxItems: 64
+                                  type: array
+                                matchLabels:
+                                  additionalProperties:
+                                    type: string
+                                  description: Required labels.
+                                  type: object
+                              type: object
+                          type: object
+                        maxItems: 64
+                        minItems: 1
+                        type: array
+                      provisioners:
+                        description: The services. Naming a further Secret restarts the brokers one by one.
+                        items:
+                          description: A service that manages the stored users of some roles.
+                          properties:
+                            name:
+                              description: The name under which brokers log its changes.
+                              maxLength: 63
+                              minLength: 1
+                              type: string
+                            roles:
+                              description: It sees and manages the users that have at least one role, and only these. `pump-*` stands for all roles with that beginning.
+                              items:
+                                maxLength: 256
+                                minLength: 1
+                                type: string
+                              maxItems: 64
+                              minItems: 1
+                              type: array
+                            token:
+                              description: Its bearer token.
+                              properties:
+                                key:
+                                  description: Key in the Secret.
+                                  maxLength: 253
+                                  minLength: 1
+                                  type: string
+                                secretName:
+                                  description: Name of the Secret.
+                                  maxLength: 253
+                                  minLength: 1
+                                  type: string
+                              required:
+                              - key
+                              - secretName
+                              type: object
+                          required:
+                          - name
+                          - roles
+                          - token
+                          type: object
+                        maxItems: 32
+                        type: array
+                      tlsSecretName:
+                        description: Secret with `tls.crt` and `tls.key`, for a name such as `NAME-admin.NAMESPACE.svc`. Brokers read a renewed one without a restart.
+                        maxLength: 253
+                        minLength: 1
+                        type: string
+                    required:
+                    - tlsSecretName
+                    type: object
                   serviceAccounts:
                     description: Accept tokens of ServiceAccounts as passwords. Each account needs an `MqttUser` with `serviceAccountRef`.
                     nullable: true
@@ -1183,6 +1335,13 @@ spec:
                         passwordFile:
                           description: With `{}`, the passwords of `MqttUser`s or of `auth.passwords` are checked at this place instead of before all sources.
                           nullable: true
+                          properties:
+                            superusers:
+                              description: Users of the password file, or of certificates, who may use every topic.
+                              items:
+                                type: string
+                              maxItems: 1000
+                              type: array
                           type: object
                         postgres:
                           description: A PostgreSQL database.
@@ -1439,6 +1598,12 @@ spec:
                         rule: '(has(self.http) ? 1 : 0) + (has(self.postgres) ? 1 : 0) + (has(self.jwt) ? 1 : 0) + (has(self.passwordFile) ? 1 : 0) + (has(self.rules) ? 1 : 0) == 1'
                     maxItems: 16
                     type: array
+                  storedUsers:
+                    description: |-
+                      Keep users and roles in the cluster, where the admin API, `kubectl mqtt user` and the console manage them. A change restarts the
+                      brokers one by one. Defaults to false.
+                    nullable: true
+                    type: boolean
                   unverifiedUserNames:
                     description: Let `${username}` of an anonymous client be the name that it has sent, which nobody has checked. Defaults to false.
                     nullable: true
@@ -1447,6 +1612,8 @@ spec:
                 x-kubernetes-validations:
                 - message: 'auth.serviceAccounts needs MqttUsers: remove auth.passwords, auth.acls and auth.allowAnonymous'
                   rule: '!has(self.serviceAccounts) || !(has(self.passwords) || has(self.acls) || (has(self.allowAnonymous) && self.allowAnonymous))'
+                - message: 'auth.provisioning manages stored users: set auth.storedUsers'
+                  rule: '!has(self.provisioning) || (has(self.storedUsers) && self.storedUsers)'
                 - message: 'auth.devices is for clients that log in: set allowAnonymous at a listener, not in auth'
                   rule: '!has(self.devices) || !(has(self.allowAnonymous) && self.allowAnonymous)'
                 - message: 'auth.sources: two of them have the same name, give each a name of its own'
