@@ -72,6 +72,7 @@ impl Backup {
                 | Record::Partition(_)
                 | Record::Progress(_)
                 | Record::Presence(_)
+                | Record::ClientEvent(_)
                 | Record::User(_)
                 | Record::Complete => {}
             }
