@@ -40,7 +40,10 @@ pub(crate) use self::{
     tell::{tell, tell_orphans},
 };
 use crate::{
-    broker::{build::stored_rules, listeners::Listeners, observe::Observed, reconcile::Error, validate::ValidBroker},
+    broker::{
+        auth_needs::AuthNeeds, build::stored_rules, listeners::Listeners, observe::Observed, reconcile::Error,
+        validate::ValidBroker,
+    },
     confinement,
     controller::Context,
     resources::MqttUser,
@@ -89,8 +92,12 @@ pub(crate) async fn reconcile(
     salt_key: &str,
     context: &Context,
 ) -> Result<Verdicts, Error> {
-    let judged =
-        judge::judge(broker, &context.caches.mqtt_users.of_broker(&broker.names), &stored_rules(&observed.users));
+    let judged = judge::judge(
+        broker,
+        &context.caches.mqtt_users.of_broker(&broker.names),
+        &stored_rules(&observed.users),
+        &AuthNeeds::of(observed),
+    );
     let budget = &WriteBudget::default();
     let listeners = &Listeners::find(&broker.names, &broker.spec, observed);
     let endpoints = Endpoints { broker, listeners, observed, cluster_domain: &context.settings.cluster_domain };

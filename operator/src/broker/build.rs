@@ -37,7 +37,7 @@ use k8s_openapi::{
 use kube::Resource;
 
 pub(crate) use self::{
-    config_map::{CONFIG_DIR, CONFIG_FILE, SIZE_FILE, names_in_database},
+    config_map::{CONFIG_DIR, CONFIG_FILE, SIZE_FILE, USERS_DIR, names_in_database},
     disruption_budget::{Budgets, without_plan as budgets_without_plan},
     pod_patch::drop_deletions,
     spread::ZONES_MIN,

@@ -91,6 +91,12 @@ impl Listeners {
         self.0.iter().filter(|one| one.is_published)
     }
 
+    /// The same with each name once, since the name is the key of `status.listeners`.
+    pub(crate) fn for_status(&self) -> impl Iterator<Item = &Served> {
+        let mut names = BTreeSet::new();
+        self.published().filter(move |one| names.insert(one.listener.name.clone()))
+    }
+
     /// Those from which the operator chooses for a client. No client is moved to a listener that no pod serves yet, if there is another.
     pub(crate) fn for_clients(&self) -> impl Iterator<Item = &Served> + Clone {
         let has_published = self.wanted().any(|one| one.is_published);

@@ -5,6 +5,7 @@
 
 pub(crate) mod addresses;
 pub(crate) mod claims;
+pub(crate) mod displaced;
 pub(crate) mod finalization;
 pub(crate) mod founding;
 pub(crate) mod growth;
@@ -119,6 +120,12 @@ pub(crate) enum Step {
         version: String,
         /// Its broker begins anew at another place, so the others must be there.
         moves: bool,
+    },
+    /// Delete a pod that a scale-in will remove, so that a staying pod gets its node.
+    FreeNode {
+        pod: String,
+        /// The resource version of the pod on which the decision is based.
+        version: String,
     },
     /// Delete the volume claim of a member that has left, or that has its state elsewhere.
     DropClaim {
@@ -466,17 +473,16 @@ fn combine(
             let version = seen.and_then(|(_, claim)| claim.resource_version());
             (version.map_or(Step::None, |version| Step::DropClaim { claim, version }), scaling(message))
         }
-        ScaleStep::Wait { message } => {
-            let step = match rollout {
-                RolloutStep::Replace { pod, version, moves }
-                    if pods.iter().any(|one| one.name == pod && !one.ready) =>
-                {
-                    Step::ReplacePod { pod, version, moves }
-                }
-                _ => Step::None,
-            };
-            (step, scaling(message))
-        }
+        ScaleStep::Wait { message } => match rollout {
+            RolloutStep::Replace { pod, version, moves } if pods.iter().any(|one| one.name == pod && !one.ready) => {
+                (Step::ReplacePod { pod, version, moves }, scaling(message))
+            }
+            _ => {
+                let (step, message) =
+                    displaced::decide(observed, broker.spec.replicas).unwrap_or((Step::None, message));
+                (step, scaling(message))
+            }
+        },
     }
 }
 

@@ -136,8 +136,8 @@ pub(crate) fn status_of(
         storage: storage_words(broker, observed),
         stores: space::stores(broker, observed, &names),
         binding: broker.spec.auth.makes_users().then(|| Binding { name: names.user_secret() }),
-        endpoint: listeners.wanted().next().map(address),
-        listeners: listeners.wanted().map(listener).collect(),
+        endpoint: listeners.for_status().next().map(address),
+        listeners: listeners.for_status().map(listener).collect(),
         selector: Some(names.selector()),
     }
 }

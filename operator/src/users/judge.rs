@@ -9,7 +9,7 @@ use kube::ResourceExt;
 use mqtt_model::cluster_version::ClusterVersion;
 
 use crate::{
-    broker::{apply::ApplyError, names::Names, validate::ValidBroker},
+    broker::{apply::ApplyError, auth_needs::AuthNeeds, names::Names, validate::ValidBroker},
     confinement::Confinement,
     resources::{Auth, MqttUser, MqttUserSpec, UserFrom},
     users::{Verdicts, confined::confine, room},
@@ -139,14 +139,21 @@ impl Refusal {
 }
 
 /// Decides about each user; passwords are still missing. Of two with the same name, the older one has it. `stored` has the rules
-/// that the brokers have, by user name.
-pub(super) fn judge(broker: &ValidBroker, users: &[Arc<MqttUser>], stored: &BTreeMap<&str, &str>) -> Verdicts {
+/// that the brokers have, by user name. A setting that needs a roll ends no user while old pods serve it.
+pub(super) fn judge(
+    broker: &ValidBroker,
+    users: &[Arc<MqttUser>],
+    stored: &BTreeMap<&str, &str>,
+    needs: &AuthNeeds,
+) -> Verdicts {
+    let auth = Auth { acls: broker.spec.auth.acls.clone().filter(|_| !needs.acls), ..broker.spec.auth.clone() };
     let mut users: Vec<_> = users.to_vec();
     users.sort_by_cached_key(|user| (user.creation_timestamp().map(|time| time.0), user.uid()));
     let mut names = BTreeSet::from([broker.names.broker.clone()]);
     let confinements = Confinement::all(&broker.spec.auth);
     let verdict = |user: &MqttUser| -> Result<Account, Refusal> {
-        let account = confine(&confinements, user, account(broker, user)?)?;
+        admit(&broker.names, &auth, &user.namespace().unwrap_or_default())?;
+        let account = confine(&confinements, user, account(broker, user, needs)?)?;
         if !names.insert(account.name.clone()) {
             let message = format!("{} has a user {} already: set another username", broker.names.broker, account.name);
             return Err(Refusal::new("UsernameTaken", message));
@@ -181,10 +188,9 @@ pub(crate) fn admit(broker: &Names, auth: &Auth, namespace: &str) -> Result<(), 
     Ok(())
 }
 
-fn account(broker: &ValidBroker, user: &MqttUser) -> Result<Account, Refusal> {
+fn account(broker: &ValidBroker, user: &MqttUser, needs: &AuthNeeds) -> Result<Account, Refusal> {
     let (name, namespace) = (&broker.names.broker, user.namespace().unwrap_or_default());
-    admit(&broker.names, &broker.spec.auth, &namespace)?;
-    if user.spec.certificate.is_some() && !takes_certificates(broker) {
+    if user.spec.certificate.is_some() && !takes_certificates(broker) && !needs.certificate_users {
         let message = format!(
             "{name} has no listener that takes the user from a certificate: give one tls.clientCA and tls.userFrom CommonName"
         );
@@ -303,7 +309,22 @@ mod tests {
     use crate::fixtures::{user, valid};
 
     fn judge(broker: &ValidBroker, users: &[Arc<MqttUser>]) -> Verdicts {
-        super::judge(broker, users, &BTreeMap::new())
+        super::judge(broker, users, &BTreeMap::new(), &AuthNeeds::default())
+    }
+
+    #[test]
+    fn a_setting_that_needs_a_roll_ends_a_user_only_with_the_last_old_pod() {
+        let tls = "{secretName: a, clientCA: {secretName: b}, userFrom: CommonName}";
+        for (edit, spec) in [("{auth: {acls: {secretName: a}}}", "{}"), ("{}", "{certificate: {}}")] {
+            let mut old = crate::fixtures::Draft::of(&format!("{{listeners: [{{name: a, type: mqtts, tls: {tls}}}]}}"));
+            old.observed.config_map = Some(Arc::new(old.build().config_map));
+            for has_pod in [true, false] {
+                old.observed.pods = Vec::from_iter(has_pod.then(|| (0, crate::fixtures::pod(0, true, "old"))));
+                let needs = AuthNeeds::of(&old.observed);
+                let judged = super::judge(&valid(edit), &[user("ann", spec)], &BTreeMap::new(), &needs);
+                assert_eq!(judged[0].1.is_ok(), has_pod, "{edit}");
+            }
+        }
     }
 
     /// The reason or the rules of each user.

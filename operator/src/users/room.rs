@@ -86,6 +86,7 @@ mod tests {
 
     use super::*;
     use crate::{
+        broker::auth_needs::AuthNeeds,
         fixtures::{user, valid},
         users::judge::judge,
     };
@@ -109,11 +110,11 @@ mod tests {
             let of_lab = (0..50).map(|number| of_team("lab", &format!("a{number:02}"), rules));
             Vec::from_iter(of_lab.chain(of_sales.iter().map(|name| of_team("sales", name, 100))))
         };
-        let before = judge(&broker, &users(1, &["worker"]), &BTreeMap::new());
+        let before = judge(&broker, &users(1, &["worker"]), &BTreeMap::new(), &AuthNeeds::default());
         let accounts = before.iter().map(|(_, verdict)| verdict.as_ref().unwrap());
         let stored = BTreeMap::from_iter(accounts.map(|account| (account.name.as_str(), account.rules.as_str())));
 
-        let after = judge(&broker, &users(128, &["worker", "young"]), &stored);
+        let after = judge(&broker, &users(128, &["worker", "young"]), &stored, &AuthNeeds::default());
         let accounts = Vec::from_iter(after.iter().map(|(_, verdict)| verdict.as_ref().unwrap()));
         let refused = Vec::from_iter(accounts.iter().filter(|account| account.refused_edit.is_some()));
         assert_eq!(refused.len(), 23);

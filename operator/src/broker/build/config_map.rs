@@ -51,7 +51,7 @@ pub(super) const TLS_DIR: &str = "/etc/mqtt-broker/tls";
 /// Mount path of the password file.
 pub(super) const PASSWORDS_DIR: &str = "/etc/mqtt-broker/passwords";
 /// Mount path of the users that the operator makes.
-pub(super) const USERS_DIR: &str = "/etc/mqtt-broker/users";
+pub(crate) const USERS_DIR: &str = "/etc/mqtt-broker/users";
 /// Mount path of the access control list.
 pub(super) const ACLS_DIR: &str = "/etc/mqtt-broker/acls";
 /// Mount path of the Secrets for logins and databases, each in a folder with its name.

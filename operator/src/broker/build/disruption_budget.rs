@@ -162,7 +162,7 @@ pub(super) fn build(input: &BuildInput<'_>) -> Budgets {
         // The StatefulSet is written after the budget, and may be refused.
         replicas: expected_pods(observed).map_or(plan.replicas, |expected| expected.min(plan.replicas)),
         is_founded: plan.record.cluster_id.is_some(),
-        replaces_pod: matches!(plan.step, Step::ReplacePod { .. }),
+        replaces_pod: matches!(plan.step, Step::ReplacePod { .. } | Step::FreeNode { .. }),
     };
     budgets(&view, &metadata(input, String::new()))
 }

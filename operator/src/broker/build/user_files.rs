@@ -15,7 +15,7 @@ use mqtt_model::cluster_version::ClusterVersion;
 
 use super::{BuildInput, secrets::with_the_volumes};
 use crate::{
-    broker::names::USER_FILES_MAX,
+    broker::{auth_needs::AuthNeeds, names::USER_FILES_MAX},
     confinement::{self, Confinement},
     users::{
         Account, ISSUER_KEY, KEYS_KEY, TokenIssuer,
@@ -27,6 +27,9 @@ use crate::{
 pub(super) const PASSWORDS_KEY: &str = "passwords";
 /// Key of the access control list.
 pub(super) const ACLS_KEY: &str = "acls";
+
+/// Free access for anonymous clients. A filter that begins with a wildcard covers no topic that begins with `$`.
+const ANONYMOUS_RULES: &str = "topic readwrite #\ntopic read $SYS/#\n";
 
 /// Stands between a hash and `UNTIL:HASH` of the previous password.
 pub(crate) const PREVIOUS_SEPARATOR: &str = ":previous:";
@@ -76,6 +79,9 @@ fn part(input: &BuildInput<'_>, index: usize, accounts: &[&Account]) -> Secret {
     let mut data = vec![(PASSWORDS_KEY, passwords), (ACLS_KEY, acls)];
     if let (0, Ok(TokenIssuer { issuer, keys })) = (index, &input.observed.token_issuer) {
         data.extend([(ISSUER_KEY, issuer.clone()), (KEYS_KEY, keys.clone())]);
+    } else if index == 0 && AuthNeeds::of(input.observed).token_keys {
+        let stored = [ISSUER_KEY, KEYS_KEY].map(|key| (key, file(first_stored(input), key).to_owned()));
+        data.extend(stored.into_iter().filter(|(_, text)| !text.is_empty()));
     }
     Secret {
         metadata: with_the_volumes(input, input.broker.names.users_secret(index)),
@@ -92,18 +98,29 @@ fn first_user(input: &BuildInput<'_>) -> (String, String) {
     // The same in each reconcile, so that the file is.
     let salt = Salt::from_digest(digest(&SHA256, format!("{}/{user}", broker.uid).as_bytes()).as_ref());
     let hash = Password::generated(input.credentials.user_password.as_bytes()).hash(salt);
-    // Brokers ask no source about what this file allows.
-    let is_open = broker.spec.auth.sources.is_empty() && broker.spec.auth.no_match.is_none();
-    // A filter that begins with a wildcard covers no topic that begins with `$`.
-    let everybody = if is_open && broker.spec.listeners.iter().any(|listener| broker.spec.is_anonymous(listener)) {
-        "topic readwrite #\ntopic read $SYS/#\n"
-    } else {
-        ""
-    };
+    let everybody = if has_anonymous_rules(input) { ANONYMOUS_RULES } else { "" };
     let acls = format!(
         "{everybody}user {user}\ntopic readwrite #\ntopic read $SYS/#\ntopic write $SYS/broker/connection/+/state\n"
     );
     (acls, format!("{user}:{hash}\n"))
+}
+
+/// Whether anonymous clients have free access. It stays while a pod relies on it. But brokers ask no source about what this file allows,
+/// so it never reaches a listener that has it neither before nor after a roll.
+fn has_anonymous_rules(input: &BuildInput<'_>) -> bool {
+    let (spec, needs) = (&input.broker.spec, AuthNeeds::of(input.observed));
+    let anonymous = input.listeners().wanted().filter(|one| spec.is_anonymous(&one.listener));
+    let ports: BTreeSet<i32> = anonymous.map(|one| one.pod_port).collect();
+    let is_wanted = !ports.is_empty() && spec.auth.sources.is_empty() && spec.auth.no_match.is_none();
+    let is_stored = file(first_stored(input), ACLS_KEY).starts_with(ANONYMOUS_RULES);
+    match is_wanted {
+        true => is_stored || needs.anonymous_ports.is_subset(&ports),
+        false => is_stored && needs.anonymous_rules && ports.is_subset(&needs.anonymous_ports),
+    }
+}
+
+fn first_stored<'a>(input: &BuildInput<'a>) -> Option<&'a Secret> {
+    input.observed.users.first()?.as_deref()
 }
 
 /// The users in a Secret.
@@ -197,7 +214,10 @@ fn sha256<'a>(texts: impl IntoIterator<Item = &'a [u8]>) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::{broker::build::config_text, fixtures::Draft};
+    use crate::{
+        broker::build::config_text,
+        fixtures::{Draft, pod},
+    };
 
     fn text(secret: &Secret, key: &str) -> String {
         String::from_utf8(secret.data.as_ref().unwrap()[key].0.clone()).unwrap()
@@ -235,6 +255,20 @@ mod tests {
         assert_eq!(text(users, KEYS_KEY), "{\"keys\":[]}");
         assert!(text(users, ACLS_KEY).ends_with("user system:serviceaccount:ns:worker\n"));
         assert!(!text(users, PASSWORDS_KEY).contains("serviceaccount"));
+    }
+
+    #[test]
+    fn the_keys_of_tokens_stay_while_a_pod_names_them() {
+        let mut before = Draft::of("{auth: {serviceAccounts: {}}}");
+        before.observed.token_issuer = Ok(TokenIssuer { issuer: "a".to_owned(), keys: "keys".to_owned() });
+        stored(&mut before);
+        let mut draft = Draft::of("{}");
+        draft.observed.config_map = Some(Arc::new(before.build().config_map));
+        draft.observed.users = before.observed.users;
+        draft.observed.pods = vec![(0, pod(0, true, "old"))];
+        assert_eq!(text(&stored(&mut draft)[0], KEYS_KEY), "keys");
+        draft.observed.pods.clear();
+        assert_eq!(file(stored(&mut draft).first(), KEYS_KEY), "");
     }
 
     #[test]

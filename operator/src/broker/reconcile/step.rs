@@ -113,6 +113,12 @@ async fn take_step(
                 ),
             }
         }
+        Step::FreeNode { pod, version } => {
+            if !delete::<Pod>(context, &valid.names, pod, version).await? {
+                return Ok(());
+            }
+            Event::normal("NodeFreed", format!("{pod} is beyond replicas, and gives up its node for a pod that stays"))
+        }
         Step::DropClaim { claim, version } => {
             if !is_claim_unused(claim, valid, observed, context).await.map_err(|error| error.to_string())? {
                 return Ok(());

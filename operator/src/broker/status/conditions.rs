@@ -234,9 +234,10 @@ fn available(broker: &MqttBroker, observed: &Observed, before: Option<&Condition
 
 /// A sentence with what the brokers that are not ready say of themselves, each thing once, or why they can't be asked.
 fn with_words(sentence: &str, observed: &Observed) -> String {
-    let unready = observed.pods.iter().filter(|(_, pod)| !is_ready(pod)).map(|(_, pod)| pod.name_any());
-    let words = unready.filter_map(|pod| {
-        let error = || observed.unanswered.get(&pod).map(|error| diagnosis::one_line(error));
+    let unready = observed.pods.iter().filter(|(_, pod)| !is_ready(pod));
+    let words = unready.filter_map(|(_, pod)| {
+        let (cause, pod) = (diagnosis::why_down(pod), pod.name_any());
+        let error = || observed.unanswered.get(&pod).map(|error| cause.unwrap_or_else(|| diagnosis::one_line(error)));
         let said = observed.nodes.get(&pod).and_then(diagnosis::why_not_ready).or_else(error)?;
         Some((pod, said))
     });
@@ -382,7 +383,7 @@ fn diagnoses(broker: &MqttBroker, observed: &Observed, now: Timestamp) -> Vec<Di
         let node = observed.nodes.get(&name);
         let claim = names.claim(*ordinal);
         diagnosis::of(pod, &claim, warning(&name), now)
-            .map(|found| placement::with_cause(&broker.spec, found))
+            .map(|found| placement::with_cause(&broker.spec, observed, found))
             .or_else(|| {
                 diagnosis::of_storage(&name, Some(&*claim).filter(|_| !node.is_some_and(is_in_database)), node?)
             })

@@ -12,7 +12,7 @@ use kube::ResourceExt;
 
 use crate::{
     broker::{
-        names::ADMIN_PORT,
+        names::{ADMIN_PORT, BROKER_CONTAINER},
         observe::{Observed, is_ready, pull_error, waits_for_containers},
         pod_life::HARMLESS_WAITS,
     },
@@ -142,6 +142,13 @@ fn replacement(pod: &Pod, claim: &str) -> String {
          `kubectl delete pvc {claim} -n {namespace} --wait=false` and \
          `kubectl delete pod {name} -n {namespace} --force --grace-period=0`"
     )
+}
+
+/// Why the broker of a pod does not run, in words that are the same for all pods with that cause.
+pub(super) fn why_down(pod: &Pod) -> Option<String> {
+    let containers = pod.status.as_ref()?.container_statuses.as_ref()?;
+    let broker = containers.iter().find(|container| container.name == BROKER_CONTAINER)?;
+    of_container("the broker", broker, None).map(|found| found.message)
 }
 
 fn of_container(what: &str, container: &ContainerStatus, warning: Option<&str>) -> Option<Diagnosis> {
@@ -275,7 +282,11 @@ pub(super) fn of_claim(claim: &PersistentVolumeClaim, now: Timestamp) -> Option<
     let class = class.map_or_else(|| "there is no default storage class".to_owned(), |class| format!("class {class}"));
     Some(Diagnosis {
         reason: "VolumeUnbound",
-        message: format!("{} has no volume yet ({class}): see `kubectl describe pvc`", claim.name_any()),
+        message: format!(
+            "{} has no volume yet ({class}): check that persistence.storageClassName names a class that exists, and see \
+             `kubectl describe pvc`",
+            claim.name_any()
+        ),
     })
 }
 

@@ -7,12 +7,12 @@ use kube::ResourceExt;
 
 use super::diagnosis::{Diagnosis, UNSCHEDULABLE};
 use crate::{
-    broker::{build::ZONES_MIN, names::ZONE_ANNOTATION, observe::Observed},
+    broker::{build::ZONES_MIN, names::ZONE_ANNOTATION, observe::Observed, plan::displaced::has_node},
     resources::{MqttBrokerSpec, Spreading},
 };
 
 /// Puts the field and the remedy before the scheduler's own words, if these blame a rule of `spread`.
-pub(super) fn with_cause(spec: &MqttBrokerSpec, found: Diagnosis) -> Diagnosis {
+pub(super) fn with_cause(spec: &MqttBrokerSpec, observed: &Observed, found: Diagnosis) -> Diagnosis {
     let blames = |rule: &str| found.reason == UNSCHEDULABLE && found.message.contains(rule);
     let replicas = spec.replicas;
     let cause = if spec.spread.nodes == Spreading::Required && blames("anti-affinity") {
@@ -26,6 +26,12 @@ pub(super) fn with_cause(spec: &MqttBrokerSpec, found: Diagnosis) -> Diagnosis {
         )
     } else {
         return found;
+    };
+    let going = observed.pods.iter().find(|(ordinal, pod)| *ordinal >= replicas && has_node(pod));
+    let cause = match going {
+        Some((_, pod)) => format!("{} is beyond replicas, and has yet to give up its node", pod.name_any()),
+        None if observed.pods.iter().any(|(ordinal, _)| *ordinal >= replicas) => return found,
+        None => cause,
     };
     Diagnosis { message: format!("{cause} (rolls and upgrades wait for that); {}", found.message), ..found }
 }

@@ -1,6 +1,7 @@
 //! Stop and resume, the size of new claims, the NetworkPolicy's switch, rolls behind a load balancer, and pods that a webhook changed.
 
 mod budgets;
+mod displaced;
 mod stopped_roll;
 mod volumes;
 

@@ -68,3 +68,19 @@ fn a_budget_that_a_policy_refuses_names_the_exemption() {
         assert_eq!(message.ends_with("the label app.kubernetes.io/managed-by=mqtt-operator"), names_it, "{message}");
     }
 }
+
+#[test]
+fn crashing_brokers_are_not_ready_for_their_own_error() {
+    let mut situation = Situation::at_rest();
+    let container = json!({
+        "name": "mqtt-broker", "image": "i", "imageID": "", "ready": false, "restartCount": 3,
+        "state": {"terminated": {"exitCode": 1, "message": "unknown key"}},
+    });
+    situation.observed.nodes.clear();
+    for (_, pod) in &mut situation.observed.pods {
+        Arc::make_mut(pod).status = serde_json::from_value(json!({"containerStatuses": [container]})).unwrap();
+        situation.observed.unanswered.insert(pod.name_any(), "Connection refused".to_owned());
+    }
+    let (_, message) = situation.condition(condition::READY);
+    assert!(message.ends_with("exit code 1: unknown key") && !message.contains("refused"), "{message}");
+}

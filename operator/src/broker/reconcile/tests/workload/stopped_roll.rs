@@ -95,3 +95,57 @@ async fn the_sources_of_old_pods_are_found_in_any_order_of_the_rules() {
         assert_eq!(stage.server.get(POLICY).unwrap()["spec"], before);
     }
 }
+
+const OPEN: &str = "{name: mqtt, type: mqtt, allowAnonymous: true}";
+const SOURCES: &str = "sources: [{name: a, rules: []}]";
+const NEW_SECRET: &str = "http: {url: 'https://a', tokenSecret: {name: new}}";
+
+fn acls(stage: &Stage) -> String {
+    let name = Names::of(&*stage.broker).users_secret(0);
+    let file = stage.server.get(&format!("/api/v1/namespaces/ns/secrets/{name}")).unwrap()["data"]["acls"].take();
+    String::from_utf8(serde_json::from_value::<k8s_openapi::ByteString>(file).unwrap().0).unwrap()
+}
+
+/// Whether the access control list has a property while the roll of an edit has stopped, and after its end.
+async fn during_and_after(mut stage: Stage, edit: &str, has: fn(&str) -> bool) -> [bool; 2] {
+    stage.make("ns/secrets/new", "Secret", json!({"data": {"token": "YQ=="}}));
+    change(&mut stage, &format!("{{image: j, {edit}}}")).await;
+    let during = has(&acls(&stage));
+    (0..3).for_each(|ordinal| make_pod(&stage, ordinal, true));
+    settle(&mut stage).await;
+    [during, has(&acls(&stage))]
+}
+
+#[tokio::test]
+async fn anonymous_clients_keep_their_rules_while_a_pod_relies_on_them_and_nobody_gains_any() {
+    let open = &*format!("listeners: [{OPEN}]");
+    let restricted = &*format!("{open}, auth: {{{SOURCES}}}");
+    let web = "{name: web, type: ws, allowAnonymous: true}";
+    for (before, edit, expected) in [
+        (open, "replicas: 3", [true, false]),
+        (open, &*format!("{open}, auth: {{{SOURCES}, {NEW_SECRET}}}"), [true, false]),
+        (open, restricted, [false, false]),
+        (open, &*format!("listeners: [{OPEN}, {web}], auth: {{{SOURCES}, {NEW_SECRET}}}"), [false, false]),
+        (open, &*format!("listeners: [{web}]"), [true, true]),
+        (restricted, "replicas: 3", [false, false]),
+        (restricted, open, [true, true]),
+        (restricted, &*format!("listeners: [{web}]"), [false, true]),
+    ] {
+        let stage = with_whole_pods(&format!("{{image: i, {before}}}")).await;
+        let is_open = during_and_after(stage, edit, |acls| acls.starts_with("topic readwrite #")).await;
+        assert_eq!(is_open, expected, "from {before} to {edit}");
+    }
+}
+
+#[tokio::test]
+async fn the_status_lists_the_listeners_that_pods_serve() {
+    let names = |stage: &Stage| {
+        Vec::from_iter(stage.broker.status.as_ref().unwrap().listeners.iter().map(|one| one.name.clone()))
+    };
+    let mut stage = with_whole_pods("{}").await;
+    change(&mut stage, "{listeners: [{name: web, type: ws}]}").await;
+    assert_eq!(names(&stage), ["mqtt"]);
+    (0..3).for_each(|ordinal| make_pod(&stage, ordinal, true));
+    settle(&mut stage).await;
+    assert_eq!(names(&stage), ["web"]);
+}
