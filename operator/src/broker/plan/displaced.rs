@@ -14,7 +14,7 @@ use crate::broker::observe::{Observed, is_ready};
 /// The scheduler's words for a node that other pods occupy.
 const OCCUPIED: [&str; 5] = ["anti-affinity", "topology spread", "Insufficient", "Too many pods", "free ports"];
 /// How long the scheduler may take by itself, and the shortest time between two deletions.
-const PATIENCE: SignedDuration = SignedDuration::from_secs(15);
+const SCHEDULING_TIMEOUT: SignedDuration = SignedDuration::from_secs(15);
 /// The time between deletions that do not help doubles up to this.
 const BACKOFF_MAX: SignedDuration = SignedDuration::from_mins(10);
 
@@ -22,7 +22,7 @@ const BACKOFF_MAX: SignedDuration = SignedDuration::from_mins(10);
 pub(super) fn decide(observed: &Observed, desired: i32) -> Option<(Step, String)> {
     let mut staying = observed.pods.iter().filter(|(ordinal, _)| *ordinal < desired);
     let (displaced, since) = staying.find_map(|(_, pod)| Some((pod.name_any(), displaced_since(pod)?)))?;
-    if observed.at.duration_since(since) < PATIENCE {
+    if observed.at.duration_since(since) < SCHEDULING_TIMEOUT {
         return None;
     }
     let going = observed.pods.iter().filter(|(ordinal, pod)| *ordinal >= desired && has_node(pod));
@@ -32,7 +32,7 @@ pub(super) fn decide(observed: &Observed, desired: i32) -> Option<(Step, String)
         return Some((Step::None, format!("{displaced} finds no node, and {name} can't give up its own: {why}")));
     }
     let is_due = pod.creation_timestamp().is_none_or(|made| {
-        observed.at.duration_since(made.0) >= made.0.duration_since(since).clamp(PATIENCE, BACKOFF_MAX)
+        observed.at.duration_since(made.0) >= made.0.duration_since(since).clamp(SCHEDULING_TIMEOUT, BACKOFF_MAX)
     });
     let is_calm = observed.pods.iter().all(|(_, pod)| pod.metadata.deletion_timestamp.is_none());
     let message = format!("having {name} give up its node, since {displaced} finds none");
