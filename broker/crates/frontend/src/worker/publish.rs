@@ -75,7 +75,8 @@ impl Core {
         if let Err(why) = check_limits(session, publish, receive_maximum) {
             return self.break_off(key.slot, why);
         }
-        if publish.topic.starts_with(control::PREFIX) && self.policy.stored_users().is_some() {
+        let has_dollar = matches!(publish.topic.as_bytes(), [b'$', ..]);
+        if has_dollar && publish.topic.starts_with(control::PREFIX) && self.policy.stored_users().is_some() {
             return self.control(key, publish);
         }
         let pressure = self.memory.pressure();
@@ -88,8 +89,8 @@ impl Core {
             (session.params.client_id.clone(), token.is_some() || session.extras.fences.is_some());
         let publisher = Publisher { key, client_id, epoch, version, persistent, is_numbered, token };
         self.connections.work += topic_work(publish.topic);
-        let permitted = self.may_publish(key, publish.topic);
-        if publish.topic.starts_with("$delayed/") {
+        let permitted = (!has_dollar && self.policy.acl.is_none()) || self.may_publish(key, publish.topic);
+        if has_dollar && publish.topic.starts_with("$delayed/") {
             self.observers.client_log.note_emqx_topic(EmqxPrefix::Delayed, &publisher.client_id);
         }
         if !(permitted && self.refuses_control_character(key, publish)) {
