@@ -12,7 +12,7 @@ use super::Step;
 use crate::broker::observe::{Observed, is_ready};
 
 /// The scheduler's words for a node that other pods occupy.
-const OCCUPIED: [&str; 5] = ["anti-affinity", "topology spread", "Insufficient", "Too many pods", "free ports"];
+const OCCUPIED: [&str; 5] = ["anti-affinity", "topology spread", "Insufficient ", "Too many pods", "free ports"];
 /// How long the scheduler may take by itself, and the shortest time between two deletions.
 const SCHEDULING_TIMEOUT: SignedDuration = SignedDuration::from_secs(15);
 /// The time between deletions that do not help doubles up to this.
