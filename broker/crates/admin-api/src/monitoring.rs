@@ -37,6 +37,7 @@ const FINDING_KINDS: &[&str] = &[
     "quota_full",
     "memory_filling",
     "memory_full",
+    "cpu_scarce",
     CONSUMER_STALLED,
     CONSUMER_REJECTING,
     BRIDGE_DOWN,

@@ -8,7 +8,7 @@ use axum::extract::State;
 use mqtt_admin_api::monitoring::{self, Finding};
 use mqtt_admin_api::node::{Fault, Outlook};
 use mqtt_cluster::control::status::{Stage, Status};
-use mqtt_cluster::node::network::UnfitMember;
+use mqtt_cluster::node::network::{LinkStatus, UnfitMember};
 use mqtt_frontend::client_log::{EmqxPrefix, SlowSubscriber};
 use mqtt_shard::space::quota::QuotaOutlook;
 use mqtt_storage::{Fill, Health};
@@ -62,6 +62,9 @@ pub(super) struct NodeFacts {
     pub damaged: Vec<String>,
     pub damage_is_stuck: bool,
     pub memory_scarce: bool,
+    /// How late the timers of its cluster thread are, and the round trips to its peers.
+    pub lag_ms: u32,
+    pub round_trips_ms: BTreeMap<String, u32>,
     pub probe_lost: bool,
     /// A session whose full queue has lately refused or dropped a message.
     pub full_session: Option<String>,
@@ -150,10 +153,10 @@ impl NodeFacts {
         let trends = &memory.trends;
         faults.extend(trends.session_memory.fault(&node.monitor.name));
         let leaderless_ms = trends.leaderless_since_ms.map_or(0, |since_ms| steady_ms.saturating_sub(since_ms));
+        let network = node.cluster.network.borrow().clone();
+        let round_trip = |link: &LinkStatus| Some((link.peer.clone(), link.lasting_round_trip?.as_millis() as u32));
         NodeFacts {
-            cluster: not_ready
-                .is_none()
-                .then(|| ClusterFacts::of(&status, &node.cluster.network.borrow().unfit, leaderless_ms)),
+            cluster: not_ready.is_none().then(|| ClusterFacts::of(&status, &network.unfit, leaderless_ms)),
             not_ready: not_ready.unwrap_or_default(),
             draining: status.draining,
             restoring: status.restoring,
@@ -181,6 +184,8 @@ impl NodeFacts {
             damaged: status.describe_damaged().take(NAMED_MAX).collect(),
             damage_is_stuck: status.damaged.values().any(|replica| replica.stage == Stage::Stuck),
             memory_scarce: node.memory.was_scarce_lately(),
+            lag_ms: network.lag.as_millis() as u32,
+            round_trips_ms: network.links.iter().filter_map(round_trip).collect(),
             probe_lost: trends.probe_lost_at_ms.is_some_and(|at_ms| steady_ms < at_ms + PROBE_LOSS_SHOWN_MS),
             full_session: overflow.map(|last| last.client_id.to_string()),
             full_queues: trends.full_queues(steady_ms),

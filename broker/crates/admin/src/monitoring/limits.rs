@@ -18,6 +18,10 @@ pub(super) const SAME_EVENT_MS: u64 = 15_000;
 pub(super) const MAJORITY_LOST_MS: u64 = 3_000;
 /// The same for a node that has had none since its start.
 pub(super) const MAJORITY_AWAITED_MS: u64 = 15_000;
+/// From this lag of a cluster thread on, the control leader may take a slow link for a good one.
+pub(super) const LAG_NOTICEABLE_MS: u32 = 3;
+/// From this lag on, it may be the cause of all round trips that count as slow.
+pub(super) const LAG_HIDING_MS: u32 = 10;
 
 /// The step of the history.
 pub(super) const SAMPLE_MS: u64 = 10_000;

@@ -1,5 +1,6 @@
 //! Whether the cluster is healthy, as a pure function of the facts. Each finding says what is wrong and what to do next.
 
+mod of_links;
 mod of_node;
 mod of_quota;
 mod of_store;
@@ -23,6 +24,7 @@ pub(super) fn judge(facts: &Facts) -> Health {
         Some(cluster) => with_majority(facts, cluster),
         None => without_majority(facts),
     };
+    findings.extend(cluster.and_then(|cluster| of_links::finding(facts, cluster)));
     findings.extend(of_consumers(facts));
     findings.extend(facts.nodes.iter().flat_map(|(name, node)| of_node::findings(name, node)));
     of_store::escalate(&mut findings, nodes.len());

@@ -16,6 +16,7 @@ use tokio::time::Instant;
 
 use self::link_map::{BadLink, LinkMap};
 pub(crate) use self::link_map::{LinkReport, LinkReports, LinkState};
+pub use self::link_map::{SLOW_FACTOR, SLOW_MS};
 use self::probation::Probation;
 use crate::control::state::Control;
 use crate::control::status::Overview;

@@ -17,6 +17,8 @@ pub struct NetworkStatus {
     pub unfit: Vec<UnfitMember>,
     /// For how long each member has to be well until it gets shards to lead; none without contact to the control leader.
     pub probations: Vec<(String, Duration)>,
+    /// How late the timers of the cluster thread are, on average.
+    pub lag: Duration,
 }
 
 /// The link to another member.
@@ -28,6 +30,8 @@ pub struct LinkStatus {
     pub is_up: bool,
     /// The shortest of the last seconds, if it is known.
     pub round_trip: Option<Duration>,
+    /// The same, unless it is slow and may not stay so.
+    pub lasting_round_trip: Option<Duration>,
     /// Since the link came up, without the overhead of TLS and TCP.
     pub sent_bytes: u64,
     /// The same for the other direction.
@@ -79,6 +83,7 @@ impl ClusterNode {
                 peer: member.name.clone(),
                 is_up,
                 round_trip: self.probes.borrow().round_trip(node).filter(|_| is_up),
+                lasting_round_trip: self.probes.borrow().lasting_round_trip(node).filter(|_| is_up),
                 sent_bytes: traffic.sent_bytes,
                 received_bytes: traffic.received_bytes,
             }
@@ -97,6 +102,7 @@ impl ClusterNode {
                 .collect(),
             unfit: standings.iter().filter_map(|(node, standing)| UnfitMember::of(&control, *node, standing)).collect(),
             probations: control.members.iter().filter(|_| has_contact).map(probation).collect(),
+            lag: self.probes.borrow().lag(),
         }
     }
 

@@ -33,6 +33,8 @@ const PADDING_INTERVAL: Duration = Duration::from_secs(2);
 const TURNS_PER_PROBE: u32 = 8;
 /// If either thread lags more, the round trip of the link is unknown.
 const LAG_MAX: Duration = Duration::from_millis(25);
+/// Fewer slow answers within [`WINDOW`] may be due to one pause.
+const LASTING_SAMPLES: usize = 4;
 /// The lag is an average over about so many beats.
 const LAG_BEATS: u32 = 8;
 
@@ -91,6 +93,17 @@ impl Probes {
         let link = self.links.get(&node)?;
         let shortest = link.samples.iter().map(|(_, round_trip)| *round_trip).min();
         shortest.or_else(|| link.overdue_for().map(|time| time.min(WINDOW)))
+    }
+
+    /// The same, unless it is slow and may not stay so.
+    pub(super) fn lasting_round_trip(&self, node: NodeId) -> Option<Duration> {
+        let samples = self.links.get(&node)?.samples.len();
+        self.round_trip(node)
+            .filter(|time| *time < CALM_ROUND_TRIP || *time >= OVERDUE_AFTER || samples >= LASTING_SAMPLES)
+    }
+
+    pub(super) fn lag(&self) -> Duration {
+        self.lag
     }
 
     /// Whether a node has lately answered that it would take over shards.
@@ -214,6 +227,18 @@ mod tests {
             advance(Duration::from_millis(300)).await;
             probes.answered(PEER, sent, ProbeAnswer { lag_ms, ..ProbeAnswer::default() });
             assert_eq!(probes.network_delay(PEER), delay_ms.map(Duration::from_millis));
+        }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_slow_round_trip_lasts_once_several_answers_have_had_it() {
+        let (mut probes, slow) = (Probes::default(), Duration::from_millis(200));
+        for answers in 1..=LASTING_SAMPLES {
+            let sent = Instant::now();
+            probes.due(PEER, 0, false, sent);
+            advance(slow).await;
+            probes.answered(PEER, sent, ProbeAnswer::default());
+            assert_eq!(probes.lasting_round_trip(PEER), (answers == LASTING_SAMPLES).then_some(slow));
         }
     }
 

@@ -200,3 +200,28 @@ fn k12_a_bad_link_is_named_in_place_of_the_advice_to_start_a_node_that_runs() {
         assert!(verdict.summary.starts_with("c has withdrawn"), "{}", verdict.summary);
     }
 }
+
+#[test]
+fn k12_slow_round_trips_are_reported_while_a_node_is_short_of_cpu() {
+    for (lag_ms, [ab, ac, bc], expected) in [
+        (40, [2, 300, 300], &["link_slow"][..]),
+        (5, [2, 2, 100], &["link_slow"]),
+        (40, [120, 300, 300], &["cpu_scarce"]),
+        // The links are known to be good.
+        (40, [2, 30, 49], &[]),
+        // All nodes are far from each other.
+        (5, [80, 90, 100], &[]),
+        // The control leader is about to judge it.
+        (1, [2, 300, 300], &[]),
+    ] {
+        let mut facts = healthy("abc", |_| ());
+        for (one, other, ms) in [("a", "b", ab), ("a", "c", ac), ("b", "c", bc)] {
+            facts.nodes.get_mut(one).unwrap().round_trips_ms.insert(other.into(), ms);
+            facts.nodes.get_mut(other).unwrap().round_trips_ms.insert(one.into(), ms + 20);
+        }
+        facts.nodes.get_mut("b").unwrap().lag_ms = lag_ms;
+        let verdict = judge(&facts);
+        assert_eq!(kinds(&verdict).1, expected, "{}", verdict.summary);
+        assert_eq!(verdict.summary.contains("b is short of CPU"), !expected.is_empty(), "{}", verdict.summary);
+    }
+}

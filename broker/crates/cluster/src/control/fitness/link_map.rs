@@ -13,8 +13,9 @@ const REPORT_FRESH: Duration = Duration::from_millis(600);
 /// relapse is confirmed before requests time out.
 const CUT_FADING: u32 = 30;
 /// A link is slow from this round trip on, if that is also [`SLOW_FACTOR`] times what a majority needs. It stays so down to half of that.
-const SLOW_MS: u32 = 50;
-const SLOW_FACTOR: u32 = 4;
+pub const SLOW_MS: u32 = 50;
+/// See [`SLOW_MS`].
+pub const SLOW_FACTOR: u32 = 4;
 /// A link has to be slow for this long, since the members do not notice at the same time that all links are.
 const SLOW_CONFIRMED_AFTER: Duration = Duration::from_millis(1_500);
 /// Behind a slow link with this round trip, a lease would end before the next is granted.
