@@ -31,11 +31,6 @@ pub(crate) fn check(broker: &Broker, address: SocketAddr, name: &str) {
     receive(broker, address, name, &["before", "after"]);
 }
 
-/// A backup has the queue that the rules have left, but not the rules.
-pub(crate) fn check_restored(broker: &Broker, address: SocketAddr, name: &str) {
-    receive(broker, address, name, &["before"]);
-}
-
 fn publish(address: SocketAddr, name: &str, payload: &str) {
     let mut host = connect(address, &Connect::clean(V5, "host"), false);
     host.publishes(QOS_1, &format!("rooms/{name}/private"), &[], "unreadable");

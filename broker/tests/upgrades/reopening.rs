@@ -140,7 +140,7 @@ fn the_kept_backup_of_each_release_is_restored() {
             for name in ["snapshot", "log"] {
                 presence_and_pages::check(&broker, alone.address, name, "restored");
                 if release.has_read_rules() {
-                    read_rules::check_restored(&broker, alone.address, name);
+                    read_rules::check(&broker, alone.address, name);
                     rejections_and_terms::check_restored(&broker, alone.address, name);
                 }
             }

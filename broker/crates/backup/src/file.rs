@@ -98,7 +98,11 @@ impl Counts {
                 self.queued_messages += broadcast.receivers.len() as u64;
                 return;
             }
-            Record::Complete | Record::Progress(_) | Record::Presence(_) | Record::ClientEvent(_) => return,
+            Record::Complete
+            | Record::Progress(_)
+            | Record::Presence(_)
+            | Record::ClientEvent(_)
+            | Record::ReadRules { .. } => return,
         } += 1;
     }
 

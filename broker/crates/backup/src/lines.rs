@@ -15,6 +15,7 @@ use mqtt_model::decoding::Bounds;
 use mqtt_model::identity::ClientId;
 use mqtt_model::message::{Message, MessageFields, QoS, Subscription, SubscriptionOptions};
 use mqtt_model::protocol::{Properties, parse_filter, valid_topic_name};
+use mqtt_model::read_rules::{RULE_LIST_BYTES_MAX, ReadRules, RuleList};
 use mqtt_model::shared_subscription::shared_filter;
 use mqtt_shard::Owner;
 use mqtt_shard::backup::{
@@ -138,11 +139,24 @@ pub(crate) enum Line {
     Presence(Event),
     ClientEvent(Box<ClientEvent>),
     User(Box<Row>),
+    ReadRules {
+        acl: Vec<ReadRule>,
+        #[serde(default, skip_serializing_if = "Vec::is_empty")]
+        login: Vec<ReadRule>,
+    },
     End {
         records: u64,
         #[serde(default)]
         counts: Option<Counts>,
     },
+}
+
+/// A rule of a session, with its topic filter.
+#[derive(Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(crate) enum ReadRule {
+    Allow(String),
+    Deny(String),
 }
 
 /// A session of a broadcast, with the keys of a queued message.
@@ -257,6 +271,9 @@ impl Line {
             Record::Presence(event) => Line::Presence(event),
             Record::ClientEvent(event) => Line::ClientEvent(event),
             Record::User(row) => Line::User(row),
+            Record::ReadRules { rules, .. } => {
+                Line::ReadRules { acl: ReadRule::of(&rules.of_acl), login: ReadRule::of(&rules.of_login) }
+            }
             Record::Complete => return None,
         })
     }
@@ -277,9 +294,9 @@ pub(crate) enum Context {
 /// If no backup could have it.
 pub fn checked(record: Record) -> Result<Record> {
     let mut context = match &record {
-        Record::Subscription { client_id, .. } | Record::Queued(QueuedRecord { client_id, .. }) => {
-            Context::Session(client_id.clone())
-        }
+        Record::Subscription { client_id, .. }
+        | Record::ReadRules { client_id, .. }
+        | Record::Queued(QueuedRecord { client_id, .. }) => Context::Session(client_id.clone()),
         Record::Stored(stored) => Context::Partition(stored.queue.clone(), stored.index),
         Record::Progress(record) => Context::Partition(record.queue.clone(), record.index),
         _ => Context::None,
@@ -330,6 +347,10 @@ impl Context {
                 let client_id = client_id.clone();
                 let to = To { client_id, qos, retain, identifiers, stored_at_ms, shared, number, received };
                 Record::Queued(to.checked(header)?.with(message.checked()?))
+            }
+            (Line::ReadRules { acl, login }, Context::Session(client_id)) => {
+                let rules = ReadRules { of_acl: ReadRule::list(&acl)?, of_login: ReadRule::list(&login)? };
+                Record::ReadRules { client_id: client_id.clone(), rules: Arc::new(rules) }
             }
             (Line::Broadcast { message, to }, _) => {
                 let receivers = to.into_iter().map(|to| to.checked(header)).collect::<Result<Vec<_>>>()?;
@@ -407,10 +428,30 @@ impl Context {
                 let progress = Progress { is_paged: paged, began, committed, kept_from, sought_at_ms, surplus };
                 Record::Progress(ProgressRecord { queue: queue.clone(), index: *index, group, progress })
             }
-            (Line::Subscription { .. } | Line::Queued { .. }, _) => bail!("it does not follow a session"),
+            (Line::Subscription { .. } | Line::ReadRules { .. } | Line::Queued { .. }, _) => {
+                bail!("it does not follow a session")
+            }
             (Line::Stored { .. } | Line::Progress { .. }, _) => bail!("it does not follow a partition"),
             (Line::Header(_) | Line::End { .. }, _) => bail!("a backup has one header and one end"),
         })
+    }
+}
+
+impl ReadRule {
+    fn of(list: &RuleList) -> Vec<ReadRule> {
+        let rule = |(allows, filter): (bool, &str)| {
+            if allows { Self::Allow(filter.into()) } else { Self::Deny(filter.into()) }
+        };
+        list.rules().map(rule).collect()
+    }
+
+    fn list(rules: &[ReadRule]) -> Result<RuleList> {
+        let rules = rules.iter().map(|rule| match rule {
+            ReadRule::Allow(filter) => (true, filter),
+            ReadRule::Deny(filter) => (false, filter),
+        });
+        RuleList::of(rules)
+            .with_context(|| format!("a list of read rules has over {RULE_LIST_BYTES_MAX} bytes; leave the line out"))
     }
 }
 

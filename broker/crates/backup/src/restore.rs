@@ -163,7 +163,9 @@ impl<R: Read> Batches<R> {
         let of_partition = |queue: &str, index| Some(self.catalog.queues.get(queue)?.shard(index, shards));
         match record {
             Record::Session(session) => Some(ShardId::of_client(&session.client_id, shards)),
-            Record::Subscription { client_id, .. } => Some(ShardId::of_client(client_id, shards)),
+            Record::Subscription { client_id, .. } | Record::ReadRules { client_id, .. } => {
+                Some(ShardId::of_client(client_id, shards))
+            }
             Record::Queued(queued) => Some(ShardId::of_client(&queued.client_id, shards)),
             Record::Broadcast(broadcast) => Some(ShardId::of_client(&broadcast.receivers.first()?.client_id, shards)),
             Record::Retained(message) => Some(ShardId::of_topic(&message.topic, shards)),

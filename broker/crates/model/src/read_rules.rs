@@ -28,10 +28,14 @@ pub struct ReadRules {
     pub of_login: RuleList,
 }
 
-/// An access control list, for those who only need its read rules.
+/// The rights of clients, for those who only need their read rules.
 pub trait ReadRuleSource {
-    /// The rules for a client; `None` if they are too large.
+    /// The rules of the access control list for a client; `None` if they are too large.
     fn read_rules(&self, user: Option<&str>, client_id: &str) -> Option<RuleList>;
+
+    /// Rules for an absent client with these subscriptions, which allow all that its unknown login may have allowed. `None` if it needs
+    /// none, or if they could keep out a readable message.
+    fn infer_read_rules(&self, user: Option<&str>, client_id: &str, subscriptions: &[&str]) -> Option<ReadRules>;
 }
 
 impl RuleList {
@@ -62,11 +66,15 @@ impl RuleList {
         &self.0
     }
 
+    /// Its filters in order, each with whether it allows.
+    pub fn rules(&self) -> impl Iterator<Item = (bool, &str)> {
+        let rules = self.0.split(SEPARATOR).filter_map(|rule| rule.split_at_checked(1));
+        rules.map(|(effect, filter)| (effect.starts_with(ALLOW), filter))
+    }
+
     /// Whether the first rule that matches allows the topic; `None` if none matches.
     fn allows(&self, topic: &str) -> Option<bool> {
-        let mut rules = self.0.split(SEPARATOR).filter_map(|rule| rule.split_at_checked(1));
-        let (effect, _) = rules.find(|(_, filter)| matches(filter.as_bytes(), topic.as_bytes()))?;
-        Some(effect.starts_with(ALLOW))
+        self.rules().find(|(_, filter)| matches(filter.as_bytes(), topic.as_bytes())).map(|(allows, _)| allows)
     }
 }
 

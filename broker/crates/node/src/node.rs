@@ -531,7 +531,9 @@ fn cluster_config(config: &Config, store: Store, shared: Shared) -> ClusterConfi
         pause_max: Duration::from_millis(config.pause_max_ms),
         quotas,
         space,
-        acl: Box::new(move || Some(policy.borrow().acl.clone()?)),
+        acl: Box::new(move || {
+            Some(policy.borrow().clone()).filter(|policy| policy.acl.is_some()).map(|policy| policy as _)
+        }),
         spans,
         seed: rand::random::<u64>(),
     }

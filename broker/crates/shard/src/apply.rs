@@ -158,6 +158,7 @@ impl Shard {
             Command::SetHolderLimits(scope, limits) => self.set_holder_limits(scope, *limits),
             Command::DropOfflineStates { bytes } => self.begin_dropping_offline_states(bytes),
             Command::SetAclRules { client_id, epoch, rules } => self.set_acl_rules(&client_id, epoch, rules),
+            Command::SetReadRules { client_id, epoch, rules } => _ = self.set_read_rules(&client_id, epoch, rules),
             _ => debug_assert!(false, "{command:?} needs an origin"),
         }
     }

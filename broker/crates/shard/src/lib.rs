@@ -70,7 +70,7 @@ pub use retained::recent_pages::ProposedPages;
 #[doc(hidden)]
 pub use session::absence::{AbsentSessions, AbsentWanted};
 pub use session::ranking::{ListedSession, SessionOrder, SessionRanking, SessionsWanted};
-pub use session::read_rules::{outdated_read_rules, read_rules_revision};
+pub use session::read_rules::{missing_read_rules, outdated_read_rules, read_rules_revision, restored_records};
 pub use session::shared_subscriptions::Unassigned;
 #[doc(hidden)]
 pub use session::will_index::{WillPlace, WillTopic};

@@ -74,6 +74,7 @@ impl Backup {
                 | Record::Presence(_)
                 | Record::ClientEvent(_)
                 | Record::User(_)
+                | Record::ReadRules { .. }
                 | Record::Complete => {}
             }
         }

@@ -1,11 +1,56 @@
 //! The rules by which a client reads, as ordered lists for the shard of its session.
 
+use mqtt_model::protocol::parse_filter;
 use mqtt_model::read_rules::{ReadRuleSource, ReadRules, RuleList};
+use mqtt_model::shared_subscription::shared_filter;
 
 use super::rule::{Access, Rule};
-use super::{Acl, AclMode, Client};
+use super::{Acl, AclMode, Client, Grant, Granted};
+use crate::Policy;
+use crate::sources::{Entry, Kind};
 
-impl ReadRuleSource for Acl {
+impl ReadRuleSource for Policy {
+    fn read_rules(&self, user: Option<&str>, client_id: &str) -> Option<RuleList> {
+        self.acl.as_ref()?.read_rules(user, client_id)
+    }
+
+    fn infer_read_rules(&self, user: Option<&str>, client_id: &str, subscriptions: &[&str]) -> Option<ReadRules> {
+        // Release 0.1 has not stored the user of a session.
+        let acl = self.acl.as_ref().filter(|acl| !acl.is_open && (user.is_some() || !self.has_users()))?;
+        let presumed = self.may_bring_rights(user).then(|| {
+            let filters = subscriptions.iter().filter_map(|subscription| parse_filter(subscription));
+            Granted { rules: filters.map(|parsed| Rule::reading(parsed.filter)).collect(), ..Granted::copy_of(None) }
+        });
+        let client = Client { user, client_id, granted: presumed.as_ref() };
+        // A user may be missing from the list only because this node has yet to load a newer one.
+        let (mut is_known, mut is_restricted) = (user.is_some_and(|user| acl.knows(user)), false);
+        for subscription in subscriptions {
+            let grant = acl.grant(client, subscription);
+            // Its messages go to the other members when the client returns.
+            if grant != Grant::All && shared_filter(subscription).is_some() {
+                return None;
+            }
+            is_known |= grant != Grant::Nothing;
+            is_restricted |= grant != Grant::All;
+        }
+        (is_known && is_restricted).then(|| read_rules(acl, client)).flatten()
+    }
+}
+
+impl Policy {
+    /// Whether a client may have rights beyond those of the access control list.
+    fn may_bring_rights(&self, user: Option<&str>) -> bool {
+        let grants_rights = |entry: &Entry| match &entry.settings.kind {
+            Kind::PasswordFile(_) => false,
+            Kind::StoredUsers => user.is_some_and(|user| !self.has_file_user(user)),
+            Kind::Jwt(issuer) => issuer.rules_claim.is_some(),
+            Kind::LoginServer(_) | Kind::Http(_) | Kind::Postgres(_) | Kind::Rules(_) => true,
+        };
+        self.sources.access.checks_all_clients() || self.sources.entries.iter().any(|entry| grants_rights(entry))
+    }
+}
+
+impl Acl {
     fn read_rules(&self, user: Option<&str>, client_id: &str) -> Option<RuleList> {
         let client = Client { user, client_id, granted: None };
         let (of_user, patterns) = (self.rules_of_user(client), &self.patterns[..]);
@@ -62,6 +107,28 @@ mod tests {
             Some(Granted::ordered(ordered))
         });
         prop_oneof![of_token, of_server]
+    }
+
+    #[test]
+    fn inferred_rules_keep_out_only_what_no_login_could_read() {
+        const ACL: &str = "user ann\ntopic read plant/open/#\ntopic deny plant/open/safe\nuser bob\ntopic read plant/#";
+        const TOPICS: [&str; 3] = ["plant/open/door", "plant/oven", "plant/open/safe"];
+        for (has_sources, user, subscriptions, readable) in [
+            (false, "ann", &["plant/#"][..], Some([true, false, false])),
+            (false, "ann", &["plant/oven"], Some([true, false, false])),
+            (true, "ann", &["plant/#"], Some([true, true, false])),
+            (false, "ann", &["plant/open/door"], None),
+            (false, "ann", &["plant/#", "$share/g/plant/oven"], None),
+            (false, "bob", &["plant/#"], None),
+            (false, "unknown", &["plant/#"], None),
+            (true, "unknown", &["plant/#"], None),
+        ] {
+            let mut policy = Policy { acl: Some(Acl::parse(ACL).unwrap().into()), ..Policy::default() };
+            policy.sources.access.checks_topics = has_sources;
+            let rules = policy.infer_read_rules(Some(user), "c", subscriptions);
+            let allowed = rules.map(|rules| TOPICS.map(|topic| rules.allow(topic)));
+            assert_eq!(allowed, readable, "{user}, {subscriptions:?}, sources: {has_sources}");
+        }
     }
 
     proptest! {

@@ -72,6 +72,11 @@ impl Rule {
         }
     }
 
+    /// The rule that allows to read a filter, in which `%` is an ordinary character.
+    pub(super) fn reading(filter: &str) -> Rule {
+        Rule { access: Access::Read, filter: filter.into(), substitutes: false }
+    }
+
     /// A filter for all that the rule matches for one client or another.
     pub(super) fn filter_for_anybody(&self) -> String {
         let varies = |level: &str| self.substitutes && (level.contains("%u") || level.contains("%c"));

@@ -113,7 +113,7 @@ pub struct ClusterConfig {
     pub acl: CurrentAcl,
 }
 
-/// Returns the access control list in force.
+/// Returns the rights in force; `None` without an access control list.
 pub type CurrentAcl = Box<dyn Fn() -> Option<Arc<dyn ReadRuleSource>>>;
 
 /// See [`ClusterConfig::is_removed_user`].

@@ -81,7 +81,10 @@ impl ClusterNode {
             }
             RestoreRequest::Store(shard, batch) => {
                 if batch.records.iter().any(|record| matches!(record, Record::ClientEvent(_))) {
-                    self.require_client_events().await?;
+                    self.require("client events", ClusterVersion::has_client_events).await?;
+                }
+                if batch.records.iter().any(|record| matches!(record, Record::ReadRules { .. })) {
+                    self.require("read rules", ClusterVersion::has_restored_read_rules).await?;
                 }
                 let (answer, answered) = oneshot::channel();
                 self.host().restore(shard, batch, answer);
@@ -98,15 +101,15 @@ impl ClusterNode {
         }
     }
 
-    /// A node of an older release could not read their records.
-    async fn require_client_events(&self) -> Result<(), Failure> {
+    /// Refuses records that a node of an older release could not read.
+    async fn require(&self, records: &str, capability: fn(ClusterVersion) -> bool) -> Result<(), Failure> {
         let version = self.confirmed_control().await?.cluster_version;
-        if version.has_client_events() {
+        if capability(version) {
             return Ok(());
         }
-        let needed = ClusterVersion::first_with(ClusterVersion::has_client_events);
+        let needed = ClusterVersion::first_with(capability);
         Err(Failure::Final(format!(
-            "its client events need cluster version {needed}, and this cluster has {version}; \
+            "its {records} need cluster version {needed}, and this cluster has {version}; \
              empty the data of all nodes, and leave out cluster.initial_version"
         )))
     }

@@ -112,6 +112,16 @@ impl Core {
         self.tell(ToCluster::SetReadRules { connection: self.id_of(key), client_id, epoch, rules });
     }
 
+    /// The cluster has been upgraded to a version whose shards take read rules.
+    pub(crate) fn store_all_read_rules(&mut self) {
+        let checked = self.connections.slab.iter().filter(|(_, connection)| connection.extras.read_rules.is_some());
+        let keys =
+            checked.map(|(slot, connection)| ConnectionKey { slot: slot as u32, generation: connection.generation });
+        for key in keys.collect::<Vec<_>>() {
+            self.store_read_rules(key);
+        }
+    }
+
     /// Counts and logs a refused subscription.
     pub(crate) fn deny_subscription(&mut self, key: ConnectionKey, request: TopicRequest<'_>) {
         let subscription = request.topic;

@@ -12,8 +12,9 @@ use super::publish::delivery::Outgoing;
 use super::publish::fanout::Routed;
 use super::rebalance::BARRIER_PACKET_ID;
 use super::subscribe::filter_work;
-use super::{Core, Ending};
+use super::{Core, Ending, ticks};
 use crate::connection::State;
+use crate::limits::VERSION_SPREAD_MS;
 use crate::worker::members::HANDOVER_TOKEN;
 
 impl Core {
@@ -98,7 +99,11 @@ impl Core {
             ToWorker::CutOffAfter { ms } => self.availability.set_cut_off_ms(ms),
             ToWorker::Reader { connection, number, answer } => self.reader_answered(connection.into(), number, *answer),
             ToWorker::ClusterVersion(version) => {
-                self.cluster_version = version;
+                let before = std::mem::replace(&mut self.cluster_version, version);
+                if version.has_read_rules() && !before.has_read_rules() {
+                    self.store_all_read_rules();
+                    self.read_rules_due = Some(self.now() + ticks(VERSION_SPREAD_MS));
+                }
                 self.begin_tracking();
             }
             ToWorker::SpaceShort(is_short) => self.set_space_short(is_short),

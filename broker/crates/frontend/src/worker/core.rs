@@ -73,6 +73,8 @@ pub(crate) struct Core {
     pub shedding: Shedding,
     /// The next slot whose client may have got presence while it was connected.
     pub next_untracked: Option<u32>,
+    /// The tick at which read rules are stored again, for shards that have learnt of an upgrade later than this worker.
+    pub read_rules_due: Option<u32>,
     pub observers: Observers,
 }
 
@@ -114,6 +116,7 @@ impl Core {
             readers: BTreeSet::new(),
             shedding: Shedding::default(),
             next_untracked: None,
+            read_rules_due: None,
             observers: Observers::new(config.client_log, config.spans, published),
         }
     }
@@ -158,6 +161,9 @@ impl Core {
         self.check_promises();
         self.follow_policy();
         self.track_some();
+        if self.read_rules_due.take_if(|due| *due <= now).is_some() {
+            self.store_all_read_rules();
+        }
         self.observers.end_traces();
         self.observers.topics.tick(self.memory.pressure());
         self.check_spans();

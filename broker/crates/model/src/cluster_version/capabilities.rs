@@ -132,6 +132,10 @@ capabilities! {
     has_client_events: V7..;
     /// Shards keep users and roles: `docs/internals/users.md`.
     has_stored_users: V7..;
+    /// Nodes store the routes of a shard that has lost its majority: `docs/internals/fleets.md`.
+    has_route_locks: V7..;
+    /// Backups have the read rules of sessions, and a leader infers those that the session of an absent client lacks.
+    has_restored_read_rules: V7..;
 }
 
 impl ClusterVersion {

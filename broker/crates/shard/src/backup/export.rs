@@ -134,7 +134,7 @@ impl Shard {
         let pieces = sessions
             .flat_map(|(session, is_apart)| {
                 let queue = (!is_apart).then(|| self.export_queue(session)).into_iter().flatten();
-                std::iter::once(Shard::export_session(session)).chain(queue.map(|(_, piece)| -> Piece<'s> { piece }))
+                std::iter::once(self.export_session(session)).chain(queue.map(|(_, piece)| -> Piece<'s> { piece }))
             })
             .chain(retained.chain(events).chain(unassigned).map(|record| Piece::of(vec![record])))
             .chain(orphans)
@@ -143,7 +143,7 @@ impl Shard {
         Export { pieces: Box::new(pieces), shared: Box::new(shared) }
     }
 
-    fn export_session(session: &Session) -> Piece<'_> {
+    fn export_session(&self, session: &Session) -> Piece<'_> {
         let (client_id, durable) = (&session.client_id, &*session.durable);
         let mut records = vec![Record::Session(SessionRecord {
             client_id: client_id.clone(),
@@ -158,6 +158,8 @@ impl Shard {
             subscription: Subscription { filter: filter.clone(), options },
             awaits_retained: retained_backlog.place(filter).is_some(),
         }));
+        let rules = self.read_rules.by_client.get(client_id).filter(|_| self.version.has_restored_read_rules());
+        records.extend(rules.map(|rules| Record::ReadRules { client_id: client_id.clone(), rules: rules.clone() }));
         Piece::of(records)
     }
 

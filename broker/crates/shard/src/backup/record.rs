@@ -6,6 +6,7 @@ use std::sync::Arc;
 use mqtt_model::encoding::encoded_bytes;
 use mqtt_model::identity::ClientId;
 use mqtt_model::message::{Message, QoS, Subscription};
+use mqtt_model::read_rules::ReadRules;
 use serde::{Deserialize, Serialize};
 
 use crate::command::Owner;
@@ -59,6 +60,13 @@ pub enum Record {
     ClientEvent(Box<ClientEvent>),
     /// A stored user or role. From cluster version 7 on.
     User(Box<Row>),
+    /// The read rules of a session. From cluster version 7 on.
+    ReadRules {
+        /// The session.
+        client_id: ClientId,
+        /// Its rules.
+        rules: Arc<ReadRules>,
+    },
 }
 
 /// A persistent session without its subscriptions and messages.
@@ -208,6 +216,7 @@ impl Record {
             Record::Presence(event) => event.size(),
             Record::ClientEvent(due) => due.event.size(),
             Record::User(row) => encoded_bytes(row),
+            Record::ReadRules { rules, .. } => encoded_bytes(rules),
             Record::Complete | Record::Progress(_) => 0,
         }
     }

@@ -116,6 +116,7 @@ impl Shard {
             }
             Record::Presence(_) => None,
             Record::ClientEvent(_) => (!self.version.has_client_events()).then_some(Obstacle::Settings),
+            Record::ReadRules { .. } => (!self.version.has_restored_read_rules()).then_some(Obstacle::Settings),
             Record::User(_) if !self.version.has_stored_users() => Some(Obstacle::Settings),
             _ => (!self.has_room_for(record.size())).then_some(Obstacle::Queues),
         }
@@ -146,6 +147,10 @@ impl Shard {
             Record::Progress(_) | Record::Presence(_) => {}
             Record::ClientEvent(event) => self.presence.add_client_event(*event, self.now_ms),
             Record::User(row) => self.users.restore(&row),
+            // A restored session has had no connection, and so no epoch.
+            Record::ReadRules { client_id, rules } => {
+                self.set_read_rules(&client_id, 0, Some(Arc::unwrap_or_clone(rules)));
+            }
             Record::Complete => {
                 self.message_queues.wake_all();
                 self.absences_from_ms = self.now_ms;

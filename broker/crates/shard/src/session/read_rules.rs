@@ -10,6 +10,7 @@ use mqtt_model::read_rules::{ReadRuleSource, ReadRules, RuleList};
 
 use crate::command::{Command, Outcome};
 use crate::queue::stored::Stored;
+use crate::session::{Session, SessionPlace};
 use crate::state_machine::Shard;
 
 /// The rules by client id, as a snapshot has them.
@@ -80,4 +81,26 @@ pub fn outdated_read_rules(
     };
     let last = batch.clone().nth(count - 1).map(|(client_id, _)| client_id.clone());
     (batch.filter_map(correction).collect(), last)
+}
+
+/// The number of records that a restore has given the shard; `None` while more follow.
+pub fn restored_records(shard: &Shard) -> Option<u64> {
+    (!shard.restore.is_open).then(|| shard.restore.answer(None).records)
+}
+
+/// Infers the rules that some sessions of absent clients lack, from a place on. Returns the commands that set them, and the next place.
+pub fn missing_read_rules(
+    shard: &Shard,
+    source: &dyn ReadRuleSource,
+    place: SessionPlace,
+) -> (Vec<Command>, Option<SessionPlace>) {
+    let (sessions, next) = shard.sessions.some(place);
+    let may_lack =
+        |session: &&Session| session.holder.is_none() && !shard.read_rules.by_client.contains_key(&session.client_id);
+    let infer = |session: &Session| {
+        let subscriptions: Vec<&str> = session.durable.subscriptions.iter().map(|(filter, _)| &**filter).collect();
+        let rules = source.infer_read_rules(session.user().map(|user| &**user), &session.client_id, &subscriptions)?;
+        Some(Command::SetReadRules { client_id: session.client_id.clone(), epoch: session.epoch, rules: Some(rules) })
+    };
+    (sessions.filter(may_lack).filter_map(infer).collect(), next)
 }

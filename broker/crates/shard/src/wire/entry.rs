@@ -4,7 +4,7 @@ use bytes::Bytes;
 use mqtt_model::cluster_version::ClusterVersion;
 use mqtt_model::encoding::encoded;
 use mqtt_model::identity::ClientId;
-use mqtt_model::read_rules::RuleList;
+use mqtt_model::read_rules::{ReadRules, RuleList};
 use serde::{Deserialize, Serialize};
 
 use crate::command::{Command, Entry};
@@ -18,6 +18,7 @@ pub(super) enum Trailing {
     SetHolderLimits(Scope, Box<HolderLimits>),
     DropOfflineStates { bytes: u64 },
     SetAclRules { client_id: ClientId, epoch: u64, rules: Option<RuleList> },
+    SetReadRules { client_id: ClientId, epoch: u64, rules: Option<ReadRules> },
 }
 
 /// The version that a leader names in a numbered [`Command::SetVersion`]. Release 0.5 reads none after 5 there.
@@ -64,12 +65,18 @@ impl Command {
 
 impl Trailing {
     fn of(command: Command) -> Option<Trailing> {
-        debug_assert!(command.is_unnumbered(), "{command:?} needs a number");
         match command {
             Command::SetHolderLimits(scope, limits) => Some(Trailing::SetHolderLimits(scope, limits)),
             Command::DropOfflineStates { bytes } => Some(Trailing::DropOfflineStates { bytes }),
             Command::SetAclRules { client_id, epoch, rules } => Some(Trailing::SetAclRules { client_id, epoch, rules }),
-            _ => None,
+            // A worker's has a number. One that a leader has inferred has none, from version 7 on.
+            Command::SetReadRules { client_id, epoch, rules } => {
+                Some(Trailing::SetReadRules { client_id, epoch, rules })
+            }
+            _ => {
+                debug_assert!(false, "{command:?} needs a number");
+                None
+            }
         }
     }
 
@@ -78,6 +85,7 @@ impl Trailing {
             Trailing::SetHolderLimits(scope, limits) => Command::SetHolderLimits(scope, limits),
             Trailing::DropOfflineStates { bytes } => Command::DropOfflineStates { bytes },
             Trailing::SetAclRules { client_id, epoch, rules } => Command::SetAclRules { client_id, epoch, rules },
+            Trailing::SetReadRules { client_id, epoch, rules } => Command::SetReadRules { client_id, epoch, rules },
         }
     }
 }

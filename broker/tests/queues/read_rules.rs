@@ -1,0 +1,88 @@
+//! Messages that a session may not read stay out of its queue, although its client has not connected since a restore or an upgrade.
+
+use std::fs;
+
+use mqtt_test_support::cluster::{Cluster, Plan};
+use mqtt_test_support::token::{TokenKey, at, key_set};
+use serde_json::json;
+
+use super::presence::{ctl, subscriber};
+use super::*;
+
+const ACL: &str = "topic write plant/#\ntopic read plant/open/#\n";
+
+/// The configuration's line for a list with these rules.
+fn acl_setting(folder: &tempfile::TempDir, name: &str, rules: &str) -> String {
+    let path = folder.path().join(name);
+    fs::write(&path, rules).unwrap();
+    format!("auth: {{ acl_file: {} }}", path.display())
+}
+
+fn back_up(cluster: &Cluster) -> String {
+    let file = cluster.pki.path().join("backup");
+    ctl(&cluster.brokers[0], &format!("backup {}", file.display()));
+    format!("restore_from: {}", file.display())
+}
+
+/// Publishes to an unreadable topic and then to a readable one, and returns by how much the queue of a session has grown.
+fn growth(broker: &Broker, address: SocketAddr, client_id: &str) -> u64 {
+    let queued = || {
+        let (_, list) = broker.call("GET /api/v1/sessions", "");
+        let sessions = list["sessions"].as_array().unwrap();
+        sessions.iter().find(|session| session["client_id"] == client_id).unwrap()["queued_messages"].as_u64().unwrap()
+    };
+    let (before, (mut publisher, _)) = (queued(), connected(address, &Connect::clean(V5, "publisher")));
+    publisher.publishes(2, "plant/oven", &[], "unreadable");
+    publisher.publishes(2, "plant/open/door", &[], "readable");
+    queued() - before
+}
+
+#[test]
+#[ignore = "e2e/test processes"]
+fn a_restored_session_keeps_the_rights_of_its_login() {
+    let (folder, key) = (tempfile::tempdir().unwrap(), TokenKey::new("one"));
+    let (keys, acl) = (folder.path().join("keys"), folder.path().join("acl"));
+    fs::write(&keys, key_set(&[&key])).unwrap();
+    fs::write(&acl, "topic write plant/#").unwrap();
+    let issuer =
+        format!("issuer: 'https://login', audience: [mqtt], jwks_file: {}, rules_claim: rules", keys.display());
+    let auth = format!("auth: {{ acl_file: {}, jwt: [{{ {issuer} }}] }}", acl.display());
+    let claims =
+        json!({"iss": "https://login", "aud": "mqtt", "sub": "ann", "exp": at(600), "rules": ["read plant/open/#"]});
+    let ann =
+        Connect { user: Some("ann".into()), password: Some(key.sign(&claims).into()), ..Connect::kept(V5, "ann") };
+    let old = Cluster::start(1, &auth);
+    subscriber(old.addresses[0], &ann, "plant/#").disconnect();
+    let new = Cluster::start_with_shards(1, 7, &format!("{auth}\n{}", back_up(&old)));
+    assert_eq!(growth(&new.brokers[0], new.addresses[0], "ann"), 1);
+}
+
+#[test]
+#[ignore = "e2e/test processes"]
+fn a_restored_session_has_the_rights_of_the_new_cluster() {
+    let folder = tempfile::tempdir().unwrap();
+    let (narrow, wide) = (acl_setting(&folder, "narrow", ACL), acl_setting(&folder, "wide", "topic readwrite plant/#"));
+    for (before, after, expected) in [(&narrow, &wide, 2), (&wide, &narrow, 1)] {
+        let old = Cluster::start(1, before);
+        subscriber(old.addresses[0], &Connect::kept(V5, "guest"), "plant/#").disconnect();
+        let new = Cluster::start(1, &format!("{after}\n{}", back_up(&old)));
+        assert_eq!(growth(&new.brokers[0], new.addresses[0], "guest"), expected);
+    }
+}
+
+#[test]
+#[ignore = "e2e/test processes"]
+fn an_upgrade_gives_rules_to_the_sessions_of_absent_and_of_connected_clients() {
+    let (folder, plan) = (tempfile::tempdir().unwrap(), Plan::new(1));
+    let acl = acl_setting(&folder, "acl", ACL);
+    let config = format!("{}  initial_version: 5\ndata_dir: FOLDER/data\n{acl}", plan.config(0, 1));
+    let (broker, address) = (&Broker::start(tempfile::tempdir().unwrap(), &config), plan.addresses[0]);
+    subscriber(address, &Connect::kept(V5, "absent"), "plant/#").disconnect();
+    assert_eq!(growth(broker, address, "absent"), 2);
+    let mut staying = subscriber(address, &Connect::kept(V5, "connected"), "plant/#");
+    ctl(broker, "finalize");
+    assert_eq!(growth(broker, address, "absent"), 1);
+    staying.gets("readable");
+    staying.disconnect();
+    broker.until("only the readable message is queued", || growth(broker, address, "connected") == 1);
+}
