@@ -10,6 +10,7 @@ pub(super) mod reconfiguration;
 pub mod recovery;
 pub(super) mod replica;
 pub mod restore;
+pub mod route_locks;
 pub(super) mod rpc;
 pub mod state;
 pub mod status;

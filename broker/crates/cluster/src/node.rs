@@ -11,6 +11,7 @@ pub mod api;
 
 mod adapters;
 mod forwarding;
+mod route_locks;
 mod routes;
 mod workers;
 
@@ -192,6 +193,9 @@ impl ClusterNode {
         self.spawn(|this| this.beat_loop(first_beat));
         self.spawn(|this| this.lease_loop(first_beat));
         self.spawn(|this| this.join_loop(first_beat));
+        if self.config.listen.is_some() {
+            self.spawn(|this| this.route_lock_loop(first_beat));
+        }
         if self.log.fill().is_some() {
             self.spawn(Self::compaction_loop);
         }

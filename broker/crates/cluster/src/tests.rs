@@ -35,6 +35,7 @@ mod membership;
 mod rebuilding;
 mod recovering;
 mod retaining;
+mod route_locks;
 mod routing;
 mod upgrading;
 
@@ -54,6 +55,8 @@ struct Told {
     bans_when_serving: Vec<usize>,
     routes: BTreeMap<u16, BTreeSet<(RouteOwner, Arc<str>)>>,
     settled: Vec<(u32, Instant)>,
+    /// The tokens of the SUBSCRIBEs that a shard has granted.
+    subscribed: BTreeSet<u32>,
     published: Vec<(u64, Outcome)>,
     forwarded: Vec<(u16, Arc<str>)>,
     expelled: usize,
@@ -326,6 +329,7 @@ fn play_worker(
                         let _ = to_cluster.send(vec![ToCluster::RoutesApplied { worker, number }]);
                     }
                     ToWorker::Settled { token, .. } => told.settled.push((token, Instant::now())),
+                    ToWorker::Subscribed { token, outcome: Outcome::Codes(_), .. } => _ = told.subscribed.insert(token),
                     ToWorker::Published { connection, token, outcome } => {
                         if let Outcome::Refused(_) = outcome {
                             let _ = to_cluster.send(vec![ToCluster::HeardRefusal { connection, token }]);

@@ -51,7 +51,7 @@ pub use disk::{Disk, FileDisk, MemoryDisk, Space};
 pub use format::{Sample, newer_format};
 pub use log::{
     Damage, ExclusiveGroup, GroupLog, Health, Limits, Log, Options, PurgeHold, Recovered, Torn, Usage,
-    nominal_queue_room, queue_room_beside,
+    nominal_queue_room, queue_room_beside, remove_snapshot,
 };
 pub use place::{Place, Store};
 pub use queue_segment::SegmentFiles;

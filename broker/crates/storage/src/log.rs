@@ -382,6 +382,16 @@ pub fn nominal_queue_room(log: &Log) -> Option<u64> {
     log.queue_room().and(log.hold.shared.account.budget()).map(|budget| budget.nominal_room_bytes)
 }
 
+/// Removes the snapshot of a group that has no log, and forgets its damage.
+///
+/// # Errors
+/// If the disk refuses; then the next start finds the snapshot again.
+pub async fn remove_snapshot(log: &GroupLog) -> io::Result<()> {
+    let snapshots = &log.shared().snapshots;
+    snapshots.forget_damage(log.id);
+    snapshots.remove_all(log.id).await
+}
+
 /// Reads all segments and truncates a torn end.
 async fn replay(
     disk: &Rc<dyn Disk>,

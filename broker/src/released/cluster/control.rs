@@ -248,7 +248,7 @@ impl From<Control> for inner::Control {
     fn from(control: Control) -> Self {
         fields!(control => Self {
             cluster, shards, factor, queues, version, members, placement, ended, left, wall_offset_ms, recoveries,
-            cluster_version, catalog, restore, bans, suspensions,
+            cluster_version, catalog, restore, bans, suspensions; route_locks: BTreeMap::new()
         })
     }
 }

@@ -16,6 +16,7 @@ use serde::{Deserialize, Serialize};
 use crate::control::fitness::{LinkReports, Standings};
 use crate::control::recovery::Survivor;
 use crate::control::restore::RestoreStep;
+use crate::control::route_locks::RouteLockStep;
 use crate::control::state::{ControlAnswer, Joiner};
 use crate::control::status::{Overview, Report};
 use crate::control::suspension::{Suspension, SuspensionStep};
@@ -165,6 +166,10 @@ pub(crate) enum ControlRequest {
     QueryUsers(ShardId, UserQuery),
     /// To one node: it applies the changes of a shard's users to its connections, up to this position of their feed.
     FollowUsers(ShardId, u64),
+    /// Lock or unlock the routes of shards. Sent only from cluster version 7 on, as is the next.
+    RouteLocks(RouteLockStep),
+    /// To one node: it answers once it has applied this version of the control state.
+    AwaitVersion(u64),
 }
 
 /// The leader's answer.

@@ -14,6 +14,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::control::recovery::{Recovery, Survivor};
 use crate::control::restore::{Restore, RestoreStep};
+use crate::control::route_locks::RouteLockStep;
 use crate::control::suspension::{Suspension, SuspensionStep};
 
 mod machine;
@@ -73,6 +74,9 @@ pub struct Control {
     #[serde(skip)]
     #[doc(hidden)]
     pub suspensions: BTreeMap<NodeIncarnation, Suspension>,
+    /// The shards whose routes are locked, and since which version. A snapshot has them after the suspensions, if there are any.
+    #[serde(skip)]
+    pub route_locks: BTreeMap<ShardId, u64>,
 }
 
 /// A member of the cluster.
@@ -236,6 +240,8 @@ pub enum ControlCommand {
     /// Change the suspension of a member. From cluster version 5 on.
     #[doc(hidden)]
     Suspension(NodeIncarnation, SuspensionStep),
+    /// Lock or unlock the routes of shards. From cluster version 7 on.
+    RouteLocks(RouteLockStep),
 }
 
 /// A node that joins.
@@ -326,6 +332,7 @@ impl Control {
             ControlCommand::Restore(step) => self.step_restore(step),
             ControlCommand::ChangeBans { change, now_ms } => self.change_bans(change, *now_ms),
             ControlCommand::Suspension(origin, step) => self.step_suspension(*origin, step),
+            ControlCommand::RouteLocks(step) => self.step_route_locks(step),
         };
         match changed {
             Ok(changed) => {

@@ -184,10 +184,11 @@ impl RouteAnnouncer for ClusterNode {
                 this.routes.borrow_mut().settle(RouteSource::Shard { shard, term }, Wait::Leader(done));
                 this.end_of_turn.ask();
                 let Ok(()) = settled.await else { break };
-                if counted_since.is_some() && this.counts_members_since() == counted_since {
+                let has_counted = counted_since.is_some() && this.counts_members_since() == counted_since;
+                if has_counted && !this.are_routes_locked(shard) {
                     return;
                 }
-                // There may be members that it has not waited for.
+                // There may be members that it has not waited for, or files that lack these routes.
                 sleep(Duration::from_millis(20)).await;
             }
             // The node is ending.

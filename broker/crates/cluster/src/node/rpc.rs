@@ -123,6 +123,12 @@ impl ClusterNode {
                 return ControlResponse::Capture(self.host().capture(backup, request).await);
             }
             ControlRequest::AwaitBans(version) => return ControlResponse::Control(self.await_bans(version).await),
+            ControlRequest::AwaitVersion(version) => {
+                let control = self.control_from(version).await;
+                return ControlResponse::Control(
+                    control.map_or(ControlAnswer::Outdated, |_| ControlAnswer::Done(version)),
+                );
+            }
             ControlRequest::QueryUsers(shard, query) => {
                 let answer = self.host().query_users(shard, query).await;
                 return answer.map_or(ControlResponse::NotLeader(None), ControlResponse::Users);
@@ -151,6 +157,7 @@ impl ClusterNode {
             }
             ControlRequest::DeleteQueue(id) => ControlCommand::DeleteQueue(id),
             ControlRequest::Suspension(origin, step) => ControlCommand::Suspension(origin, step),
+            ControlRequest::RouteLocks(step) => ControlCommand::RouteLocks(step),
             ControlRequest::Restore(step) => ControlCommand::Restore(step),
             ControlRequest::ChangeBans { change, now_ms } => ControlCommand::ChangeBans { change, now_ms },
         };

@@ -1,6 +1,7 @@
 //! The golden bytes of links and of the control group.
 
 use mqtt_model::cluster_version::ClusterVersion;
+use mqtt_model::identity::ShardId;
 use mqtt_replication::StateMachine as _;
 use mqtt_shard::ban::Bans;
 use mqtt_test_support::golden;
@@ -37,12 +38,18 @@ fn golden_bytes_of_the_control_group() {
         control.restore(&bytes.to_vec().into())?;
         Ok((
             control.snapshot().to_bytes().to_vec(),
-            format!("{control:?}").replace(&no_bans, "").replace(", suspensions: {}", ""),
+            format!("{control:?}")
+                .replace(&no_bans, "")
+                .replace(", suspensions: {}", "")
+                .replace(", route_locks: {}", ""),
         ))
     };
     for version in ClusterVersion::ALL {
         golden::check_lines(&format!("control-snapshot-{version}"), samples(version, &Bans::default()), read);
     }
+    let (cluster_version, route_locks) = (ClusterVersion::V7, [(ShardId(1), 129)].into());
+    let locked = Control { cluster_version, route_locks, ..Control::default() }.snapshot().to_bytes().to_vec();
+    golden::check_lines("control-snapshot-7-locks", vec![("RouteLocks".to_owned(), locked)], read);
     let with_bans = |(name, bans)| (name, samples(ClusterVersion::V4, &bans).remove(0).1);
     golden::check_lines(
         "control-snapshot-4-bans",

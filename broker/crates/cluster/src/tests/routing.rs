@@ -1,5 +1,7 @@
 //! Routes and messages between nodes.
 
+use std::ops::Range;
+
 use mqtt_model::identity::ShardId;
 use mqtt_model::message::{MessageFields, Subscription, SubscriptionOptions};
 use mqtt_shard::Open;
@@ -39,6 +41,43 @@ fn settled(node: &Node, token: u32) -> bool {
 
 fn answer(node: &Node, token: u64) -> Option<Outcome> {
     node.told.borrow().published.iter().find(|(published, _)| *published == token).map(|(_, outcome)| outcome.clone())
+}
+
+/// The number of filters that a node's first worker has of a shard.
+pub(super) fn wants(node: &Node, shard: ShardId) -> usize {
+    let told = node.told.borrow();
+    let routes = told.routes.get(&0).into_iter().flatten();
+    routes.filter(|(owner, _)| *owner == RouteOwner::Shard(shard)).count()
+}
+
+/// Opens a persistent session with so many filters for each slot, and waits for their SUBACKs.
+pub(super) async fn subscribe_sessions(cluster: &Cluster, at: &str, slots: Range<u32>, filters: usize) {
+    let node = cluster.node(at);
+    for slot in slots.clone() {
+        node.say(ToCluster::Open(Open {
+            owner: None,
+            user: None,
+            client_id: format!("client-{slot}").into(),
+            connection: ConnectionId { slot, ..CONNECTION },
+            clean_start: false,
+            session_expiry_seconds: u32::MAX,
+            receive_maximum: 10,
+            will: None,
+        }));
+    }
+    cluster.until("open", |_| slots.clone().all(|slot| epoch(node, slot).is_some())).await;
+    let options = SubscriptionOptions { qos: QoS::AtLeastOnce, ..Default::default() };
+    for slot in slots.clone() {
+        let subscription = |number| Subscription { filter: format!("f/{slot}/{number}").into(), options };
+        node.say(ToCluster::Subscribe {
+            connection: ConnectionId { slot, ..CONNECTION },
+            token: slot,
+            client_id: format!("client-{slot}").into(),
+            epoch: epoch(node, slot).unwrap_or_default(),
+            subscriptions: (0..filters).map(subscription).collect(),
+        });
+    }
+    cluster.until("subscribed", |_| slots.clone().all(|slot| node.told.borrow().subscribed.contains(&slot))).await;
 }
 
 async fn three(cluster: &mut Cluster) {
@@ -117,38 +156,7 @@ fn k6_a_node_that_restarts_while_a_shard_has_no_leader_serves_and_knows_its_filt
         let names = ["a", "b", "c", "d", "e"];
         cluster.start(&names).await;
         cluster.until_whole().await;
-        for slot in 0..SESSIONS {
-            cluster.node("a").say(ToCluster::Open(Open {
-                owner: None,
-                user: None,
-                client_id: format!("client-{slot}").into(),
-                connection: ConnectionId { slot, ..CONNECTION },
-                clean_start: false,
-                session_expiry_seconds: u32::MAX,
-                receive_maximum: 10,
-                will: None,
-            }));
-        }
-        cluster.until("open", |c| (0..SESSIONS).all(|slot| epoch(c.node("a"), slot).is_some())).await;
-        let options = SubscriptionOptions { qos: QoS::AtLeastOnce, ..Default::default() };
-        for slot in 0..SESSIONS {
-            let filter = format!("f/{slot}").into();
-            let connection = ConnectionId { slot, ..CONNECTION };
-            cluster.node("a").say(ToCluster::Subscribe {
-                connection,
-                token: slot,
-                client_id: format!("client-{slot}").into(),
-                epoch: epoch(cluster.node("a"), slot).unwrap_or_default(),
-                subscriptions: vec![Subscription { filter, options }],
-            });
-        }
-        let wants = |node: &Node, shard: ShardId| {
-            let told = node.told.borrow();
-            let routes = told.routes.get(&0).into_iter().flatten();
-            routes.filter(|(owner, _)| *owner == RouteOwner::Shard(shard)).count()
-        };
-        let all = |node: &Node| (0..SHARDS).map(|shard| wants(node, ShardId(shard))).sum::<usize>();
-        cluster.until("subscribed", |c| c.nodes.values().all(|node| all(node) == SESSIONS as usize)).await;
+        subscribe_sessions(&cluster, "a", 0..SESSIONS, 1).await;
 
         let shard = ShardId(0);
         let voters = cluster.node("a").status().leaders[&shard].1.voters.clone();

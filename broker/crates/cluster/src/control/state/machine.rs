@@ -7,7 +7,7 @@ use mqtt_model::cluster_version::ClusterVersion;
 use mqtt_model::encoding::encoded;
 use mqtt_model::identity::NodeIncarnation;
 use mqtt_replication::{Image, StateMachine};
-use mqtt_shard::ban::Bans;
+use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
 use crate::control::state::{Control, ControlAnswer, ControlCommand};
@@ -83,6 +83,10 @@ impl StateMachine for Control {
         };
         // The state consists of maps of known length and plain values, which postcard can always encode.
         let encoded = match self.cluster_version.has_message_queues() {
+            true if !self.route_locks.is_empty() => {
+                let all = (self, &self.catalog, &self.restore, &self.bans, &self.suspensions, &self.route_locks);
+                postcard::to_extend(&all, header)
+            }
             true if !self.suspensions.is_empty() => {
                 postcard::to_extend(&(self, &self.catalog, &self.restore, &self.bans, &self.suspensions), header)
             }
@@ -108,17 +112,17 @@ impl StateMachine for Control {
             true => postcard::take_from_bytes(rest).map_err(|error| invalid(error.to_string()))?,
             false => Default::default(),
         };
-        let (bans, rest) = match rest {
-            [] => (Bans::default(), rest),
-            rest => postcard::take_from_bytes(rest).map_err(|error| invalid(error.to_string()))?,
-        };
-        let suspensions = match rest {
-            [] => Default::default(),
-            rest => postcard::from_bytes(rest).map_err(|error| invalid(error.to_string()))?,
-        };
-        *self = Control { cluster_version, catalog, restore, bans, suspensions, ..state };
+        let (bans, rest) = take_optional(rest).map_err(|error| invalid(error.to_string()))?;
+        let (suspensions, rest) = take_optional(rest).map_err(|error| invalid(error.to_string()))?;
+        let (route_locks, _) = take_optional(rest).map_err(|error| invalid(error.to_string()))?;
+        *self = Control { cluster_version, catalog, restore, bans, suspensions, route_locks, ..state };
         Ok(())
     }
+}
+
+/// A part at the end of a snapshot, which is left out if it and all later ones are empty.
+fn take_optional<T: Default + DeserializeOwned>(bytes: &[u8]) -> postcard::Result<(T, &[u8])> {
+    if bytes.is_empty() { Ok((T::default(), bytes)) } else { postcard::take_from_bytes(bytes) }
 }
 
 #[cfg(test)]

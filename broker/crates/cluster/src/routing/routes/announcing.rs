@@ -117,7 +117,7 @@ impl<W> Routes<W> {
     }
 
     /// The filters of a source after one of them, and whether they are the last.
-    fn page(&self, source: RouteSource, after: Option<&str>) -> Option<(Vec<Arc<str>>, bool)> {
+    pub(crate) fn page(&self, source: RouteSource, after: Option<&str>) -> Option<(Vec<Arc<str>>, bool)> {
         match source {
             RouteSource::Node => {
                 let from = after.map_or(Bound::Unbounded, Bound::Excluded);

@@ -46,6 +46,30 @@ impl<W> Routes<W> {
         }
     }
 
+    /// Takes a page of a shard's list that this node has stored, like one that a member has heard. False if the list comes from elsewhere.
+    pub(crate) fn learn_stored(
+        &mut self,
+        me: NodeId,
+        source: RouteSource,
+        filters: &[Arc<str>],
+        begins: bool,
+        ends: bool,
+    ) -> bool {
+        let is_led = matches!(source, RouteSource::Heard { shard, .. } if self.led.contains_key(&shard));
+        let replace = |list: &mut RouteList, tell: &mut dyn FnMut(&Arc<str>, bool)| {
+            while !list.replace(filters, ends, &mut *tell) {}
+            true
+        };
+        !is_led && self.update_list(me, source, begins, replace).is_some()
+    }
+
+    /// No further page of a stored list follows, so another node may announce it.
+    pub(crate) fn abandon_stored(&mut self, me: NodeId, source: RouteSource) {
+        if !matches!(source, RouteSource::Heard { shard, .. } if self.led.contains_key(&shard)) {
+            self.change(me, source, &[]);
+        }
+    }
+
     /// Applies an announcement, and adds to `work`. False if it has to be applied again in the next turn.
     fn learn(&mut self, from: NodeId, received: &Received, work: &mut usize) -> bool {
         let announced = match *received {
