@@ -9,7 +9,7 @@ use mqtt_pages::{Entry, Id, Page, PageError, REASON_BYTES_MAX};
 
 use crate::evidence::{Evidence, Refusal};
 use crate::limits::{BATCH_MESSAGES_MAX, REASONS_MAX};
-use crate::mapping::{Message, Selection, text_of};
+use crate::mapping::{Message, Payload, Selection};
 use crate::position::Position;
 use crate::target::Failure;
 
@@ -67,8 +67,8 @@ pub(crate) fn map_entry<T>(
     selection: &Selection,
     take: impl FnOnce(&Message<'_>) -> Result<T, String>,
 ) -> Result<Option<T>, String> {
-    let text = text_of(entry.payload);
-    let message = Message::new(entry, text.as_deref(), selection.each.as_ref());
+    let payload = Payload::new(entry.payload);
+    let message = Message::new(entry, &payload, selection.each.as_ref());
     let holds = selection.condition.as_ref().map_or(Ok(true), |condition| condition.holds(&message));
     holds.map_err(|error| format!("where: {error}"))?.then(|| take(&message)).transpose()
 }

@@ -57,6 +57,7 @@ use crate::mqtt::Mqtt;
 use crate::postgres::Postgres;
 use crate::target::Target;
 
+#[cfg(not(test))]
 #[global_allocator]
 static ALLOCATOR: tikv_jemallocator::Jemalloc = tikv_jemallocator::Jemalloc;
 

@@ -11,6 +11,7 @@ const THREAD_BYTES_MAX: isize = 1 << 30;
 thread_local! {
     static IN_USE: Cell<isize> = const { Cell::new(0) };
     static PEAK: Cell<isize> = const { Cell::new(0) };
+    static TOTAL: Cell<isize> = const { Cell::new(0) };
 }
 
 /// Does some work, and fails if it ever has more than so many bytes allocated.
@@ -30,12 +31,19 @@ pub fn retained_by<T>(work: impl FnOnce() -> T) -> (T, isize) {
     (work(), IN_USE.get() - before)
 }
 
+/// Does some work, and returns its result with the bytes of all of its allocations, freed or not.
+pub fn allocated_by<T>(work: impl FnOnce() -> T) -> (T, isize) {
+    let before = TOTAL.get();
+    (work(), TOTAL.get().wrapping_sub(before))
+}
+
 pub struct Counting;
 
 /// Counts a change of the bytes in use, if there is room for it.
 fn admits(change: isize) -> bool {
     let in_use = IN_USE.get().saturating_add(change);
     PEAK.set(PEAK.get().max(in_use));
+    TOTAL.set(TOTAL.get().wrapping_add(change.max(0)));
     if in_use <= THREAD_BYTES_MAX {
         IN_USE.set(in_use);
     }

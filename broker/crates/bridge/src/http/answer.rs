@@ -14,15 +14,15 @@ use crate::limits::{HTTP_ANSWER_BYTES_MAX, HTTP_RETRY_AFTER_MAX};
 
 /// What InfluxDB 3 answers when it has refused some lines of a request.
 #[derive(Deserialize)]
-struct PartialWrite {
-    data: Vec<RefusedLine>,
+pub(super) struct PartialWrite {
+    pub data: Vec<RefusedLine>,
 }
 
 #[derive(Deserialize)]
-struct RefusedLine {
+pub(super) struct RefusedLine {
     /// From 1.
-    line_number: usize,
-    error_message: String,
+    pub line_number: usize,
+    pub error_message: String,
 }
 
 /// `lines` has the number of lines of each message of the request.

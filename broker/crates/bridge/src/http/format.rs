@@ -10,8 +10,9 @@ use hyper::Method;
 use hyper::header::{CONTENT_TYPE, HeaderMap, HeaderName, HeaderValue};
 use mqtt_pages::{Entry, Id};
 
+use super::field_types::{self, Quoted};
 use super::json_lines;
-use super::line_protocol::Points;
+use super::line_protocol::{self, Points};
 use super::single::Single;
 use crate::limits::{ELEMENTS_GROWTH_MAX, HTTP_GROWTH_MAX};
 use crate::mapping::{Expression, Message, Value, time};
@@ -38,6 +39,15 @@ pub(super) struct Record {
     pub query: String,
     pub headers: HeaderMap,
     pub body: Bytes,
+    /// The numbers that the body has in quotes, and that a request may need without.
+    pub quoted: Vec<Quoted>,
+}
+
+/// A line without its line break.
+#[derive(Default)]
+pub(super) struct Line {
+    pub text: String,
+    pub quoted: Vec<Quoted>,
 }
 
 /// What a request has from its messages.
@@ -49,22 +59,43 @@ pub(super) struct Content<'a> {
 }
 
 impl Record {
+    /// An element that has no line is left out, so that a failed sensor does not cost the others. If no element has one, the reason is
+    /// `no_line`.
     fn of_lines(
         message: &Message<'_>,
-        line: impl Fn(&Message<'_>) -> Result<String, String>,
+        no_line: &str,
+        line: impl Fn(&Message<'_>) -> Result<Option<Line>, String>,
     ) -> Result<Record, String> {
-        let (mut body, mut lines) = (String::new(), 0);
+        let (mut all, mut lines, mut is_empty_list) = (Line::default(), 0, true);
         message.for_each_element(|message| {
-            let line = line(message)? + "\n";
-            if body.is_empty() {
-                body = line
-            } else {
-                body.push_str(&line)
+            is_empty_list = false;
+            if let Some(line) = line(message)? {
+                all.append(line);
+                all.text.push('\n');
+                lines += 1;
             }
-            lines += 1;
-            Ok(body.len())
+            Ok(all.text.len() + size_of_val(&all.quoted[..]))
         })?;
-        Ok(Record { body: body.into(), lines, ..Record::default() })
+        if lines == 0 && !is_empty_list {
+            return Err(no_line.to_owned());
+        }
+        Ok(Record { body: all.text.into(), quoted: all.quoted, lines, ..Record::default() })
+    }
+
+    /// The body with the types that its fields have now.
+    fn typed_body(&self) -> Bytes {
+        field_types::typed(&self.body, &self.quoted)
+    }
+}
+
+impl Line {
+    pub(super) fn append(&mut self, other: Line) {
+        if self.text.is_empty() {
+            *self = other;
+            return;
+        }
+        self.quoted.extend(other.quoted.into_iter().map(|quoted| quoted.shifted(self.text.len())));
+        self.text.push_str(&other.text);
     }
 }
 
@@ -74,9 +105,11 @@ impl Format {
         let record = match self {
             Format::Single(single) => Record { lines: 1, ..single.record(message)? },
             Format::JsonLines { body } => {
-                Record::of_lines(message, |message| json_lines::line(body.as_ref(), message))?
+                Record::of_lines(message, json_lines::NO_LINE, |message| json_lines::line(body.as_ref(), message))?
             }
-            Format::LineProtocol(points) => Record::of_lines(message, |message| points.line(message))?,
+            Format::LineProtocol(points) => {
+                Record::of_lines(message, line_protocol::NO_LINE, |message| points.line(message))?
+            }
         };
         let Entry { topic, client_id, properties, payload, .. } = message.entry;
         let (factor, more) = if message.has_elements() { ELEMENTS_GROWTH_MAX } else { HTTP_GROWTH_MAX };
@@ -96,17 +129,20 @@ impl Format {
             Format::JsonLines { .. } => "application/x-ndjson",
             Format::LineProtocol(_) => PLAIN_TEXT,
         };
-        let headers = [(CONTENT_TYPE, HeaderValue::from_static(content_type)), (IDEMPOTENCY_KEY, key_of(records))];
-        let body = match records {
-            [_] => body.clone(),
-            _ => records.iter().map(|record| &record.body[..]).collect::<Vec<_>>().concat().into(),
+        let bodies = Vec::from_iter(records.iter().map(|record| record.typed_body()));
+        let key = key_of(records.iter().map(|record| record.id).zip(&bodies));
+        let headers = [(CONTENT_TYPE, HeaderValue::from_static(content_type)), (IDEMPOTENCY_KEY, key)];
+        let body = match &bodies[..] {
+            [body] => body.clone(),
+            _ => bodies.concat().into(),
         };
         Content { path, query, headers: HeaderMap::from_iter(headers), body }
     }
 
     /// The record as one line, without what the configuration adds to it, which may be secret.
     pub(super) fn preview(&self, method: &Method, message: &Message<'_>) -> Result<String, String> {
-        let Record { path, query, headers, body, .. } = self.record(message)?;
+        let record = self.record(message)?;
+        let (Record { path, query, headers, .. }, body) = (&record, record.typed_body());
         let body = str::from_utf8(&body).map_or_else(|_| format!("({} bytes)", body.len()), str::to_owned);
         if !matches!(self, Format::Single(_)) {
             return Ok(body.trim_end().to_owned());
@@ -127,13 +163,14 @@ pub(super) fn as_text(value: Value<'_>) -> Option<Cow<'_, str>> {
         Value::Document(text) => Some(text.into()),
         Value::Bytes(bytes) => Some(STANDARD.encode(bytes).into()),
         Value::Time(at) => Some(time::to_text(at).into()),
+        times @ Value::Times(_) => Some(times.to_json().into_owned().into()),
     }
 }
 
 /// The ids are part of it, since a server must not take other messages with equal lines for a repeat.
-fn key_of(records: &[&Record]) -> HeaderValue {
+fn key_of<'a>(records: impl Iterator<Item = (Id, &'a Bytes)>) -> HeaderValue {
     let mut hash = Context::new(&SHA256);
-    for Record { id, body, .. } in records {
+    for (id, body) in records {
         hash.update(
             [id.history, id.partition.into(), id.offset, body.len() as u64].map(u64::to_be_bytes).as_flattened(),
         );

@@ -1,7 +1,9 @@
 //! A message as one line of JSON. Pure.
 
+use std::borrow::Cow;
 use std::sync::LazyLock;
 
+use super::format::Line;
 use crate::mapping::{Expression, Message, Value, json};
 
 /// The members that every line has without `body`, beside the payload.
@@ -10,17 +12,21 @@ static ENVELOPE: LazyLock<[(&str, Expression); 9]> = LazyLock::new(|| {
     variables.map(|name| (name, Expression::compile(name).expect("a variable")))
 });
 
-/// Without the line break.
-pub(super) fn line(body: Option<&Expression>, message: &Message<'_>) -> Result<String, String> {
+/// Why a message is rejected if it has no line.
+pub(super) const NO_LINE: &str = "body: the value is missing or null";
+
+/// `None` if the body is null.
+pub(super) fn line(body: Option<&Expression>, message: &Message<'_>) -> Result<Option<Line>, String> {
     let json = match body.map(|body| body.evaluate(message)).transpose().map_err(|error| format!("body: {error}"))? {
-        None if let Some(item) = message.element() => item.to_owned(),
+        None if let Some(item) = message.whole_element()? => item.to_owned(),
         None => whole_message(message)?,
-        Some(Value::Null) => return Err("body: the value is missing or null".to_owned()),
-        Some(Value::Document(text)) if let Ok(json) = json::checked(text) => json.to_owned(),
+        Some(Value::Null) => return Ok(None),
+        Some(Value::Document(text)) if let Some(json) = json::of_document(text) => json.into_owned(),
         Some(value) => value.to_bounded_json().map_err(|error| format!("body: {error}"))?.into_owned(),
     };
     // JSON has line breaks only as white space.
-    Ok(if json.contains(['\n', '\r']) { json.replace(['\n', '\r'], " ") } else { json })
+    let text = if json.contains(['\n', '\r']) { json.replace(['\n', '\r'], " ") } else { json };
+    Ok(Some(Line { text, ..Line::default() }))
 }
 
 /// `payload` is for use, and `payloadBase64` is there if that does not have all of the bytes.
@@ -31,12 +37,14 @@ fn whole_message(message: &Message<'_>) -> Result<String, String> {
     }
     let text = message.text().ok().filter(|text| !is_binary(text));
     line.push_str(",\"payload\":");
-    match text.map(|text| json::checked(text).map_err(|_| Value::Document(text))) {
-        None => line.push_str("null"),
-        Some(Ok(json)) => line.push_str(json),
-        Some(Err(text)) => line.push_str(&text.to_bounded_json()?),
+    let json = text.and_then(json::of_document);
+    match (text, &json) {
+        (None, _) => line.push_str("null"),
+        (_, Some(json)) => line.push_str(json),
+        (Some(text), None) => line.push_str(&Value::Document(text).to_bounded_json()?),
     }
-    if text.is_none_or(|text| text.as_bytes() != message.entry.payload) {
+    let is_repaired = matches!(json, Some(Cow::Owned(_)));
+    if is_repaired || text.is_none_or(|text| text.as_bytes() != message.entry.payload) {
         line.extend([",\"payloadBase64\":", &Value::Bytes(message.entry.payload.into()).to_json()]);
     }
     Ok(line + "}")

@@ -6,13 +6,14 @@
 use std::collections::HashSet;
 use std::fmt::Write as _;
 
-use chrono::{DateTime, Utc};
-
-use super::field_types::FieldTypes;
-use super::format::as_text;
+use super::field_types::{FieldTypes, Quoted, float, measurement_of};
+use super::format::{Line, as_text};
 use super::json_lines::is_binary;
 use crate::limits::{FIELD_NAME_BYTES_MAX, JSON_DEPTH_MAX, POINT_FIELDS_MAX};
-use crate::mapping::{Expression, Message, Value, json, number_in, time};
+use crate::mapping::{Expression, Message, Value, is_failed_reading, json, number_in, time};
+
+/// Why a message is rejected if it has no line.
+pub(super) const NO_LINE: &str = "fields: none has a value";
 
 /// The most partitions of a queue.
 const PARTITIONS: u64 = 16;
@@ -36,17 +37,21 @@ pub(crate) struct Points {
 /// The fields of a line that is being written.
 struct Fields<'a> {
     types: &'a FieldTypes,
-    /// The user has named the fields, so they are more likely readings than identifiers.
+    /// As the server has it.
+    measurement: &'a str,
+    /// The user has named the fields.
     are_mapped: bool,
-    text: String,
+    /// A further field has the whole payload, so a value with a stray byte can be left out.
+    has_base64: bool,
+    line: Line,
     /// Those of the tags and of the time count as taken.
     names: HashSet<String>,
     count: usize,
 }
 
 impl Points {
-    /// Without the line break.
-    pub(super) fn line(&self, message: &Message<'_>) -> Result<String, String> {
+    /// `None` if no field has a value.
+    pub(super) fn line(&self, message: &Message<'_>) -> Result<Option<Line>, String> {
         let text_of = |expression: &Expression| {
             expression.evaluate(message).map(|value| as_text(value).filter(|text| !text.is_empty()))
         };
@@ -56,19 +61,31 @@ impl Points {
             // A server would skip the line as a comment.
             line.replace_range(..1, "%23");
         }
+        let measurement = measurement_of(line.as_bytes());
         for (name, expression) in &self.tags {
             if let Some(value) = text_of(expression).map_err(|error| format!("tag {name}: {error}"))? {
                 line.extend([",", &escaped(name, ",= "), "=", &escaped(&value, ",= ")]);
             }
         }
-        let nanos = self.nanos(message).map_err(|error| format!("time: {error}"))?;
-        Ok(format!("{line} {} {nanos}", self.fields(message)?))
+        let Some(fields) = self.fields(&measurement, message)? else { return Ok(None) };
+        let mut line = Line { text: line + " ", ..Line::default() };
+        line.append(fields);
+        _ = write!(line.text, " {}", self.nanos(message).map_err(|error| format!("time: {error}"))?);
+        Ok(Some(line))
     }
 
-    fn fields(&self, message: &Message<'_>) -> Result<String, String> {
+    fn fields(&self, measurement: &str, message: &Message<'_>) -> Result<Option<Line>, String> {
         let names = self.tags.iter().map(|(name, _)| name.as_str()).chain(["time"]).map(str::to_owned).collect();
-        let mut fields =
-            Fields { types: &self.types, are_mapped: !self.fields.is_empty(), text: String::new(), names, count: 0 };
+        let are_mapped = !self.fields.is_empty();
+        let mut fields = Fields {
+            types: &self.types,
+            measurement,
+            are_mapped,
+            has_base64: false,
+            line: Line::default(),
+            names,
+            count: 0,
+        };
         if self.fields.is_empty() {
             fields.add_payload(message).map_err(|error| format!("fields: {error}"))?;
         }
@@ -81,7 +98,7 @@ impl Points {
             });
             added.map_err(|error| format!("field {name}: {error}"))?;
         }
-        if fields.count == 0 { Err("fields: none has a value".to_owned()) } else { Ok(fields.text) }
+        Ok((fields.count > 0).then_some(fields.line))
     }
 
     fn nanos(&self, message: &Message<'_>) -> Result<i64, String> {
@@ -92,8 +109,8 @@ impl Points {
             return Ok((message.entry.stored_at_ms * NANOS_PER_MILLI + within) as i64);
         };
         let value = expression.evaluate(message)?;
-        let at: Option<DateTime<Utc>> = match &value {
-            Value::Time(at) => Some(*at),
+        let at = match &value {
+            Value::Time(at) => Some(at.to_utc()),
             other => as_text(other.clone()).and_then(|text| time::of_text(&text)),
         };
         at.and_then(|at| at.timestamp_nanos_opt())
@@ -104,18 +121,26 @@ impl Points {
 impl Fields<'_> {
     /// A single value gets a name that goes with its type, since the devices of one measurement send all kinds.
     fn add_payload(&mut self, message: &Message<'_>) -> Result<(), String> {
+        let base64 = || Value::Bytes(message.entry.payload.into()).to_json().into_owned();
         if let Some(item) = message.element() {
             return self.add(if item.starts_with('{') { "" } else { "value" }, json::value(item)?, 0);
         }
-        let Some(text) = message.text().ok().filter(|text| !is_binary(text)) else {
-            return self.push("base64", &Value::Bytes(message.entry.payload.into()).to_json());
-        };
-        if let Some((digits, _)) = number_in(text) {
+        let text = message.text().ok().filter(|text| !is_binary(text));
+        if text.is_some_and(is_failed_reading) {
+            return Ok(());
+        }
+        if let Some((digits, _)) = text.and_then(number_in) {
             return self.add("value", Value::Number(digits.into()), 0);
         }
-        match json::checked(text).and_then(json::value) {
-            Ok(Value::Json(json)) if json.starts_with('{') => self.add("", Value::Json(json), 0),
-            Ok(value @ (Value::Json(_) | Value::Null)) => self.add("value", value, 0),
+        let value = message.json().and_then(json::value);
+        if let Ok(Value::Json(json)) = &value {
+            self.has_base64 = text.is_none() || json::has_stray_byte(json);
+            self.add_members(if json.starts_with('{') { "" } else { "value" }, json, 0)?;
+            return if self.has_base64 { self.push("base64", &base64()) } else { Ok(()) };
+        }
+        let Some(text) = text else { return self.push("base64", &base64()) };
+        match value {
+            Ok(Value::Null) => Ok(()),
             Ok(value @ Value::Bool(_)) => self.add("flag", value, 0),
             Ok(Value::Text(text)) => self.push("text", &string(&text)),
             _ => self.push("text", &string(text)),
@@ -129,63 +154,86 @@ impl Fields<'_> {
                 "the JSON exceeds the limit of {JSON_DEPTH_MAX} levels or {FIELD_NAME_BYTES_MAX} bytes in a name"
             ));
         }
-        let number = match &value {
-            Value::Null => return Ok(()),
-            Value::Bool(truth) => return self.push(name, &truth.to_string()),
-            Value::Json(json) => return self.add_members(name, json, depth),
-            Value::Number(digits) if loses_digits(digits) && !self.types.is_number(name, false) => None,
-            Value::Number(digits) => digits.parse().ok(),
-            Value::Text(text) => self.quoted_number(name, text),
-            Value::Document(text) => self.quoted_number(name, text),
-            Value::Bytes(_) | Value::Time(_) => None,
-        };
-        match number {
-            Some(number) if !number.is_finite() => Ok(()),
-            // This form has an exponent instead of hundreds of digits.
-            Some(number) => self.push(name, format!("{number:?}").trim_end_matches(".0")),
-            None => self.push(name, &string(&as_text(value).unwrap_or_default())),
+        match value {
+            Value::Null => Ok(()),
+            Value::Bool(truth) => self.push(name, &truth.to_string()),
+            Value::Json(json) => self.add_members(name, &json, depth),
+            Value::Times(_) => self.add_members(name, &value.to_json(), depth),
+            Value::Number(digits) if loses_digits(&digits) => self.add_text(name, &digits),
+            Value::Number(digits) => match digits.parse::<f64>() {
+                Ok(number) if number.is_finite() => self.push(name, &float(number)),
+                _ => Ok(()),
+            },
+            Value::Text(text) => self.add_text(name, &text),
+            Value::Document(text) => self.add_text(name, text),
+            Value::Bytes(_) | Value::Time(_) => self.push(name, &string(&as_text(value).unwrap_or_default())),
         }
     }
 
-    /// The number in a text, if its field takes numbers. A serial number such as `007` stays a text.
-    fn quoted_number(&self, name: &str, text: &str) -> Option<f64> {
-        let text = text.trim();
-        let number = text.parse::<f64>().ok();
-        if number.is_some_and(f64::is_nan) {
-            return number;
+    /// A text that is a number takes the type of its field when it is sent.
+    fn add_text(&mut self, name: &str, text: &str) -> Result<(), String> {
+        let (name, digits) = (self.free_name(name), text.trim());
+        let (types, measurement, on_server) = (self.types, self.measurement, escaped(&name, ""));
+        if is_failed_reading(digits) {
+            // `INF` is also a level of a log.
+            let is_word = !digits.to_ascii_lowercase().contains("nan") && types.is_text(measurement, &on_server);
+            return if is_word { self.push(&name, &string(text)) } else { Ok(()) };
         }
-        let number = number.filter(|number| number.is_finite() && json::checked(text).is_ok());
-        let is_reading = |number: f64| {
-            if self.are_mapped { !loses_digits(text) } else { text.contains('.') && format!("{number:?}") == text }
-        };
-        let is_number = self.types.is_number(name, number.map_or(self.are_mapped, is_reading));
-        number.filter(|_| is_number)
+        let value = string(text);
+        self.push(&name, &value)?;
+        match digits.parse::<f64>().ok().filter(|number| number.is_finite()) {
+            Some(number) => {
+                let field = types.field(measurement, &on_server, is_reading(digits, self.are_mapped));
+                let end = self.line.text.len();
+                self.line.quoted.push(Quoted::new(end - value.len()..end, number, field));
+            }
+            // In a field that the user has named, a word such as `unavailable` says nothing about the type.
+            None if self.are_mapped => {}
+            None => _ = types.field(measurement, &on_server, false),
+        }
+        Ok(())
     }
 
     fn add_members(&mut self, name: &str, json: &str, depth: usize) -> Result<(), String> {
         let separator = if name.is_empty() { "" } else { "_" };
         for (index, (key, member)) in json::members(json)?.into_iter().enumerate() {
             let key = if json.starts_with('[') { index.to_string().into() } else { key };
-            self.add(&format!("{name}{separator}{key}"), json::value(member)?, depth + 1)?;
+            let value = json::value(member);
+            if value.is_err() && self.has_base64 {
+                continue;
+            }
+            self.add(&format!("{name}{separator}{key}"), value?, depth + 1)?;
         }
         Ok(())
     }
 
-    fn push(&mut self, name: &str, value: &str) -> Result<(), String> {
+    fn free_name(&self, name: &str) -> String {
         let mut name = name.to_owned();
         while name.is_empty() || self.names.contains(&name) {
             name.push('_');
         }
+        name
+    }
+
+    fn push(&mut self, name: &str, value: &str) -> Result<(), String> {
+        let name = self.free_name(name);
         if self.count == POINT_FIELDS_MAX || name.len() > FIELD_NAME_BYTES_MAX {
             return Err(format!(
                 "the point exceeds the limit of {POINT_FIELDS_MAX} fields or {FIELD_NAME_BYTES_MAX} bytes in a name"
             ));
         }
-        self.text.extend([if self.count == 0 { "" } else { "," }, &escaped(&name, ",= "), "=", value]);
+        self.line.text.extend([if self.count == 0 { "" } else { "," }, &escaped(&name, ",= "), "=", value]);
         self.names.insert(name);
         self.count += 1;
         Ok(())
     }
+}
+
+/// Whether the first number in quotes makes its field a float. An identifier such as `007`, `+4930123` or `12e34` does not.
+fn is_reading(number: &str, is_mapped: bool) -> bool {
+    let unsigned = number.trim_start_matches('-');
+    let may_be_hexadecimal = unsigned.contains(['e', 'E']) && !unsigned.contains(['+', '-']);
+    number.contains('.') || json::checked(number).is_ok() && !loses_digits(number) && (is_mapped || !may_be_hexadecimal)
 }
 
 /// Whether it is a whole number of which a float may not have all digits.

@@ -2,6 +2,7 @@
 //!
 //! Whatever comes from a message is percent-encoded, so that it can neither leave its place in the URL nor begin a header.
 
+use std::borrow::Cow;
 use std::sync::LazyLock;
 
 use bytes::Bytes;
@@ -89,6 +90,7 @@ fn segments(value: Value<'_>) -> Result<String, String> {
         Value::Json(list) if list.starts_with('[') => {
             json::members(&list)?.into_iter().map(|(_, element)| segment(json::value(element)?)).collect()
         }
+        Value::Times(times) => times.into_iter().map(segment).collect(),
         other => segment(other),
     }
 }
@@ -99,15 +101,17 @@ fn header(text: &str) -> HeaderValue {
     HeaderValue::try_from(utf8_percent_encode(text, set).to_string()).expect("printable ASCII fits into a header")
 }
 
-/// JSON is sent without a byte order mark and a NUL, which parsers refuse. Everything else keeps its bytes.
+/// JSON is sent without a byte order mark, a NUL and NaN, which parsers refuse. Everything else keeps its bytes.
 fn payload(message: &Message<'_>) -> (HeaderValue, Bytes) {
     let declared = Properties::built(message.entry.properties).text(PropertyId::ContentType);
     // Publishers also write words such as `json` there, which a server would refuse.
     let declared = declared.filter(|declared| declared.contains('/'));
     let may_be_json = declared.is_none_or(|declared| declared.contains("json"));
     let exact = message.entry.payload;
-    let (found, body) = match message.text() {
-        Ok(text) if may_be_json && json::checked(text).is_ok() => (JSON, text.as_bytes()),
+    let json = message.text().ok().filter(|_| may_be_json).and_then(|text| Some((text, json::of_document(text)?)));
+    let (found, body) = match &json {
+        Some((text, Cow::Borrowed(_))) => (JSON, text.as_bytes()),
+        Some((_, Cow::Owned(repaired))) => (JSON, repaired.as_bytes()),
         _ if str::from_utf8(exact).is_ok_and(|text| !is_binary(text)) => (PLAIN_TEXT, exact),
         _ => (BINARY, exact),
     };

@@ -1,3 +1,5 @@
+mod field_types;
+
 use mqtt_pages::{Entry, Id};
 
 use super::format::IDEMPOTENCY_KEY;
@@ -176,26 +178,32 @@ fn the_key_of_a_batch_is_equal_only_for_the_same_messages_and_lines() {
 }
 
 #[test]
-fn a_field_keeps_one_type_and_an_identifier_its_digits() {
-    let Settings { format, .. } = settings(&format!("{URL}, format: lineProtocol")).unwrap();
-    let Format::LineProtocol(points) = &format else { panic!("another format") };
-    let fields = |payload: &str| {
-        let line = map_entry(&entry("a", payload.as_bytes()), &Selection::default(), |message| points.line(message));
-        line.unwrap().unwrap().split(' ').nth(1).unwrap().to_owned()
+fn a_failed_sensor_costs_no_other_value() {
+    let shown_each = |keys: &str, payload: &[u8]| {
+        let Settings { method, format, .. } = settings(&format!("{URL}, {keys}")).unwrap();
+        let selection = Selection { condition: None, each: Expression::compile("json").ok() };
+        map_entry(&entry("a", payload), &selection, |message| format.preview(&method, message)).map(Option::unwrap)
     };
-    let first = r#"{"address":"26011234","card":89490200001234567891,"version":"1.10","temp":"21.5","level":"7"}"#;
-    assert_eq!(fields(first), r#"address="26011234",card="89490200001234567891",version="1.10",temp=21.5,level="7""#);
-    assert_eq!(
-        fields(r#"{"address":"26e01234","version":"1.9","temp":"22"}"#),
-        r#"address="26e01234",version="1.9",temp=22"#
-    );
-
-    // The server knows better, once for each field.
-    let of_version_1 = r#"{"error":"partial write: field type conflict: input field \"level\" on measurement \"m\" is type string, already exists as type float dropped=1"}"#;
-    let of_version_3 = "invalid column type for column 'temp', expected iox::column_type::field::string, got iox::column_type::field::float";
-    let learnt = [of_version_1, of_version_3, of_version_1, "no such bucket"].map(|answer| points.types.learn(answer));
-    assert_eq!(learnt, [Some("level".to_owned()), Some("temp".to_owned()), None, None]);
-    assert_eq!(fields(r#"{"temp":"21.5","level":"7"}"#), r#"temp="21.5",level=7"#);
+    let (list, points) = (br#"[{"t":NaN},{"t":2}]"#, "format: lineProtocol, time: '1', fields: { t: int(item.t) }");
+    assert_eq!(shown_each(points, list).unwrap(), "readings,topic=a t=2i 1000000000");
+    assert_eq!(shown_each(points, br#"[{"t":NaN}]"#).unwrap_err(), "fields: none has a value");
+    assert_eq!(shown_each("format: jsonLines", list).unwrap(), "{\"t\":null}\n{\"t\":2}");
+    assert_eq!(shown_each("format: jsonLines, body: item.t", list).unwrap(), "2");
+    for keys in ["format: jsonLines", "format: lineProtocol"] {
+        assert!(shown_each(keys, b"[{\"t\":1,\"u\":\"\xb0\"}]").unwrap_err().contains("not text in UTF-8"), "{keys}");
+    }
+    for (keys, payload, expected) in [
+        ("format: lineProtocol", &br#"{"a":-inf,"b":2,"c":"Infinity"}"#[..], " b=2 "),
+        ("format: lineProtocol", b"{\"b\":2,\"u\":\"\xb0\"}", " b=2,base64=\"eyJiIjoyLCJ1IjoisCJ9\" "),
+        ("format: jsonLines", b"[NaN]", r#""payload":[null],"payloadBase64":"W05hTl0="}"#),
+        ("format: jsonLines, body: text", b"[1,nan]", "[1,null]"),
+        ("format: single", b"[1,nan]", "] [1,null]"),
+        ("format: single", b"[1,nan]", "application/json"),
+        ("format: single, body: text", b"[1,nan]", "] [1,nan]"),
+    ] {
+        let shown = shown(keys, "a", payload);
+        assert!(shown.contains(expected), "{keys}: {shown}");
+    }
 }
 
 #[test]

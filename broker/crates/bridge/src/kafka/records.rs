@@ -141,7 +141,8 @@ impl Records {
         let (entry, first_header) = (message.entry, self.headers.len());
         let key = self.part(mapping.key.as_ref(), entry.topic.as_bytes(), message);
         let key = key.map_err(|error| format!("key: {error}"))?;
-        let value = self.part(mapping.value.as_ref(), message.element().map_or(entry.payload, str::as_bytes), message);
+        let value =
+            self.part(mapping.value.as_ref(), message.whole_element()?.map_or(entry.payload, str::as_bytes), message);
         let value = value.map_err(|error| format!("value: {error}"))?;
         match &mapping.headers {
             None => self.push_properties(Properties::built(entry.properties)),
@@ -247,6 +248,7 @@ fn bytes_of<'a>(value: &'a Value<'_>) -> Option<Cow<'a, [u8]>> {
         Value::Document(text) => text.as_bytes().into(),
         Value::Bytes(bytes) => bytes.as_ref().into(),
         Value::Time(at) => time::to_text(*at).into_bytes().into(),
+        Value::Times(_) => value.to_json().into_owned().into_bytes().into(),
     })
 }
 

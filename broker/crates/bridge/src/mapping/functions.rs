@@ -2,20 +2,24 @@
 //!
 //! CEL refuses `21.5 * 9`, whose operands differ in type. JSON has one type of numbers, and devices put some in quotes. So if either
 //! operand is a number, the operators here take the other as one too.
+//!
+//! A failed reading is null. It must not cost the other values of its message, so a calculation with null gives null, and null is neither
+//! less nor greater than anything.
 
 use std::cmp::Ordering;
 use std::sync::{Arc, LazyLock};
 
 use cel::common::ast::operators as op;
 use cel::common::types::{
-    CelBool, CelDouble, CelInt, CelNull, CelString, CelTimestamp, CelUInt, DOUBLE_TYPE, DYN_TYPE,
+    CelBool, CelDouble, CelInt, CelNull, CelString, CelTimestamp, CelUInt, DOUBLE_TYPE, DYN_TYPE, INT_TYPE, NULL_TYPE,
+    UINT_TYPE,
 };
 use cel::common::value::{CowVal, Val};
 use cel::{DeclarationError, Env, ExecutionError, RuntimeOptions, extensions};
 use chrono::{DateTime, Utc};
 
-use super::time;
-use super::value::number_in;
+use super::time::{self, strptime};
+use super::value::{is_failed_reading, number_in};
 use crate::limits::ITERATIONS_MAX;
 
 pub(super) static ENVIRONMENT: LazyLock<Arc<Env>> =
@@ -37,6 +41,16 @@ pub(super) const SUGGESTED: [&str; 12] = [
     "matches",
 ];
 
+/// Gives null for a text that is a failed reading, and any other value as it is.
+pub(super) const READING: &str = "@reading";
+/// Gives a timestamp without its offset, and any other value as it is.
+pub(super) const IN_UTC: &str = "@inUtc";
+
+/// The functions of CEL that make a number or a time of a text.
+const CONVERSIONS: [&str; 4] = ["double", "int", "uint", "timestamp"];
+/// The other functions of CEL with one argument that give null for null.
+const CALCULATIONS: [&str; 8] =
+    ["string", "math.abs", "math.ceil", "math.floor", "math.round", "math.sign", "math.sqrt", "math.trunc"];
 const ARITHMETIC: [&str; 5] = [op::ADD, op::SUBSTRACT, op::MULTIPLY, op::DIVIDE, op::MODULO];
 const COMPARISONS: [&str; 6] = [op::EQUALS, op::NOT_EQUALS, op::LESS, op::LESS_EQUALS, op::GREATER, op::GREATER_EQUALS];
 
@@ -44,7 +58,13 @@ type Outcome<'b, 'v> = Result<CowVal<'b, 'v>, ExecutionError>;
 
 /// The function that stands for an operator.
 pub(super) fn replacement(operator: &str) -> Option<String> {
-    (ARITHMETIC.contains(&operator) || COMPARISONS.contains(&operator)).then(|| format!("@{operator}"))
+    let is_replaced = ARITHMETIC.contains(&operator) || COMPARISONS.contains(&operator) || operator == op::NEGATE;
+    is_replaced.then(|| format!("@{operator}"))
+}
+
+/// Whether the argument of a function has to pass through [`READING`].
+pub(super) fn takes_reading(function: &str) -> bool {
+    CONVERSIONS.contains(&function)
 }
 
 fn environment() -> Result<Env, DeclarationError> {
@@ -61,7 +81,7 @@ fn environment() -> Result<Env, DeclarationError> {
     env.add_overload_with("timestamp", "double_to_timestamp", vec![DOUBLE_TYPE], |arguments| {
         timestamp("timestamp", &arguments, time::of_number)
     })?;
-    for count in [2, 3] {
+    for count in [3, 4] {
         env.add_overload_with(
             "parseTime",
             &format!("parseTime_{count}"),
@@ -73,7 +93,42 @@ fn environment() -> Result<Env, DeclarationError> {
         let name = format!("@{operator}");
         env.add_overload_with(&name, &name, vec![DYN_TYPE, DYN_TYPE], move |operands| apply(operator, &operands))?;
     }
+    add_unary(&mut env, &format!("@{}", op::NEGATE), negate)?;
+    add_unary(&mut env, READING, |value| Ok(if is_absent(value.as_ref()) { CowVal::owned(CelNull) } else { value }))?;
+    add_unary(&mut env, IN_UTC, |value| {
+        let at = value.as_ref().downcast_ref::<CelTimestamp>().map(|at| at.inner().to_utc());
+        Ok(at.map_or(value, |at| CowVal::owned(CelTimestamp::from(at.fixed_offset()))))
+    })?;
+    add_null_overloads(&mut env)?;
     Ok(env)
+}
+
+fn add_unary(
+    env: &mut Env,
+    name: &str,
+    function: for<'b, 'v> fn(CowVal<'b, 'v>) -> Outcome<'b, 'v>,
+) -> Result<(), DeclarationError> {
+    env.add_overload_with(name, name, vec![DYN_TYPE], move |mut arguments| function(arguments.remove(0)))
+}
+
+fn add_null_overloads(env: &mut Env) -> Result<(), DeclarationError> {
+    for name in CONVERSIONS.into_iter().chain(CALCULATIONS) {
+        env.add_overload_with(name, &format!("{name}_null"), vec![NULL_TYPE], |_| Ok(CowVal::owned(CelNull)))?;
+    }
+    for (name, holds) in [("math.isNaN", true), ("math.isInf", false), ("math.isFinite", false)] {
+        env.add_overload_with(name, &format!("{name}_null"), vec![NULL_TYPE], move |_| {
+            Ok(CowVal::owned(CelBool::from(holds)))
+        })?;
+    }
+    // These are `math.greatest` and `math.least`.
+    for name in ["math.@max", "math.@min"] {
+        let null_first = vec![NULL_TYPE, DYN_TYPE];
+        let null_last = [DOUBLE_TYPE, INT_TYPE, UINT_TYPE].map(|number| vec![number, NULL_TYPE]);
+        for (index, types) in null_last.into_iter().chain([null_first]).enumerate() {
+            env.add_overload_with(name, &format!("{name}_null_{index}"), types, |_| Ok(CowVal::owned(CelNull)))?;
+        }
+    }
+    Ok(())
 }
 
 fn timestamp<'b, 'v>(
@@ -81,6 +136,9 @@ fn timestamp<'b, 'v>(
     arguments: &[CowVal<'b, 'v>],
     convert: impl Fn(f64) -> Option<DateTime<Utc>>,
 ) -> Outcome<'b, 'v> {
+    if arguments.iter().any(|argument| is_absent(argument.as_ref())) {
+        return Ok(CowVal::owned(CelNull));
+    }
     let at = arguments.first().and_then(|argument| as_number(argument.as_ref())).and_then(convert);
     let at = at.ok_or_else(|| {
         ExecutionError::function_error(function, "this is not a number of a time up to the year 9999")
@@ -88,18 +146,30 @@ fn timestamp<'b, 'v>(
     Ok(CowVal::owned(CelTimestamp::from(at.fixed_offset())))
 }
 
-/// The arguments are a text or a whole number, a format, and perhaps a zone.
+/// The arguments are the message's time, a text or a whole number, a format, and perhaps a zone.
 fn parse_time<'b, 'v>(arguments: &[CowVal<'b, 'v>]) -> Outcome<'b, 'v> {
     let text = |argument: &CowVal<'b, 'v>| match argument.as_ref().downcast_ref::<CelString<'_>>() {
         Some(text) => Some(text.inner().to_owned()),
         None => as_number(argument.as_ref()).map(|number| number.to_string()),
     };
-    let parsed = match arguments.iter().map(text).collect::<Option<Vec<_>>>().as_deref() {
-        Some([text, format, zone @ ..]) => time::parse(text, format, zone.first().map(String::as_str)),
+    if is_absent(arguments[1].as_ref()) {
+        return Ok(CowVal::owned(CelNull));
+    }
+    let near = arguments[0].as_ref().downcast_ref::<CelTimestamp>().map(|at| *at.inner()).unwrap_or_default();
+    let parsed = match arguments[1..].iter().map(text).collect::<Option<Vec<_>>>().as_deref() {
+        Some([text, format, zone @ ..]) => strptime::parse(text, format, zone.first().map(String::as_str), near),
         _ => Err("it takes a text, a format and a zone".to_owned()),
     };
     let at = parsed.map_err(|error| ExecutionError::function_error("parseTime", error))?;
     Ok(CowVal::owned(CelTimestamp::from(at)))
+}
+
+fn negate<'b, 'v>(value: CowVal<'b, 'v>) -> Outcome<'b, 'v> {
+    if is_absent(value.as_ref()) {
+        return Ok(CowVal::owned(CelNull));
+    }
+    let unfit = || ExecutionError::function_error("-", format!("it takes no {}", value.get_type().name()));
+    Ok(CowVal::Owned(value.as_negator().ok_or_else(unfit)?.negate()?))
 }
 
 fn apply<'b, 'v>(operator: &str, operands: &[CowVal<'b, 'v>]) -> Outcome<'b, 'v> {
@@ -109,14 +179,18 @@ fn apply<'b, 'v>(operator: &str, operands: &[CowVal<'b, 'v>]) -> Outcome<'b, 'v>
     let unfit = || {
         ExecutionError::function_error(operator.trim_matches('_'), format!("it takes no {} and {}", types[0], types[1]))
     };
-    if ARITHMETIC.contains(&operator) && [left, right].iter().any(|operand| operand.downcast_ref::<CelNull>().is_some())
-    {
-        return Ok(CowVal::owned(CelNull));
-    }
     // Two integers keep all their digits. Two texts are joined, and are equal only letter by letter.
     let are_texts =
         left.downcast_ref::<CelString<'_>>().is_some() && ![op::ADD, op::EQUALS, op::NOT_EQUALS].contains(&operator);
     let are_numbers = types[0] != types[1] || types[0] == DOUBLE_TYPE.name() || are_texts;
+    let is_null = |operand: &dyn Val| operand.downcast_ref::<CelNull>().is_some();
+    let is_failed = |operand: &dyn Val, other: &dyn Val| {
+        is_null(operand) || are_numbers && is_absent(operand) && (is_absent(other) || as_number(other).is_some())
+    };
+    if ![op::EQUALS, op::NOT_EQUALS].contains(&operator) && (is_failed(left, right) || is_failed(right, left)) {
+        let is_comparison = COMPARISONS.contains(&operator);
+        return Ok(if is_comparison { CowVal::owned(CelBool::from(false)) } else { CowVal::owned(CelNull) });
+    }
     let numbers = as_number(left).zip(as_number(right)).filter(|_| are_numbers);
     if COMPARISONS.contains(&operator) {
         let order = match numbers {
@@ -156,6 +230,12 @@ fn calculate(operator: &str, left: f64, right: f64) -> f64 {
         op::DIVIDE => left / right,
         _ => left % right,
     }
+}
+
+/// Whether it is null, or a text that is a failed reading.
+fn is_absent(value: &dyn Val) -> bool {
+    value.downcast_ref::<CelNull>().is_some()
+        || value.downcast_ref::<CelString<'_>>().is_some_and(|text| is_failed_reading(text.inner()))
 }
 
 fn as_number(value: &dyn Val) -> Option<f64> {

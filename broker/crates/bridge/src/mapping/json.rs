@@ -7,7 +7,8 @@ use serde::de::{self, MapAccess, SeqAccess, Visitor};
 use serde::{Deserialize, Deserializer as _};
 use serde_json::value::RawValue;
 
-use super::value::Value;
+use super::repair;
+use super::value::{Value, quoted};
 use crate::limits::JSON_VALUES_MAX;
 
 /// The name and the JSON of each member of an object. The elements of an array have empty names.
@@ -25,6 +26,28 @@ pub(crate) fn checked(text: &str) -> Result<&str, String> {
     serde_json::from_str(text).map(RawValue::get).map_err(|error| error.to_string())
 }
 
+/// A text as JSON in which failed readings are null, if it is that. It is borrowed unless it was repaired.
+pub(crate) fn of_document(text: &str) -> Option<Cow<'_, str>> {
+    let is_json = |json: &String| !has_stray_byte(json) && checked(json).is_ok();
+    checked(text).ok().map(Cow::from).or_else(|| repair::repaired(text.as_bytes()).filter(is_json).map(Cow::from))
+}
+
+/// Whether a part of a payload had a byte that is not UTF-8, or a control character in a string.
+pub(crate) fn has_stray_byte(json: &str) -> bool {
+    repair::has_mark(json)
+}
+
+/// Fails for JSON that cannot be passed on as it was sent.
+pub(super) fn usable(json: &str) -> Result<&str, String> {
+    match repair::first_marked(json) {
+        None => Ok(json),
+        Some(marked) => Err(format!(
+            "the value {} has a byte that is not text in UTF-8; correct the device, or use only its other values",
+            quoted(&marked)
+        )),
+    }
+}
+
 /// The value of JSON that was checked.
 pub(crate) fn value(json: &str) -> Result<Value<'_>, String> {
     Ok(match json.as_bytes() {
@@ -32,7 +55,7 @@ pub(crate) fn value(json: &str) -> Result<Value<'_>, String> {
         b"true" => Value::Bool(true),
         b"false" => Value::Bool(false),
         [b'{' | b'[', ..] => Value::Json(json.into()),
-        [b'"', ..] => Value::Text(serde_json::from_str::<Text<'_>>(json).map_err(|error| error.to_string())?.0),
+        [b'"', ..] => Value::Text(text(json).map_err(|error| usable(json).err().unwrap_or_else(|| error.to_string()))?),
         _ => Value::Number(json.into()),
     })
 }
@@ -46,6 +69,19 @@ pub(crate) fn string(text: &str) -> String {
 pub(crate) fn object(members: impl IntoIterator<Item = (impl AsRef<str>, impl fmt::Display)>) -> String {
     let members = members.into_iter().map(|(name, json)| format!("{}:{json}", string(name.as_ref())));
     format!("{{{}}}", members.collect::<Vec<_>>().join(","))
+}
+
+fn text(string: &str) -> serde_json::Result<Cow<'_, str>> {
+    serde_json::from_str(string).map(|Text(text)| text)
+}
+
+/// The name of one member must not keep the others from being read, so its stray bytes are taken for Latin-1.
+fn name(string: &str) -> Cow<'_, str> {
+    let plain = &string[1..string.len() - 1];
+    match plain.contains('\\') {
+        true => text(string).ok().or_else(|| repair::first_marked(string).map(Cow::from)).unwrap_or(plain.into()),
+        false => plain.into(),
+    }
 }
 
 /// Borrowed, unless it has escapes.
@@ -62,7 +98,7 @@ impl<'de> Visitor<'de> for Level {
     }
 
     fn visit_map<A: MapAccess<'de>>(self, mut map: A) -> Result<Members<'de>, A::Error> {
-        collect(|| Ok(map.next_entry()?.map(|(Text(name), json)| (name, json))))
+        collect(|| Ok(map.next_entry()?.map(|(key, json): (&RawValue, _)| (name(key.get()), json))))
     }
 
     fn visit_seq<A: SeqAccess<'de>>(self, mut elements: A) -> Result<Members<'de>, A::Error> {

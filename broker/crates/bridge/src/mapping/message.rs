@@ -1,6 +1,5 @@
 //! A message as expressions see it: its variables, and its payload as text and as JSON.
 
-use std::borrow::Cow;
 use std::cell::{Cell, OnceCell};
 
 use chrono::DateTime;
@@ -9,17 +8,21 @@ use mqtt_pages::Entry;
 
 use super::Expression;
 use super::json::{self, Members};
-use super::value::{Value, quoted};
+use super::payload::Payload;
+use super::shared::Shared;
+use super::value::Value;
 use crate::limits::{ELEMENTS_GROWTH_MAX, ELEMENTS_MAX, OUTPUT_BYTES_MAX};
 
 pub(crate) struct Message<'a> {
     pub entry: &'a Entry<'a>,
-    text: Option<&'a str>,
-    /// The first level of the payload, which most expressions of a message share.
-    members: OnceCell<Result<Members<'a>, String>>,
+    payload: &'a Payload<'a>,
+    /// The first level of the payload, which most expressions of a message share, and whether it is an object.
+    members: OnceCell<Result<(Members<'a>, bool), String>>,
     each: Option<&'a Expression>,
     /// The index and the JSON of the element that is being mapped.
     element: Cell<Option<(usize, &'a str)>>,
+    /// `None` outside of the elements.
+    shared: Option<Shared<'a>>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -63,25 +66,10 @@ pub(super) const VARIABLES: [(&str, Variable); 17] = [
     ("index", Variable::Index),
 ];
 
-/// A payload in UTF-8, or in UTF-16 with a byte order mark, without that mark and without NULs and line breaks at its end.
-pub(crate) fn text_of(payload: &[u8]) -> Option<Cow<'_, str>> {
-    fn trimmed(text: &str) -> &str {
-        text.trim_start_matches('\u{feff}').trim_end_matches(['\0', '\r', '\n'])
-    }
-    let unit = match payload {
-        [0xff, 0xfe, ..] => u16::from_le_bytes,
-        [0xfe, 0xff, ..] => u16::from_be_bytes,
-        _ => return str::from_utf8(payload).ok().map(|text| trimmed(text).into()),
-    };
-    let (pairs, []) = payload.as_chunks() else { return None };
-    let text: String = char::decode_utf16(pairs.iter().map(|pair| unit(*pair))).collect::<Result<_, _>>().ok()?;
-    Some(trimmed(&text).to_owned().into())
-}
-
 impl<'a> Message<'a> {
-    /// `text` is what [`text_of`] makes of the entry's payload.
-    pub(crate) fn new(entry: &'a Entry<'a>, text: Option<&'a str>, each: Option<&'a Expression>) -> Message<'a> {
-        Message { entry, text, members: OnceCell::new(), each, element: Cell::new(None) }
+    /// `payload` is that of the entry.
+    pub(crate) fn new(entry: &'a Entry<'a>, payload: &'a Payload<'a>, each: Option<&'a Expression>) -> Message<'a> {
+        Message { entry, payload, members: OnceCell::new(), each, element: Cell::new(None), shared: None }
     }
 
     /// Calls `write` for each element of the list of `each`, and without that key once. It returns the bytes that it has made of the
@@ -95,15 +83,17 @@ impl<'a> Message<'a> {
             false => Err(format!("the message would grow beyond the limit of {bytes_max} bytes")),
         };
         let Some(each) = self.each else { return within(write(self)?, OUTPUT_BYTES_MAX) };
-        let list = match each.evaluate(self).map_err(|error| format!("each: {error}"))? {
+        let list = match each.evaluate_marked(self).map_err(|error| format!("each: {error}"))? {
             Value::Json(list) if list.starts_with('[') => list,
+            times @ Value::Times(_) => times.to_json().into_owned().into(),
             other => return Err(format!("each: {other} is not a list")),
         };
         let elements = json::members(&list).map_err(|error| format!("each: {error}"))?;
         if elements.len() > ELEMENTS_MAX {
             return Err(format!("each: the list has {} elements, and the limit is {ELEMENTS_MAX}", elements.len()));
         }
-        let (message, (factor, more)) = (Message::new(self.entry, self.text, None), ELEMENTS_GROWTH_MAX);
+        let message = Message { shared: Some(Shared::default()), ..Message::new(self.entry, self.payload, None) };
+        let (factor, more) = ELEMENTS_GROWTH_MAX;
         let bytes_max = OUTPUT_BYTES_MAX.min(factor * (self.entry.topic.len() + self.entry.payload.len()) + more);
         elements.iter().enumerate().try_for_each(|(index, (_, json))| {
             message.element.set(Some((index, json)));
@@ -116,8 +106,12 @@ impl<'a> Message<'a> {
         &self,
         show: impl Fn(&Message<'_>) -> Result<String, String>,
     ) -> Result<String, String> {
-        let mut shown = Vec::new();
-        self.for_each_element(|message| show(message).map(|one| shown.push(one)).map(|()| 0))?;
+        let (mut shown, mut bytes) = (Vec::new(), 0);
+        self.for_each_element(|message| {
+            shown.push(show(message).inspect(|one| bytes += one.len())?);
+            // What is shown is longer than what is written, so only the limit of all messages applies.
+            Ok(if bytes > OUTPUT_BYTES_MAX { bytes } else { 0 })
+        })?;
         Ok(if shown.is_empty() { "nothing, since the list is empty".to_owned() } else { shown.join(" ") })
     }
 
@@ -134,18 +128,34 @@ impl<'a> Message<'a> {
         self.element.get().map_or(0, |(index, _)| index)
     }
 
+    /// The JSON of the element, for a target that gets all of it.
+    pub(crate) fn whole_element(&self) -> Result<Option<&'a str>, String> {
+        self.element().map(json::usable).transpose()
+    }
+
+    pub(super) fn shared(&self) -> Option<&Shared<'a>> {
+        self.shared.as_ref()
+    }
+
     pub(crate) fn text(&self) -> Result<&'a str, String> {
-        self.text.ok_or_else(|| "the payload is not text in UTF-8".to_owned())
+        self.payload.text()
+    }
+
+    /// The payload, if it is JSON of any size. Failed readings are null, and values may have [stray bytes](json::has_stray_byte).
+    pub(crate) fn json(&self) -> Result<&'a str, String> {
+        self.payload.json()
     }
 
     /// The members of the payload, and whether it is an object. A single value has none.
     pub(super) fn members(&self) -> Result<(&Members<'a>, bool), String> {
-        let text = self.text()?.trim_start();
-        let members = self.members.get_or_init(|| match text.starts_with(['{', '[']) {
-            true => json::members(text).map_err(|error| no_json(text, &error)),
-            false => self.json().map(|_| Vec::new()),
+        let members = self.members.get_or_init(|| match self.text() {
+            Ok(text) if !text.trim_start().starts_with(['{', '[']) => self.json_value().map(|_| (Vec::new(), false)),
+            _ => self.payload.read_json(|json| {
+                let json = json.trim_start();
+                Ok((json::members(json)?, json.starts_with('{')))
+            }),
         });
-        Ok((members.as_ref().map_err(String::clone)?, text.starts_with('{')))
+        members.as_ref().map(|(members, is_object)| (members, *is_object)).map_err(String::clone)
     }
 
     pub(super) fn variable(&self, variable: Variable) -> Result<Value<'a>, String> {
@@ -160,7 +170,7 @@ impl<'a> Message<'a> {
             }
             Variable::Payload => bytes(Some(payload)),
             Variable::Text => Value::Document(self.text()?),
-            Variable::Json => self.json()?,
+            Variable::Json => self.json_value()?,
             Variable::Properties => {
                 let pairs = properties.iter().filter_map(|(_, value)| match value {
                     PropertyValue::Pair(name, value) => Some((name, json::string(value))),
@@ -172,7 +182,9 @@ impl<'a> Message<'a> {
             Variable::ResponseTopic => text(properties.text(PropertyId::ResponseTopic)),
             Variable::CorrelationData => bytes(properties.binary(PropertyId::CorrelationData)),
             Variable::Id => Value::Text(self.entry.id().to_string().into()),
-            Variable::Time => DateTime::from_timestamp_millis(stored_at_ms as i64).map_or(Value::Null, Value::Time),
+            Variable::Time => {
+                DateTime::from_timestamp_millis(stored_at_ms as i64).map_or(Value::Null, |at| Value::Time(at.into()))
+            }
             Variable::ClientId => text(Some(client_id)),
             Variable::User => text(user),
             Variable::Qos => Value::number(qos),
@@ -182,22 +194,11 @@ impl<'a> Message<'a> {
         })
     }
 
-    /// Whether the payload is JSON, however large.
-    pub(super) fn is_json(&self) -> bool {
-        self.text.is_some_and(|text| json::checked(text).is_ok())
-    }
-
-    fn json(&self) -> Result<Value<'a>, String> {
-        let text = self.text()?;
-        match (json::checked(text), text.trim().parse::<f64>()) {
-            (Ok(json), _) => json::value(json),
+    fn json_value(&self) -> Result<Value<'a>, String> {
+        self.json().map(json::value).unwrap_or_else(|error| match self.text()?.trim().parse::<f64>() {
             // Devices also write `+21.5`, `021` and `.5`.
-            (Err(_), Ok(number)) if number.is_finite() => Ok(Value::number(number)),
-            (Err(error), _) => Err(no_json(text, &error)),
-        }
+            Ok(number) if number.is_finite() => Ok(Value::number(number)),
+            _ => Err(error),
+        })
     }
-}
-
-fn no_json(text: &str, error: &str) -> String {
-    format!("the payload is not JSON: {error} of {}", quoted(text))
 }

@@ -9,6 +9,7 @@ use super::json;
 use super::message::{Message, VARIABLES, Variable};
 use super::value::Value;
 
+#[derive(Debug)]
 pub(super) struct Path {
     root: (&'static str, Variable),
     steps: Vec<Step>,
@@ -16,6 +17,7 @@ pub(super) struct Path {
     is_test: bool,
 }
 
+#[derive(Debug)]
 enum Step {
     Field(String),
     Index(usize),
@@ -63,14 +65,12 @@ impl Path {
                 message.entry.topic.split('/').nth(*index).map(|level| Value::Text(level.into()))
             }
             (Variable::Json, [first, rest @ ..]) => match message.members() {
-                Ok((members, is_object)) => {
-                    descend(first.take(members, is_object), rest)?.map(json::value).transpose()?
-                }
-                Err(_) if self.is_test && !message.is_json() => None,
+                Ok((members, is_object)) => self.value_of(descend(first.take(members, is_object), rest)?)?,
+                Err(_) if self.is_test && message.json().is_err() => None,
                 Err(error) => return Err(error),
             },
             (Variable::Item, steps) if let Some(item) = message.element() => {
-                descend(Some(item), steps)?.map(json::value).transpose()?
+                self.value_of(descend(Some(item), steps)?)?
             }
             (variable, steps) => {
                 let whole = message.variable(variable)?;
@@ -81,6 +81,11 @@ impl Path {
             }
         };
         Ok(if self.is_test { Some(Value::Bool(found.is_some())) } else { found })
+    }
+
+    /// A test does not use the value.
+    fn value_of<'a>(&self, json: Option<&'a str>) -> Result<Option<Value<'a>>, String> {
+        json.map(|json| if self.is_test { Ok(Value::Null) } else { json::value(json) }).transpose()
     }
 
     fn may_take(&self, step: &Step) -> bool {

@@ -1,5 +1,5 @@
 //! One walk over a parsed expression: it refuses unknown names, which CEL would only find at the first message, makes a variable of each
-//! path, and replaces the operators on numbers by those of [`functions`].
+//! path, and replaces some operators and functions by those of [`functions`].
 
 use cel::IdedExpr;
 use cel::common::ast::{CallExpr, ComprehensionExpr, EntryExpr, Expr, LiteralValue};
@@ -7,22 +7,33 @@ use cel::common::ast::{CallExpr, ComprehensionExpr, EntryExpr, Expr, LiteralValu
 use super::functions::{self, ENVIRONMENT};
 use super::message::VARIABLES;
 use super::path::Path;
-use super::time;
+use super::time::strptime;
 use crate::config::suggestion;
 
 /// No name that a user can write begins like this.
-const PATH_PREFIX: &str = "@path";
+const OPERAND_PREFIX: &str = "@operand";
 
-/// Returns the paths that the expression now has as variables.
+/// Returns the paths that the expression now has as its first operands.
 pub(super) fn prepare(expression: &mut IdedExpr) -> Result<Vec<Path>, String> {
     let mut walk = Walk::default();
     walk.visit(expression)?;
     Ok(walk.paths)
 }
 
-/// The index of the path for which a variable stands.
-pub(super) fn path_index(variable: &str) -> Option<usize> {
-    variable.strip_prefix(PATH_PREFIX)?.parse().ok()
+/// The variable that stands for an operand.
+pub(super) fn operand(index: usize) -> Expr {
+    Expr::Ident(format!("{OPERAND_PREFIX}{index}"))
+}
+
+/// The index of the operand for which a variable stands.
+pub(super) fn operand_index(variable: &str) -> Option<usize> {
+    variable.strip_prefix(OPERAND_PREFIX)?.parse().ok()
+}
+
+/// The name of a function in a namespace, such as `math.round`. The target of such a call is no value.
+pub(super) fn qualified_name(call: &CallExpr) -> Option<String> {
+    let Expr::Ident(namespace) = &call.target.as_ref()?.expr else { return None };
+    Some(format!("{namespace}.{}", call.func_name)).filter(|name| ENVIRONMENT.function(name).is_some())
 }
 
 #[derive(Default)]
@@ -30,13 +41,13 @@ struct Walk {
     paths: Vec<Path>,
     /// The variables of the loops around the present place.
     bound: Vec<String>,
+    has_parsed_time: bool,
 }
 
 impl Walk {
     fn visit(&mut self, IdedExpr { expr, .. }: &mut IdedExpr) -> Result<(), String> {
         if let Some(path) = Path::of(expr, &self.bound) {
-            *expr = Expr::Ident(format!("{PATH_PREFIX}{}", self.paths.len()));
-            self.paths.push(path);
+            *expr = self.operand_of(path);
             return Ok(());
         }
         match expr {
@@ -61,6 +72,11 @@ impl Walk {
         }
     }
 
+    fn operand_of(&mut self, path: Path) -> Expr {
+        self.paths.push(path);
+        operand(self.paths.len() - 1)
+    }
+
     fn check_variable(&self, name: &String) -> Result<(), String> {
         if name.starts_with('@') || self.bound.contains(name) || ENVIRONMENT.types().find_type(name).is_some() {
             return Ok(());
@@ -76,20 +92,16 @@ impl Walk {
     }
 
     fn visit_call(&mut self, call: &mut CallExpr) -> Result<(), String> {
-        let name = &call.func_name;
-        let has_namespace = matches!(call.target.as_deref(), Some(IdedExpr { expr: Expr::Ident(namespace), .. })
-            if ENVIRONMENT.function(&format!("{namespace}.{name}")).is_some());
+        let (name, qualified) = (&call.func_name, qualified_name(call));
+        let has_namespace = qualified.is_some();
         let is_operator = !name.starts_with(char::is_alphabetic) || name.contains('@');
         if !has_namespace && !is_operator && ENVIRONMENT.function(name).is_none() {
             return Err(format!("there is no function `{name}`{}", suggestion(name, functions::SUGGESTED)));
         }
         if name == "parseTime" {
-            let literal = |index: usize| match &call.args.get(index)?.expr {
-                Expr::Literal(LiteralValue::String(text)) => Some(text.inner()),
-                _ => None,
-            };
-            time::check(literal(1), literal(2)).map_err(|error| format!("parseTime: {error}"))?;
+            return self.visit_parse_time(call);
         }
+        let takes_reading = functions::takes_reading(qualified.as_deref().unwrap_or(name));
         // The interpreter builds the result of a loop in place only with its own `+`.
         let accumulates =
             matches!(call.args.first(), Some(IdedExpr { expr: Expr::Ident(first), .. }) if first.starts_with('@'));
@@ -97,7 +109,32 @@ impl Walk {
             call.func_name = lenient;
         }
         let target = call.target.as_deref_mut().filter(|_| !has_namespace);
-        target.into_iter().chain(&mut call.args).try_for_each(|operand| self.visit(operand))
+        target.into_iter().chain(&mut call.args).try_for_each(|operand| self.visit(operand))?;
+        if takes_reading {
+            call.args.iter_mut().for_each(|argument| pass_through(functions::READING, argument));
+        }
+        // The getters of CEL are in UTC, but the interpreter's would use the offset that a parsed time keeps for its day.
+        if self.has_parsed_time && call.func_name.starts_with("get") {
+            call.target.iter_mut().for_each(|target| pass_through(functions::IN_UTC, target));
+        }
+        Ok(())
+    }
+
+    /// The function gets the message's time as its first argument.
+    fn visit_parse_time(&mut self, call: &mut CallExpr) -> Result<(), String> {
+        if call.target.is_some() || !(2..=3).contains(&call.args.len()) {
+            return Err("write parseTime(TEXT, FORMAT) or parseTime(TEXT, FORMAT, ZONE)".to_owned());
+        }
+        let literal = |index: usize| match &call.args.get(index)?.expr {
+            Expr::Literal(LiteralValue::String(text)) => Some(text.inner()),
+            _ => None,
+        };
+        strptime::check(literal(1), literal(2)).map_err(|error| format!("parseTime: {error}"))?;
+        call.args.iter_mut().try_for_each(|argument| self.visit(argument))?;
+        let time = Path::of(&Expr::Ident("time".to_owned()), &[]).expect("a variable");
+        call.args.insert(0, IdedExpr { id: 0, expr: self.operand_of(time) });
+        self.has_parsed_time = true;
+        Ok(())
     }
 
     fn visit_loop(&mut self, each: &mut ComprehensionExpr) -> Result<(), String> {
@@ -111,4 +148,10 @@ impl Walk {
         self.bound.truncate(outer);
         Ok(())
     }
+}
+
+/// Makes an expression the argument of a function.
+fn pass_through(function: &str, expression: &mut IdedExpr) {
+    let args = vec![std::mem::take(expression)];
+    expression.expr = Expr::Call(CallExpr { func_name: function.to_owned(), target: None, args });
 }

@@ -1,3 +1,7 @@
+mod elements;
+mod failed_sensors;
+mod times;
+
 use mqtt_model::protocol::PropertiesBuilder;
 use mqtt_pages::{Entry, Id};
 
@@ -6,10 +10,14 @@ use crate::limits::{JSON_DEPTH_MAX, JSON_VALUES_MAX};
 
 /// The value as JSON.
 fn evaluate(source: &str, payload: impl AsRef<[u8]>) -> Result<String, String> {
+    evaluate_at(1_767_355_200_000, source, payload)
+}
+
+fn evaluate_at(stored_at_ms: u64, source: &str, payload: impl AsRef<[u8]>) -> Result<String, String> {
     let properties = PropertiesBuilder::new().user("unit", "°C");
     let entry = Entry {
         place: Id { history: 0xab, partition: 1, offset: 7 },
-        stored_at_ms: 1_767_355_200_000,
+        stored_at_ms,
         topic: "plant/oven/temp",
         client_id: "oven",
         qos: 1,
@@ -17,9 +25,18 @@ fn evaluate(source: &str, payload: impl AsRef<[u8]>) -> Result<String, String> {
         payload: payload.as_ref(),
         ..Entry::default()
     };
-    let text = text_of(entry.payload);
+    let payload = Payload::new(entry.payload);
     let expression = Expression::compile(source).map_err(|error| error.to_string())?;
-    Ok(expression.evaluate(&Message::new(&entry, text.as_deref(), None))?.to_json().into_owned())
+    Ok(expression.evaluate(&Message::new(&entry, &payload, None))?.to_json().into_owned())
+}
+
+/// The value for each element as JSON, with spaces between them.
+fn evaluate_each(each: &str, source: &str, payload: impl AsRef<[u8]>) -> Result<String, String> {
+    let entry = Entry { topic: "plant/oven", payload: payload.as_ref(), ..Entry::default() };
+    let ([each, expression], payload) =
+        ([each, source].map(|source| Expression::compile(source).unwrap()), Payload::new(entry.payload));
+    let message = Message::new(&entry, &payload, Some(&each));
+    message.preview_elements(|element| Ok(expression.evaluate(element)?.to_json().into_owned()))
 }
 
 #[test]
@@ -91,7 +108,6 @@ fn an_error_names_its_cause() {
         ("json.temp * 2", "{}", "json.temp is missing"),
         ("json.temp * 2", r#"{"temp":"warm"}"#, "takes no string and int"),
         ("unixSeconds(json)", "1e30", "not a number of a time"),
-        ("parseTime(text, '%F %R', 'Europe/Berlin')", "2026-10-25 02:30", "ambiguous"),
         ("parseTime(text, '%d.%m.%Y')", "01.07.26", "write %y"),
         ("false && parseTime(text, '%F', 'Europe/Atlantis') == time", "", "Europe/Atlantis"),
         ("false && parseTime(text, '%d.%m.%J') == time", "", "%J"),

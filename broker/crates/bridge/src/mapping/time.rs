@@ -1,10 +1,10 @@
 //! Times as devices write them: a number since the Unix epoch, or RFC 3339 and its close relatives.
 
-use chrono::{DateTime, Datelike as _, FixedOffset, NaiveDate, NaiveDateTime, NaiveTime, SecondsFormat, Utc};
-use jiff::fmt::strtime;
-use jiff::tz::TimeZone;
+pub(super) mod strptime;
 
-use super::value::{number_in, quoted};
+use chrono::{DateTime, Datelike as _, FixedOffset, NaiveDate, NaiveDateTime, NaiveTime, SecondsFormat, Utc};
+
+use super::value::number_in;
 
 /// As seconds this is the year 5138, and as milliseconds 1973.
 const SECONDS_MAX: f64 = 1e11;
@@ -36,33 +36,10 @@ fn of_digits(number: f64) -> Option<DateTime<Utc>> {
     NaiveDateTime::parse_from_str(&(number * scale).to_string(), "%Y%m%d%H%M%S").ok().map(|naive| naive.and_utc())
 }
 
-/// The day in a text as it is written there, whatever its offset.
-pub(crate) fn day_of_text(text: &str) -> Option<NaiveDate> {
-    let written = text.trim().trim_matches('"').parse::<DateTime<FixedOffset>>().ok().map(|at| at.date_naive());
-    of_text(text).map(|at| written.unwrap_or(at.date_naive()))
-}
-
-/// Reads a time in a format of `strptime`. Without an offset it is in the zone, or else in UTC.
-pub(super) fn parse(text: &str, format: &str, zone: Option<&str>) -> Result<DateTime<FixedOffset>, String> {
-    let parsed = || {
-        let (fields, zone) = (strtime::parse(format, text.trim())?, zone.map_or(Ok(TimeZone::UTC), TimeZone::get)?);
-        match fields.offset().is_some() || fields.timestamp().is_some() {
-            true => fields.to_timestamp(),
-            // A change of the clocks skips some times, and has others twice.
-            false => zone.to_ambiguous_timestamp(fields.to_datetime()?).unambiguous(),
-        }
-    };
-    let at = parsed().map_err(|error| format!("{}: {error}", quoted(text)))?;
-    DateTime::from_timestamp_micros(at.as_microsecond())
-        .filter(|at| at.year() >= 1000)
-        .map(|at| at.fixed_offset())
-        .ok_or_else(|| format!("{}: the year is before 1000; write %y for a year of two digits", quoted(text)))
-}
-
-/// Fails for a format or a zone with which [`parse`] could read no time.
-pub(super) fn check(format: Option<&str>, zone: Option<&str>) -> Result<(), jiff::Error> {
-    let at = jiff::Timestamp::UNIX_EPOCH.to_zoned(zone.map_or(Ok(TimeZone::UTC), TimeZone::get)?);
-    format.map_or(Ok(()), |format| strtime::format(format, &at).map(drop))
+/// [`of_text`], with the offset that is written there.
+pub(crate) fn as_written(text: &str) -> Option<DateTime<FixedOffset>> {
+    let at = of_text(text)?;
+    Some(text.trim().trim_matches('"').parse().unwrap_or(at.into()))
 }
 
 /// A number, or a date with the year first. A time without an offset is in UTC.
@@ -81,6 +58,6 @@ pub(crate) fn of_text(text: &str) -> Option<DateTime<Utc>> {
 }
 
 /// RFC 3339, in UTC.
-pub(crate) fn to_text(at: DateTime<Utc>) -> String {
-    at.to_rfc3339_opts(SecondsFormat::AutoSi, true)
+pub(crate) fn to_text(at: DateTime<FixedOffset>) -> String {
+    at.to_utc().to_rfc3339_opts(SecondsFormat::AutoSi, true)
 }

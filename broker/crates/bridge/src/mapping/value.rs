@@ -5,7 +5,7 @@ use std::fmt;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
-use chrono::{DateTime, Utc};
+use chrono::{DateTime, FixedOffset};
 
 use super::{json, time};
 use crate::limits::{ESCAPED_BYTES_MAX, QUOTED_BYTES_MAX};
@@ -14,13 +14,16 @@ use crate::limits::{ESCAPED_BYTES_MAX, QUOTED_BYTES_MAX};
 pub(crate) enum Value<'a> {
     Null,
     Bool(bool),
-    /// As JSON writes it, or `NaN`, `inf` or `-inf`.
+    /// As JSON writes it. Only a calculation gives `NaN`, `inf` or `-inf`.
     Number(Cow<'a, str>),
     Text(Cow<'a, str>),
     /// The variable `text`, which unlike other texts may be a whole JSON document.
     Document(&'a str),
     Bytes(Cow<'a, [u8]>),
-    Time(DateTime<Utc>),
+    /// The offset is that of the device, and matters only for a day or a time of day.
+    Time(DateTime<FixedOffset>),
+    /// A list of times and nulls. As JSON it would lose their offsets.
+    Times(Vec<Value<'static>>),
     /// An array or an object.
     Json(Cow<'a, str>),
 }
@@ -59,6 +62,7 @@ impl Value<'_> {
             Value::Document(text) => json::string(text).into(),
             Value::Bytes(bytes) => json::string(&STANDARD.encode(bytes)).into(),
             Value::Time(at) => json::string(&time::to_text(*at)).into(),
+            Value::Times(times) => format!("[{}]", Vec::from_iter(times.iter().map(Value::to_json)).join(",")).into(),
         }
     }
 }
@@ -87,7 +91,23 @@ fn beginning(text: &str) -> String {
 
 /// The number in a text, also in one with spaces or quotes around it, as it was written and as a double.
 pub(crate) fn number_in(text: &str) -> Option<(&str, f64)> {
-    let text = text.trim();
-    let text = text.strip_prefix('"').and_then(|text| text.strip_suffix('"')).map_or(text, str::trim);
+    let text = unquoted(text);
     Some((text, text.parse().ok()?))
+}
+
+/// Whether a text is NaN or an infinity, as Python, C and JavaScript print them. Some C libraries write `-nan(ind)`.
+pub(crate) fn is_failed_reading(text: &str) -> bool {
+    let text = unquoted(text);
+    let word = text.strip_prefix(['+', '-']).unwrap_or(text);
+    let is = |known: &str| word.eq_ignore_ascii_case(known);
+    let has_detail = || {
+        word.get(..4).is_some_and(|start| start.eq_ignore_ascii_case("nan("))
+            && word[4..].strip_suffix(')').is_some_and(|detail| detail.bytes().all(|byte| byte.is_ascii_alphanumeric()))
+    };
+    is("nan") || is("inf") || is("infinity") || has_detail()
+}
+
+fn unquoted(text: &str) -> &str {
+    let text = text.trim();
+    text.strip_prefix('"').and_then(|text| text.strip_suffix('"')).map_or(text, str::trim)
 }

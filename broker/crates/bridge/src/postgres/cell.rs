@@ -3,7 +3,9 @@
 
 use std::borrow::Cow;
 
-use crate::mapping::{Value, json, number_in, text_of, time};
+use chrono::{DateTime, FixedOffset};
+
+use crate::mapping::{Value, is_failed_reading, json, number_in, text_of, time};
 
 /// The types that take more than their own text.
 #[derive(Clone, Debug, PartialEq)]
@@ -13,6 +15,8 @@ pub(super) enum Kind {
     Bool,
     Time,
     Date,
+    /// `time` and `timetz`.
+    TimeOfDay,
     Json,
     Bytes,
     Array(Box<Kind>),
@@ -28,6 +32,7 @@ impl Kind {
             "boolean" => Kind::Bool,
             "timestamp with time zone" | "timestamp without time zone" => Kind::Time,
             "date" => Kind::Date,
+            "time without time zone" | "time with time zone" => Kind::TimeOfDay,
             "json" | "jsonb" => Kind::Json,
             "bytea" => Kind::Bytes,
             other => other.strip_suffix("[]").map_or(Kind::Text, |element| Kind::Array(Kind::of(element).into())),
@@ -37,11 +42,11 @@ impl Kind {
     /// The bytes for a column of [`Kind::Bytes`], and the text for all others. `None` is NULL.
     pub(super) fn input<'v>(&self, value: &'v Value<'_>) -> Result<Option<Cow<'v, [u8]>>, String> {
         let text = match (self, value) {
-            (_, Value::Null) => return Ok(None),
+            _ if self.is_null(value) => return Ok(None),
             (Kind::Bytes, Value::Bytes(bytes)) => return Ok(Some(bytes.as_ref().into())),
             (_, Value::Bytes(bytes)) => {
                 let text = text_of(bytes).ok_or("the bytes are not text in UTF-8; use a column of type bytea")?;
-                self.text(&Value::Document(&text))?.into_owned().into()
+                return Ok(self.input(&Value::Document(&text))?.map(|input| input.into_owned().into()));
             }
             _ => self.text(value)?,
         };
@@ -52,6 +57,16 @@ impl Kind {
             Cow::Borrowed(text) => text.as_bytes().into(),
             Cow::Owned(text) => text.into_bytes().into(),
         }))
+    }
+
+    /// A text such as `nan` is a failed reading where the column takes no texts.
+    fn is_null(&self, value: &Value<'_>) -> bool {
+        let takes_texts = matches!(self, Kind::Text | Kind::Json | Kind::Bytes);
+        match value {
+            Value::Text(text) => !takes_texts && is_failed_reading(text),
+            Value::Document(text) => !takes_texts && is_failed_reading(text),
+            other => *other == Value::Null,
+        }
     }
 
     fn text<'v>(&self, value: &'v Value<'_>) -> Result<Cow<'v, str>, String> {
@@ -71,25 +86,41 @@ impl Kind {
                 _ => return Err(unfit("whole number")),
             },
             (Kind::Bool, Value::Document(text)) => text.trim().trim_matches('"').into(),
-            (Kind::Json, Value::Document(text)) if let Ok(json) = json::checked(text) => json.into(),
+            (Kind::Json, Value::Document(text)) if let Some(json) = json::of_document(text) => json,
             (Kind::Json, _) => value.to_bounded_json()?,
+            (Kind::Date, Value::Time(at)) => at.date_naive().to_string().into(),
+            (Kind::TimeOfDay, Value::Time(at)) => time_of_day(*at).into(),
+            // PostgreSQL takes `12:30` and `123000` itself, but no `T` between a date and a time.
+            (Kind::TimeOfDay, _)
+                if let Some(at) = written.filter(|text| text.contains('T')).and_then(time::as_written) =>
+            {
+                time_of_day(at).into()
+            }
             (_, Value::Time(at)) => time::to_text(*at).into(),
-            (Kind::Time, _) => time::to_text(written.and_then(time::of_text).ok_or_else(no_time)?).into(),
-            (Kind::Date, _) => written.and_then(time::day_of_text).ok_or_else(no_time)?.to_string().into(),
-            (Kind::Array(element), Value::Json(text)) if text.starts_with('[') => element.array(text)?.into(),
+            (Kind::Time, _) => time::to_text(written.and_then(time::as_written).ok_or_else(no_time)?).into(),
+            (Kind::Date, _) => written.and_then(time::as_written).ok_or_else(no_time)?.date_naive().to_string().into(),
+            (Kind::Array(element), Value::Json(text)) if text.starts_with('[') => {
+                element.array(json::members(text)?.into_iter().map(|(_, member)| json::value(member)))?.into()
+            }
+            (Kind::Array(element), Value::Times(times)) => element.array(times.iter().cloned().map(Ok))?.into(),
             _ => written.map_or_else(|| value.to_json(), Cow::from),
         })
     }
 
-    /// A JSON array as the literal of an array of this kind.
-    fn array(&self, text: &str) -> Result<String, String> {
-        let literal = |(_, member)| match json::value(member)? {
-            Value::Null => Ok("NULL".to_owned()),
+    /// The literal of an array of this kind.
+    fn array<'v>(&self, elements: impl Iterator<Item = Result<Value<'v>, String>>) -> Result<String, String> {
+        let literal = |element: Result<Value<'v>, String>| match element? {
+            value if self.is_null(&value) => Ok("NULL".to_owned()),
             value => Ok(format!("\"{}\"", self.text(&value)?.replace('\\', "\\\\").replace('"', "\\\""))),
         };
-        let elements = json::members(text)?.into_iter().map(literal).collect::<Result<Vec<_>, String>>()?;
+        let elements = elements.map(literal).collect::<Result<Vec<_>, String>>()?;
         Ok(format!("{{{}}}", elements.join(",")))
     }
+}
+
+/// With its offset, which the type `time` ignores.
+fn time_of_day(at: DateTime<FixedOffset>) -> String {
+    format!("{}{}", at.time(), at.offset())
 }
 
 /// The digits of a decimal number whose fraction is zero, such as `21.0` or `1.5e3`. A float would lose some.
@@ -141,6 +172,12 @@ mod tests {
             ("date", r#""2026-01-02""#, "2026-01-02"),
             ("date", r#""20260701""#, "2026-07-01"),
             ("date", r#""2026-07-01T00:30:00+02:00""#, "2026-07-01"),
+            ("time without time zone", r#""2026-07-01T00:30:00+02:00""#, "00:30:00+02:00"),
+            ("time without time zone", r#""123000""#, "123000"),
+            ("real", r#""NaN""#, "NULL"),
+            ("integer", r#""-inf""#, "NULL"),
+            ("real[]", r#"[1,"nan"]"#, r#"{"1",NULL}"#),
+            ("text", r#""nan""#, "nan"),
             ("text", r#"{"a": 1}"#, r#"{"a": 1}"#),
             ("text", r#""a\"b""#, "a\"b"),
             ("jsonb", r#""21""#, r#""21""#),
@@ -156,6 +193,12 @@ mod tests {
             ("real", &b"\xef\xbb\xbf\"21.5\"\r\n\0"[..], "21.5"),
             ("jsonb", b"{\"a\":1}\0", "{\"a\":1}"),
             ("jsonb", b"ON", "\"ON\""),
+            ("real", b"-nan\r\n", "NULL"),
+            ("integer", b"Infinity", "NULL"),
+            ("text", b"nan", "nan"),
+            ("jsonb", b"nan", "null"),
+            ("jsonb", br#"{"a": NaN, "b": "NaN"}"#, r#"{"a": null, "b": "NaN"}"#),
+            ("jsonb", b"[NaN", r#""[NaN""#),
             ("bytea", b"a\0", "a\0"),
         ] {
             assert_eq!(input(type_name, &Value::Bytes(payload.into())).as_deref(), Ok(expected));

@@ -3,6 +3,7 @@
 mod server;
 
 mod access;
+mod field_types;
 mod proof;
 
 use std::time::Duration;

@@ -21,3 +21,4 @@ mod proof;
 mod refusals;
 mod released;
 mod rows;
+mod values;

@@ -1,0 +1,112 @@
+//! An expression that needs the interpreter. It gets the values of its paths as variables, so a payload is never converted as a whole for
+//! one of its fields.
+
+use std::rc::Rc;
+
+use cel::common::ast::Expr;
+use cel::common::value::{CowVal, Val};
+use cel::context::VariableResolver;
+use cel::{Context, ExecutionError, IdedExpr};
+
+use super::functions::ENVIRONMENT;
+use super::message::Message;
+use super::path::Path;
+use super::value::Value;
+use super::{conversion, invariants, syntax};
+
+pub(super) struct Program {
+    /// It has a variable for each operand, which [`syntax::operand_index`] recognizes.
+    tree: IdedExpr,
+    /// The paths come first, since the invariants use them.
+    operands: Vec<Operand>,
+}
+
+struct Operand {
+    source: Source,
+    /// The name under which all elements share its value. `None` if each has its own.
+    shared_as: Option<String>,
+}
+
+enum Source {
+    Path(Path),
+    Invariant(IdedExpr),
+}
+
+/// The value of an operand. An error only counts if the evaluation gets there.
+pub(super) type OperandValue = Rc<Result<Box<dyn Val>, String>>;
+
+/// The values of the operands, as the interpreter takes them.
+struct Variables<'a>(Vec<&'a Result<Box<dyn Val>, String>>);
+
+impl Program {
+    /// `source` is the text of the tree.
+    pub(super) fn compile(mut tree: IdedExpr, source: &str) -> Result<Program, String> {
+        let paths = syntax::prepare(&mut tree)?;
+        let invariants = invariants::extract(&mut tree, &paths).into_iter().enumerate().map(|(index, part)| Operand {
+            shared_as: Some(format!("{index} of {source}")),
+            source: Source::Invariant(part),
+        });
+        let paths = paths.into_iter().map(|path| Operand {
+            shared_as: (!path.is_of_element()).then(|| format!("{path:?}")),
+            source: Source::Path(path),
+        });
+        Ok(Program { tree, operands: paths.chain(invariants).collect() })
+    }
+
+    pub(super) fn evaluate(&self, message: &Message<'_>) -> Result<Value<'static>, String> {
+        let mut values = Vec::with_capacity(self.operands.len());
+        for Operand { source, shared_as } in &self.operands {
+            let evaluate = || Rc::new(source.evaluate(message, &values));
+            let value = match shared_as.as_ref().zip(message.shared()) {
+                Some((name, shared)) => shared.operands.get_or_insert(name, evaluate),
+                None => evaluate(),
+            };
+            values.push(value);
+        }
+        conversion::from_cel(interpret(&self.tree, &values)?)
+    }
+
+    pub(super) fn outermost_function(&self) -> Option<&str> {
+        let Expr::Call(call) = &self.tree.expr else { return None };
+        Some(&call.func_name)
+    }
+
+    pub(super) fn needs_element(&self) -> bool {
+        self.operands.iter().any(|operand| operand.shared_as.is_none())
+    }
+}
+
+impl Source {
+    fn evaluate(&self, message: &Message<'_>, earlier: &[OperandValue]) -> Result<Box<dyn Val>, String> {
+        match self {
+            Source::Path(path) => {
+                conversion::to_cel(path.follow(message)?.ok_or_else(|| format!("{path} is missing"))?)
+            }
+            Source::Invariant(part) => conversion::boxed(interpret(part, earlier)?),
+        }
+    }
+}
+
+fn interpret(tree: &IdedExpr, operands: &[OperandValue]) -> Result<cel::Value, String> {
+    let variables = Variables(operands.iter().map(Rc::as_ref).collect());
+    let mut context = Context::with_env(ENVIRONMENT.clone());
+    context.set_variable_resolver(&variables);
+    context.resolve(tree).map_err(|error| variables.explain(&error))
+}
+
+impl Variables<'_> {
+    fn get(&self, variable: &str) -> Option<&Result<Box<dyn Val>, String>> {
+        self.0.get(syntax::operand_index(variable)?).copied()
+    }
+
+    fn explain(&self, error: &ExecutionError) -> String {
+        let ExecutionError::UndeclaredReference(variable) = error else { return error.to_string() };
+        self.get(variable).and_then(|operand| operand.as_ref().err().cloned()).unwrap_or_else(|| error.to_string())
+    }
+}
+
+impl VariableResolver for Variables<'_> {
+    fn resolve<'b>(&'b self, variable: &str) -> Option<CowVal<'b, 'b>> {
+        Some(CowVal::Borrowed(self.get(variable)?.as_ref().ok()?.as_ref()))
+    }
+}
