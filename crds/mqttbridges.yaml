@@ -1401,6 +1401,10 @@ spec:
                           type: string
                         maxItems: 32
                         type: array
+                      keepOmitted:
+                        description: 'With `update`: a column keeps its stored value if a message omits its field. A `null` in the payload still clears it. Defaults to `false`.'
+                        nullable: true
+                        type: boolean
                       latestBy:
                         description: 'With `update`: a row replaces only one whose value in this column is not greater. Unset: the row that is written last stays.'
                         maxLength: 256
@@ -1479,6 +1483,8 @@ spec:
                       rule: '!has(self.url) || !self.url.matches(''[?&]ssl(cert=|key=|rootcert=[^&]*[./%])'')'
                     - message: 'to.postgres.conflictKey and latestBy need onConflict: update'
                       rule: '!has(self.conflictKey) && !has(self.latestBy) || has(self.onConflict) && self.onConflict == ''update'''
+                    - message: 'to.postgres.keepOmitted needs onConflict: update'
+                      rule: '!has(self.keepOmitted) || !self.keepOmitted || has(self.onConflict) && self.onConflict == ''update'''
                 type: object
                 x-kubernetes-validations:
                 - message: to needs exactly one of postgres, mqtt, http and kafka

@@ -49,15 +49,22 @@ services:
     ports: ["127.0.0.1:1885:1883", "127.0.0.1:2885:8080"]
     volumes: ["data-3:/var/lib/mqtt-broker", "credentials:/run/credentials:ro"]
 
-  # Declares the queue that the bridge reads, and ends.
-  queue:
+  # Declares the queue for the messages that cannot become rows, and ends.
+  dead-letters: &declaration
     profiles: [bridge]
     image: *image
     depends_on:
       mqtt-1: { condition: service_healthy }
     network_mode: service:mqtt-1
     environment: *token
-    command: [ctl, --admin, "127.0.0.1:8080", queue, declare, readings, --filter, "plant/#", --group, sql]
+    command: [ctl, --admin, "127.0.0.1:8080", queue, declare, failed, --dead-letters]
+
+  # Declares the queue that the bridge reads, and ends.
+  queue:
+    <<: *declaration
+    depends_on:
+      dead-letters: { condition: service_completed_successfully }
+    command: [ctl, --admin, "127.0.0.1:8080", queue, declare, readings, --filter, "plant/#", --group, sql, --dead-letter-queue, failed]
 
   postgres:
     profiles: [bridge]

@@ -134,8 +134,10 @@ fn the_services_of_the_compose_file_pass_a_message_into_a_table() {
     let said = shell.until(&network.on(1, &format!("{status}\n{}", clients.join("\n"))));
     assert!(said.contains("mqtt-1") && said.ends_with("world\n"), "{said}");
 
-    let declare = texts(&compose["services"]["queue"]["command"]).join(" ");
-    shell.run(&network.on(1, &format!(". token.sh; mqtt-broker {declare}")));
+    for service in ["dead-letters", "queue"] {
+        let declare = texts(&compose["services"][service]["command"]).join(" ");
+        shell.run(&network.on(1, &format!(". token.sh; mqtt-broker {declare}")));
+    }
     let database = Postgres::start();
     let url = Postgres::url(database.address());
     let config =

@@ -7,7 +7,7 @@ use std::rc::Rc;
 use bytes::Bytes;
 use mqtt_pages::{Entry, Id, Page, PageError, REASON_BYTES_MAX};
 
-use crate::evidence::{Evidence, Refusal};
+use crate::evidence::{Evidence, Refusal, Series};
 use crate::limits::{BATCH_MESSAGES_MAX, REASONS_MAX};
 use crate::mapping::{Message, Selection, text_of};
 use crate::position::Position;
@@ -30,6 +30,7 @@ pub(crate) struct Batch<'a> {
     /// The place of a message before which it ends. A batch that fails for a message sets it, if others come before that.
     pub end: Option<Id>,
     pub evidence: &'a Evidence,
+    pub series: Series<'a>,
     pages: &'a [Bytes],
     selection: &'a Selection,
     reasons: HashSet<Rc<str>>,
@@ -59,6 +60,8 @@ pub(crate) struct Ticket<'a> {
     pub id: Id,
     pub stored_at_ms: u64,
     pub topic: &'a str,
+    /// Counts the messages of its partition that meet the condition.
+    pub number: u64,
 }
 
 /// Hands a message to `take` if it meets the condition. `None`: it does not. An error is the reason of a dead letter.
@@ -91,6 +94,7 @@ impl<'a> Batch<'a> {
             is_followed: false,
             end: None,
             evidence,
+            series: Series::new(evidence, partition),
             pages,
             selection,
             reasons: HashSet::new(),
@@ -127,13 +131,17 @@ impl<'a> Batch<'a> {
             self.tally.skipped += (all - page.entries.len()) as u64;
             for entry in &page.entries {
                 let Entry { place, stored_at_ms, topic, .. } = *entry;
-                let ticket = Ticket { place, id: entry.id(), stored_at_ms, topic };
+                let ticket = Ticket { place, id: entry.id(), stored_at_ms, topic, number: self.series.next_number() };
                 self.first.get_or_insert(place);
                 match map_entry(entry, self.selection, &mut take) {
                     Ok(Some(())) => tickets.push(ticket),
-                    Ok(None) => self.tally.filtered += 1,
+                    Ok(None) => {
+                        self.tally.filtered += 1;
+                        continue;
+                    }
                     Err(reason) => self.judge(ticket, Refusal::of_content(reason)),
                 }
+                self.series.count_message();
             }
             if cut.is_some() {
                 break;
@@ -174,6 +182,8 @@ impl<'a> Batch<'a> {
             self.evidence.accepted(newest);
         }
         let mut doubted = std::mem::take(&mut self.doubted);
+        // A target that calls this again after its commit has no further doubts.
+        let objection = if doubted.is_empty() { None } else { self.series.objection() };
         doubted.sort_by_key(|(ticket, _)| ticket.place.offset);
         let mut waiting = None;
         for (ticket, refusal) in doubted {
@@ -182,9 +192,27 @@ impl<'a> Batch<'a> {
                 false => _ = waiting.get_or_insert((ticket, refusal)),
             }
         }
-        let Some((ticket, refusal)) = waiting else { return Ok(()) };
+        let waiting = waiting.map(|(ticket, refusal)| (ticket, self.evidence.explain(&ticket, &refusal)));
+        self.wait_at(objection.into_iter().chain(waiting).min_by_key(|(ticket, _)| ticket.number))
+    }
+
+    /// Fails if there is a message that has to wait, with the reason beside it.
+    pub(crate) fn wait_at(&mut self, waiting: Option<(Ticket<'_>, String)>) -> Result<(), Failure> {
+        let Some((ticket, why)) = waiting else { return Ok(()) };
         self.end_before(&ticket);
-        Err(Failure::Refused(self.evidence.explain(&ticket, &refusal)))
+        Err(Failure::Refused(why))
+    }
+
+    /// Tells the evidence how the write has ended.
+    pub(crate) fn close(&self, written: &Result<(), Failure>) {
+        match written {
+            Ok(()) => {
+                self.evidence.forget(self.partition, self.after.next);
+                self.series.commit();
+            }
+            Err(Failure::Refused(_)) => self.series.wait(),
+            Err(Failure::Changed(_) | Failure::Unavailable(_)) => {}
+        }
     }
 
     /// Has the reader try the messages before this one without it.
@@ -193,6 +221,7 @@ impl<'a> Batch<'a> {
     }
 
     fn judge(&mut self, ticket: Ticket<'a>, refusal: Refusal) {
+        self.series.note(ticket, &refusal);
         match !self.evidence.doubt(&ticket, &refusal.cause) && self.evidence.rejects(&ticket, &refusal.cause) {
             true => self.record(ticket, &refusal.words),
             false => self.doubted.push((ticket, refusal)),

@@ -119,7 +119,8 @@ impl Broker {
             mqtt_client::Error::Refused(ref reason) if reason.code == ReasonCode::UNSUPPORTED_PROTOCOL_VERSION => {
                 anyhow!("{error}; if it only speaks MQTT 3.1.1, write `version: \"3.1.1\"` in to.mqtt or from.mqtt")
             }
-            mqtt_client::Error::Refused(_) if error.is_permanent() => {
+            // The refusal of a client with a will may be about that, so its caller names the remedy.
+            mqtt_client::Error::Refused(_) if error.is_permanent() && options.will.is_none() => {
                 anyhow!(
                     "{error}; check {}.user and its password, and that it may use the client id {}",
                     self.key,

@@ -20,7 +20,7 @@ pub(crate) use self::error::suggestion;
 pub(crate) use self::file::{OnMissingPosition, OnUnknownError};
 use crate::broker::{Broker, TlsFiles};
 use crate::mapping::{Expression, Selection};
-use crate::postgres::{self, OnConflict, TableName};
+use crate::postgres::{self, OnConflict, TableName, Update};
 
 /// What every bridge has, whatever its target.
 pub(crate) struct Config {
@@ -177,8 +177,18 @@ fn broker_settings(
 }
 
 fn postgres_settings(postgres: file::Postgres, queue: &str, folder: &Path) -> Result<postgres::Settings> {
-    let file::Postgres { url, url_file, password_file, ca_file, table, columns, on_conflict, conflict_key, latest_by } =
-        postgres;
+    let file::Postgres {
+        url,
+        url_file,
+        password_file,
+        ca_file,
+        table,
+        columns,
+        on_conflict,
+        conflict_key,
+        latest_by,
+        keep_omitted,
+    } = postgres;
     let beside = |path: PathBuf| folder.join(path);
     let url = Credential::either("to.postgres.url", url, url_file.map(beside))?;
     let login = postgres::Login {
@@ -193,10 +203,15 @@ fn postgres_settings(postgres: file::Postgres, queue: &str, folder: &Path) -> Re
     let table = table.map(|table| TableName::parse(&table).context("to.postgres.table")).transpose()?;
     let columns = columns.map(columns::Columns::compile).transpose()?;
     let on_conflict = match on_conflict {
-        Some(file::OnConflict::Update) => OnConflict::Update { key: conflict_key.unwrap_or_default(), latest_by },
+        Some(file::OnConflict::Update) => OnConflict::Update(Update {
+            key: conflict_key.unwrap_or_default(),
+            latest_by,
+            keeps_omitted: keep_omitted.unwrap_or_default(),
+        }),
         _ if conflict_key.is_some() || latest_by.is_some() => {
             bail!("to.postgres: conflictKey and latestBy need `onConflict: update`")
         }
+        _ if keep_omitted == Some(true) => bail!("to.postgres: keepOmitted needs `onConflict: update`"),
         Some(file::OnConflict::Ignore) => OnConflict::Ignore,
         Some(file::OnConflict::Reject) | None => OnConflict::Reject,
     };

@@ -12,7 +12,7 @@ use std::time::Duration;
 use tokio::time::{Instant, sleep};
 
 use crate::batch::{Batch, Ticket};
-use crate::evidence::{Cause, Evidence, Refusal};
+use crate::evidence::{Cause, Evidence, Refusal, Series};
 use crate::limits::{BACKOFF, DOUBTS_MAX};
 use crate::position::Position;
 use crate::target::Failure;
@@ -41,7 +41,7 @@ pub(crate) enum Outcome {
     Skipped,
     /// It is doubted, or waits.
     Refused(Box<Refusal>),
-    Rejected(Box<str>),
+    Rejected(Box<Refusal>),
 }
 
 /// The bounds of one request.
@@ -74,8 +74,8 @@ struct Progress {
 }
 
 /// One attempt to deliver a batch.
-struct Delivery<'a> {
-    tickets: &'a [Ticket<'a>],
+struct Delivery<'a, 'b> {
+    tickets: &'a [Ticket<'b>],
     /// In the order of the tickets.
     outcomes: Vec<Option<Outcome>>,
     /// All messages before this index are settled.
@@ -87,6 +87,7 @@ struct Delivery<'a> {
     is_followed: bool,
     bounds: Bounds<'a>,
     evidence: &'a Evidence,
+    series: &'a mut Series<'b>,
     progress: &'a mut Progress,
 }
 
@@ -103,10 +104,10 @@ impl Deliveries {
     }
 
     /// Delivers the messages that a batch has handed out. `send` gets the indexes of those of a request.
-    pub(crate) async fn deliver(
+    pub(crate) async fn deliver<'b>(
         &self,
-        batch: &mut Batch<'_>,
-        tickets: &[Ticket<'_>],
+        batch: &mut Batch<'b>,
+        tickets: &[Ticket<'b>],
         bounds: Bounds<'_>,
         send: impl AsyncFn(&[usize]) -> Result<Answer, String>,
     ) -> Result<(), Failure> {
@@ -125,14 +126,17 @@ impl Deliveries {
             is_followed: batch.is_followed,
             bounds,
             evidence: batch.evidence,
+            series: &mut batch.series,
             progress: &mut progress,
         };
-        let delivered = delivery.run(send).await.and_then(|()| batch.conclude([].iter()));
-        let known = tickets.iter().zip(delivery.outcomes).filter_map(|(ticket, outcome)| Some((ticket, outcome?)));
+        let (sent, outcomes) = (delivery.run(send).await, delivery.outcomes);
+        let delivered =
+            sent.and_then(|()| batch.conclude([].iter())).and_then(|()| batch.wait_at(batch.series.objection()));
+        let known = tickets.iter().zip(outcomes).filter_map(|(ticket, outcome)| Some((ticket, outcome?)));
         if delivered.is_ok() {
             for (ticket, outcome) in known {
                 match outcome {
-                    Outcome::Rejected(reason) => batch.reject(*ticket, &reason),
+                    Outcome::Rejected(refusal) => batch.reject(*ticket, &refusal.words),
                     Outcome::Skipped => batch.leave_out(1),
                     Outcome::Accepted | Outcome::Refused(_) => {}
                 }
@@ -141,14 +145,19 @@ impl Deliveries {
             progress.outcomes = progress.outcomes.split_off(&(batch.after.next, 0));
             progress.position = Some(batch.after.clone());
         } else {
-            progress.outcomes.extend(known.map(|(ticket, outcome)| (key(ticket), outcome)));
+            // The next attempt counts its own refusals.
+            let reopened = |outcome| match outcome {
+                Outcome::Rejected(refusal) if batch.series.covers(&refusal.cause) => Outcome::Refused(refusal),
+                other => other,
+            };
+            progress.outcomes.extend(known.map(|(ticket, outcome)| (key(ticket), reopened(outcome))));
         }
         self.0.borrow_mut().insert(batch.partition, progress);
         delivered
     }
 }
 
-impl Delivery<'_> {
+impl Delivery<'_, '_> {
     /// An error, also one of `send`, means that the messages which are not settled must wait.
     async fn run(&mut self, send: impl AsyncFn(&[usize]) -> Result<Answer, String>) -> Result<(), Failure> {
         loop {
@@ -237,12 +246,19 @@ impl Delivery<'_> {
 
     /// Takes the outcomes of a request. It fails if a message has to wait, and trying those behind it would not help.
     async fn settle(&mut self, request: &[usize], outcomes: Vec<Option<Outcome>>) -> Result<(), Failure> {
-        let (mut newest, mut waiting, mut repeats) = (None, None, false);
+        let (mut newest, mut waiting, mut repeats, mut is_dense) = (None, None, false, false);
         for (&index, outcome) in request.iter().zip(outcomes).filter_map(|(index, outcome)| Some((index, outcome?))) {
             let (ticket, was_refused) = (&self.tickets[index], self.outcomes[index].is_some());
+            match &outcome {
+                Outcome::Refused(refusal) => {
+                    self.series.note(*ticket, refusal);
+                    is_dense = is_dense || self.series.is_dense_at(ticket);
+                }
+                _ => self.series.withdraw(ticket),
+            }
             self.outcomes[index] = Some(match outcome {
                 Outcome::Refused(refusal) if self.evidence.rejects(ticket, &refusal.cause) => {
-                    Outcome::Rejected(refusal.words.into())
+                    Outcome::Rejected(refusal)
                 }
                 Outcome::Refused(refusal) => {
                     self.doubts += 1;
@@ -272,6 +288,9 @@ impl Delivery<'_> {
             self.evidence.accepted(newest);
             self.progress.request_size = self.progress.request_size.saturating_mul(2);
             (self.first_doubt, self.doubts) = (None, 0);
+        }
+        if is_dense && let Some((_, why)) = self.series.objection() {
+            return Err(Failure::Refused(why));
         }
         if let Some(index) = waiting.or(self.first_doubt.filter(|_| self.doubts >= DOUBTS_MAX)) {
             return Err(self.refused(index));
@@ -318,7 +337,7 @@ impl Delivery<'_> {
         }
         self.evidence.count_rejections(doubted.len());
         for index in doubted {
-            self.outcomes[index] = self.refusal(index).map(|refusal| Outcome::Rejected(refusal.words.as_str().into()));
+            self.outcomes[index] = self.refusal(index).map(|refusal| Outcome::Rejected(refusal.clone().into()));
         }
         Ok(())
     }

@@ -1,7 +1,9 @@
 //! Decides, for all targets, whether a message that was refused is rejected or waits.
 //!
 //! No list of error codes is complete, and a wrong set-up looks like a wrong message. So the evidence against a message is that the target
-//! refuses it while it takes a later one. Until then the message is *doubted*.
+//! refuses it while it takes a later one. Until then the message is *doubted*. A [`Series`] of equal refusals overrules that evidence.
+
+mod series;
 
 use std::cell::{Cell, RefCell};
 use std::collections::BTreeMap;
@@ -9,6 +11,8 @@ use std::collections::BTreeMap;
 use mqtt_pages::Id;
 use tokio::time::Instant;
 
+use self::series::History;
+pub(crate) use self::series::Series;
 use crate::batch::Ticket;
 use crate::config::OnUnknownError;
 use crate::limits::{CONFIRMATION_TIME_MIN, CONFIRMATIONS_MIN, EVIDENCE_AGE_MAX, REJECTIONS_IN_A_ROW_MAX};
@@ -28,6 +32,8 @@ pub(crate) enum Cause {
     Content,
     /// The content is at fault, unless the target gives this answer to every message.
     LikelyContent,
+    /// The target has no place for the message, such as a partition of a table. The set-up is at fault, unless few messages are like it.
+    LikelySetUp,
     /// This code names neither the content nor an outage.
     Unknown(String),
     /// The target wants the message to wait.
@@ -47,6 +53,7 @@ pub(crate) struct Evidence {
     rejections_in_a_row: Cell<usize>,
     /// The unknown code that has last turned out to be about a message, and when.
     confirmed: RefCell<Option<(String, Instant)>>,
+    history: RefCell<History>,
 }
 
 struct Doubt {
@@ -98,6 +105,7 @@ impl Evidence {
         let needs_evidence = match cause {
             Cause::Content => has_dead_letters == Some(false),
             Cause::LikelyContent => true,
+            Cause::LikelySetUp => has_dead_letters == Some(true),
             Cause::Unknown(_) => has_dead_letters == Some(true) && self.on_unknown_error == OnUnknownError::Reject,
             Cause::Wait => false,
         };
@@ -169,6 +177,7 @@ impl Evidence {
         let doubts = self.doubts.borrow();
         let is_alone = is_alone(&doubts);
         doubts.range(keys_below(partition, u64::MAX)).any(|(_, doubt)| doubt.has_witness(is_alone))
+            && !self.history.borrow().awaits_repair(partition)
     }
 
     /// The messages of a partition below an offset are settled.
@@ -180,6 +189,9 @@ impl Evidence {
     pub(crate) fn explain(&self, ticket: &Ticket<'_>, Refusal { cause, words }: &Refusal) -> String {
         let outlook = match cause {
             Cause::Wait => "it waits; `mqtt-broker ctl queue reject` sets it aside",
+            Cause::LikelySetUp => {
+                "it waits until the target has a place for it; `mqtt-broker ctl queue reject` sets it aside"
+            }
             Cause::Unknown(_) if self.on_unknown_error == OnUnknownError::Wait => {
                 "it waits because of `onUnknownError: wait`; `mqtt-broker ctl queue reject` sets it aside"
             }

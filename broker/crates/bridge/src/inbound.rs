@@ -4,7 +4,6 @@
 mod inlet;
 
 use anyhow::{Result, anyhow};
-use mqtt_client::Options;
 use mqtt_runtime::note;
 use mqtt_runtime::stop_signals::StopSignals;
 use mqtt_runtime::terminal::print;
@@ -13,6 +12,9 @@ pub(crate) use self::inlet::Inlet;
 use crate::bridge::Bridge;
 use crate::config::Config;
 use crate::trial;
+
+/// The level in a topic for `--check` where a message may have any.
+pub(crate) const ANY_LEVEL: &str = "any";
 
 /// A system from which a bridge reads.
 ///
@@ -31,6 +33,9 @@ pub(crate) trait Source {
     /// Finds what would keep it from reading, and changes nothing. Returns what it has found, for people.
     async fn check(&self) -> Result<String, String>;
 
+    /// For each of its filters or topics, a topic on which the bridge could publish a message. [`ANY_LEVEL`] stands for what is open.
+    fn topics(&self) -> Vec<String>;
+
     /// A line for each of the first messages, with what it would become. It confirms nothing, and disturbs no bridge that runs.
     async fn preview(&self, limit: usize) -> Result<Vec<String>, String>;
 }
@@ -42,17 +47,13 @@ pub(crate) async fn run(config: Config, source: impl Source, signals: StopSignal
 }
 
 /// Says what is wrong with the broker and with the source.
-pub(crate) async fn check(Config { name, broker, .. }: &Config, source: &impl Source) -> Result<()> {
+pub(crate) async fn check(config: &Config, source: &impl Source) -> Result<()> {
     let of_broker = async {
-        let options =
-            Options { client_id: format!("bridge-{name}-check-{:08x}", fastrand::u32(..)), ..Options::default() };
-        let connection =
-            broker.connect::<_, ()>(options, |stream| stream).await.map_err(|error| broker.blame(error))?;
-        connection.disconnect().await.map_err(|error| broker.blame(error))?;
-        Ok(format!("broker {}: it accepts the bridge", broker.url))
+        trial::rights::check(config, &source.topics()).await?;
+        Ok(format!("broker {}: it accepts the bridge", config.broker.url))
     };
     let (of_broker, of_source) = tokio::join!(of_broker, source.check());
-    trial::report([of_broker, of_source.map_err(|error| format!("{}: {error}", source.description()))])
+    trial::report(config, [of_broker, of_source.map_err(|error| format!("{}: {error}", source.description()))])
 }
 
 /// Prints what the first `limit` messages would become.

@@ -47,6 +47,14 @@ pub(crate) const CONFIRMATION_TIME_MIN: Duration = Duration::from_secs(2);
 pub(crate) const CONFIRMATION_PAUSE_MAX: Duration = Duration::from_secs(1);
 /// For how long an accepted message and a confirmed code are evidence against further messages.
 pub(crate) const EVIDENCE_AGE_MAX: Duration = Duration::from_secs(30);
+/// So many equal refusals among so many consecutive messages of a partition are a fault of the set-up, whatever else is accepted.
+pub(crate) const DENSE_REFUSALS: (usize, u64) = (20, 60);
+/// More equal refusals than these are a fault of the set-up while they outnumber the other messages behind them.
+pub(crate) const FEW_REFUSALS_MAX: usize = 4;
+/// How long a few messages wait for a place in the target, such as a partition of a table, before they become dead letters.
+pub(crate) const STRAY_WAIT: Duration = Duration::from_secs(300);
+/// For how long such a dead letter spares further ones that wait.
+pub(crate) const STRAY_EVIDENCE_AGE_MAX: Duration = Duration::from_secs(3_600);
 /// How long a reader with a doubted message waits for the pages behind it.
 pub(crate) const LOOK_AHEAD_TIME: Duration = Duration::from_millis(100);
 /// Positions under other names that a reader tries when its own is missing.
@@ -76,6 +84,8 @@ pub(crate) const DATABASE_CONNECTIONS_MAX: usize = 4;
 pub(crate) const DATABASE_GROWTH_PAUSE: Duration = Duration::from_secs(60);
 /// A connection is closed after a statement with so many bytes, since the driver keeps buffers of that size.
 pub(crate) const DATABASE_BUFFER_BYTES_MAX: usize = 3 << 20;
+/// Statements of one transaction that are sent before the first of them is answered.
+pub(crate) const STATEMENTS_IN_FLIGHT_MAX: usize = 64;
 /// The server ends a transaction whose bridge has been silent for so long, which frees its locks.
 pub(crate) const TRANSACTION_IDLE_TIMEOUT: Duration = Duration::from_secs(5);
 /// How long a statement waits for a lock.

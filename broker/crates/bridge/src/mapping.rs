@@ -69,6 +69,12 @@ impl Expression {
         conversion::from_cel(context.resolve(program).map_err(|error| operands.explain(&error))?)
     }
 
+    /// Whether it is a plain path to a field or an element that the message has, be it null.
+    pub(crate) fn is_present_field(&self, message: &Message<'_>) -> bool {
+        let is_present = |path: &Path| path.variable().is_none() && matches!(path.follow(message), Ok(Some(_)));
+        self.program.is_none() && is_present(&self.paths[0])
+    }
+
     /// The function whose result is that of the whole expression, as `int` is of `int(json.count)`.
     pub(crate) fn outermost_function(&self) -> Option<&str> {
         let Expr::Call(call) = &self.program.as_ref()?.expr else { return None };

@@ -1,6 +1,7 @@
 //! The HTTP server for `/metrics` and `/healthz`.
 
 use std::convert::Infallible;
+use std::io;
 use std::net::SocketAddr;
 use std::rc::Rc;
 use std::sync::Arc;
@@ -15,7 +16,7 @@ use hyper::{Response, StatusCode};
 use hyper_util::rt::TokioIo;
 use mqtt_admin_api::bridges::State;
 use mqtt_runtime::limits::ACCEPT_RETRY_MS;
-use tokio::net::TcpListener;
+use tokio::net::{TcpListener, TcpSocket};
 use tokio::sync::Semaphore;
 use tokio::task::spawn_local;
 use tokio::time::{sleep, timeout};
@@ -24,8 +25,21 @@ use crate::health::{Counts, Health};
 use crate::limits::{METRICS_CONNECTIONS_MAX, METRICS_TIMEOUT};
 
 pub(crate) async fn listen(address: SocketAddr) -> Result<TcpListener> {
-    let listener = TcpListener::bind(address).await;
-    listener.map_err(|error| anyhow!("metrics.listen: cannot listen on {address}: {error}; choose another address"))
+    TcpListener::bind(address).await.map_err(|error| explain(address, &error))
+}
+
+/// Fails if this machine would never let the bridge listen there. An address in use may be that of the bridge that runs.
+pub(crate) fn check(address: SocketAddr) -> Result<()> {
+    let socket = if address.is_ipv4() { TcpSocket::new_v4() } else { TcpSocket::new_v6() };
+    // A socket that shares its address and does not listen keeps no bridge from starting.
+    match socket.and_then(|socket| socket.set_reuseaddr(true).and_then(|()| socket.bind(address))) {
+        Err(error) if error.kind() != io::ErrorKind::AddrInUse => Err(explain(address, &error)),
+        _ => Ok(()),
+    }
+}
+
+fn explain(address: SocketAddr, error: &io::Error) -> anyhow::Error {
+    anyhow!("metrics.listen: cannot listen on {address}: {error}; choose another address")
 }
 
 /// Serves until the process ends.

@@ -190,6 +190,10 @@ impl Target for Mqtt {
         Source::check(self).await.map_err(Failure::Unavailable)
     }
 
+    fn inbound_topics(&self) -> Vec<String> {
+        self.topics()
+    }
+
     async fn preview(&self) -> impl Fn(&mapping::Message<'_>) -> Result<String, String> {
         |message| self.outbound(message.entry).map(shown)
     }
@@ -211,6 +215,11 @@ impl Source for Mqtt {
         connection.disconnect().await.map_err(|error| error.to_string())?;
         let granted = if self.settings.inbound.is_some() { " and its filters" } else { "" };
         Ok(format!("{}: it accepts the bridge{granted}", self.settings.broker.url))
+    }
+
+    fn topics(&self) -> Vec<String> {
+        let Some((filters, Direction { route, .. })) = &self.settings.inbound else { return Vec::new() };
+        filters.examples().filter_map(|topic| route.topic(&topic).ok()).collect()
     }
 
     /// Shows the retained messages, and those that are published meanwhile.

@@ -4,6 +4,7 @@
 //! name. Every write compares the position, so a connection to a server that has lost commits can write nothing on top of the gap.
 
 mod cell;
+mod check;
 mod commit;
 mod conflict;
 mod connection;
@@ -21,7 +22,7 @@ use tokio::sync::RwLock;
 use tokio::time::Instant;
 
 use self::commit::{Commit, Pace};
-pub(crate) use self::conflict::OnConflict;
+pub(crate) use self::conflict::{OnConflict, Update};
 use self::connection::Connection;
 pub(crate) use self::names::TableName;
 pub(crate) use self::pool::Login;
@@ -204,15 +205,14 @@ impl Target for Postgres {
     async fn check(&self) -> Result<String, Failure> {
         let check = async |connection: &Connection| match self.describe(connection).await? {
             Some(table) => {
-                commit::explain(connection, &table).await?;
-                table.check_sequences(connection).await?;
-                table.check_policies(connection).await?;
+                check::check_table(connection, &table).await?;
                 self.positions(&table, 0).check(connection).await?;
                 Ok("the table takes these columns")
             }
             None => {
                 self.mapping.creation(&self.name)?;
-                table::check_creation(connection, self.name.schema().as_deref(), &self.name.to_string()).await?;
+                check::check_creation(connection, self.name.schema().as_deref(), &self.name.to_string()).await?;
+                self.positions(&Table::planned(connection, &self.name).await?, 0).check(connection).await?;
                 Ok("the bridge will create the table")
             }
         };

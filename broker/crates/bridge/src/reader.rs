@@ -122,6 +122,7 @@ impl<T: Target> Reader<T> {
             batch.end = end;
             // The write goes on if the broker fails. Otherwise a target that needs longer than the connection lasts would never get anything.
             let written = subscription.serve_during(pin!(target.write(&mut batch))).await;
+            batch.close(&written);
             self.has_failed_to_write = matches!(written, Err(Failure::Unavailable(_) | Failure::Refused(_)));
             match written {
                 // The messages before the one that waits need not.
@@ -130,7 +131,6 @@ impl<T: Target> Reader<T> {
                 Ok(()) => break batch,
             }
         };
-        evidence.forget(self.index, batch.after.next);
         health.count(&batch.tally);
         if let Some((_, reason)) =
             batch.tally.rejected.last().filter(|_| evidence.rejections_in_a_row() >= REJECTIONS_IN_A_ROW_NOTED)

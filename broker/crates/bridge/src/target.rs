@@ -46,6 +46,11 @@ pub(crate) trait Target: 'static {
     /// Finds what would keep it from writing, and changes nothing. Returns what it has found, for people.
     async fn check(&self) -> Result<String, Failure>;
 
+    /// What [`Source::topics`](crate::inbound::Source::topics) gives, if messages also come back from it.
+    fn inbound_topics(&self) -> Vec<String> {
+        Vec::new()
+    }
+
     /// The position of a partition and those of other names, for `--check`. It neither fences a bridge nor creates anything.
     async fn peek_positions(&self, _partition: u16) -> Result<(Option<Position>, Vec<Position>), Failure> {
         Ok((None, Vec::new()))

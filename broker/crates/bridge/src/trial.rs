@@ -1,6 +1,7 @@
 //! `--check` and `--dry-run`. Neither writes to the target, and both only peek at the queue.
 
 pub(crate) mod dead_letters;
+pub(crate) mod rights;
 
 use anyhow::{Result, anyhow, ensure};
 use futures_util::future::try_join_all;
@@ -13,13 +14,14 @@ use crate::batch::map_entry;
 use crate::config::{Config, OnMissingPosition};
 use crate::limits::DRY_RUN_TIMEOUT;
 use crate::mapping::Message;
+use crate::metrics;
 use crate::position::Position;
 use crate::reader::subscription::{Start, Subscription, reason_code};
 use crate::target::Target;
 
 /// Says what is wrong with the broker and with the target.
 pub(crate) async fn check(config: &Config, target: &impl Target) -> Result<()> {
-    let (partitions, of_target) = tokio::join!(check_group(config), target.check());
+    let (partitions, of_target) = tokio::join!(check_broker(config, target), target.check());
     let of_target = of_target.map_err(|failure| format!("{}: {failure}", target.description()));
     let Config { broker, queue, group, .. } = config;
     let of_broker = match partitions {
@@ -28,11 +30,16 @@ pub(crate) async fn check(config: &Config, target: &impl Target) -> Result<()> {
         }
         other => other.map(drop),
     };
-    report([of_broker.map(|()| format!("broker {}: the queue {queue} has the group {group}", broker.url)), of_target])
+    report(
+        config,
+        [of_broker.map(|()| format!("broker {}: the queue {queue} has the group {group}", broker.url)), of_target],
+    )
 }
 
-/// Prints what a check has found on each side.
-pub(crate) fn report(findings: [Result<String, String>; 2]) -> Result<()> {
+/// Prints what a check has found on each side, and what is wrong with the bridge's own port.
+pub(crate) fn report(config: &Config, findings: [Result<String, String>; 2]) -> Result<()> {
+    let of_metrics = config.metrics.and_then(|address| metrics::check(address).err());
+    let findings = Vec::from_iter(findings.into_iter().chain(of_metrics.map(|error| Err(error.to_string()))));
     let is_valid = findings.iter().all(Result::is_ok);
     for finding in findings {
         match finding {
@@ -44,17 +51,19 @@ pub(crate) fn report(findings: [Result<String, String>; 2]) -> Result<()> {
     Ok(print("the configuration is valid")?)
 }
 
-/// Fails unless the queue has the group, that has no members, and the user may take its messages. Returns the number of partitions.
-async fn check_group(config: &Config) -> Result<u16, String> {
+/// Fails unless the queue has the group, that has no members, and the user has its rights. Returns the number of partitions.
+async fn check_broker(config: &Config, target: &impl Target) -> Result<u16, String> {
     let Config { broker, group, .. } = config;
     let subscription = Subscription::check(config, 0, Start::OfGroup).await.map_err(|error| broker.blame(error))?;
     if subscription.has_dead_letters == Some(false) {
         note!(
-            "warning: the group {group} has no dead-letter queue, so a rejected message is discarded, and one with an unknown error waits"
+            "warning: the group {group} has no dead-letter queue, so a rejected message is discarded, and many of them, or one with an \
+             unknown error, hold up the bridge; declare the queue with --dead-letter-queue"
         );
     }
     let partitions = subscription.partitions;
     subscription.disconnect().await;
+    rights::check(config, &target.inbound_topics()).await?;
     Ok(partitions)
 }
 

@@ -235,6 +235,7 @@ postgres-full:
         temp: json.temp
       conflictKey:
       - caSecret
+      keepOmitted: true
       latestBy: temp
       onConflict: update
       passwordFile: /etc/mqtt-bridge/postgres-password

@@ -18,6 +18,7 @@ postgres-full:
       onConflict: update
       conflictKey: [caSecret]
       latestBy: temp
+      keepOmitted: true
       url: postgres://app@db/plant
       passwordSecret: { name: db-app }
       caSecret: { name: db-ca }

@@ -58,6 +58,10 @@ pub(crate) struct PostgresTarget {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 256))]
     pub latest_by: Option<String>,
+
+    /// With `update`: a column keeps its stored value if a message omits its field. A `null` in the payload still clears it. Defaults to `false`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub keep_omitted: Option<bool>,
 }
 
 fn target_rules() -> Value {
@@ -75,6 +79,10 @@ fn target_rules() -> Value {
         (
             "!has(self.conflictKey) && !has(self.latestBy) || has(self.onConflict) && self.onConflict == 'update'",
             "to.postgres.conflictKey and latestBy need onConflict: update",
+        ),
+        (
+            "!has(self.keepOmitted) || !self.keepOmitted || has(self.onConflict) && self.onConflict == 'update'",
+            "to.postgres.keepOmitted needs onConflict: update",
         ),
     ])
 }

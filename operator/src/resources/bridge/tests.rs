@@ -79,6 +79,8 @@ fn each_rule_of_a_target_names_its_field() {
         ("postgres: {url: 'postgresql://app@db:5432/plant?sslmode=require'}", ""),
         ("postgres: {url: 'postgres://db/plant?sslrootcert=system&application_name=a.b'}", ""),
         ("postgres: {url: 'postgres://db', onConflict: ignore, latestBy: at}", "need onConflict: update"),
+        ("postgres: {url: 'postgres://db', keepOmitted: true}", "keepOmitted needs onConflict: update"),
+        ("postgres: {url: 'postgres://db', onConflict: update, keepOmitted: true}", ""),
         ("postgres: {}", "either url or urlSecret"),
         ("postgres: {url: 'host=db password=p'}", "must begin with"),
         ("postgres: {url: 'postgres://app:p/w@db/plant'}", "no password"),

@@ -159,6 +159,9 @@ pub(crate) struct Postgres {
     /// With `update`: a row replaces only one whose value in this column is not greater.
     /// Default: the row that is written last stays.
     pub latest_by: Option<String>,
+    /// With `update`: a column keeps its stored value if a message omits its field. A `null` in the payload still clears it.
+    /// Default: `false`, so the column becomes NULL.
+    pub keep_omitted: Option<bool>,
 }
 
 /// The key `to.postgres.onConflict`.

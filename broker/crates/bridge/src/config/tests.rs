@@ -44,6 +44,7 @@ fn a_mistake_is_named_and_no_secret_is() {
         ("has(json.temp)", "has(json.temp", "where: "),
         ("where:", "onMissingPosition: fill\nwhere:", "`stop` or `replay`"),
         ("where:", "onUnknownError: retry\nwhere:", "`reject` or `wait`"),
+        ("    columns:", "    keepOmitted: true\n    columns:", "keepOmitted needs `onConflict: update`"),
         ("postgres://", "mysql://", "to.postgres.url: write postgres://"),
         ("/plant", "/plant?sslmod=require", "sslmod is unknown"),
         ("  postgres:", "  postgresql:", "did you mean `postgres`?"),

@@ -67,8 +67,9 @@ impl Partition {
         };
         let bounds =
             Bounds { messages_max: self.batch_size, bytes_max: 1_000_000, bytes_of: &|_| 100, timeout: TIMEOUT };
-        self.deliveries.deliver(&mut batch, &tickets, bounds, send).await.map_err(|failure| failure.to_string())?;
-        self.evidence.forget(0, offsets.end);
+        let delivered = self.deliveries.deliver(&mut batch, &tickets, bounds, send).await;
+        batch.close(&delivered);
+        delivered.map_err(|failure| failure.to_string())?;
         Ok(batch.tally.rejected.iter().map(|(id, _)| id.offset).collect())
     }
 
@@ -225,6 +226,23 @@ async fn a_long_run_of_refusals_waits_for_an_acceptance_and_is_rejected_then() {
     }
     assert_eq!(partition.deliver(101..402, refusing(|offset| offset < 401)).await.unwrap().len(), 300);
     assert_eq!(partition.accepted.take(), [0, 401]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn without_a_dead_letter_queue_many_equal_refusals_wait_and_single_ones_are_discarded() {
+    for (batch_size, cause) in [(1, Cause::Content), (1, Cause::LikelyContent), (1000, Cause::LikelyContent)] {
+        let mut partition = Partition::new(batch_size);
+        partition.evidence.has_dead_letters.set(Some(false));
+        assert_eq!(partition.persist(0..200, refusing_as(cause.clone(), |offset| offset % 2 == 0)).await, None);
+        let repaired = refusing_as(cause, |offset| offset == 0 || offset == 150);
+        assert_eq!(partition.persist(0..200, repaired).await.unwrap(), [0, 150]);
+        let mut accepted = partition.accepted.take();
+        // A message that has overtaken a refused one comes again, so the last arrivals are in order.
+        let mut seen = std::collections::HashSet::new();
+        accepted.reverse();
+        accepted.retain(|offset| seen.insert(*offset));
+        assert_eq!(accepted, Vec::from_iter((1..200).rev().filter(|offset| *offset != 150)));
+    }
 }
 
 #[tokio::test(start_paused = true)]

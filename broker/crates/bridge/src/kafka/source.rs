@@ -11,7 +11,7 @@ use super::consumption::{Arrival, Consumption, Gap, Receipt};
 use super::limits::{COMMIT_INTERVAL, POLL_INTERVAL};
 use crate::bridge::Bridge;
 use crate::health::Part;
-use crate::inbound::{Inlet, Source};
+use crate::inbound::{ANY_LEVEL, Inlet, Source};
 use crate::limits::{BACKOFF, DRY_RUN_TIMEOUT, IDLE_CHECK_INTERVAL};
 use crate::mapping::Value;
 
@@ -71,6 +71,14 @@ impl Source for FromKafka {
         let settings = self.0;
         blocking(move || Consumption::open(settings, false).map(drop)).await.map_err(|error| format!("{error:#}"))?;
         Ok(format!("{}: the group {} can read it", self.description(), settings.group))
+    }
+
+    fn topics(&self) -> Vec<String> {
+        let Inbound { topics, route, .. } = self.0;
+        match route.topic_from_key {
+            true => vec![format!("{}{ANY_LEVEL}", route.prefix)],
+            false => topics.iter().map(|topic| format!("{}{topic}", route.prefix)).collect(),
+        }
     }
 
     async fn preview(&self, limit: usize) -> Result<Vec<String>, String> {

@@ -2,7 +2,7 @@
 
 use std::cell::RefCell;
 use std::cmp::Reverse;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 use std::sync::Arc;
 
@@ -30,6 +30,8 @@ pub(crate) struct Kafka<const IS_EXACT: bool> {
     writers: &'static Writers,
     cluster_id: RefCell<String>,
     large_batches: Semaphore,
+    /// The partitions and offsets of messages that Kafka has got without a transaction, in batches that then had to wait.
+    early: RefCell<BTreeSet<(u16, u64)>>,
 }
 
 impl<const IS_EXACT: bool> Kafka<IS_EXACT> {
@@ -42,6 +44,27 @@ impl<const IS_EXACT: bool> Kafka<IS_EXACT> {
             writers: Box::leak(Box::new(Writers::new(access, topic, names))),
             cluster_id: RefCell::default(),
             large_batches: Semaphore::new(LARGE_BATCHES_MAX),
+            early: RefCell::default(),
+        }
+    }
+
+    /// Leaves out the records that Kafka has got early, and returns them. Otherwise each attempt of a long wait would repeat them.
+    fn hold_back(&self, partition: u16, writing: &mut Writing<'_>) -> Vec<Range<usize>> {
+        let (early, mut held) = (self.early.borrow(), Vec::new());
+        for (ticket, range) in &writing.messages {
+            if early.contains(&(partition, ticket.place.offset)) {
+                writing.load.fates[range.clone()].fill(Fate::Settled);
+                held.push(range.clone());
+            }
+        }
+        held
+    }
+
+    fn remember_early(&self, partition: u16, writing: &Writing<'_>) {
+        for (ticket, range) in &writing.messages {
+            if writing.load.fates[range.clone()].iter().all(|fate| *fate == Fate::Settled) {
+                self.early.borrow_mut().insert((partition, ticket.place.offset));
+            }
         }
     }
 
@@ -143,13 +166,24 @@ impl<const IS_EXACT: bool> Target for Kafka<IS_EXACT> {
         let (writers, partition, mut was_stale) = (self.writers, batch.partition, false);
         let mut writing =
             Writing { messages, load: Load { fates: vec![Fate::Due; records.len()], records: Arc::new(records) } };
+        let mut held = self.hold_back(partition, &mut writing);
         // Each refusal rejects a record, isolates some, or halves the size of record batches, so this ends.
         loop {
-            self.settle_doubts(batch, &mut writing).await?;
+            self.settle_doubts(batch, &mut writing).await.inspect_err(|_| self.remember_early(partition, &writing))?;
             let (attempt, before, after) =
                 (writing.load.clone(), batch.before.map(Stored::of), Stored::of(&batch.after));
             match blocking(move || writers.write(partition, &attempt, before.as_ref(), after)).await {
-                Ok(true) => return batch.conclude(writing.messages.iter().map(|(ticket, _)| ticket)),
+                // They follow the messages that they have overtaken.
+                Ok(true) if !held.is_empty() => {
+                    writing.load.fates.fill(Fate::Settled);
+                    for range in held.drain(..) {
+                        writing.load.fates[range].fill(Fate::Due);
+                    }
+                }
+                Ok(true) => {
+                    self.early.borrow_mut().retain(|(of, offset)| *of != partition || *offset >= batch.after.next);
+                    return batch.conclude(writing.messages.iter().map(|(ticket, _)| ticket));
+                }
                 Ok(false) => return Err(Failure::MOVED),
                 Err(Setback::Refused(refusal)) => writing.follow(refusal, batch),
                 // The next writer compares the position first.

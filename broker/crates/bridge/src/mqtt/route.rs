@@ -6,6 +6,8 @@ use mqtt_model::limits::TOPIC_LEVELS_MAX;
 use mqtt_model::protocol::{has_control_character, parse_filter, valid_topic_name};
 use mqtt_model::trie::Trie;
 
+use crate::inbound::ANY_LEVEL;
+
 /// What one direction changes in a message.
 #[derive(Default)]
 pub(crate) struct Route {
@@ -64,6 +66,12 @@ impl Filters {
         let mut matches = false;
         self.trie.for_each_match(topic, |_, ()| matches = true);
         matches
+    }
+
+    /// A topic for each filter that it matches.
+    pub(super) fn examples(&self) -> impl Iterator<Item = String> {
+        let filters = self.subscriptions.iter().filter_map(|subscription| parse_filter(&subscription.filter));
+        filters.map(|parts| parts.filter.replace(['+', '#'], ANY_LEVEL))
     }
 
     pub(super) fn unshared(&self) -> Vec<Subscription> {

@@ -4,13 +4,12 @@ use std::cell::Cell;
 use std::ops::Range;
 use std::sync::LazyLock;
 
-use super::connection::{Connection, Error, Parameter};
+use super::connection::{Connection, Error};
 use super::positions::Positions;
-use super::rows::{Array, Mapping, Rows, insertion};
-use super::table::Table;
+use super::rows::{Array, Rows, insertion, parameters};
 use crate::batch::{Batch, Ticket};
 use crate::evidence::Cause;
-use crate::limits::{BATCH_MESSAGES_MAX, DATABASE_BYTES_PER_SECOND_MIN, DOUBTS_MAX};
+use crate::limits::{BATCH_MESSAGES_MAX, DATABASE_BYTES_PER_SECOND_MIN, DOUBTS_MAX, STATEMENTS_IN_FLIGHT_MAX};
 use crate::target::Failure;
 
 /// A bug that a test plants in a debug build, to prove that it would find it: a bridge that has lost a race inserts its rows anyway.
@@ -41,26 +40,18 @@ impl Default for Pace {
     }
 }
 
-/// Fails if the server would refuse every insert, as without the right, into a generated column, or with a rule.
-pub(super) async fn explain(connection: &Connection, table: &Table) -> Result<(), Failure> {
-    let mapping = Mapping::of(Vec::new());
-    let (rows, insertion) = (Rows::new(&mapping, &table.columns), insertion(table, 0, ""));
-    connection
-        .transaction(&format!("EXPLAIN WITH written AS ({insertion}) SELECT"), &parameters(&rows.arrays(0..0)))
-        .await?;
-    Ok(())
-}
-
 impl Commit<'_> {
     /// Commits the batch with one statement. False: nothing has changed, since the server refuses a row, or needs smaller steps.
     pub(super) async fn at_once(&self, batch: &Batch<'_>) -> Result<bool, Failure> {
-        if self.rows.len() > self.pace.messages_max.get() {
+        let rows = self.rows.of(0..self.rows.len());
+        if self.rows.len() > self.pace.messages_max.get() || self.rows.runs(rows.clone()).len() > 1 {
             return Ok(false);
         }
-        let (moving, arrays) = (self.positions.moving(batch.before, &batch.after), self.arrays(0..self.rows.len()));
+        let (moving, arrays) = (self.positions.moving(batch.before, &batch.after), self.rows.arrays(rows.clone()));
+        self.connection.expect_bytes(bytes_of(&arrays));
         let of_position = moving.parameters();
         let fence = if *IGNORES_LOST_RACE { "" } else { "WHERE EXISTS (TABLE moved)" };
-        let insertion = insertion(self.positions.table, of_position.len(), fence);
+        let insertion = insertion(self.positions.table, self.rows.omitted(&rows), of_position.len(), fence);
         let statement = format!("WITH moved AS ({}), written AS ({insertion}) TABLE moved", moving.statement());
         match self.connection.transaction(&statement, &[of_position, parameters(&arrays)].concat()).await {
             Ok(moved) if moved.is_empty() => Err(Failure::MOVED),
@@ -110,6 +101,9 @@ impl Commit<'_> {
                 let (ticket, is_of_content) = (tickets[from], refusal.cause == Cause::Content);
                 let needs_evidence = batch.evidence.doubt(&ticket, &refusal.cause);
                 batch.refuse(ticket, refusal);
+                if batch.series.is_dense_at(&ticket) {
+                    batch.conclude(accepted.iter().copied())?;
+                }
                 doubts_in_a_row += usize::from(batch.evidence.lacks_witness(&ticket));
                 from += 1;
                 if !needs_evidence && !is_of_content {
@@ -128,22 +122,37 @@ impl Commit<'_> {
         Err(Failure::Refused(format!("many messages before {untried} are refused")))
     }
 
+    /// Only the server knows all ways in which two keys are equal, so if it finds such among the rows of a message, each goes alone.
     async fn insert(&self, commands_before: &str, messages: Range<usize>) -> Result<(), Error> {
-        let statement = insertion(self.positions.table, 0, "");
-        self.connection.query_after(commands_before, &statement, &parameters(&self.arrays(messages))).await.map(drop)
+        let rows = self.rows.of(messages.clone());
+        match self.insert_runs(commands_before, &self.rows.runs(rows.clone())).await {
+            Err(error) if error.is_repeated_key() && messages.len() == 1 && rows.len() > 1 => {
+                self.insert_runs(UNDO, &Vec::from_iter(rows.map(|row| row..row + 1))).await
+            }
+            inserted => inserted,
+        }
     }
 
-    fn arrays(&self, messages: Range<usize>) -> Vec<Array<'_>> {
-        let arrays = self.rows.arrays(messages);
-        self.connection.expect_bytes(bytes_of(&arrays));
-        arrays
+    /// Inserts each run of rows with a statement of its own.
+    async fn insert_runs(&self, mut commands_before: &str, runs: &[Range<usize>]) -> Result<(), Error> {
+        for runs in runs.chunks(STATEMENTS_IN_FLIGHT_MAX) {
+            let arrays = Vec::from_iter(runs.iter().map(|rows| self.rows.arrays(rows.clone())));
+            self.connection.expect_bytes(arrays.iter().map(|arrays| bytes_of(arrays)).sum());
+            let statements = Vec::from_iter(runs.iter().zip(&arrays).map(|(rows, arrays)| {
+                (insertion(self.positions.table, self.rows.omitted(rows), 0, ""), parameters(arrays))
+            }));
+            self.connection.execute_all(std::mem::take(&mut commands_before), &statements).await?;
+        }
+        Ok(())
     }
 
     /// A statement that has taken too long would do so again, unless it gets fewer messages, or a single large one more time.
     fn failure(&self, error: Error, messages: Range<usize>) -> Failure {
         if self.connection.is_statement_timeout(&error) {
             self.pace.messages_max.set((messages.len() / 4).max(1));
-            if messages.len() == 1 && bytes_of(&self.rows.arrays(messages.clone())) > DATABASE_BYTES_PER_SECOND_MIN {
+            if messages.len() == 1
+                && bytes_of(&self.rows.arrays(self.rows.of(messages.clone()))) > DATABASE_BYTES_PER_SECOND_MIN
+            {
                 self.connection.note_slow_link();
             }
         }
@@ -161,8 +170,4 @@ const UNDO: &str = "ROLLBACK TO step";
 
 fn bytes_of(arrays: &[Array<'_>]) -> usize {
     arrays.iter().map(|array| array.elements.len()).sum()
-}
-
-fn parameters<'a>(arrays: &'a [Array<'_>]) -> Vec<Parameter<'a>> {
-    arrays.iter().map(|array| (array as _, array.array_type())).collect()
 }

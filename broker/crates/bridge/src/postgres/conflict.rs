@@ -1,5 +1,6 @@
 //! What becomes of a row that violates a unique constraint.
 
+use tokio_postgres::Row;
 use tokio_postgres::types::Type;
 
 use super::connection::Connection;
@@ -7,23 +8,62 @@ use super::names::{Identifier, quote};
 use super::table::Column;
 use crate::target::Failure;
 
-/// The columns of each unique index that an `ON CONFLICT` can name, that of the primary key first.
-const UNIQUE_KEYS: &str = "
-    SELECT indisprimary, array(SELECT attname::text FROM pg_attribute
-        WHERE attrelid = indrelid AND attnum = ANY ((indkey::int2[])[0:indnkeyatts - 1]) ORDER BY attnum)
-    FROM pg_index WHERE indrelid = to_regclass($1) AND indisunique AND indisvalid AND indpred IS NULL AND indexprs IS NULL
-    ORDER BY indisprimary DESC";
+/// A row for each [`Constraint`], the primary key first. Before PostgreSQL 15, the catalog has no `indnullsnotdistinct`.
+const CONSTRAINTS: &str = "
+    SELECT indexrelid::regclass::text, indisprimary, NOT indimmediate, (to_jsonb(pg_index) ->> 'indnullsnotdistinct') = 'true' IS TRUE,
+        CASE WHEN indisunique AND indpred IS NULL AND indexprs IS NULL THEN array(SELECT attname::text FROM pg_attribute
+            WHERE attrelid = indrelid AND attnum = ANY ((indkey::int2[])[0:indnkeyatts - 1]) ORDER BY attnum) END
+    FROM pg_index WHERE indrelid = to_regclass($1) AND (indisunique OR indisexclusion) AND indisvalid
+    ORDER BY indisprimary DESC, indexrelid";
 
-/// The key `onConflict`. `C` names a column: as it is configured, or by its index in the mapping.
-#[derive(Clone, Debug, PartialEq)]
-pub(crate) enum OnConflict<C = String> {
+/// The key `onConflict`, as it is configured or with an [`Upsert`].
+#[derive(Debug, PartialEq)]
+pub(crate) enum OnConflict<U = Update> {
     Reject,
     Ignore,
-    /// An empty `key` is found in the catalog.
-    Update {
-        key: Vec<C>,
-        latest_by: Option<C>,
-    },
+    Update(U),
+}
+
+/// The keys that belong to `onConflict: update`.
+#[derive(Debug, PartialEq)]
+pub(crate) struct Update {
+    /// If it is empty, it is found in the catalog.
+    pub key: Vec<String>,
+    pub latest_by: Option<String>,
+    pub keeps_omitted: bool,
+}
+
+/// An update of one table. It names columns by their indexes in the mapping.
+#[derive(Debug, PartialEq)]
+pub(super) struct Upsert {
+    key: Vec<usize>,
+    latest_by: Option<usize>,
+    keeps_omitted: bool,
+    /// The key is `NULLS NOT DISTINCT`.
+    are_nulls_equal: bool,
+}
+
+/// A unique index or an exclusion constraint.
+struct Constraint {
+    name: String,
+    is_primary: bool,
+    is_deferrable: bool,
+    are_nulls_equal: bool,
+    /// `None` unless an `ON CONFLICT` can name it by columns of the mapping.
+    key: Option<Vec<usize>>,
+}
+
+/// The parts of a statement that inserts rows.
+pub(super) struct Insertion<'a> {
+    /// A name in a statement.
+    pub table: &'a str,
+    pub columns: &'a [Column],
+    /// The indexes of the columns that all its rows omit.
+    pub omitted: &'a [usize],
+    /// A query with the columns `v0`, `v1` and so on.
+    pub messages: &'a str,
+    /// It takes the rows only if this clause holds.
+    pub fence: &'a str,
 }
 
 impl OnConflict {
@@ -33,77 +73,145 @@ impl OnConflict {
         connection: &Connection,
         table: &str,
         columns: &[Column],
-    ) -> Result<OnConflict<usize>, Failure> {
-        let (key, latest_by) = match self {
-            OnConflict::Reject => return Ok(OnConflict::Reject),
-            OnConflict::Ignore => return Ok(OnConflict::Ignore),
-            OnConflict::Update { key, latest_by } => (key, latest_by),
+    ) -> Result<OnConflict<Upsert>, Failure> {
+        if *self == OnConflict::Reject {
+            return Ok(OnConflict::Reject);
+        }
+        let rows = connection.transaction(CONSTRAINTS, &[(&table, Type::TEXT)]).await?;
+        let constraints = rows.iter().map(|row| Constraint::of(row, columns)).collect::<Result<Vec<_>, _>>()?;
+        let resolved = match self {
+            OnConflict::Update(update) => update.resolve(&constraints, columns).map(OnConflict::Update),
+            _ => constraints.iter().try_for_each(Constraint::check_immediate).map(|()| OnConflict::Ignore),
         };
-        let index_of = |name: &str| columns.iter().position(|column| column.name == name);
+        resolved.map_err(Failure::Unavailable)
+    }
+}
+
+impl Update {
+    fn resolve(&self, constraints: &[Constraint], columns: &[Column]) -> Result<Upsert, String> {
         let find = |written: &String| {
             let Identifier { exact, folded } = Identifier::of(written);
-            let missing = || {
-                Failure::Unavailable(format!(
-                    "conflictKey or latestBy names `{written}`; add it to to.postgres.columns"
-                ))
-            };
-            index_of(&exact).or_else(|| index_of(&folded)).ok_or_else(missing)
+            let missing = || format!("conflictKey or latestBy names `{written}`; add it to to.postgres.columns");
+            index_of(columns, &exact).or_else(|| index_of(columns, &folded)).ok_or_else(missing)
         };
-        let (key, latest_by) =
-            (key.iter().map(find).collect::<Result<Vec<_>, _>>()?, latest_by.as_ref().map(find).transpose()?);
-        if !key.is_empty() {
-            return Ok(OnConflict::Update { key, latest_by });
-        }
-        let mut keys = Vec::new();
-        for row in connection.transaction(UNIQUE_KEYS, &[(&table, Type::TEXT)]).await? {
-            let (is_primary, names): (bool, Vec<&str>) = (row.try_get(0)?, row.try_get(1)?);
-            keys.extend(names.into_iter().map(index_of).collect::<Option<Vec<_>>>().map(|key| (is_primary, key)));
-        }
-        match &keys[..] {
-            [(true, key), ..] | [(_, key)] => Ok(OnConflict::Update { key: key.clone(), latest_by }),
-            _ => Err(Failure::Unavailable(format!(
-                "`onConflict: update` needs one unique constraint among the columns, and there are {}; add one, or name its columns in \
-                 to.postgres.conflictKey",
-                keys.len()
-            ))),
+        let named = self.key.iter().map(find).collect::<Result<Vec<_>, _>>()?;
+        let latest_by = self.latest_by.as_ref().map(find).transpose()?;
+        let keys = Vec::from_iter(constraints.iter().filter_map(|one| Some((one.is_primary, one.key.as_ref()?))));
+        let key = match keys[..] {
+            _ if !named.is_empty() => named,
+            [(true, key), ..] | [(_, key)] => key.clone(),
+            _ => {
+                return Err(format!(
+                    "`onConflict: update` needs one unique constraint among the columns, and there are {}; add one, or name its \
+                     columns in to.postgres.conflictKey",
+                    keys.len()
+                ));
+            }
+        };
+        let is_key =
+            |other: &Vec<usize>| other.iter().all(|at| key.contains(at)) && key.iter().all(|at| other.contains(at));
+        let arbiters = Vec::from_iter(constraints.iter().filter(|one| one.key.as_ref().is_some_and(is_key)));
+        arbiters.iter().try_for_each(|one| one.check_immediate())?;
+        let are_nulls_equal = arbiters.iter().any(|one| one.are_nulls_equal);
+        Ok(Upsert { key, latest_by, keeps_omitted: self.keeps_omitted, are_nulls_equal })
+    }
+}
+
+impl Constraint {
+    fn of(row: &Row, columns: &[Column]) -> Result<Constraint, tokio_postgres::Error> {
+        let names: Option<Vec<&str>> = row.try_get(4)?;
+        Ok(Constraint {
+            name: row.try_get(0)?,
+            is_primary: row.try_get(1)?,
+            is_deferrable: row.try_get(2)?,
+            are_nulls_equal: row.try_get(3)?,
+            key: names.and_then(|names| names.into_iter().map(|name| index_of(columns, name)).collect()),
+        })
+    }
+
+    /// The server plans a statement with a deferrable one, and then refuses each row.
+    fn check_immediate(&self) -> Result<(), String> {
+        match self.is_deferrable {
+            true => Err(format!(
+                "the constraint {} is deferrable, and PostgreSQL takes no such constraint for `onConflict`; create it again \
+                 without DEFERRABLE",
+                self.name
+            )),
+            false => Ok(()),
         }
     }
 }
 
-impl OnConflict<usize> {
-    /// The end of an `INSERT INTO … AS existing`: it takes the rows from the query `messages` if `fence` holds. The query has the columns
-    /// `v0`, `v1` and so on.
-    pub(super) fn insertion_of(&self, columns: &[Column], messages: &str, fence: &str) -> String {
-        let list = |indexes: &[usize], part: &dyn Fn(usize) -> String, separator| {
-            Vec::from_iter(indexes.iter().copied().map(part)).join(separator)
+impl OnConflict<Upsert> {
+    /// Whether a column keeps its stored value if a message omits it.
+    pub(super) fn keeps(&self, index: usize) -> bool {
+        matches!(self, OnConflict::Update(Upsert { key, latest_by, keeps_omitted: true, .. })
+            if !key.contains(&index) && *latest_by != Some(index))
+    }
+
+    pub(super) fn statement(&self, insertion: &Insertion<'_>) -> String {
+        let Insertion { table, columns, messages, fence, .. } = *insertion;
+        let ending = match self {
+            OnConflict::Reject => "",
+            OnConflict::Ignore => "ON CONFLICT DO NOTHING",
+            OnConflict::Update(upsert) => return upsert.statement(insertion),
         };
-        let (value, name) = (|index| format!("v{index}"), |index: usize| quote(&columns[index].name));
-        let all = Vec::from_iter(0..columns.len());
-        let values = list(&all, &value, ", ");
-        let (key, latest_by) = match self {
-            OnConflict::Reject => return format!("SELECT {values} FROM ({messages}) AS typed {fence}"),
-            OnConflict::Ignore => {
-                return format!("SELECT {values} FROM ({messages}) AS typed {fence} ON CONFLICT DO NOTHING");
-            }
-            OnConflict::Update { key, latest_by } => (key, *latest_by),
+        let names = list(0..columns.len(), |index| quote(&columns[index].name), ", ");
+        format!("INSERT INTO {table} ({names}) SELECT * FROM ({messages}) AS typed {fence} {ending}")
+    }
+}
+
+impl Upsert {
+    /// A statement may update a row only once, so it takes one row of each key. It fails if the table has further ways to make keys
+    /// equal, such as a collation or a trigger.
+    fn statement(&self, insertion: &Insertion<'_>) -> String {
+        let Insertion { table, columns, omitted, messages, fence } = *insertion;
+        let (name, key) = (|index: usize| quote(&columns[index].name), || self.key.iter().copied());
+        let mut distinct = list(key(), |index| format!("v{index}"), ", ");
+        if !self.are_nulls_equal {
+            let has_null = list(key(), |index| format!("v{index} IS NULL"), " OR ");
+            distinct = format!("{distinct}, CASE WHEN {has_null} THEN number END");
+        }
+        // The server checks NOT NULL before it looks for a conflict.
+        let listed = || (0..columns.len()).filter(|index| !omitted.contains(index) || columns[*index].is_required());
+        let value = |index| match omitted.contains(&index) {
+            true => format!("({}) AS v{index}", self.stored_value(insertion, index)),
+            false => format!("v{index}"),
         };
-        // A statement may update a row only once. Keys with a null differ from all others.
-        let has_null = list(key, &|index| format!("v{index} IS NULL"), " OR ");
-        let distinct = format!("{}, CASE WHEN {has_null} THEN number END", list(key, &value, ", "));
-        let others = Vec::from_iter(all.iter().copied().filter(|index| !key.contains(index)));
-        let changes = list(
-            if others.is_empty() { key } else { &others },
-            &|index| format!("{0} = excluded.{0}", name(index)),
-            ", ",
-        );
-        let order = latest_by.map(|index| format!("v{index} DESC NULLS LAST, ")).unwrap_or_default();
-        let is_later =
-            latest_by.map(|index| format!("WHERE existing.{0} IS NULL OR existing.{0} <= excluded.{0}", name(index)));
+        let others = Vec::from_iter((0..columns.len()).filter(|at| !self.key.contains(at) && !omitted.contains(at)));
+        let changed = if others.is_empty() { &self.key } else { &others };
+        let changes = list(changed.iter().copied(), |index| format!("{0} = excluded.{0}", name(index)), ", ");
+        let order = self.latest_by.map(|index| format!("v{index} DESC NULLS LAST, ")).unwrap_or_default();
+        let is_later = |index| format!("WHERE existing.{0} IS NULL OR existing.{0} <= excluded.{0}", name(index));
         format!(
-            "SELECT DISTINCT ON ({distinct}) {values} FROM (SELECT *, row_number() OVER () AS number FROM ({messages}) AS typed) AS numbered
+            "INSERT INTO {table} AS existing ({}) SELECT DISTINCT ON ({distinct}) {}
+             FROM (SELECT *, row_number() OVER () AS number FROM ({messages}) AS typed) AS numbered
              {fence} ORDER BY {distinct}, {order}number DESC ON CONFLICT ({}) DO UPDATE SET {changes} {}",
-            list(key, &name, ", "),
-            is_later.unwrap_or_default()
+            list(listed(), name, ", "),
+            list(listed(), value, ", "),
+            list(key(), name, ", "),
+            self.latest_by.map(is_later).unwrap_or_default()
         )
     }
+
+    /// A query for what the row with the same key has in a column.
+    fn stored_value(&self, Insertion { table, columns, .. }: &Insertion<'_>, index: usize) -> String {
+        let is_equal = |index: usize| {
+            let (stored, new) = (format!("stored.{}", quote(&columns[index].name)), format!("numbered.v{index}"));
+            match self.are_nulls_equal {
+                true => format!("({stored} = {new} OR {stored} IS NULL AND {new} IS NULL)"),
+                false => format!("{stored} = {new}"),
+            }
+        };
+        let is_same = list(self.key.iter().copied(), is_equal, " AND ");
+        format!("SELECT stored.{} FROM {table} AS stored WHERE {is_same} LIMIT 1", quote(&columns[index].name))
+    }
+}
+
+fn index_of(columns: &[Column], name: &str) -> Option<usize> {
+    columns.iter().position(|column| column.name == name)
+}
+
+fn list(indexes: impl Iterator<Item = usize>, part: impl Fn(usize) -> String, separator: &str) -> String {
+    Vec::from_iter(indexes.map(part)).join(separator)
 }

@@ -2,11 +2,13 @@
 
 use std::cell::Cell;
 use std::os::fd::{AsFd as _, OwnedFd};
+use std::pin::Pin;
 use std::rc::Rc;
 use std::sync::LazyLock;
 use std::time::Duration;
 
-use futures_util::future::join3;
+use futures_util::future::{join3, maybe_done};
+use futures_util::{FutureExt as _, TryFutureExt as _};
 use mqtt_postgres::socket::Driver;
 use mqtt_postgres::{Login, commit_durably, words};
 use tokio::time::Instant;
@@ -120,6 +122,29 @@ impl Connection {
         Ok(done.and(rows)?)
     }
 
+    /// Runs commands, and then statements, in one round trip. Each has its own timeout.
+    pub(super) async fn execute_all(
+        &self,
+        commands: &str,
+        statements: &[(String, Vec<Parameter<'_>>)],
+    ) -> Result<(), Error> {
+        let (Connection { client, .. }, bytes) = (self, self.next_bytes.get());
+        let mut requests = vec![maybe_done(client.batch_execute(commands).boxed_local())];
+        for (statement, parameters) in statements {
+            requests.push(maybe_done(client.query_typed(statement, parameters).map_ok(drop).boxed_local()));
+        }
+        // A request is sent when it is first polled.
+        for request in &mut requests {
+            _ = request.now_or_never();
+        }
+        for request in &mut requests {
+            self.next_bytes.set(bytes);
+            self.within(&mut *request).await?;
+            Pin::new(request).take_output().transpose()?;
+        }
+        Ok(())
+    }
+
     pub(super) async fn execute(&self, commands: &str) -> Result<(), Error> {
         Ok(self.within(self.client.batch_execute(commands)).await??)
     }
@@ -166,6 +191,11 @@ impl Error {
         let Error::Database(error) = self else { return None };
         let error = error.as_db_error()?;
         let code = error.code().code();
+        // A missing partition has the code of a CHECK, and the message is in the server's language.
+        if matches!(error.routine(), Some("ExecFindPartition" | "ExecPartitionCheckEmitError")) && code == "23514" {
+            let key = error.detail().map(|detail| format!(": {}", detail.trim_end_matches('.'))).unwrap_or_default();
+            return Some(Refusal { cause: Cause::LikelySetUp, words: format!("PostgreSQL: {}{key}", error.message()) });
+        }
         let cause = match (code.get(..2)?, code) {
             // Extensions such as PostGIS raise this for a value that they cannot parse.
             (_, "XX000") => Cause::Unknown(code.to_owned()),
@@ -180,6 +210,11 @@ impl Error {
             _ => Cause::Unknown(code.to_owned()),
         };
         Some(Refusal { cause, words: format!("PostgreSQL: {}", error.message()) })
+    }
+
+    /// Whether a statement has met one row twice.
+    pub(super) fn is_repeated_key(&self) -> bool {
+        matches!(self, Error::Database(error) if error.code() == Some(&SqlState::CARDINALITY_VIOLATION))
     }
 
     pub(super) fn is_deadlock(&self) -> bool {

@@ -8,9 +8,10 @@ use std::rc::Rc;
 use tokio_postgres::Row;
 use tokio_postgres::types::Type;
 
+use super::check::{UPSERT_COMMANDS, check_creation, check_policies};
 use super::connection::{Connection, Parameter};
 use super::names::quote;
-use super::table::{self, Table};
+use super::table::Table;
 use crate::limits::EARLIER_POSITIONS_MAX;
 use crate::position::Position;
 use crate::target::{Earlier, Failure};
@@ -122,13 +123,13 @@ impl Positions<'_> {
     /// Fails unless the user may keep positions.
     pub(super) async fn check(&self, connection: &Connection) -> Result<(), Failure> {
         if !self.table.has_positions {
-            return table::check_creation(connection, Some(&self.table.schema), POSITIONS).await;
+            return check_creation(connection, Some(&self.table.schema), POSITIONS).await;
         }
         let any = Position::default();
         for moving in [self.moving(None, &any), self.moving(Some(&any), &any)] {
             connection.transaction(&format!("EXPLAIN {}", moving.statement()), &moving.parameters()).await?;
         }
-        Ok(())
+        check_policies(connection, &self.name(), &UPSERT_COMMANDS).await
     }
 
     pub(super) fn moving(&self, before: Option<&Position>, after: &Position) -> Move<'_> {

@@ -7,7 +7,9 @@ use bytes::{BufMut as _, BytesMut};
 use tokio_postgres::types::{IsNull, ToSql, Type, to_sql_checked};
 
 use super::cell::Kind;
-use super::names::{TableName, quote};
+use super::conflict::Insertion;
+use super::connection::Parameter;
+use super::names::TableName;
 use super::table::{Column, Table};
 use crate::limits::OUTPUT_BYTES_MAX;
 use crate::mapping::{Expression, Message, Value, json};
@@ -44,6 +46,8 @@ pub(super) struct Rows<'a> {
     cells: Vec<Cells>,
     /// The row at which each message begins, and where the last ends.
     bounds: Vec<usize>,
+    /// For each row, the indexes of the columns that keep their stored values.
+    omitted: Vec<Vec<usize>>,
 }
 
 /// The cells of one column, as the elements of an array in the binary format.
@@ -106,20 +110,24 @@ impl Mapping {
         let show = |index: usize, source: &Source| {
             let value = source.evaluate(message)?;
             let Some(column) = columns.and_then(|columns| columns.get(index)) else {
-                return Ok(value.to_json().into_owned());
+                return Ok(Some(value.to_json().into_owned()));
             };
-            let Some(input) = input(column, &value)? else { return Ok("null".to_owned()) };
+            if source.omits(column, &value, message) {
+                return Ok(None);
+            }
+            let Some(input) = input(column, &value)? else { return Ok(Some("null".to_owned())) };
             let text = String::from_utf8_lossy(&input);
-            Ok(match column.kind {
+            Ok(Some(match column.kind {
                 Kind::Bytes => value.to_json().into_owned(),
                 Kind::Integer | Kind::Number | Kind::Bool | Kind::Json if json::checked(&text).is_ok() => {
                     text.into_owned()
                 }
                 _ => json::string(&text),
-            })
+            }))
         };
-        let members = self.0.iter().enumerate().map(|(index, (name, source))| {
-            show(index, source).map(|shown| (name, shown)).map_err(|error: String| format!("column {name}: {error}"))
+        let members = self.0.iter().enumerate().filter_map(|(index, (name, source))| {
+            let shown = show(index, source).map_err(|error: String| format!("column {name}: {error}"));
+            Some(shown.transpose()?.map(|shown| (name, shown)))
         });
         Ok(json::object(members.collect::<Result<Vec<_>, _>>()?))
     }
@@ -134,6 +142,13 @@ impl Source {
             Source::Bytes if text().is_some_and(|text| text.as_bytes() == message.entry.payload) => Value::Null,
             Source::Bytes => Value::Bytes(message.entry.payload.into()),
         })
+    }
+
+    /// Whether a column keeps its stored value instead of getting this one. A null that the payload has is a value.
+    fn omits(&self, column: &Column, value: &Value<'_>, message: &Message<'_>) -> bool {
+        column.may_be_omitted
+            && matches!(value, Value::Null)
+            && matches!(self, Source::Expression(expression) if !expression.is_present_field(message))
     }
 }
 
@@ -151,6 +166,7 @@ impl<'a> Rows<'a> {
             columns,
             cells: vec![Cells { bytes: Vec::new(), bounds: vec![0] }; columns.len()],
             bounds: vec![0],
+            omitted: Vec::new(),
         }
     }
 
@@ -163,9 +179,12 @@ impl<'a> Rows<'a> {
     pub(super) fn push(&mut self, message: &Message<'_>) -> Result<(), String> {
         let (mut end, mut bytes) = (self.bounds[self.len()], 0);
         let pushed = message.for_each_element(|message| {
-            for (((name, source), column), cells) in self.mapping.0.iter().zip(self.columns).zip(&mut self.cells) {
+            let (mut omitted, columns) = (Vec::new(), self.mapping.0.iter().zip(self.columns).zip(&mut self.cells));
+            for (index, (((name, source), column), cells)) in columns.enumerate() {
                 let pushed = source.evaluate(message).and_then(|value| {
-                    let input = input(column, &value)?;
+                    let is_omitted = source.omits(column, &value, message);
+                    omitted.extend(is_omitted.then_some(index));
+                    let input = if is_omitted { None } else { input(column, &value)? };
                     bytes += input.as_ref().map_or(0, |input| input.len()) + size_of::<i32>();
                     // The message is refused then.
                     cells.push(input.as_deref().filter(|_| bytes <= OUTPUT_BYTES_MAX));
@@ -173,11 +192,13 @@ impl<'a> Rows<'a> {
                 });
                 pushed.map_err(|error| format!("column {name}: {error}"))?;
             }
+            self.omitted.push(omitted);
             end += 1;
             Ok(bytes)
         });
         self.bounds.extend(pushed.is_ok().then_some(end));
         let count = self.bounds[self.len()];
+        self.omitted.truncate(count);
         for cells in &mut self.cells {
             cells.bounds.truncate(count + 1);
             cells.bytes.truncate(cells.bounds[count]);
@@ -185,9 +206,25 @@ impl<'a> Rows<'a> {
         pushed
     }
 
-    /// The parameters of [`insertion`] for some of the messages.
-    pub(super) fn arrays(&self, messages: Range<usize>) -> Vec<Array<'_>> {
-        let rows = self.bounds[messages.start]..self.bounds[messages.end];
+    /// The rows of some of the messages.
+    pub(super) fn of(&self, messages: Range<usize>) -> Range<usize> {
+        self.bounds[messages.start]..self.bounds[messages.end]
+    }
+
+    /// Splits rows where they omit other columns than the row before. There is at least one run.
+    pub(super) fn runs(&self, rows: Range<usize>) -> Vec<Range<usize>> {
+        let changes = (rows.start + 1..rows.end).filter(|row| self.omitted[*row] != self.omitted[row - 1]);
+        let mut start = rows.start;
+        changes.chain([rows.end]).map(|end| std::mem::replace(&mut start, end)..end).collect()
+    }
+
+    /// The columns that the rows of a run omit.
+    pub(super) fn omitted(&self, run: &Range<usize>) -> &[usize] {
+        self.omitted[run.clone()].first().map(Vec::as_slice).unwrap_or_default()
+    }
+
+    /// The parameters of [`insertion`] for some of the rows.
+    pub(super) fn arrays(&self, rows: Range<usize>) -> Vec<Array<'_>> {
         let arrays = self.cells.iter().zip(self.columns).map(|(cells, column)| Array {
             elements: &cells.bytes[cells.bounds[rows.start]..cells.bounds[rows.end]],
             count: rows.len(),
@@ -198,7 +235,7 @@ impl<'a> Rows<'a> {
 }
 
 /// The statement that inserts rows in their order, if the clause `fence` holds. Its parameters follow so many others.
-pub(super) fn insertion(table: &Table, parameters_before: usize, fence: &str) -> String {
+pub(super) fn insertion(table: &Table, omitted: &[usize], parameters_before: usize, fence: &str) -> String {
     let list = |part: &dyn Fn(usize, &Column) -> String| {
         table.columns.iter().enumerate().map(|(index, column)| part(index, column)).collect::<Vec<_>>().join(", ")
     };
@@ -208,11 +245,12 @@ pub(super) fn insertion(table: &Table, parameters_before: usize, fence: &str) ->
         list(&|index, column| format!("c{index}::{} AS v{index}", column.type_name)),
         list(&|index, _| format!("unnest(${}) AS c{index}", parameters_before + index + 1)),
     );
-    let (name, columns) = (table.beside(&table.name), list(&|_, column| quote(&column.name)));
-    format!(
-        "INSERT INTO {name} AS existing ({columns}) {}",
-        table.on_conflict.insertion_of(&table.columns, &messages, fence)
-    )
+    let (name, columns) = (table.beside(&table.name), &table.columns);
+    table.on_conflict.statement(&Insertion { table: &name, columns, omitted, messages: &messages, fence })
+}
+
+pub(super) fn parameters<'a>(arrays: &'a [Array<'_>]) -> Vec<Parameter<'a>> {
+    arrays.iter().map(|array| (array as _, array.array_type())).collect()
 }
 
 impl Cells {

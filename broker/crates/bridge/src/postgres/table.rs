@@ -4,7 +4,7 @@ use tokio_postgres::Row;
 use tokio_postgres::types::Type;
 
 use super::cell::Kind;
-use super::conflict::OnConflict;
+use super::conflict::{OnConflict, Upsert};
 use super::connection::{Connection, Parameter};
 use super::names::{Identifier, TableName, quote};
 use super::positions::{self, POSITIONS};
@@ -13,7 +13,7 @@ use crate::config::suggestion;
 use crate::target::Failure;
 
 /// A row for each column. A domain is replaced by its base type without a length, since a cast to either would cut a text that is too
-/// long, whereas the assignment refuses it.
+/// long, whereas the assignment refuses it. A cast to a number or a time has the precision, so that values compare as they are stored.
 const DESCRIBE: &str = "
     WITH RECURSIVE relation AS (
         SELECT oid, relname, relnamespace, relkind, relpersistence,
@@ -22,34 +22,19 @@ const DESCRIBE: &str = "
                 AND (part.relkind = 'p' OR EXISTS (SELECT FROM pg_trigger WHERE tgrelid = part.oid AND NOT tgisinternal))) AS has_triggers
         FROM pg_class WHERE oid = coalesce(to_regclass($1), to_regclass($2))
     ), columns AS (
-        SELECT attnum, attname, atttypid AS type, attnotnull, atthasdef OR attidentity <> '' AS has_default
+        SELECT attnum, attname, atttypid AS type, attnotnull, atthasdef OR attidentity <> '' AS has_default, atttypmod AS modifier
         FROM pg_attribute WHERE attrelid = (SELECT oid FROM relation) AND attnum > 0 AND NOT attisdropped
         UNION ALL
-        SELECT attnum, attname, typbasetype, attnotnull OR typnotnull, has_default OR typdefault IS NOT NULL
+        SELECT attnum, attname, typbasetype, attnotnull OR typnotnull, has_default OR typdefault IS NOT NULL, typtypmod
         FROM columns JOIN pg_type ON oid = type WHERE typtype = 'd'
     )
     SELECT nspname::text, relname::text, relpersistence = 'p' AND relkind <> 'f',
         (SELECT EXISTS (SELECT FROM pg_index WHERE indrelid = beside.oid AND indisunique)
             FROM pg_class beside WHERE relnamespace = relation.relnamespace AND relname = $3::name),
-        attname::text, format_type(type, -1), attnotnull AND NOT has_triggers AND relkind IN ('r', 'p'), has_default
+        attname::text, format_type(type, -1), attnotnull AND NOT has_triggers AND relkind IN ('r', 'p'), has_default, attnotnull,
+        format_type(type, CASE WHEN (SELECT typcategory FROM pg_type WHERE oid = type) IN ('N', 'D', 'T') THEN modifier ELSE -1 END)
     FROM relation JOIN pg_namespace ON pg_namespace.oid = relnamespace, columns
     WHERE (SELECT typtype FROM pg_type WHERE oid = type) <> 'd' ORDER BY attnum";
-
-/// A row if row-level security applies to the user, and no policy lets it insert.
-const LACKS_POLICY: &str = "
-    SELECT WHERE row_security_active(to_regclass($1)) AND NOT EXISTS (
-        SELECT FROM pg_policy, unnest(polroles) AS role
-        WHERE polrelid = to_regclass($1) AND polpermissive AND polcmd IN ('a', '*')
-            AND CASE WHEN role = 0 THEN true ELSE pg_has_role(role, 'USAGE') END)";
-
-/// The sequences that the defaults of other columns than these need, and that the user may not use.
-const FORBIDDEN_SEQUENCES: &str = "
-    SELECT refobjid::regclass::text FROM pg_attrdef
-        JOIN pg_attribute ON (attrelid, attnum) = (adrelid, adnum)
-        JOIN pg_depend ON (classid, objid, refclassid) = ('pg_attrdef'::regclass, pg_attrdef.oid, 'pg_class'::regclass)
-        JOIN pg_class ON pg_class.oid = refobjid
-    WHERE adrelid = to_regclass($1) AND attname::text <> ALL ($2)
-        AND CASE WHEN relkind = 'S' THEN NOT has_sequence_privilege(refobjid, 'USAGE, UPDATE') END";
 
 #[derive(Debug, PartialEq)]
 pub(super) struct Table {
@@ -59,7 +44,7 @@ pub(super) struct Table {
     pub has_positions: bool,
     /// One for each column of the mapping, in that order.
     pub columns: Vec<Column>,
-    pub on_conflict: OnConflict<usize>,
+    pub on_conflict: OnConflict<Upsert>,
 }
 
 #[derive(Clone, Debug, PartialEq)]
@@ -70,7 +55,10 @@ pub(super) struct Column {
     pub kind: Kind,
     /// It is NOT NULL, and no trigger could fill it.
     pub needs_value: bool,
+    /// It keeps its stored value if a message omits it.
+    pub may_be_omitted: bool,
     has_default: bool,
+    is_not_null: bool,
 }
 
 impl Table {
@@ -97,11 +85,13 @@ impl Table {
             return Err(Failure::Unavailable(format!("the table {POSITIONS} has no primary key, {remedy}")));
         }
         let (schema, name) = (first.try_get(0)?, first.try_get(1)?);
-        let table = Table { schema, name, has_positions: has_key.is_some(), columns, on_conflict: OnConflict::Reject };
-        Ok(Some(Table {
-            on_conflict: on_conflict.resolve(connection, &table.beside(&table.name), &table.columns).await?,
-            ..table
-        }))
+        let mut table =
+            Table { schema, name, has_positions: has_key.is_some(), columns, on_conflict: OnConflict::Reject };
+        table.on_conflict = on_conflict.resolve(connection, &table.beside(&table.name), &table.columns).await?;
+        for (index, column) in table.columns.iter_mut().enumerate() {
+            column.may_be_omitted = table.on_conflict.keeps(index);
+        }
+        Ok(Some(table))
     }
 
     /// Where the bridge would create the table. It has no columns.
@@ -113,26 +103,6 @@ impl Table {
         Ok(Table { schema, name: name.table(), has_positions, columns: Vec::new(), on_conflict: OnConflict::Reject })
     }
 
-    /// Fails if a default needs a sequence that the user may not use. Only a row would show that.
-    pub(super) async fn check_sequences(&self, connection: &Connection) -> Result<(), Failure> {
-        let (name, columns) = (self.beside(&self.name), Vec::from_iter(self.columns.iter().map(|column| &column.name)));
-        let forbidden =
-            connection.transaction(FORBIDDEN_SEQUENCES, &[(&name, Type::TEXT), (&columns, Type::TEXT_ARRAY)]).await?;
-        let Some(sequence) = forbidden.first().map(|row| row.try_get::<_, &str>(0)).transpose()? else { return Ok(()) };
-        Err(Failure::Unavailable(format!("permission denied for sequence {sequence}; grant USAGE on it")))
-    }
-
-    /// Fails if row-level security refuses every row.
-    pub(super) async fn check_policies(&self, connection: &Connection) -> Result<(), Failure> {
-        let name = self.beside(&self.name);
-        match connection.transaction(LACKS_POLICY, &[(&name, Type::TEXT)]).await?.is_empty() {
-            true => Ok(()),
-            false => Err(Failure::Unavailable(format!(
-                "the table {name} has row-level security, and no policy lets the user insert; create one FOR INSERT"
-            ))),
-        }
-    }
-
     /// The name in a statement of a table in the same schema.
     pub(super) fn beside(&self, name: &str) -> String {
         format!("{}.{}", quote(&self.schema), quote(name))
@@ -141,9 +111,20 @@ impl Table {
 
 impl Column {
     fn of(row: &Row) -> Result<Column, tokio_postgres::Error> {
-        let type_name: String = row.try_get(5)?;
-        let (name, needs_value, has_default) = (row.try_get(4)?, row.try_get(6)?, row.try_get(7)?);
-        Ok(Column { name, kind: Kind::of(&type_name), type_name, needs_value, has_default })
+        Ok(Column {
+            name: row.try_get(4)?,
+            type_name: row.try_get(9)?,
+            kind: Kind::of(row.try_get(5)?),
+            needs_value: row.try_get(6)?,
+            may_be_omitted: false,
+            has_default: row.try_get(7)?,
+            is_not_null: row.try_get(8)?,
+        })
+    }
+
+    /// Whether a statement has to give it a value.
+    pub(super) fn is_required(&self) -> bool {
+        self.is_not_null && !self.has_default
     }
 }
 
@@ -167,17 +148,5 @@ fn choose(all: &[Column], mapping: &Mapping) -> Result<Vec<Column>, String> {
             Err(format!("the column `{name}` is NOT NULL and has no default; add it to to.postgres.columns"))
         }
         None => Ok(chosen),
-    }
-}
-
-/// Fails unless the user may create a table in this schema, or without one in the first of its search path.
-pub(super) async fn check_creation(connection: &Connection, schema: Option<&str>, table: &str) -> Result<(), Failure> {
-    let question = "SELECT has_schema_privilege(coalesce($1, current_schema()), 'CREATE') IS TRUE";
-    let answer = connection.transaction(question, &[(&schema, Type::TEXT)]).await?;
-    match answer.first().map(|row| row.try_get(0)).transpose()? {
-        Some(true) => Ok(()),
-        _ => Err(Failure::Unavailable(format!(
-            "the table {table} is missing, and the user may not create it; grant CREATE on its schema, or create the table"
-        ))),
     }
 }

@@ -21,6 +21,7 @@ use super::intake::Intake;
 use crate::config::Config;
 use crate::limits::{BROKER_TIMEOUT, PAGE_BYTES_MAX, PAGES_IN_FLIGHT_MAX};
 use crate::position::Position;
+use crate::trial::rights;
 
 pub(crate) struct Subscription {
     /// The number of the queue's partitions.
@@ -99,8 +100,7 @@ impl Subscription {
     }
 
     async fn peek_with(config: &Config, index: u16, properties: PropertiesBuilder) -> Result<Subscription> {
-        // The broker finds the bridge's name before the last hyphen.
-        let client_id = format!("{BRIDGE_ID_PREFIX}{}-check{:08x}", config.name, fastrand::u32(..));
+        let client_id = rights::client_id(config);
         let properties = properties.user(PEEK_PROPERTY, "true");
         Subscription::subscribe(config, client_id, index, properties, Arc::new(Semaphore::new(1))).await
     }

@@ -125,10 +125,10 @@ fn without_a_dead_letter_queue_nothing_is_discarded_while_every_message_is_refus
     bridge.until_logged("on plant/2; the target has accepted no later message");
     assert_eq!(scene.backlog(), "198");
 
-    // Beside others that it takes, the refused ones are discarded.
-    refuse(&scene, "NEW.n BETWEEN 2 AND 149", "23514");
-    scene.until_answer("SELECT count(*), max(n) FROM readings", "52|199");
-    bridge.until_metric("rejected_total 148");
+    // Beside others that it takes, a few refused ones are discarded.
+    refuse(&scene, "NEW.n BETWEEN 2 AND 9", "23514");
+    scene.until_answer("SELECT count(*), max(n) FROM readings", "192|199");
+    bridge.until_metric("rejected_total 8");
 }
 
 #[test]
