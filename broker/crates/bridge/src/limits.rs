@@ -49,7 +49,7 @@ pub(crate) const CONFIRMATION_PAUSE_MAX: Duration = Duration::from_secs(1);
 pub(crate) const EVIDENCE_AGE_MAX: Duration = Duration::from_secs(30);
 /// So many equal refusals among so many consecutive messages of a partition are a fault of the set-up, whatever else is accepted.
 pub(crate) const DENSE_REFUSALS: (usize, u64) = (20, 60);
-/// More equal refusals than these are a fault of the set-up while they outnumber the other messages behind them.
+/// More equal refusals than these are a fault of the set-up while they exceed that share of the messages from the first on.
 pub(crate) const FEW_REFUSALS_MAX: usize = 4;
 /// How long a few messages wait for a place in the target, such as a partition of a table, before they become dead letters.
 pub(crate) const STRAY_WAIT: Duration = Duration::from_secs(300);

@@ -16,7 +16,7 @@ use super::{http, kafka, mqtt};
 pub(crate) struct File {
     /// The bridge's name, without `/`, `+`, `#` and control characters. Its client ids are `bridge-NAME-INDEX` for each partition and
     /// `bridge-NAME-status`, and it publishes its status on `$bridges/NAME`. Brokers that fill one table from queues of the
-    /// same name need bridges with different names. `--check` and `--dry-run` use `bridge-NAME-check-RANDOM`.
+    /// same name need bridges with different names. `--check` and `--dry-run` use `bridge-NAME-checkRANDOM`.
     /// Default: `QUEUE.GROUP`. An inbound bridge needs one.
     pub name: Option<String>,
     /// The broker that has the queue.

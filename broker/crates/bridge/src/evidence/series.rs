@@ -228,7 +228,8 @@ impl Kind {
 
 impl Weight {
     fn blames_set_up(self) -> bool {
-        self.is_dense || (self.refusals > FEW_REFUSALS_MAX && self.refusals > self.others)
+        let ((count, among), all) = (DENSE_REFUSALS, self.refusals + self.others);
+        self.is_dense || (self.refusals > FEW_REFUSALS_MAX && self.refusals * among as usize > all * count)
     }
 }
 

@@ -52,7 +52,8 @@ impl Table {
 
 #[tokio::test(start_paused = true)]
 async fn many_equal_refusals_wait_and_scattered_ones_are_discarded() {
-    let cases: [(u64, fn(u64) -> bool, Option<usize>); 8] = [
+    type IsRefused = fn(u64) -> bool;
+    let cases: [(u64, IsRefused, Option<usize>); 8] = [
         (1000, |offset| offset < 999, None),
         (1000, |offset| offset % 3 == 0, None),
         (1000, |offset| (100..120).contains(&offset), None),
@@ -88,7 +89,7 @@ async fn the_first_refusal_waits_for_more_and_those_that_trickle_in_add_up() {
 #[tokio::test(start_paused = true)]
 async fn the_refusals_of_all_partitions_count_together() {
     // The columns: the messages of each of 16 partitions, whose first two are refused; whether they are discarded.
-    for (count, expected) in [(3, None), (5, Some(2))] {
+    for (count, expected) in [(5, None), (6, Some(2))] {
         let table = Table::new(false, Cause::Content);
         let round = || Vec::from_iter((0..16).map(|partition| table.write(partition, 0..count, |offset| offset < 2)));
         assert_eq!(round(), [None; 16]);
