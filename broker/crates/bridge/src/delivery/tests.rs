@@ -233,7 +233,10 @@ async fn without_a_dead_letter_queue_many_equal_refusals_wait_and_single_ones_ar
     for (batch_size, cause) in [(1, Cause::Content), (1, Cause::LikelyContent), (1000, Cause::LikelyContent)] {
         let mut partition = Partition::new(batch_size);
         partition.evidence.has_dead_letters.set(Some(false));
-        assert_eq!(partition.persist(0..200, refusing_as(cause.clone(), |offset| offset % 2 == 0)).await, None);
+        assert_eq!(
+            partition.persist(0..200, refusing_as(cause.clone(), |offset: u64| offset.is_multiple_of(2))).await,
+            None
+        );
         let repaired = refusing_as(cause, |offset| offset == 0 || offset == 150);
         assert_eq!(partition.persist(0..200, repaired).await.unwrap(), [0, 150]);
         let mut accepted = partition.accepted.take();

@@ -55,11 +55,11 @@ async fn many_equal_refusals_wait_and_scattered_ones_are_discarded() {
     type IsRefused = fn(u64) -> bool;
     let cases: [(u64, IsRefused, Option<usize>); 8] = [
         (1000, |offset| offset < 999, None),
-        (1000, |offset| offset % 3 == 0, None),
+        (1000, |offset: u64| offset.is_multiple_of(3), None),
         (1000, |offset| (100..120).contains(&offset), None),
         (1000, |offset| (994..999).contains(&offset), None),
         (1000, |offset| (100..119).contains(&offset), Some(19)),
-        (1000, |offset| offset % 4 == 0, Some(250)),
+        (1000, |offset: u64| offset.is_multiple_of(4), Some(250)),
         (5, |offset| offset < 4, Some(4)),
         (2, |offset| offset == 0, Some(1)),
     ];
@@ -80,7 +80,7 @@ async fn after_a_repair_a_message_that_is_still_refused_is_discarded() {
 #[tokio::test(start_paused = true)]
 async fn the_first_refusal_waits_for_more_and_those_that_trickle_in_add_up() {
     let table = Table::new(false, Cause::Content);
-    let is_even = |offset| offset % 2 == 0;
+    let is_even = |offset: u64| offset.is_multiple_of(2);
     assert_eq!(table.persist(2, 0..2, is_even).await, None);
     let discarded: usize = (0..100).map_while(|pair| table.write(0, 2 * pair..2 * pair + 2, is_even)).sum();
     assert_eq!(discarded, DENSE_REFUSALS.0 - 1);
@@ -100,7 +100,7 @@ async fn the_refusals_of_all_partitions_count_together() {
 
 #[tokio::test(start_paused = true)]
 async fn a_row_without_a_place_waits_unless_it_stays_alone_and_can_become_a_dead_letter() {
-    let (wait, is_first) = (STRAY_WAIT.as_secs(), |offset| offset % 100 == 0);
+    let (wait, is_first) = (STRAY_WAIT.as_secs(), |offset: u64| offset.is_multiple_of(100));
     assert_eq!(Table::new(false, Cause::LikelySetUp).persist(2 * wait, 0..100, is_first).await, None);
     let table = Table::new(true, Cause::LikelySetUp);
     assert_eq!(table.persist(wait, 0..100, is_first).await, None);
