@@ -6,14 +6,14 @@ use std::sync::Arc;
 use aws_lc_rs::constant_time::verify_slices_are_equal;
 use aws_lc_rs::digest::{SHA256, digest};
 use axum::extract::{Request, State};
-use axum::http::{HeaderValue, Method, StatusCode, header};
+use axum::http::{HeaderName, HeaderValue, Method, StatusCode, header};
 use axum::middleware::Next;
 use axum::response::Response;
 use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
 
 use super::server::RequestAddress;
-use super::{Provisioner, Shared, publish, refuse, stored_users};
+use super::{Provisioner, Shared, console, publish, refuse, stored_users};
 
 /// Asks for the name and password of an MQTT user.
 pub(super) const BASIC_CHALLENGE: HeaderValue =
@@ -77,9 +77,13 @@ fn caller(shared: &Shared, request: &Request) -> Result<Caller, Response> {
         ([], _) if !is_local(request) => forbidden(
             "there is no admin.token_file, so /api answers to this machine alone; give one, or set admin.allow_anonymous",
         ),
-        ([], _) if !names_this_machine(request) => forbidden(
+        ([], _) if !names_this_machine(host(request)) => forbidden(
             "without a token, ask by an address or a plain name of this machine: another name may be somebody else's; \
              or set admin.token_file or admin.allow_anonymous",
+        ),
+        ([], _) if may_be_rebound(request) => forbidden(
+            "without a token, a page on plain http may change something only if its Origin is an address or a plain name: \
+             another name may be somebody else's; set admin.token_file or MQTT_BROKER_ADMIN_TOKEN, or serve the page by https",
         ),
         ([], _) => Ok(Caller::Administrator),
         _ if publishes => Err(no_publisher()),
@@ -113,7 +117,7 @@ pub(super) async fn authorize_metrics(State(shared): State<Arc<Shared>>, request
     let bears_one = tokens.write.iter().chain(&tokens.read).any(|token| bears(&request, token));
     if shared.node.open_metrics
         || bears_one
-        || (tokens.write.is_empty() && is_local(&request) && names_this_machine(&request))
+        || (tokens.write.is_empty() && is_local(&request) && names_this_machine(host(&request)))
     {
         return next.run(request).await;
     }
@@ -142,15 +146,48 @@ fn unauthorized(remedy: &str) -> Response {
 }
 
 /// Refuses requests that a browser sends for a page of another site, even with a token.
+///
+/// A proxy may replace Host, so two other signs count as well. Browsers say where a page is from, but only to `https` and to this
+/// machine. And they let a page of another origin add the console's header only after a preflight, which nothing here allows.
 fn refuse_page(request: &Request) -> Option<Response> {
-    let headers = request.headers();
-    let origin = headers.get(header::ORIGIN)?.as_bytes();
-    let host = headers.get(header::HOST).map(HeaderValue::as_bytes).unwrap_or_default();
-    let page = [&b"http://"[..], b"https://"].into_iter().find_map(|scheme| origin.strip_prefix(scheme));
-    if page.is_some_and(|page| page.eq_ignore_ascii_case(host)) {
-        return None;
-    }
-    Some(refuse(StatusCode::FORBIDDEN, "web pages of another origin may not ask"))
+    request.headers().get(header::ORIGIN)?;
+    let is_own = page_host(request).is_some_and(|page| {
+        page.eq_ignore_ascii_case(host(request))
+            || is_same_origin(request).unwrap_or_else(|| console::is_sender(request.headers()))
+    });
+    (!is_own).then(|| {
+        let what = format!(
+            "web pages of another origin may not ask: Origin is {:?}, and Host is {:?}; have a proxy pass the Host header on \
+             unchanged, in nginx with `proxy_set_header Host $http_host;`",
+            header_text(request, header::ORIGIN),
+            host(request),
+        );
+        refuse(StatusCode::FORBIDDEN, &what)
+    })
+}
+
+/// Whether the page may be that of a site which has pointed its name at a proxy that hides the name. With `https`, the certificate
+/// rules that out.
+fn may_be_rebound(request: &Request) -> bool {
+    page_host(request).is_some_and(|page| !names_this_machine(page)) && is_same_origin(request) != Some(true)
+}
+
+/// What the browser says of the page that asks, if anything.
+fn is_same_origin(request: &Request) -> Option<bool> {
+    request.headers().get("sec-fetch-site").map(|site| site == "same-origin")
+}
+
+/// The host and port in the Origin header.
+fn page_host(request: &Request) -> Option<&str> {
+    ["http://", "https://"].into_iter().find_map(|scheme| header_text(request, header::ORIGIN).strip_prefix(scheme))
+}
+
+fn host(request: &Request) -> &str {
+    header_text(request, header::HOST)
+}
+
+fn header_text(request: &Request, name: HeaderName) -> &str {
+    request.headers().get(name).and_then(|value| value.to_str().ok()).unwrap_or_default()
 }
 
 /// Whether a request comes from this machine.
@@ -158,10 +195,9 @@ fn is_local(request: &Request) -> bool {
     request.extensions().get::<RequestAddress>().is_some_and(|from| from.0.is_loopback())
 }
 
-/// Whether the Host header is an address or a name without a domain. Another site can make its own domain point to this
+/// Whether a host is an address or a name without a domain. Another site can make its own domain point to this
 /// machine (DNS rebinding), but not an address or `localhost`.
-fn names_this_machine(request: &Request) -> bool {
-    let host = request.headers().get(header::HOST).and_then(|host| host.to_str().ok()).unwrap_or_default();
+fn names_this_machine(host: &str) -> bool {
     let name = match host.strip_prefix('[') {
         Some(address) => {
             return address.split_once(']').is_some_and(|(address, _)| address.parse::<Ipv6Addr>().is_ok());

@@ -70,8 +70,12 @@ pub(super) fn routes() -> Router<Arc<Shared>> {
 
 /// Whether the console finds out with this request if it must ask for a token. It tries none, so its denial is no event.
 pub(super) fn precedes_sign_in(headers: &HeaderMap) -> bool {
+    is_sender(headers) && !headers.contains_key(header::AUTHORIZATION)
+}
+
+/// Whether a request has the header that the console adds to all of its own.
+pub(super) fn is_sender(headers: &HeaderMap) -> bool {
     headers.get("x-requested-with").is_some_and(|sender| sender == "console")
-        && !headers.contains_key(header::AUTHORIZATION)
 }
 
 fn respond(headers: &HeaderMap, kind: &'static str, text: &'static str) -> Response {

@@ -94,6 +94,39 @@ async fn web_pages_and_borrowed_names_get_nothing_and_a_read_token_changes_nothi
 }
 
 #[tokio::test]
+async fn the_console_changes_things_behind_a_proxy_and_other_pages_do_not() {
+    const CONSOLE: &str = "x-requested-with: console\r\n";
+    let (open, closed) = (start(healthy(), None).await, start(healthy(), Some("token")).await);
+    let site = |value: &str| format!("sec-fetch-site: {value}\r\n");
+    let (passes, names_host, names_token) =
+        ((202, ""), (403, "proxy_set_header Host $http_host"), (403, "admin.token_file"));
+    let upstream = "127.0.0.1:8080";
+    for (host, origin, more, with_token, without_token) in [
+        (upstream, "http://localhost:81", site("same-origin"), passes, passes),
+        (upstream, "https://mqtt.example.com", site("same-origin"), passes, passes),
+        (upstream, "http://192.0.2.1:81", CONSOLE.to_owned(), passes, passes),
+        ("gateway", "http://gateway:81", CONSOLE.to_owned(), passes, passes),
+        // Without a token, these two look like DNS rebinding.
+        (upstream, "http://mqtt.example.com", CONSOLE.to_owned(), passes, names_token),
+        ("mqtt.example.com", "http://mqtt.example.com:81", CONSOLE.to_owned(), passes, names_token),
+        // A form, a page on another port, and a proxy that allows every preflight.
+        (upstream, "http://evil.example", String::new(), names_host, names_host),
+        ("localhost", "http://localhost:81", String::new(), names_host, names_host),
+        (upstream, "http://localhost:81", site("same-site") + CONSOLE, names_host, names_host),
+        (upstream, "https://evil.example", site("cross-site") + CONSOLE, names_host, names_host),
+        (upstream, "null", CONSOLE.to_owned(), names_host, names_host),
+    ] {
+        for (address, bearer, (code, words)) in
+            [(closed, "authorization: Bearer token\r\n", with_token), (open, "", without_token)]
+        {
+            let headers = format!("origin: {origin}\r\n{more}{bearer}");
+            let answer = ask_as(address, host, "POST /api/v1/drain", &headers).await;
+            assert!(answer.0 == code && answer.1.contains(words), "{host} {headers}: {answer:?}");
+        }
+    }
+}
+
+#[tokio::test]
 async fn silent_connections_keep_nobody_waiting_and_are_let_go() {
     let address = start(healthy(), None).await;
     let mut silent = Vec::new();
