@@ -3,6 +3,7 @@
 mod bans;
 mod clients;
 mod faults;
+mod follow;
 mod hung_disk;
 mod memory;
 mod monitoring;

@@ -108,3 +108,55 @@ fn a_trace_names_the_queue_and_the_id() {
     assert_eq!(stored(&lines), Vec::from_iter(ids.map(|id| format!("stored in queue jobs with the id {id}"))));
     assert!(lines.iter().any(|line| line.contains("of queue jobs in shard")), "{lines:?}");
 }
+
+#[test]
+#[ignore = "e2e/test processes"]
+fn messages_and_dead_letters_are_found_after_the_declaration_has_changed() {
+    let scene = with_jobs();
+    declare(&scene.broker, "unrelated", json!({ "filters": ["else/#"] }));
+    declare(&scene.broker, "unrelated", json!({ "filters": ["elsewhere/#"] }));
+    let mut worker = scene.member("fast", "worker");
+    scene.store(&["1", "2"]);
+    let [high, low] = worker.message().id.to_be_bytes();
+    worker.send(&[PUBACK, 3, high, low, 0x99]);
+    assert_eq!(worker.message().payload, b"2");
+    until_figure(&scene.broker, "dead", "/backlog", 1);
+    assert!(scene.ctl("follow jobs/a").starts_with("jobs/a reaches 0 subscribers and 1 queue.\n"));
+
+    let groups = json!([{ "name": "fast", "prefetch": 1 }, { "name": "slow" }]);
+    declare(&scene.broker, "jobs", json!({ "filters": ["tasks/#"], "partitions": 2, "groups": groups }));
+    assert_eq!(states(&scene), ["1 dead_letter waiting", "2 in_flight waiting"]);
+    let said = scene.ctl("follow jobs/a");
+    assert!(said.contains(" and 0 queues.") && said.contains("Its filters no longer match"), "{said}");
+    assert!(!said.contains("unrelated") && !scene.ctl("follow jobs/b").contains("Queue jobs"), "{said}");
+}
+
+#[test]
+#[ignore = "e2e/test processes"]
+fn a_former_topic_is_found_behind_more_than_a_search_reads() {
+    let scene = Scene::start();
+    declare(&scene.broker, "jobs", json!({ "filters": ["jobs/#"], "partitions": 1 }));
+    scene.store(&["old"]);
+    declare(&scene.broker, "jobs", json!({ "filters": ["jobs/b"], "partitions": 1 }));
+    let mut other = scene.connect(&Connect::clean(V5, "other"));
+    for _ in 0..40 {
+        let id = other.publish(1, "jobs/b", &"x".repeat(500_000));
+        assert_eq!(other.answered(PUBACK, id), 0);
+    }
+    assert_eq!(states(&scene), ["old"]);
+}
+
+#[test]
+#[ignore = "e2e/test processes"]
+fn the_members_of_a_queue_hide_no_subscriber_and_the_filters_of_one_are_bounded() {
+    let scene = with_jobs();
+    let mut members = Vec::from_iter((0..21).map(|number| scene.member("slow", &format!("member-{number}"))));
+    assert_eq!(members[9].subscribe("jobs/+", 1), 1);
+    let mut watcher = scene.connect(&Connect::clean(V5, "watcher"));
+    for number in 0..17 {
+        assert_eq!(watcher.subscribe(&format!("$share/own-{number}/jobs/a"), 0), 0);
+    }
+    let flow = scene.broker.answer(get_flow(&FlowQuery { topic: "jobs/a".into(), ..FlowQuery::default() })).unwrap();
+    let shown = flow.subscribers.iter().map(|one| (&*one.subscription.client_id, one.subscription.filters.len()));
+    assert_eq!((Vec::from_iter(shown), flow.more_subscribers), (vec![("member-9", 1), ("watcher", 16)], false));
+}

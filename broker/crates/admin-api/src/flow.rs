@@ -44,11 +44,11 @@ pub struct FlowQuery {
 pub struct Flow {
     /// The topic.
     pub topic: String,
-    /// The first subscribers, by client id. The members of a queue's groups are not among them.
+    /// The first subscribers, by client id, also those whom the rules deny the topic. The members of a queue's groups are not among them.
     pub subscribers: Vec<Subscriber>,
     /// There are further ones; `GET /api/v1/subscriptions` lists them.
     pub more_subscribers: bool,
-    /// The message queues that store it.
+    /// The message queues that store it, and then those in which the search has found it although their filters have changed.
     pub queues: Vec<FlowQueue>,
     /// The members and queues that did not answer in time, and are missing here.
     pub missing: Vec<String>,
@@ -65,12 +65,14 @@ pub struct Subscriber {
     pub backlog: Option<u64>,
 }
 
-/// A message queue that stores the topic.
+/// A message queue that stores the topic, or has stored it.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(default)]
 pub struct FlowQueue {
     /// Its name.
     pub name: String,
+    /// Its filters no longer match the topic, so it gets no new messages of it.
+    pub filters_changed: bool,
     /// The messages of all topics that some group has not finished.
     pub backlog: Option<u64>,
     /// Its groups.

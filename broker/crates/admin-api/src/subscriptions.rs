@@ -19,7 +19,7 @@ operations! {
         answer: 200 UserPage,
     }
 
-    /// The subscriptions of one client, the clients with exactly one filter, or those who get the messages of a topic.
+    /// The subscriptions of one client, the clients with exactly one filter, or the subscribers of a topic.
     ///
     /// Give one of `client_id`, `filter` and `topic`. Of clients that are away, `filter` and `topic` find what is above QoS 0.
     list_subscriptions: GET "/subscriptions" {
@@ -95,12 +95,31 @@ pub struct Subscription {
     pub node: String,
     /// The client id.
     pub client_id: String,
-    /// Null where only the topic is known that it matches.
+    /// The topic filter. For a topic, it is the first of `filters`, and may be null without them.
     pub filter: Option<String>,
     /// The maximum QoS.
     pub qos: u8,
     /// The client is connected.
     pub connected: bool,
+    /// For a topic, up to 16 subscriptions of the client that match it; otherwise this one. Empty from a node of an older release.
+    pub filters: Vec<ClientSubscription>,
+    /// Whether the client may read the topic that was asked for, or else the topics of the filter.
+    pub access: ReadAccess,
+    /// The reason in words, unless that is `allowed` or the node runs an older release.
+    pub why: Option<String>,
+}
+
+enumeration! {
+    /// What the rules let a subscriber read.
+    ReadAccess {
+        /// It gets the messages.
+        Allowed = "allowed",
+        /// It gets only some topics of its filter.
+        Partial = "partial",
+        /// It gets none of the messages.
+        Denied = "denied",
+    } else
+    /// The client is away and its rights come from a token or a source, or its node runs an older release.
 }
 
 /// All subscriptions of a connected client.
@@ -110,7 +129,7 @@ pub struct ClientSubscriptions {
     pub subscriptions: Vec<ClientSubscription>,
 }
 
-/// A subscription of a connected client.
+/// A subscription of a client.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(default)]
 pub struct ClientSubscription {

@@ -11,7 +11,7 @@ use mqtt_admin_api::auth::{
     AuthDecision, AuthDecisions, AuthSource, AuthSources, CacheQuery, ClearedCache, DecisionQuery,
 };
 use mqtt_auth::sources::{Entry, Role, SourceStatus};
-use mqtt_frontend::worker::DecisionsRequest;
+use mqtt_frontend::worker::{DecisionsRequest, RightsRequest};
 use mqtt_model::protocol::valid_topic_name;
 use serde::{Deserialize, Serialize};
 
@@ -77,8 +77,15 @@ pub(super) async fn answer(shared: &Shared, question: MemberQuestion) -> Result<
         MemberQuestion::ClearCache(CacheQuery { user }) => Answered::part(auth.clear_caches(user.as_deref())),
         MemberQuestion::Decisions(DecisionQuery { client_id, topic }) => {
             let count = AUTH_DECISIONS_MAX + 1;
-            let ask = |answer| DecisionsRequest { client_id: client_id.clone(), topic: topic.clone(), count, answer };
-            let mut all = ask_workers_on(shared, |worker| &worker.decisions_requests, ask).await?.concat();
+            let ask = |answer| {
+                RightsRequest::Decisions(DecisionsRequest {
+                    client_id: client_id.clone(),
+                    topic: topic.clone(),
+                    count,
+                    answer,
+                })
+            };
+            let mut all = ask_workers_on(shared, |worker| &worker.rights_requests, ask).await?.concat();
             all.sort_by(|left, right| left.client_id.cmp(&right.client_id));
             Part::of(all, AUTH_DECISIONS_MAX)
         }

@@ -73,12 +73,22 @@ pub(crate) const BRIDGE_TOPICS_PER_PREFIX_MAX: usize = 1_000;
 pub(crate) const BRIDGE_TOPICS_MAX: usize = 200_000;
 /// Bytes of the messages that one request searches in queues, from the newest back.
 pub(crate) const SEARCH_BYTES_MAX: u64 = 64 << 20;
+/// It searches so many more in the queues that do not store the topic now, and again in their dead-letter queues.
+pub(crate) const SEARCH_FORMER_BYTES_MAX: u64 = 16 << 20;
+/// It also looks at so many of the oldest messages of each such queue.
+pub(crate) const SEARCH_OLDEST_MESSAGES: u32 = 256;
 /// It goes back by about so many at a time. Each partition gets one such step.
 pub(crate) const SEARCH_STEP_BYTES: u64 = 512 << 10;
 /// Partitions that it searches at the same time.
 pub(crate) const SEARCH_CONCURRENCY: usize = 4;
 /// Subscribers that a flow names.
 pub(crate) const FLOW_SUBSCRIBERS_MAX: usize = 20;
+/// Subscribers among which it looks for them, since it leaves out the members of a queue's groups.
+pub(crate) const FLOW_CANDIDATES_MAX: usize = 200;
+/// How long a node finds out what the clients in a list of subscriptions may read. The rights of the rest are unknown.
+pub(crate) const READING_WAIT: Duration = Duration::from_secs(1);
+/// Absent clients for which it does so at the same time.
+pub(crate) const READING_CONCURRENCY: usize = 16;
 /// Decisions of sources in one answer.
 pub(crate) const AUTH_DECISIONS_MAX: usize = 50;
 /// How long a source of logins or rights must fail before that is a finding. One bad request among good ones is none.
@@ -101,6 +111,7 @@ const _: () = {
     assert!(RETAINED_REQUEST_WAIT.as_millis() < ADMIN_EXCHANGE.as_millis(), "the answer must arrive in the exchange");
     assert!(QUEUE_REQUEST_WAIT.as_millis() < ADMIN_EXCHANGE.as_millis(), "the answer must arrive within the exchange");
     assert!(MEMBER_ANSWER_WAIT.as_millis() < ADMIN_REQUEST_WAIT.as_millis(), "a silent member must not fail a request");
+    assert!(READING_WAIT.as_millis() < MEMBER_ANSWER_WAIT.as_millis(), "unknown rights must not cost the list");
     assert!(ADMIN_CONNECTIONS_PER_ADDRESS_MAX < ADMIN_CONNECTIONS_MAX, "one address must leave room for others");
     assert!(LARGEST_PACKET_BYTES as u64 / 3 * 4 + (2 << 20) < RETAINED_BODY_BYTES_MAX, "any message can be imported");
     assert!(LARGEST_PACKET_BYTES as u64 + (4 << 20) < RESTORE_BODY_BYTES_MAX, "any message can be restored");

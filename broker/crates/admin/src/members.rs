@@ -18,7 +18,7 @@ use mqtt_admin_api::clients::{OfClient, Scope};
 use mqtt_cluster::node::api::{ClusterRequest, Inquiry};
 use mqtt_frontend::client_log::TraceWanted;
 use mqtt_frontend::worker::{AdminRequest, ClientsWanted, UserConnections, WorkerHandle};
-use mqtt_shard::{SharedGroup, SharedGroups, Subscribers, Subscriptions};
+use mqtt_shard::{SharedGroup, SharedGroups, Subscriptions};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
@@ -27,7 +27,7 @@ use tokio::time::timeout;
 
 use super::{
     Shared, ask, auth_sources, bans, clients, ending, monitoring, no_answer, node, presence, proofs, rebalance,
-    refusals, refuse, sessions, stored_users, topics,
+    refusals, refuse, sessions, stored_users, subscriptions, topics,
 };
 use crate::limits::{ADMIN_REQUEST_WAIT, MEMBER_ANSWER_BYTES_MAX, MEMBER_QUESTIONS_MAX, TRACE_EVENTS_MAX, TRACES_MAX};
 
@@ -302,16 +302,7 @@ async fn answer(shared: &Arc<Shared>, question: Question) -> Result<Part, Respon
             let done = ask_workers(shared, ask).await?.contains(&true);
             Ok(Part::of(done.then_some(OfClient { client_id }).into_iter().collect(), 1))
         }
-        Question::Subscriptions(wanted) => {
-            let limit = wanted.count;
-            let wanted = Subscriptions { count: limit + 1, ..wanted };
-            let mut found = Subscribers::new(&wanted);
-            let ask = |answer| AdminRequest::Subscriptions { wanted: wanted.clone(), answer };
-            ask_workers(shared, ask).await?.into_iter().flatten().for_each(|subscribed| found.add(subscribed));
-            let ask = |answer| ClusterRequest::AbsentSubscribers { wanted: wanted.clone(), answer };
-            ask_cluster(shared, ask).await?.into_iter().for_each(|subscribed| found.add(subscribed));
-            Ok(Part::of(found.into_list(), limit))
-        }
+        Question::Subscriptions(wanted) => subscriptions::of_node::answer(shared, wanted).await,
         Question::SharedGroups { after, limit } => {
             let count = limit + 1;
             let ask = |answer| AdminRequest::SharedGroups { after: after.clone(), count, answer };

@@ -1,6 +1,8 @@
 //! `GET /api/v1/subscriptions`, `/clients/ID/subscriptions` and `/groups`: who gets what, and what waits for the members of shared
 //! subscriptions.
 
+pub(super) mod of_node;
+
 use std::convert::identity;
 use std::sync::Arc;
 

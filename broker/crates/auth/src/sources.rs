@@ -12,6 +12,7 @@ mod login;
 pub mod login_server;
 mod password_file;
 pub mod postgres;
+mod reading;
 mod rights;
 pub mod rules;
 mod settings;
@@ -29,6 +30,7 @@ use futures_util::future::LocalBoxFuture;
 
 pub use self::gate::{Gate, Outage, SourceStatus, Unavailable};
 pub use self::login::{Attempt, LoginReply, LoginRights, Purpose};
+pub use self::reading::{AbsentClient, Reading};
 pub use self::rights::Rights;
 pub use self::settings::{AccessSettings, Kind, Options, SourceSettings, check_web_address, read_secret};
 pub use self::subject::{CertificateNames, Subject, without_token};

@@ -3,7 +3,8 @@
 use anyhow::Result;
 use mqtt_admin_api::auth::{AuthDecision, AuthDecisions};
 use mqtt_admin_api::clients::{RefusalQuery, list_refusals};
-use mqtt_admin_api::flow::{Flow, FlowMessage, FlowQuery, FlowQueue, Searched, StateInGroup, get_flow};
+use mqtt_admin_api::flow::{Flow, FlowMessage, FlowQuery, FlowQueue, Searched, StateInGroup, Subscriber, get_flow};
+use mqtt_admin_api::subscriptions::{ReadAccess, Subscription};
 use mqtt_runtime::terminal::printable;
 use serde_json::json;
 
@@ -62,31 +63,61 @@ pub(crate) fn extent(Searched { messages, complete, back_to_ms }: &Searched) -> 
     }
 }
 
-fn describe(Flow { topic, subscribers, more_subscribers, queues, missing }: &Flow) -> String {
-    let at_least = if *more_subscribers || !missing.is_empty() { "at least " } else { "" };
-    let mut text = format!(
-        "{} reaches {at_least}{} and {}.\n",
-        printable(topic),
-        counted(subscribers.len() as u64, "subscriber"),
-        counted(queues.len() as u64, "queue")
-    );
-    if !subscribers.is_empty() {
-        text += "\n";
-        text += &table!(subscribers, |one| [
-            ("SUBSCRIBER", one.subscription.client_id),
-            ("FILTER", one.subscription.filter),
-            ("QOS", one.subscription.qos),
-            ("CONNECTED", one.subscription.connected),
-            ("BACKLOG", one.backlog),
-        ]);
-    }
-    queues.iter().fold(text, |text, queue| text + &describe_queue(queue))
+fn describe(flow: &Flow) -> String {
+    let text = summary(flow) + &describe_subscribers(&flow.subscribers);
+    flow.queues.iter().fold(text, |text, queue| text + &describe_queue(queue))
 }
 
-fn describe_queue(FlowQueue { name, backlog, groups, messages, searched }: &FlowQueue) -> String {
+/// It counts only those who get a message that is published now.
+fn summary(Flow { topic, subscribers, more_subscribers, queues, missing }: &Flow) -> String {
+    let with = |access| subscribers.iter().filter(|one| one.subscription.access == access).count() as u64;
+    let (denied, unknown) = (with(ReadAccess::Denied), with(ReadAccess::Unknown));
+    let at_least = if *more_subscribers || !missing.is_empty() || unknown > 0 { "at least " } else { "" };
     let mut text = format!(
-        "\nQueue {name} has a backlog of {}.\n",
-        backlog.map_or("unknown size".to_owned(), |count| counted(count, "message"))
+        "{} reaches {at_least}{} and {}.",
+        printable(topic),
+        counted(with(ReadAccess::Allowed), "subscriber"),
+        counted(queues.iter().filter(|queue| !queue.filters_changed).count() as u64, "queue")
+    );
+    text.extend((denied > 0).then(|| format!(" It is denied to {}.", counted(denied, "subscriber"))));
+    text.extend((unknown > 0).then(|| format!(" The rights of {} are unknown.", counted(unknown, "subscriber"))));
+    text + "\n"
+}
+
+fn describe_subscribers(subscribers: &[Subscriber]) -> String {
+    if subscribers.is_empty() {
+        return String::new();
+    }
+    let rows = subscribers.iter().flat_map(|one| {
+        let Subscription { filters, filter, qos, .. } = &one.subscription;
+        let of_older_node = filters.is_empty().then_some((one, filter.as_ref(), *qos));
+        filters.iter().map(move |each| (one, Some(&each.filter), each.qos)).chain(of_older_node)
+    });
+    let table = table!(rows, |(one, filter, qos)| [
+        ("SUBSCRIBER", one.subscription.client_id),
+        ("FILTER", filter),
+        ("QOS", qos),
+        ("ACCESS", one.subscription.access.name()),
+        ("CONNECTED", one.subscription.connected),
+        ("BACKLOG", one.backlog),
+    ]);
+    let others = subscribers.iter().map(|one| &one.subscription).filter(|one| one.access != ReadAccess::Allowed);
+    let reasons = others.map(|one| {
+        let why = one.why.as_deref().unwrap_or("a node of an older release does not tell its rights");
+        printable(&format!("{}: {why}", one.client_id)) + "\n"
+    });
+    format!("\n{table}{}", String::from_iter(reasons))
+}
+
+fn describe_queue(FlowQueue { name, filters_changed, backlog, groups, messages, searched }: &FlowQueue) -> String {
+    let mut text = format!(
+        "\nQueue {name} has a backlog of {}.{}\n",
+        backlog.map_or("unknown size".to_owned(), |count| counted(count, "message")),
+        if *filters_changed {
+            " Its filters no longer match the topic, but it has earlier messages of it."
+        } else {
+            ""
+        }
     );
     if !groups.is_empty() {
         text += &table!(groups, |group| [
@@ -127,4 +158,23 @@ fn describe_queue(FlowQueue { name, backlog, groups, messages, searched }: &Flow
 
 fn state(StateInGroup { group, state, .. }: &StateInGroup) -> String {
     format!("{group}: {}", state.name().replace('_', " "))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_subscriber_on_a_node_of_an_older_release_is_not_said_to_be_reached() {
+        let flow = json!({ "topic": "a", "subscribers": [{ "client_id": "old", "filter": null, "qos": 1, "connected": true }] });
+        let said = describe(&serde_json::from_value(flow).unwrap());
+        assert!(
+            said.starts_with("a reaches at least 0 subscribers and 0 queues. The rights of 1 subscriber are"),
+            "{said}"
+        );
+        assert!(
+            said.contains("old         -       1    unknown") && said.contains("old: a node of an older"),
+            "{said}"
+        );
+    }
 }

@@ -20,6 +20,7 @@ pub(crate) fn list(asked: &CtlArguments, broker: &AdminClient, of: &Subscription
             ("QOS", one.qos),
             ("CONNECTED", one.connected),
             ("NODE", one.node),
+            ("ACCESS", one.access.name()),
         ])
     }))
 }

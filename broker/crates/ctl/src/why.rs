@@ -5,6 +5,7 @@ use mqtt_admin_api::bans::{Ban, BanKind, list_bans};
 use mqtt_admin_api::clients::{ClientRefusal, KnownClient, LastDisconnect, describe_client_by_path};
 use mqtt_admin_api::flow::{DeadLetterQuery, DeadLetters, find_dead_letters};
 use mqtt_admin_api::sessions::{SessionOfNode, WaitsFor};
+use mqtt_admin_api::subscriptions::{ReadAccess, Subscription, SubscriptionQuery, list_subscriptions};
 use mqtt_admin_api::{Paging, Verbatim};
 use mqtt_runtime::terminal::printable;
 use serde_json::json;
@@ -19,6 +20,9 @@ use crate::output::{answer, tell_missing};
 use crate::queue::tables::messages;
 use crate::table::{Cell as _, ago};
 
+/// Subscriptions that get a line of their own.
+const RESTRICTIONS_SHOWN: usize = 10;
+
 /// Returns what is to be printed.
 pub(super) fn ask(asked: &CtlArguments, broker: &AdminClient, client_id: &str) -> Result<String> {
     // In the path, where brokers of older releases expect it.
@@ -31,14 +35,47 @@ pub(super) fn ask(asked: &CtlArguments, broker: &AdminClient, client_id: &str) -
     };
     let dead = broker.for_messages().ask(find_dead_letters(&DeadLetterQuery { publisher: client_id.to_owned() }));
     let decisions = auth::decisions(broker, Some(client_id), None);
+    let restricted = restricted_subscriptions(broker, &known);
     if let Some(fields) = json.as_object_mut() {
         fields.insert("decisions".to_owned(), json!(decisions));
+        fields.insert("restricted_subscriptions".to_owned(), json!(restricted));
         fields.insert("bans".to_owned(), json!(bans));
         fields.insert("dead_letters".to_owned(), json!(dead.as_ref().ok()));
     }
     Ok(answer(asked, &json, || {
-        explain(&known, bans.as_deref()) + &auth::describe(decisions.as_ref()) + &dead_letters(dead)
+        explain(&known, bans.as_deref(), restricted.as_deref())
+            + &auth::describe(decisions.as_ref())
+            + &dead_letters(dead)
     }))
+}
+
+/// Its subscriptions whose messages it may not all read, or of which that is unknown. `None` without an answer.
+fn restricted_subscriptions(broker: &AdminClient, known: &KnownClient) -> Option<Vec<Subscription>> {
+    if known.client.is_none() && known.session.is_none() {
+        return Some(Vec::new());
+    }
+    let query = SubscriptionQuery { client_id: Some(known.client_id.clone()), ..SubscriptionQuery::default() };
+    match broker
+        .list(usize::MAX, |after, limit| list_subscriptions(&SubscriptionQuery { after, limit, ..query.clone() }))
+    {
+        // An older release gives no reasons.
+        Ok(all) => Some(all.answer.subscriptions.into_iter().filter(|one| one.why.is_some()).collect()),
+        Err(error) => is_final(&error).then(Vec::new),
+    }
+}
+
+/// The rules withhold single messages without a refusal that a node would remember.
+fn restrictions(restricted: Option<&[Subscription]>) -> Vec<String> {
+    let Some(restricted) = restricted else { return vec!["What it may read is unknown.".to_owned()] };
+    let (unknown, denied): (Vec<_>, Vec<_>) = restricted.iter().partition(|one| one.access == ReadAccess::Unknown);
+    let shown = denied.iter().take(RESTRICTIONS_SHOWN);
+    let mut lines =
+        Vec::from_iter(shown.map(|one| format!("Its subscription {} is {}.", one.filter.text(), one.why.text())));
+    let further = denied.len() - lines.len();
+    lines.extend((further > 0).then(|| format!("So are {further} more; `-o json` lists them.")));
+    lines.extend(denied.first().map(|_| "`ctl follow TOPIC` shows whether it gets a topic.".to_owned()));
+    lines.extend(unknown.first().map(|one| format!("What it may read is unknown: {}.", one.why.text())));
+    lines
 }
 
 /// Empty where no queue has a dead letter, and for an older release.
@@ -57,7 +94,7 @@ fn dead_letters(found: Result<DeadLetters>) -> String {
 }
 
 /// `bans` are those that name the client, if they are known.
-fn explain(known: &KnownClient, bans: Option<&[Ban]>) -> String {
+fn explain(known: &KnownClient, bans: Option<&[Ban]>, restricted: Option<&[Subscription]>) -> String {
     let missing = known.missing.iter().map(String::as_str);
     let (shards, nodes): (Vec<&str>, Vec<&str>) = missing.partition(|name| name.starts_with("shard "));
     let mut lines = connection(known, &nodes.join(", "));
@@ -71,8 +108,10 @@ fn explain(known: &KnownClient, bans: Option<&[Ban]>) -> String {
         let reason = if reason.is_empty() { String::new() } else { format!(" ({reason})") };
         lines.push(format!("Its {} is banned: {value}{reason}.", kind.name().replace('_', " ")));
     }
+    lines.extend(restrictions(restricted));
     let is_seen = known.client.is_some() || known.session.is_some() || known.last_disconnect.is_some();
     let refusals = match &known.refusals[..] {
+        [] if restricted.is_some_and(|restricted| !restricted.is_empty()) => String::new(),
         [] if !nodes.is_empty() => "The nodes that have answered remember no refusal.\n".to_owned(),
         [] if is_seen || !shards.is_empty() => "No refusal is remembered.\n".to_owned(),
         [] => {
@@ -196,7 +235,7 @@ mod tests {
         ] {
             assert_eq!([naming, other].map(|value| is_named(&known, &ban(kind, value))), [true, false], "{naming}");
         }
-        let said = explain(&known, Some(&[ban(BanKind::ClientId, "a")]));
+        let said = explain(&known, Some(&[ban(BanKind::ClientId, "a")]), Some(&[]));
         assert!(said.contains("Its client id is banned: a (floods\\n).\n"), "{said}");
     }
 }

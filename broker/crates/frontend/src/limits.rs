@@ -349,6 +349,8 @@ pub const RATE_READINGS_PER_TICK_MAX: usize = 16_384;
 pub const SEARCH_SLOTS_MAX: usize = 16_384;
 /// Bytes of the topic of a will that administrators see.
 pub const WILL_TOPIC_SHOWN_BYTES_MAX: usize = 1_024;
+/// Subscriptions that a worker looks at to tell an administrator what some clients may read. The rights of further clients are unknown.
+pub(crate) const READING_SUBSCRIPTIONS_MAX: usize = 100_000;
 
 /// Connections that a worker tells their shards of in one tick, after presence was turned on for them.
 pub(crate) const PRESENCE_TRACKED_PER_TICK: u32 = 256;

@@ -1,5 +1,7 @@
 //! The administrators' view of a shard's sessions and of their subscriptions.
 
+pub(crate) mod reading;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Bound;
 use std::sync::Arc;
@@ -348,6 +350,14 @@ pub fn find_absent_subscribers(
             // The next step continues with the filter that is furthest behind. A subscriber that is added twice counts once.
             let mut unfinished = Vec::new();
             shard.matching.for_each_match(topic, |_, subscribers| unfinished.extend(add_some(None, subscribers)));
+            unfinished.extend(shard.visit_sharing(Some(after), |session| {
+                if session.holder.is_none() && found.takes(&session.client_id) {
+                    for filter in session.memberships().filter(|filter| reading::has_topic(filter, topic)) {
+                        let Some(options) = session.durable.subscriptions.get(filter) else { continue };
+                        found.add(subscribed(&session.client_id, Some(filter), options));
+                    }
+                }
+            }));
             unfinished.into_iter().min()
         }
         SubscriptionsOf::Filter(filter) => shard.visit_sharing(Some(after), |session| {

@@ -51,6 +51,7 @@ pub use command::{
     NewOwner, Numbered, Open, Outcome, Owner, PublishOnce, Redistribute, Refusal, RelayKind, Relayed, RetainedPosition,
     Sender, Will,
 };
+pub use inspection::reading::{SessionRights, SubscriptionChoice, has_topic, session_rights};
 pub use inspection::{
     SessionList, SharedGroup, SharedGroups, StoredSession, Subscribed, Subscribers, Subscriptions, SubscriptionsOf,
     find_absent_subscribers, find_shared_groups,

@@ -157,6 +157,8 @@ pub const SHARING_SESSIONS_PER_LOOK_MAX: usize = 4096;
 
 /// Subscriptions that a listing reads before other work of the node continues.
 pub(crate) const LISTING_STEP_ITEMS: usize = 2048;
+/// Filters of one client that administrators see for a topic.
+pub(crate) const ADMIN_MATCHING_FILTERS_MAX: usize = 16;
 /// Client ids that are named for each shared subscription.
 pub const ADMIN_GROUP_MEMBERS_MAX: usize = 20;
 

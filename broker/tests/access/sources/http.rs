@@ -132,6 +132,8 @@ fn the_rights_of_a_login_come_first_and_changed_rules_reach_connected_clients() 
     assert!(may_publish(&mut boss, "s1/key") && may_publish(&mut boss, "s1/door") && server.asked("boss publish") == 0);
     ann.gets("s1/door");
     stage.ctl_says("follow s1/key", "denied by the source site (rule 1: deny all +/key)");
+    stage.ctl_says("follow s1/key", "reaches 0 subscribers and 0 queues. It is denied to 1 subscriber.");
+    stage.ctl_says("why ann", "Its subscription s1/# is denied in part");
 
     let path = stage.broker.path("broker.yaml");
     std::fs::write(&path, std::fs::read_to_string(&path).unwrap().replace("site}/#", "site}/door")).unwrap();

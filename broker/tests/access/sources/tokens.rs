@@ -118,3 +118,36 @@ fn a_client_that_outlives_its_token_loses_its_rules() {
     assert!(may_publish(&mut ann, "a"));
     stage.broker.until("the rules have expired", || !may_publish(&mut ann, "a"));
 }
+
+#[test]
+#[ignore = "e2e/test processes"]
+fn follow_knows_the_rules_of_an_absent_clients_token_but_not_what_a_server_would_say() {
+    let server = Server::start();
+    let jwt = format!("{WAIVED}, secret_file: FOLDER/secret, rules_claim: rules");
+    let stage = Stage::start(&format!("jwt: [{{ {jwt} }}]"));
+    let token = signed(SECRET, "HS256", &json!({"sub": "ann", "exp": at(600), "rules": ["read plant/open/#"]}));
+    let mut ann = stage.dial(Connect::kept(V5, "tablet"), "ann", &token);
+    ann.accepted();
+    assert_eq!(ann.subscribe("plant/#", 1), 1);
+    stage.ctl_says("follow plant/oven", "reaches 0 subscribers and 0 queues. It is denied to 1 subscriber.");
+    leave(&stage, ann);
+    stage.ctl_says("follow plant/oven", "tablet: denied by the rules of its last login");
+    stage.ctl_says("follow plant/open/door", "reaches 1 subscriber and");
+    stage.ctl_says("why tablet", "Its subscription plant/# is denied in part");
+
+    let stage = Stage::start(&format!("sources: [{}]", backend(server.address, "")));
+    let mut bob = stage.connect(Connect::kept(V5, "tablet"), "bob");
+    assert_eq!(bob.subscribe("plant/#", 1), 1);
+    stage.ctl_says("follow plant/oven", "reaches 1 subscriber and");
+    leave(&stage, bob);
+    stage.ctl_says("follow plant/oven", "at least 0 subscribers and 0 queues. The rights of 1 subscriber are unknown.");
+    stage.ctl_says("why tablet", "What it may read is unknown");
+    assert_eq!(server.asked("bob subscribe"), 1);
+}
+
+/// Disconnects the client `tablet`, and waits until its shard knows.
+fn leave(stage: &Stage, client: Client) {
+    drop(client);
+    let is_away = || stage.broker.call("GET /api/v1/client?client_id=tablet", "").1["session"]["connected"] == false;
+    stage.broker.until("it is away", is_away);
+}

@@ -1,6 +1,7 @@
 //! Searches a partition for some of its messages, from the newest back. It reads one page at a time, so a leader serves its clients
 //! in between.
 
+use futures_util::{StreamExt as _, stream};
 use mqtt_admin_api::flow::Searched;
 use mqtt_model::protocol::parse_filter;
 use mqtt_model::trie::levels::matches;
@@ -8,7 +9,7 @@ use mqtt_shard::message_queue::{PartitionId, Query, QueuedMessage, Start};
 
 use super::Failure;
 use super::access::{Access, Unanswered};
-use crate::limits::{QUEUE_WORK_TIME, SEARCH_STEP_BYTES};
+use crate::limits::{QUEUE_WORK_TIME, SEARCH_CONCURRENCY, SEARCH_STEP_BYTES};
 
 /// Which messages are wanted.
 pub(crate) struct Selection {
@@ -48,6 +49,11 @@ impl Selection {
         self.filter.as_ref().is_none_or(|filter| matches(filter.as_bytes(), message.topic.as_bytes()))
             && self.publisher.as_ref().is_none_or(|publisher| **publisher == *message.publisher)
     }
+}
+
+/// Runs a few of these searches at a time.
+pub(super) async fn in_turns<F: Future>(searches: Vec<F>) -> Vec<F::Output> {
+    stream::iter(searches).buffered(SEARCH_CONCURRENCY).collect().await
 }
 
 /// The newest wanted messages of a partition. A partition is only read forwards, so the search goes back in steps.

@@ -37,6 +37,7 @@ pub(super) fn answer(request: SessionRequest, version: ClusterVersion) {
             let first = u16::from(wanted.client_id == "without-leader");
             answer.send(((first..16).map(ShardId).collect(), found)).unwrap();
         }
+        SessionRequest::Rights(_, _, answer) => answer.send(None).unwrap(),
         SessionRequest::DeleteAbsent(sessions, answer) => answer.send(sessions.len()).unwrap(),
         SessionRequest::Remove(_, _, answer) if version < ClusterVersion::V4 => answer.send(Err(version)).unwrap(),
         SessionRequest::Remove(_, Removal::All, answer) => answer.send(Ok(Outcome::Done)).unwrap(),

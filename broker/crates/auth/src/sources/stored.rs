@@ -20,7 +20,7 @@ pub use self::login::{Review, StoredLogin};
 use super::{Attempt, Gate, LoginReply, Purpose, Role, Source, Sources};
 use crate::checking::Task;
 use crate::passwords::{Previous, why_unreadable};
-use crate::{Policy, Proofs, ScramVerifier, Verifier, wall_time};
+use crate::{Login, Policy, Proofs, ScramVerifier, Verifier, wall_time};
 
 /// The name of the source.
 pub const NAME: &str = "auth.stored_users";
@@ -73,6 +73,38 @@ impl StoredUsers {
         answered.await.map_err(|_| LoginReply::Unavailable)
     }
 
+    /// The login that a user would get now, for administrators; `None` if it is not stored. The error says why it would get none.
+    pub(super) async fn login_of(&self, name: &str, client_id: &str) -> Result<Option<Login>, &'static str> {
+        const UNREAD: &str = "the shard of its user or of a role does not answer";
+        if !may_be_name(name) {
+            return Ok(None);
+        }
+        let record = self.cache.watch(Key::user(Arc::<str>::from(name)));
+        self.read(record.clone()).await.map_err(|_| UNREAD)?;
+        let login = StoredLogin::new(record.clone(), client_id.into(), None);
+        match self.settle(&login, &record).await {
+            Ok(Ok(login)) => Ok(login.stored.as_ref().is_some_and(|stored| stored.has_record()).then_some(*login)),
+            Ok(Err(why)) => Err(why),
+            Err(_) => Err(UNREAD),
+        }
+    }
+
+    /// Reads the roles of a new login. The inner error says why the user may not connect.
+    async fn settle(
+        &self,
+        login: &StoredLogin,
+        record: &Watched,
+    ) -> Result<Result<Box<Login>, &'static str>, LoginReply> {
+        loop {
+            match login.review() {
+                Review::Changed(login) => return Ok(Ok(login)),
+                Review::Revoked(why) => return Ok(Err(why)),
+                Review::Invalid => return Err(LoginReply::Unavailable),
+                Review::Same => try_join_all(record.unread_roles().into_iter().map(|role| self.read(role))).await?,
+            };
+        }
+    }
+
     async fn decide(&self, attempt: &Attempt) -> Result<LoginReply, LoginReply> {
         let name = match &attempt.purpose {
             Purpose::Certificate(name) => name.clone(),
@@ -92,14 +124,7 @@ impl StoredUsers {
             _ => None,
         };
         let login = StoredLogin::new(record.clone(), attempt.subject.client_id.clone(), proof);
-        loop {
-            match login.review() {
-                Review::Changed(login) => return Ok(LoginReply::Accepted(login)),
-                Review::Revoked(why) => return Ok(LoginReply::Denied(why)),
-                Review::Invalid => return Err(LoginReply::Unavailable),
-                Review::Same => try_join_all(record.unread_roles().into_iter().map(|role| self.read(role))).await?,
-            };
-        }
+        Ok(self.settle(&login, &record).await?.map_or_else(LoginReply::Denied, LoginReply::Accepted))
     }
 }
 

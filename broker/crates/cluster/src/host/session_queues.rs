@@ -5,8 +5,8 @@ use mqtt_model::cluster_version::ClusterVersion;
 use mqtt_model::identity::{ClientId, ShardId};
 use mqtt_shard::{
     AbsentSessions, AbsentWanted, ClientEpoch, Command, ListedSession, Outcome, PeekedMessage, QueuePlace, Removal,
-    SessionRanking, SessionsWanted, SharedGroups, Subscribed, Subscribers, Subscriptions, find_absent_subscribers,
-    find_shared_groups,
+    SessionRanking, SessionRights, SessionsWanted, SharedGroups, Subscribed, Subscribers, SubscriptionChoice,
+    Subscriptions, find_absent_subscribers, find_shared_groups, session_rights,
 };
 use serde::{Deserialize, Serialize};
 use tokio::sync::oneshot;
@@ -21,6 +21,8 @@ pub enum SessionRequest {
     List(SessionsWanted, oneshot::Sender<LedSessions>),
     /// One session, if this node leads its shard; without a confirmation of its leadership.
     Describe(ClientId, oneshot::Sender<Option<ListedSession>>),
+    /// Some subscriptions of one session with its user and its read rules, in the same way.
+    Rights(ClientId, SubscriptionChoice, oneshot::Sender<Option<SessionRights>>),
     /// Up to so many messages of a session's queue, from a place on.
     Peek(ClientId, QueuePlace, usize, oneshot::Sender<Peek>),
     /// Drops messages from a session's queue. Fails with the cluster version if that is too old.
@@ -72,6 +74,12 @@ impl ShardHost {
             SessionRequest::Describe(client_id, answer) => {
                 let read =
                     |shard| self.leaders.with(shard, |leader| leader.read(|state| state.listed_session(&client_id)));
+                let _ = answer.send(self.io.shard_of_client(&client_id).and_then(read).flatten());
+            }
+            SessionRequest::Rights(client_id, choice, answer) => {
+                let read = |shard| {
+                    self.leaders.with(shard, |leader| leader.read(|state| session_rights(state, &client_id, &choice)))
+                };
                 let _ = answer.send(self.io.shard_of_client(&client_id).and_then(read).flatten());
             }
             SessionRequest::Peek(client_id, from, count, answer) => {

@@ -8,6 +8,7 @@ pub(super) mod clients;
 pub(super) mod counters;
 pub(super) mod decisions;
 pub(super) mod events;
+pub(super) mod reading;
 pub(super) mod spans;
 mod stalls;
 pub(super) mod topics;

@@ -229,20 +229,25 @@ impl Core {
                 }
             }
             SubscriptionsOf::Topic(topic) => {
-                let matching = self.router.find(topic);
-                let subscribers: Vec<Subscriber> = matching.local().flatten().copied().collect();
-                let groups: Vec<Arc<str>> = matching.all_shared().map(|group| group.subscription().clone()).collect();
-                subscribers.iter().for_each(|subscriber| add(self, subscriber, None));
-                if groups.is_empty() {
-                    return;
-                }
-                for (text, subscriber) in self.router.members() {
-                    let group = Member::parse(text).map(|member| member.subscription);
-                    if let Some(group) = groups.iter().find(|known| group == Some(&***known)) {
-                        add(self, subscriber, Some(group));
-                    }
+                for (subscriber, group) in self.subscribers_of(topic) {
+                    add(self, &subscriber, group.as_ref());
                 }
             }
         }
+    }
+
+    /// This worker's subscribers of a topic, each with its shared subscription if it is a member.
+    pub(super) fn subscribers_of(&mut self, topic: &str) -> Vec<(Subscriber, Option<Arc<str>>)> {
+        let matching = self.router.find(topic);
+        let mut found = Vec::from_iter(matching.local().flatten().map(|subscriber| (*subscriber, None)));
+        let groups: Vec<Arc<str>> = matching.all_shared().map(|group| group.subscription().clone()).collect();
+        if !groups.is_empty() {
+            found.extend(self.router.members().filter_map(|(text, subscriber)| {
+                let member = Member::parse(text)?;
+                let group = groups.iter().find(|known| ***known == *member.subscription)?;
+                Some((*subscriber, Some(group.clone())))
+            }));
+        }
+        found
     }
 }

@@ -1,15 +1,23 @@
 //! Tells administrators which sources and rules have decided for connected clients.
 
 use mqtt_model::identity::ClientId;
-use mqtt_model::protocol::parse_filter;
-use mqtt_model::shared_subscription::Member;
-use mqtt_model::trie::levels::matches;
+use mqtt_shard::has_topic;
 use tokio::sync::oneshot;
 
+use super::reading::ReadingRequest;
 use crate::connection::Connection;
 use crate::worker::Core;
 
-/// Asks a worker for decisions. It is no [`super::admin_requests::AdminRequest`], which is exported and cannot grow.
+/// Asks a worker about the rights of clients. It is no [`super::admin_requests::AdminRequest`], which is exported and cannot grow.
+#[derive(Debug)]
+pub enum RightsRequest {
+    /// Which sources and rules have decided.
+    Decisions(DecisionsRequest),
+    /// What subscribers may read.
+    Reading(ReadingRequest),
+}
+
+/// Asks a worker for decisions.
 #[derive(Debug)]
 pub struct DecisionsRequest {
     /// Those for this client; `None`: those for the subscribers of the topic.
@@ -34,28 +42,30 @@ pub struct ClientDecision {
 }
 
 impl Core {
-    pub(crate) fn answer_decisions(&mut self, DecisionsRequest { client_id, topic, count, answer }: DecisionsRequest) {
-        let mut slots: Vec<u32> = match (&client_id, &topic) {
+    pub(crate) fn answer_rights(&mut self, request: RightsRequest) {
+        match request {
+            RightsRequest::Decisions(request) => self.answer_decisions(request),
+            RightsRequest::Reading(request) => self.answer_reading(request),
+        }
+    }
+
+    /// The slots of the connections that subscribe to a topic, each once.
+    pub(super) fn slots_of_subscribers(&mut self, topic: &str) -> Vec<u32> {
+        let mut slots = Vec::from_iter(self.subscribers_of(topic).into_iter().map(|(subscriber, _)| subscriber.slot));
+        slots.sort_unstable();
+        slots.dedup();
+        slots
+    }
+
+    fn answer_decisions(&mut self, DecisionsRequest { client_id, topic, count, answer }: DecisionsRequest) {
+        let slots: Vec<u32> = match (&client_id, &topic) {
             (Some(wanted), _) => {
                 let found = self.connections.sessions().find(|(_, _, session)| *session.params.client_id == **wanted);
                 found.map(|(slot, ..)| slot).into_iter().collect()
             }
-            (None, Some(topic)) => {
-                let plain = Vec::from_iter(self.router.find(topic).local().flatten().map(|one| one.slot).take(count));
-                let is_its =
-                    |text: &str| Member::parse(text).is_some_and(|member| has_topic(member.subscription, topic));
-                self.router
-                    .members()
-                    .filter(|(text, _)| is_its(text))
-                    .map(|(_, one)| one.slot)
-                    .take(count)
-                    .chain(plain)
-                    .collect()
-            }
+            (None, Some(topic)) => self.slots_of_subscribers(topic),
             (None, None) => Vec::new(),
         };
-        slots.sort_unstable();
-        slots.dedup();
         let decisions = slots.into_iter().filter_map(|slot| decisions(self.connections.at(slot)?, topic.as_deref()));
         let _ = answer.send(decisions.flatten().take(count).collect());
     }
@@ -98,8 +108,4 @@ fn decisions<'c>(
     let publishes = rights.publishes().filter(move |(topic, _)| wanted.is_none_or(|wanted| wanted == *topic));
     let publishes = publishes.map(move |(topic, last)| decision("publish", topic, last.allows, last.to_string()));
     Some(login.into_iter().chain(subscriptions).chain(publishes))
-}
-
-fn has_topic(subscription: &str, topic: &str) -> bool {
-    parse_filter(subscription).is_some_and(|parsed| matches(parsed.filter.as_bytes(), topic.as_bytes()))
 }

@@ -1,0 +1,67 @@
+//! Tells administrators by which filters connected clients subscribe to a topic, and whether they may read it.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use mqtt_auth::sources::Reading;
+use mqtt_model::identity::ClientId;
+use mqtt_shard::SubscriptionChoice;
+use tokio::sync::oneshot;
+
+use crate::limits::READING_SUBSCRIPTIONS_MAX;
+use crate::worker::Core;
+
+/// Asks a worker about those of some clients that are connected to it.
+#[derive(Debug)]
+pub struct ReadingRequest {
+    /// The clients, with the subscriptions that are meant.
+    pub clients: Arc<BTreeMap<ClientId, SubscriptionChoice>>,
+    /// The topic that all of these match, if there is one.
+    pub topic: Option<Arc<str>>,
+    /// Receives the subscriptions.
+    pub answer: oneshot::Sender<Vec<JudgedSubscription>>,
+}
+
+/// A subscription, and what its client may read by it.
+#[derive(Clone, Debug)]
+pub struct JudgedSubscription {
+    /// The client id.
+    pub client_id: ClientId,
+    /// The topic filter.
+    pub filter: Arc<str>,
+    /// The maximum QoS.
+    pub qos: u8,
+    /// Whether the client may read the topic, or else the topics of the filter.
+    pub reading: Reading,
+}
+
+impl Core {
+    pub(super) fn answer_reading(&mut self, ReadingRequest { clients, topic, answer }: ReadingRequest) {
+        let slots = match &topic {
+            Some(topic) => self.slots_of_subscribers(topic),
+            None => {
+                let wanted =
+                    self.connections.sessions().filter(|(_, _, one)| clients.contains_key(&one.params.client_id));
+                wanted.map(|(slot, ..)| slot).collect()
+            }
+        };
+        let (mut judged, mut compared) = (Vec::new(), 0);
+        for connection in slots.into_iter().filter_map(|slot| self.connections.at(slot)) {
+            let (Some(session), Some(client)) = (connection.session(), connection.client()) else { continue };
+            let Some((client_id, choice)) = clients.get_key_value(client.client_id) else { continue };
+            let rights = connection.extras.topic_checks.as_ref().map(|checks| &checks.rights);
+            let subscriptions = session.subscriptions.iter().map(|one| (&one.filter, one.options.qos));
+            judged.extend(choice.among(subscriptions).into_iter().map(|(filter, qos)| JudgedSubscription {
+                client_id: client_id.clone(),
+                reading: Reading::of_client(&self.policy, client, rights, &filter, topic.as_deref()),
+                filter,
+                qos: qos as u8,
+            }));
+            compared += session.subscriptions.len();
+            if compared >= READING_SUBSCRIPTIONS_MAX {
+                break;
+            }
+        }
+        let _ = answer.send(judged);
+    }
+}
