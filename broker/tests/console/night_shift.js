@@ -8,6 +8,7 @@ const { ACL, HOSTILE_ID, LONG_ID, PASSWORD, Plant, TOKENS, until } = require("./
 
 async function aReadingTokenChangesNothing({ operator, plant }) {
   await operator.looks("sign-in");
+  await operator.sees(operator.dialog, "MQTT_BROKER_ADMIN_TOKEN");
   const denials = async () => (await plant.api("GET", "events?kind=admin_denied")).events.map(({ times }) => times);
   assert.deepEqual(await denials(), []);
   await operator.signIn("wrong");
@@ -132,6 +133,34 @@ async function workWithMessageQueuesAndGroups({ operator }) {
   await operator.looks("trace");
 }
 
+async function followATopic({ operator, plant }) {
+  const { page } = operator;
+  const topic = "office/<img src=x onerror=alert(1)>";
+  const [denied, allowed] = [await plant.connect("<b>wall</b>"), await plant.connect("printer", { username: "service" })];
+  await denied.subscribeAsync("#", { qos: 1 });
+  await allowed.subscribeAsync([topic, "office/+"]);
+  await plant.api("PUT", "message-queues/office", { filters: ["office/#"], groups: [{ name: "archive" }] });
+  await allowed.publishAsync(topic, "before", { qos: 1 });
+  await plant.api("PUT", "message-queues/office", { filters: ["office/desks/#"], groups: [{ name: "archive" }] });
+  await operator.follow("Flow");
+  await operator.sees("Busiest topics", "vibration-7");
+  await page.getByLabel("Topic to follow").fill(topic);
+  await operator.press("Follow");
+  await operator.sees("Receivers", "reaches 1 subscriber and 0 queues", /<b>wall<.b> Denied #, QoS 1/, `office/+, QoS 0 ${topic}, QoS 0`, "office Filters changed");
+  await operator.sees("Newest messages in office", "before");
+  assert.equal(await page.locator("main :is(img, b)").count(), 0);
+  await operator.looks("flow-denied");
+  const desk = page.viewportSize();
+  for (const viewport of [{ width: 390, height: 844 }, desk]) {
+    await page.setViewportSize(viewport);
+    assert((await operator.card("Receivers").boundingBox()).y < viewport.height / 2);
+    assert(await operator.card("Receivers").locator(".scroll").evaluate((part) => part.scrollWidth <= part.clientWidth));
+  }
+  await operator.follow("<b>wall</b>");
+  await operator.sees("Subscriptions", "# Denied in part");
+  await Promise.all([denied.endAsync(), allowed.endAsync(), plant.api("DELETE", "message-queues/office")]);
+}
+
 async function tryAsAClient({ operator, plant }) {
   const { page } = operator;
   const log = page.getByRole("log");
@@ -231,7 +260,7 @@ async function loseTheLastNode({ operator, plant }) {
 
 const ROUNDS = [
   ["all", [aReadingTokenChangesNothing, aFailedReloadIsAFinding, usersTextStaysText, refreshingDisturbsNobody, oneFailureLeavesTheRest, aLostFileIsToldAndLoadedAgain]],
-  ["all", [workWithMessageQueuesAndGroups, tryAsAClient, navigateOnAPhone, ...JOBS]],
+  ["all", [workWithMessageQueuesAndGroups, followATopic, tryAsAClient, navigateOnAPhone, ...JOBS]],
   ["one-down", [loseOneNode, ...JOBS]],
   ["two-down", [loseTheMajority, loseTheLastNode]],
 ];

@@ -42,3 +42,6 @@ export const queueLink = (id) => h("a", { href: address("queue", { id }) }, text
 
 /** @param {string} topic */
 export const topicLink = (topic) => h("a", { href: address("topics", { topic }) }, text(topic));
+
+/** @param {string} topic */
+export const flowLink = (topic) => h("a", { href: address("flow", { topic }) }, text(topic));

@@ -43,7 +43,8 @@
  *   missing: string[] }} Known
  * @typedef {{ client_id: string, state: string, since_ms: number, reason: string, detail: string | null, user: string | null,
  *   address: string | null }} Presence
- * @typedef {{ client_id: string, filter: string | null, qos: number, connected: boolean }} Subscription
+ * @typedef {{ client_id: string, filter: string | null, qos: number, connected: boolean,
+ *   filters: { filter: string, qos: number }[], access: string, why: string | null }} Subscription
  * @typedef {{ group: string, connected: number, away: number, queued_messages: number, members: string[] }} SharedGroup
  * @typedef {{ node: string, number: number, at_ms: number, client_id: string, way: string, packet: string, topic: string,
  *   what: string }} Traced

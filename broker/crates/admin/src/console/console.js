@@ -11,6 +11,7 @@ import { bridgesPage } from "./pages/bridges.js";
 import { clientPage } from "./pages/client.js";
 import { clientsPage } from "./pages/clients.js";
 import { eventsPage } from "./pages/events.js";
+import { flowPage } from "./pages/flow.js";
 import { groupsPage } from "./pages/groups.js";
 import { messageQueuePage, messageQueuesPage } from "./pages/message_queues.js";
 import { nodesPage } from "./pages/nodes.js";
@@ -38,6 +39,7 @@ const PAGES = {
   users: usersPage,
   bans: bansPage,
   topics: topicsPage,
+  flow: flowPage,
   retained: retainedPage,
   queues: queuesPage,
   queue: queuePage,

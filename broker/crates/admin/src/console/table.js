@@ -14,7 +14,8 @@ import { button, missing, quiet } from "./parts.js";
  * @typedef {object} Column
  * @property {string} name
  * @property {(row: Row) => Child} cell
- * @property {string} [kind] Classes: `number`, `short` (one line), `wide`, `long` (a line of its own on a phone), `minor` (not on a phone).
+ * @property {string} [kind] Classes: `number`, `short` (one line), `wide`, `long` (a line of its own on a phone), `minor` (not on a phone),
+ *   `named` (a badge that has the name of its column there).
  * @property {string} [sort] The `sort` by which the API orders the list.
  * @property {(row: Row) => number | string} [by] The value by which the browser orders it.
  */

@@ -9,6 +9,7 @@ import { live, read } from "../live.js";
 import { badge, button, card, facts, heading, link, missing, quiet } from "../parts.js";
 import { from, list, table } from "../table.js";
 import { openBan } from "./bans.js";
+import { accessBadge } from "./flow.js";
 import { sessionFacts, unknownSession } from "./queues.js";
 import { refusalList } from "./refusals.js";
 import { traceCard } from "./trace.js";
@@ -36,7 +37,7 @@ export function clientPage() {
     empty: () => "No subscriptions. Denied ones are among the refusals.",
     rows: 10,
     columns: [
-      { name: "Topic filter", cell: (one) => text(one.filter ?? "", 300), by: (one) => one.filter ?? "" },
+      { name: "Topic filter", cell: (one) => [text(one.filter ?? "", 300), one.why && [" ", accessBadge(one), h("small", {}, text(one.why, 300))]], by: (one) => one.filter ?? "" },
       { name: "QoS", cell: (one) => String(one.qos), kind: "number", by: (one) => one.qos },
     ],
   };
@@ -72,7 +73,7 @@ function describe(id, known) {
           ]],
         ])),
       card("Session", session && link(address("queue", { id }), "Open its queue"), session ? facts(sessionFacts(session)) : h("p", { class: "empty" }, noSession))),
-    card("Recent refusals", null, table(columns.slice(1), { rows: refusals }, key, isUnsure ? "None on the nodes that have answered." : "No refusal is remembered.")),
+    card("Recent refusals", null, table(columns.slice(1), { rows: refusals }, key, isUnsure ? "None on the nodes that have answered." : "No refusal is remembered. Rules that withhold messages are shown with the subscriptions.")),
   ];
 }
 

@@ -1,11 +1,11 @@
 // Where the messages of a topic go: a drawing of its receivers with the backlog at each step, and the state of its newest messages.
 
-import { address, clientLink, parameter } from "../address.js";
+import { address, clientLink, flowLink, parameter } from "../address.js";
 import { h, text } from "../dom.js";
-import { ago, count, number, words } from "../format.js";
+import { ago, count, number, rate, words } from "../format.js";
 import { consumerBadge } from "../health.js";
-import { failed, live, read } from "../live.js";
-import { badge, card, missing, quiet } from "../parts.js";
+import { live, read } from "../live.js";
+import { badge, card, form, heading, input, link, missing, quiet } from "../parts.js";
 import { table } from "../table.js";
 import { readers } from "./message_queues.js";
 
@@ -18,25 +18,54 @@ import { readers } from "./message_queues.js";
  * @typedef {{ group: string, state: string, reason: string | null }} State
  * @typedef {Stored & { states: State[] }} Followed
  * @typedef {Group & { dead_letter_queue: string | null, dead_letter_backlog: Figure }} FlowGroup
- * @typedef {{ name: string, backlog: Figure, groups: FlowGroup[], messages: Followed[],
+ * @typedef {{ name: string, filters_changed: boolean, backlog: Figure, groups: FlowGroup[], messages: Followed[],
  *   searched: { messages: number, complete: boolean, back_to_ms: Figure } }} FlowQueue
- * @typedef {{ topic: string, subscribers: (Subscription & { backlog: Figure })[], more_subscribers: boolean, queues: FlowQueue[],
- *   missing: string[] }} Flow
+ * @typedef {Subscription & { backlog: Figure }} Subscriber
+ * @typedef {{ topic: string, subscribers: Subscriber[], more_subscribers: boolean, queues: FlowQueue[], missing: string[] }} Flow
+ * @typedef {{ topic: string, messages_per_second: number }} Busy
  */
 
 const MESSAGES_SHOWN = 10;
+const TOPICS_SUGGESTED = 10;
 const TONES = new Map([["done", "ok"], ["in_flight", "info"], ["waiting", "info"], ["dead_letter", "critical"]]);
 
-export function topicFlow() {
-  /** @returns {Promise<Flow | Error | null>} */
-  const load = async () => {
-    const topic = parameter("topic");
-    return topic ? read("flow", { topic, limit: MESSAGES_SHOWN }).catch((error) => error) : null;
-  };
+export function flowPage() {
+  const topic = parameter("topic");
+  const wanted = input({ id: "search", required: true, value: topic, placeholder: "A topic, without + and #", "aria-label": "Topic to follow" });
+  const follow = () => location.assign(address("flow", { topic: wanted.value }));
+  return [
+    heading("Flow", "Who gets the messages of a topic, and what has become of the newest.", form(follow, wanted, h("button", {}, "Follow"))),
+    (topic ? topicFlow(topic) : suggestions()).element,
+  ];
+}
+
+/** @param {Subscription} subscription */
+export function accessBadge({ access }) {
+  if (access === "allowed") return null;
+  if (access === "partial") return badge("warning", "Denied in part");
+  return access === "denied" ? badge("critical", "Denied") : badge("unknown", "Rights unknown");
+}
+
+/** @param {string} topic */
+function topicFlow(topic) {
+  /** @returns {Promise<Flow>} */
+  const load = () => read("flow", { topic, limit: MESSAGES_SHOWN });
   // Each request searches the queues.
-  return live(load, (flow) => flow && (flow instanceof Error ? card("Receivers", null, failed(flow)) : [
-    card("Receivers", null, missing(flow), drawing(flow)), flow.queues.map(recentMessages),
-  ]), { seconds: 5 });
+  return live(load, (flow) => [
+    card("Receivers", link(address("topics", { topic }), "Show its value"), missing(flow), drawing(flow)), flow.queues.map(recentMessages),
+  ], { seconds: 5 });
+}
+
+function suggestions() {
+  /** @returns {Promise<{ topics: Busy[], missing: string[] }>} */
+  const load = () => read("topics/busiest", { limit: TOPICS_SUGGESTED });
+  /** @type {Column<Busy>[]} */
+  const columns = [
+    { name: "Topic", cell: (busy) => flowLink(busy.topic) },
+    { name: "Messages/s", cell: (busy) => rate(busy.messages_per_second), kind: "number" },
+  ];
+  return live(load, (busiest) => card("Busiest topics", link("#topics", "All topics"), missing(busiest),
+    table(columns, { rows: busiest.topics }, (busy) => busy.topic, "No message arrives now. Enter a topic above.")));
 }
 
 /** @param {string} name */
@@ -48,24 +77,46 @@ const queueLink = (name) => h("a", { href: address("message-queue", { name }) },
  * @param {Child} name
  * @param {Child} remark
  * @param {Element[]} next
+ * @param {boolean} isReached New messages surely get there.
  * @returns {Element}
  */
-const step = (kind, name, remark, next = []) =>
-  h("li", {}, h("div", { class: "box" }, h("small", {}, kind), name, h("small", {}, remark)), next.length > 0 && h("ul", {}, next));
+const step = (kind, name, remark, next = [], isReached = true) =>
+  h("li", { class: isReached ? null : "unreached" },
+    h("div", { class: "box" }, h("small", {}, kind), name, h("small", {}, remark)), next.length > 0 && h("ul", {}, next));
 
 /** @param {Flow} flow */
 function drawing({ topic, subscribers, more_subscribers, queues, missing: silent }) {
   if (!subscribers.length && !queues.length) {
     return h("p", { class: "empty" }, silent.length ? "Nothing is known without the missing answers." : "Nobody subscribes to this topic, and no queue stores it.");
   }
-  const toQueues = queues.map(({ name, backlog, groups }) => step("Queue", queueLink(name), `Backlog ${number(backlog)}`, groups.map(toGroup)));
-  const toClients = subscribers.map(({ client_id, connected, filter, qos, backlog }) => step("Subscriber",
-    [clientLink(client_id), !connected && quiet(" (offline)")], [filter && text(filter), `, QoS ${qos}`, backlog !== null && `, backlog ${number(backlog)}`]));
+  const having = (/** @type {string} */ wanted) => subscribers.filter(({ access }) => access === wanted).length;
+  const [denied, unknown] = [having("denied"), having("unknown")];
+  const atLeast = more_subscribers || silent.length || unknown ? "at least " : "";
+  const storing = queues.filter((queue) => !queue.filters_changed);
   return [
-    h("div", { class: "scroll" }, h("ul", { class: "flow" }, step("Topic", text(topic), null, [...toQueues, ...toClients]))),
+    h("p", {}, `It reaches ${atLeast}${count(having("allowed"), "subscriber")} and ${count(storing.length, "queue")}.`,
+      denied > 0 && ` It is denied to ${count(denied, "subscriber")}.`, unknown > 0 && ` The rights of ${count(unknown, "subscriber")} are unknown.`),
+    h("div", { class: "scroll" }, h("ul", { class: "flow" }, step("Topic", text(topic), null, [...queues.map(toQueue), ...subscribers.map(toSubscriber)]))),
     more_subscribers && quiet(`These are the first ${count(subscribers.length, "subscriber")}.`),
   ];
 }
+
+/** @param {Subscriber} subscriber */
+function toSubscriber(subscriber) {
+  const { client_id, connected, filter, filters, qos, backlog, access, why } = subscriber;
+  const remarks = [
+    ...(filters.length ? filters : [{ filter, qos }]).map((one) => [one.filter && [text(one.filter), ", "], `QoS ${one.qos}`]),
+    backlog !== null && `Backlog ${number(backlog)}`,
+    access !== "allowed" && text(why ?? "its node runs an older release", 300),
+  ];
+  return step("Subscriber", [clientLink(client_id), !connected && quiet(" (offline)"), " ", accessBadge(subscriber)],
+    remarks.map((remark) => remark && h("div", {}, remark)), [], access === "allowed");
+}
+
+/** @param {FlowQueue} queue */
+const toQueue = ({ name, filters_changed, backlog, groups }) =>
+  step("Queue", [queueLink(name), " ", filters_changed && badge("warning", "Filters changed")],
+    [`Backlog ${number(backlog)}`, filters_changed && h("div", {}, "It has only earlier messages of this topic.")], groups.map(toGroup), !filters_changed);
 
 /** @param {FlowGroup} group */
 function toGroup(group) {
@@ -83,7 +134,7 @@ function recentMessages({ name, groups, messages, searched }) {
     { name: "Message", cell: (message) => [text(message.payload ?? "(binary)", 60), h("small", {}, message.id)], kind: "long" },
     { name: "Stored", cell: (message) => ago(message.stored_at_ms), kind: "short" },
     { name: "Publisher", cell: (message) => clientLink(message.publisher) },
-    ...groups.map((group, place) => ({ name: group.name, cell: (/** @type {Followed} */ message) => stateOf(message.states[place]) })),
+    ...groups.map((group, place) => ({ name: group.name, cell: (/** @type {Followed} */ message) => stateOf(message.states[place]), kind: "named" })),
   ];
   const extent = searched.complete ? ", which are all that are kept" : [", back to ", ago(searched.back_to_ms)];
   return card(`Newest messages in ${name}`, null,

@@ -1,6 +1,6 @@
 // Declared message queues: their list, and the page of one with its groups and messages.
 
-import { address, clientLink, parameter, topicLink } from "../address.js";
+import { address, clientLink, flowLink, parameter } from "../address.js";
 import { ask } from "../requests.js";
 import { confirm } from "../dialog.js";
 import { h, text } from "../dom.js";
@@ -86,7 +86,7 @@ export function messageQueuePage() {
     empty: () => "There is no message.",
     limit: 25,
     columns: [
-      { name: "Topic", cell: (message) => [topicLink(message.topic), message.failed_in && h("small", {}, `Failed in group ${message.failed_in.group} of ${message.failed_in.queue}`),
+      { name: "Topic", cell: (message) => [flowLink(message.topic), message.failed_in && h("small", {}, `Failed in group ${message.failed_in.group} of ${message.failed_in.queue}`),
         message.failed_in?.reason && h("small", {}, text(message.failed_in.reason, 300))] },
       { name: "Payload", cell: (message) => opener(message, () => openMessage({ ...message, at_ms: message.stored_at_ms }, [["Id", message.id]])), kind: "long" },
       { name: "Publisher", cell: (message) => clientLink(message.publisher) },

@@ -8,7 +8,6 @@ import { messageView } from "../message.js";
 import { badge, button, card, form, heading, input, missing, quiet, search } from "../parts.js";
 import { ask } from "../requests.js";
 import { pager } from "../table.js";
-import { topicFlow } from "./flow.js";
 import { deleteRetained } from "./retained.js";
 import { forgetValues, historyCard, noteValue } from "./topic_history.js";
 import { topicTree, walk } from "./topic_tree.js";
@@ -26,10 +25,9 @@ export function topicsPage() {
     tree.redraw();
     results.redraw();
     tree.reveal(topic);
-    flow.refresh();
     details.refresh().then(() => details.element.firstElementChild?.scrollIntoView({ block: "nearest" }));
   };
-  const [tree, results, details, flow] = [topicTree(choose), searchResults(choose), topicDetails(), topicFlow()];
+  const [tree, results, details] = [topicTree(choose), searchResults(choose), topicDetails()];
   const arrange = () => {
     const topic = parameter("topic");
     tree.element.hidden = Boolean(parameter("search"));
@@ -45,7 +43,6 @@ export function topicsPage() {
     heading("Topics", "Topics with a retained or a recent message, and their latest values.", form(() => choose(wanted.value), wanted, h("button", {}, "Go"))),
     h("div", { class: "columns explorer" },
       card("Topic tree", searchField, tree.element, results.element), details.element),
-    flow.element,
   ];
 }
 
@@ -95,7 +92,7 @@ function topicDetails() {
     else if (!found.missing.length) forgetValues(found.topic);
     return found;
   };
-  const invitation = () => card("Topic", null, h("p", { class: "empty" }, "Choose a topic to see its value, history and receivers."));
+  const invitation = () => card("Topic", null, h("p", { class: "empty" }, "Choose a topic to see its value and history."));
   const view = live(load, (found) => (found ? describe(found, () => view.redraw()) : invitation()), { seconds: () => (isLarge ? 5 : 1) });
   return view;
 }
@@ -114,6 +111,7 @@ function describe(found, redraw) {
       missing(found),
       !latest && !retained && quiet(found.missing.length ? "Its value is unknown." : "No message of this very topic is known."),
       h("div", { class: "actions" },
+        h("a", { class: "button", href: address("flow", { topic }) }, "Follow"),
         h("a", { class: "button", href: address("publish", { topic }) }, "Publish"),
         h("a", { class: "button", href: address("trace", { filter: topic }) }, "Trace"),
         button("Delete retained subtree", () => deleteRetained(`${topic}/#`), { class: "danger" }))),
