@@ -91,7 +91,13 @@ impl<'a> AbsentClient<'a> {
         let (by_acl, has_own_rules) = (Reading::of_client(policy, client, None, filter, topic), self.may_bring_rules());
         // As a topic, a filter stands for those of its topics that no rule names.
         let asked = topic.unwrap_or(request.without_share());
-        match (&by_acl, self.read_rules.map(|rules| rules.allow(asked)), topic) {
+        // Rules that a shard has inferred presume that the login allows each subscription.
+        let may_be_inferred =
+            |rules: &ReadRules| rules.of_login.rules().any(|rule| rule == (true, request.without_share()));
+        let by_rules = self
+            .read_rules
+            .and_then(|rules| Some(rules.allow(asked)).filter(|allows| !(*allows && may_be_inferred(rules))));
+        match (&by_acl, by_rules, topic) {
             _ if !has_own_rules && !policy.sources.access.checks_all_clients() => by_acl,
             (Reading::Allowed, ..) if !has_own_rules => by_acl,
             (Reading::Denied(_), ..) if acl.denies(client, asked) => by_acl,
