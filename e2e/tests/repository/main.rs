@@ -13,4 +13,5 @@ mod operator_facade;
 mod plugin_files;
 mod plugin_volumes;
 mod release;
+mod sbom;
 mod soak;
