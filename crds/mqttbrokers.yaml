@@ -1840,7 +1840,7 @@ spec:
                   packetBytesMax:
                     description: |-
                       Largest packet a client may send. A 5.0 client is told this as Maximum Packet Size. A larger packet ends the connection
-                      (0x95). Unless this is set, the bridge of another broker may send 16 MiB. Defaults to 1048576.
+                      (0x95). Unless this is set, the bridge of another broker may send 16 MiB. Defaults to 4194304.
                     format: int64
                     maximum: 16777216.0
                     minimum: 128.0

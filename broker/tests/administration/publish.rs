@@ -100,7 +100,7 @@ fn a_message_arrives_as_it_was_given_and_a_wrong_one_is_refused() {
         (json!({ "topic": "a/b", "payload": "", "payload_base64": "" }), 400, "one of them"),
         (json!({ "topic": "a/b", "properties": { "content_type": "\n" } }), 400, "control character"),
         (json!(["a/b", null, null, null, null, null, null]), 400, "an object"),
-        (json!({ "topic": "a/b", "payload": "x".repeat(1 << 20) }), 413, "limits.packet_bytes_max"),
+        (json!({ "topic": "a/b", "payload": "x".repeat(4 << 20) }), 413, "limits.packet_bytes_max"),
         (json!({ "topic": "$SYS/broker/uptime" }), 403, "$SYS"),
         (json!({ "topic": "$SYS/broker/uptime", "qos": 0 }), 403, "$SYS"),
     ] {

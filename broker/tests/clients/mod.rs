@@ -4,6 +4,7 @@
 //! A round: subscribe with a persistent session, publish, receive in order; disconnect, publish, resume and receive
 //! what was queued; a client with a will dies, and the will arrives.
 
+mod device_list;
 mod examples;
 mod own_client;
 mod rumqttc_round;

@@ -75,7 +75,7 @@ fn the_largest_packet_size_of_mqtt_is_lowered_with_a_warning() {
     let (mut client, answer) = connack(address, &Connect::clean(V5, "a"));
     assert_eq!(answer.property(2, PACKET_MAXIMUM), Some(16_777_216_u32.to_be_bytes().to_vec()));
     // Twice the default.
-    client.publishes(2, "a", &[], &"x".repeat(2 << 20));
+    client.publishes(2, "a", &[], &"x".repeat(8 << 20));
 }
 
 #[test]

@@ -527,7 +527,7 @@ fn an_edge_may_send_the_largest_packets_unless_a_limit_is_set() {
         assert_eq!(subscriber.message().payload.len(), large.len());
         subscriber.gets("small");
         // The fixed header is enough for a refusal.
-        scene.breaks(&[&[0x30][..], &variable(1 << 20)].concat(), 0x95);
+        scene.breaks(&[&[0x30][..], &variable(4 << 20)].concat(), 0x95);
         edge.send(&[&[0x30][..], &variable(16 << 20)].concat());
         edge.ended(0x95);
     }

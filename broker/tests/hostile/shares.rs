@@ -213,7 +213,7 @@ fn scarce_memory_is_taken_back_from_packets_that_are_never_finished() {
     const LIMIT: u64 = 300_000_000;
     let brokers = Brokers::one(&format!("limits: {{ memory_bytes: {LIMIT} }}"));
     let (node, address) = (&brokers.nodes[0], brokers.addresses[0]);
-    let large = publish(V5, 0x30, "unfinished", 0, &[], "x".repeat(1_000_000));
+    let large = publish(V5, 0x30, "unfinished", 0, &[], "x".repeat(4_000_000));
     let mut hostile: Vec<Client> =
         (0..400).map(|number| connected(address, &Connect::clean(V5, &format!("hostile {number}")))).collect();
     for client in &mut hostile {

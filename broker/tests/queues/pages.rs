@@ -46,7 +46,7 @@ fn a_reader_gets_old_and_new_messages_within_its_receive_maximum_and_nothing_for
     until_figure(&scene.broker, "jobs", "/groups/0/acknowledged", 3);
 
     // The largest packet that the broker takes.
-    let large = "x".repeat((1 << 20) - 15);
+    let large = "x".repeat((4 << 20) - 16);
     scene.store(&[&large]);
     assert!(payloads(&client.message()) == [large]);
     let (mut small, ..) =

@@ -35,7 +35,7 @@ macro_rules! limits {
 
 limits! {
     /// Largest packet a client may send. A 5.0 client is told this as Maximum Packet Size. A larger packet ends the connection
-    /// (0x95). Unless this is set, the bridge of another broker may send 16 MiB. Defaults to 1048576.
+    /// (0x95). Unless this is set, the bridge of another broker may send 16 MiB. Defaults to 4194304.
     packet_bytes_max: 128..=16_777_216;
     /// Largest CONNECT packet, with its will, properties and password; `packetBytesMax` limits it too. A larger one ends the
     /// connection (0x95). Defaults to 262144.

@@ -88,7 +88,7 @@ pub struct ClientLimits {
 impl Default for ClientLimits {
     fn default() -> Self {
         ClientLimits {
-            packet_bytes_max: 1024 * 1024,
+            packet_bytes_max: 4 * 1024 * 1024,
             connect_bytes_max: 256 * 1024,
             receive_maximum: 1024,
             in_flight_max: 1024,

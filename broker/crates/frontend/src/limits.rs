@@ -141,7 +141,7 @@ pub(crate) const RECEIVE_MAXIMUM_EXCESS_PARTS: usize = 32;
 pub const BACKLOG_RESERVE_BYTES: usize = 128 << 20;
 /// Bytes by which messages of QoS 0 may exceed `limits.waiting_bytes_max` in one worker, up to 16 times that limit for each client: a
 /// device reads a firmware image more slowly than it is sent. None while memory is scarce, and none for a client that has taken nothing
-/// for `limits.stall_ms`. At the limit, the oldest are dropped.
+/// for `limits.stall_ms`. At the limit, the oldest are dropped; each client may still have one message that alone exceeds its limit.
 pub(crate) const QOS0_RESERVE_BYTES: usize = 32 << 20;
 /// Bytes of one publisher for a client that pauses and uses that reserve. A publisher has so many only if it does not wait for its
 /// acknowledgements but connects again and again. At the limit, the client is disconnected before it has used up the reserve.

@@ -9,7 +9,7 @@ use super::Released;
 #[serde(rename_all = "camelCase")]
 pub struct Limits {
     /// Largest packet a client may send. A 5.0 client is told this as Maximum Packet Size. A larger packet ends the connection
-    /// (0x95). Unless this is set, the bridge of another broker may send 16 MiB. Defaults to 1048576.
+    /// (0x95). Unless this is set, the bridge of another broker may send 16 MiB. Defaults to 4194304.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub packet_bytes_max: Option<i64>,
     /// Largest CONNECT packet, with its will, properties and password; `packetBytesMax` limits it too. A larger one ends the

@@ -122,6 +122,8 @@ pub(crate) struct Backlog {
     bytes: usize,
     /// By so many bytes the backlog may exceed its limit before messages of QoS 0 are dropped.
     borrowed_bytes: usize,
+    /// Size of the last message that alone exceeds the limit, while it may still be waiting.
+    oversize_bytes: usize,
 }
 
 impl Backlog {
@@ -134,6 +136,7 @@ impl Backlog {
         lag: Lag::NONE,
         bytes: 0,
         borrowed_bytes: 0,
+        oversize_bytes: 0,
     };
 
     /// Whether so many messages wait that the publishers who add most must wait.
@@ -199,6 +202,12 @@ impl Backlog {
         needed.saturating_sub(bounds.bytes_max).saturating_sub(self.borrowed_bytes)
     }
 
+    /// Whether only one message, which alone exceeds the limit, would take the backlog beyond it with `waiting`.
+    pub(crate) fn overflows_by_one_message(&self, waiting: &Waiting, bounds: BacklogBounds) -> bool {
+        let largest = self.oversize_bytes.max(waiting.bytes());
+        largest > bounds.bytes_max && self.bytes + waiting.bytes() <= bounds.bytes_max + largest
+    }
+
     /// Raises the limit of QoS 0.
     pub(super) fn borrow(&mut self, bytes: usize) {
         self.borrowed_bytes += bytes;
@@ -251,6 +260,11 @@ impl Backlog {
             };
             self.bytes -= oldest.bytes();
             dropped += 1;
+        }
+        if bytes > bounds.bytes_max {
+            self.oversize_bytes = bytes;
+        } else if self.bytes < self.oversize_bytes {
+            self.oversize_bytes = 0;
         }
         self.bytes += bytes;
         if let Some(pacing) = self.pacing.as_mut().filter(|_| waiting.qos > QoS::AtMostOnce) {

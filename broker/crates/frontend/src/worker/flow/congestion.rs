@@ -100,10 +100,13 @@ impl Connections {
         let wanted_bytes = session.backlog().bytes_to_borrow(&waiting, bounds);
         let takes_messages =
             |congestion: &Congestion| self.wheel.now() < congestion.progress + ticks(self.limits.stall_ms);
-        let borrows = (1..=self.slow.qos0_reserve_bytes).contains(&wanted_bytes)
+        // A packet may be larger than a backlog, and must reach its receivers however many they are.
+        let borrows = wanted_bytes > 0
+            && (wanted_bytes <= self.slow.qos0_reserve_bytes
+                || session.backlog().overflows_by_one_message(&waiting, bounds))
             && connection.extras.congestion.as_ref().is_none_or(takes_messages);
         if borrows {
-            self.slow.qos0_reserve_bytes -= wanted_bytes;
+            self.slow.qos0_reserve_bytes = self.slow.qos0_reserve_bytes.saturating_sub(wanted_bytes);
             session.borrow_bytes(wanted_bytes);
         }
         let (dropped, refused) = session.wait(waiting, bounds, &mut self.slow.reserve_bytes);

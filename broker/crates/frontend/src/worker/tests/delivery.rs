@@ -384,7 +384,7 @@ async fn narrow_subscriber(node: &Node, name: &str) -> Client {
 fn a_steady_reader_gets_all_of_a_firmware_image_at_qos_0() {
     for (chunks, bytes) in [(500, 4 << 10), (3, 2 << 20)] {
         run_test(async {
-            let node = Node::with_limits(1, ClientLimits { packet_bytes_max: 4 << 20, ..ClientLimits::default() });
+            let node = Node::start(1);
             let mut device = narrow_subscriber(&node, "device").await;
             let mut publisher = node.connect(0, Version::V3_1_1, "publisher").await;
             let chunk = |number: usize| format!("{number:04}").repeat(bytes / 4);
@@ -398,6 +398,30 @@ fn a_steady_reader_gets_all_of_a_firmware_image_at_qos_0() {
             assert_eq!(node.counters(0).await.dropped_slow_client, 0);
         });
     }
+}
+
+#[test]
+fn one_message_above_the_limit_of_a_backlog_reaches_more_readers_than_the_reserve_holds() {
+    run_test(async {
+        let node = Node::start(1);
+        let mut readers = Vec::new();
+        for number in 0..20 {
+            let mut reader = narrow_subscriber(&node, &format!("reader {number}")).await;
+            reader.subscribe("all", Q0, 0).await;
+            readers.push(reader);
+        }
+        let mut publisher = node.connect(0, Version::V3_1_1, "publisher").await;
+        // The first fills the outputs, so that the others wait.
+        let payloads = ["a".repeat(200_000), "b".repeat(4_000_000), "c".to_owned()];
+        for payload in &payloads {
+            publisher.publish(Q0, 0, "all", payload).await;
+        }
+        publisher.expect_nothing().await;
+        assert_eq!(node.counters(0).await.dropped_slow_client, 0);
+        publisher.publish(Q0, 0, "all", &payloads[1]).await;
+        publisher.expect_nothing().await;
+        assert_eq!(node.counters(0).await.dropped_slow_client, 20, "a second one needs the reserve");
+    });
 }
 
 #[test]
