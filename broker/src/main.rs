@@ -8,6 +8,7 @@ use std::process::ExitCode;
 use anyhow::{Context as _, Result};
 use clap::{Args as _, CommandFactory as _, FromArgMatches as _};
 use mqtt_ctl::flags::Question;
+use mqtt_log::Filter;
 use mqtt_node::cli::{self, Cli, Command, Run};
 use mqtt_node::config::Config;
 use mqtt_node::log_format::Lines;
@@ -19,7 +20,7 @@ use mqtt_runtime::{steps, terminal};
 use tokio::runtime::Runtime;
 use tracing_subscriber::layer::SubscriberExt as _;
 use tracing_subscriber::util::SubscriberInitExt as _;
-use tracing_subscriber::{EnvFilter, fmt, reload};
+use tracing_subscriber::{fmt, reload};
 
 #[global_allocator]
 static ALLOCATOR: tikv_jemallocator::Jemalloc = tikv_jemallocator::Jemalloc;
@@ -55,7 +56,7 @@ fn main() -> ExitCode {
             ExitCode::FAILURE
         }
         Err(error) => {
-            tracing::error!("{error:#}");
+            mqtt_log::fatal(error);
             ExitCode::FAILURE
         }
     }
@@ -85,19 +86,21 @@ fn listen_to_signals() -> Result<(Runtime, StopSignals)> {
 
 /// Starts the log; returns a function that changes its filter, and whether the environment sets the filter.
 fn start_log() -> (SetLogFilter, bool) {
-    let (filter, from_environment) = match std::env::var("MQTT_BROKER_LOG").as_deref().map(log_target::filter) {
-        Ok(Ok(filter)) => (filter, true),
-        _ => (EnvFilter::new(LOG_FILTER_DEFAULT), false),
-    };
-    let (filter, handle) = reload::Layer::new(filter);
+    let asked = Filter::of_variable(environment::LOG);
+    let from_environment = asked.has_effect();
+    let asked = asked.or_default(LOG_FILTER_DEFAULT);
+    let (filter, handle) = reload::Layer::new(log_target::build(&asked));
     let stderr = std::io::stderr;
     // Colours only on a terminal: files and container logs need plain `key=value`.
     let lines = fmt::layer().event_format(Lines::default()).with_writer(stderr).with_ansi(stderr().is_terminal());
     // It would report a closed standard error there, and panic.
     tracing_subscriber::registry().with(filter).with(lines.log_internal_errors(false)).init();
+    asked.log_warnings(environment::LOG);
     let set = move |text: &str| {
         let filter = log_target::filter(text).with_context(|| format!("log.filter: {text}"))?;
-        Ok(handle.reload(filter)?)
+        handle.reload(filter)?;
+        Filter::parse(text).log_warnings("log.filter");
+        Ok(())
     };
     (Box::new(set), from_environment)
 }
@@ -158,7 +161,8 @@ fn run(
 async fn check_config(run: Run) -> Result<()> {
     let config = Config::load(&node::with_zone_from_file(run).await?)?;
     node::check_files(&config)?;
-    for warning in config.warnings().into_iter().chain(node::check_peer_certificate(&config)?) {
+    let of_log = Filter::parse(config.log_filter.as_deref().unwrap_or_default()).warnings("log.filter");
+    for warning in config.warnings().into_iter().chain(of_log).chain(node::check_peer_certificate(&config)?) {
         terminal::print(&warning)?;
     }
     Ok(terminal::print("the configuration is valid")?)

@@ -125,7 +125,9 @@ async fn main() -> anyhow::Result<()> {
     let candidate = Candidate::new(client.clone(), &lease_namespace, arguments.lease, arguments.identity.clone());
     let metrics = Metrics::default();
     let stop = stop_on_signal()?;
-    let names = |list: Vec<String>| -> Vec<String> { list.into_iter().filter(|name| !name.is_empty()).collect() };
+    let names = |list: Vec<String>| -> Vec<String> {
+        list.iter().map(|name| name.trim().to_owned()).filter(|name| !name.is_empty()).collect()
+    };
     let namespaces = names(arguments.namespaces);
     let listen_on = ListenOn::like(&arguments.pod_ips);
     let listen = arguments.listen.unwrap_or_else(|| SocketAddr::new(listen_on.address(), OPERATOR_PORT));

@@ -11,6 +11,7 @@ use std::{
 
 use axum::{Router, extract::State, http::header, routing::get};
 use kube::{Resource, ResourceExt, runtime::reflector::Store};
+use mqtt_log::Filter;
 use prometheus_client::{
     encoding::{EncodeLabelSet, text::encode},
     metrics::{counter::Counter, family::Family, gauge::Gauge, histogram::Histogram},
@@ -228,16 +229,16 @@ impl Metrics {
 
 /// Starts the log; `RUST_LOG` sets the filter.
 pub fn start_logging(format: LogFormat) {
-    let filter = std::env::var(EnvFilter::DEFAULT_ENV).ok().and_then(|text| log_target::filter(&text).ok());
-    let filter = filter.unwrap_or_else(|| EnvFilter::new("info,kube=warn,kube_runtime=warn"));
+    let asked = Filter::of_variable(EnvFilter::DEFAULT_ENV).or_default("info,kube=warn,kube_runtime=warn");
     let subscriber = tracing_subscriber::fmt()
-        .with_env_filter(filter)
+        .with_env_filter(log_target::filter(&asked))
         .with_ansi(std::io::stderr().is_terminal())
         .with_writer(log_target::PublicTargets(std::io::stderr));
     match format {
         LogFormat::Json => subscriber.json().flatten_event(true).init(),
         LogFormat::Text => subscriber.init(),
     }
+    asked.log_warnings(EnvFilter::DEFAULT_ENV);
 }
 
 /// Serves `/healthz` and `/metrics` until the process ends.

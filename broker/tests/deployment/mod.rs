@@ -10,6 +10,7 @@ mod import_users;
 mod imported;
 mod limited_broker;
 mod local;
+mod log_levels;
 mod manual;
 pub(crate) mod old_broker;
 mod pipes;

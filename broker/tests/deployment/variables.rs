@@ -4,11 +4,30 @@ use mqtt_test_support::broker::free_address;
 
 use crate::deployment::shell::Shell;
 
-/// The command of the image, as a check.
-fn check_in_image() -> String {
+/// The command of the image, before the arguments of `docker run`.
+fn image() -> String {
     let dockerfile = include_str!("../../../Dockerfile.broker");
-    let arguments = dockerfile.lines().find_map(|line| line.strip_prefix("CMD ")).unwrap();
-    format!("mqtt-broker {} --check-config", serde_json::from_str::<Vec<String>>(arguments).unwrap().join(" "))
+    assert!(!dockerfile.contains("\nCMD "), "arguments would replace it");
+    format!("{} mqtt-broker", dockerfile.lines().find_map(|line| line.strip_prefix("ENV ")).unwrap())
+}
+
+fn check_in_image() -> String {
+    format!("{} --check-config", image())
+}
+
+#[test]
+#[ignore = "e2e/test processes"]
+fn the_image_keeps_its_listener_beside_flags_and_its_commands_need_no_users() {
+    let (mut shell, image, admin) = (Shell::new(), image(), free_address());
+    shell.fails(
+        &format!("{image} --data-dir data"),
+        "0.0.0.0:1883: there are no users, so no client could connect: set MQTT_BROKER_USER",
+    );
+    shell.run(&format!("echo secret | {image} passwd users ann"));
+    let [first, second] = [free_address(), free_address()];
+    shell.start(&format!("{image} --listen 'mqtt://{first}, mqtt://{second},' --admin {admin}"));
+    shell.until(&format!("{image} ctl --admin {admin} status"));
+    shell.run(&format!("{image} ctl pub --url mqtt://{second} a b"));
 }
 
 #[test]
@@ -47,6 +66,8 @@ fn a_mistyped_variable_gets_a_warning_and_those_of_kubernetes_get_none() {
         let said = Shell::new().run(&format!("MQTT_BROKER_{typed}=x mqtt-broker --check-config"));
         assert!(said.contains(&format!("nearest known one is MQTT_BROKER_{meant}\n")), "{said}");
     }
+    let said = Shell::new().run("MQTT_BROKER_PORT=1883 MQTT_BROKER_COLOUR=x mqtt-broker --check-config");
+    assert!(said.contains("one is MQTT_BROKER_LISTEN, as in mqtt://") && said.contains("--help` lists"), "{said}");
 }
 
 #[test]
@@ -118,4 +139,60 @@ fn the_tokens_of_the_variable_and_of_the_file_both_work() {
     assert_eq!(tokens.map(reload), ["200", "401", "200", "401"]);
     shell.run(&format!("echo 'admin: {{listen: {admin}}}' >broker.yaml"));
     assert_eq!(tokens.map(reload), ["200", "401", "401", "401"]);
+}
+
+#[test]
+#[ignore = "e2e/test processes"]
+fn secrets_lose_their_line_break_and_come_from_files() {
+    let of_variables = r"MQTT_BROKER_USER=$'ann\n' MQTT_BROKER_PASSWORD=$'se cret \r\n' MQTT_BROKER_ADMIN_TOKEN=$'t0ken\n' \
+                         MQTT_BROKER_STORAGE_URL=$'file:data\n' MQTT_PASSWORD=$'se cret \n'";
+    let of_files = "MQTT_BROKER_USER_FILE=user MQTT_BROKER_USER_PASSWORD_FILE=password MQTT_BROKER_ADMIN_TOKEN_FILE=token \
+                    MQTT_BROKER_STORAGE_URL_FILE=url MQTT_PASSWORD_FILE=password";
+    for variables in [of_variables, of_files] {
+        let (mut shell, mqtt, admin) = (Shell::new(), free_address(), free_address());
+        shell.run(
+            r"echo ann >user; printf '\xef\xbb\xbfse cret \r\n' >password; echo t0ken >token; echo file:data >url",
+        );
+        let program = format!(
+            "-u MQTT_PASSWORD {variables} MQTT_BROKER_LISTEN=mqtt://{mqtt} MQTT_BROKER_ADMIN={admin} mqtt-broker"
+        );
+        shell.start(&program);
+        shell.until(&format!("mosquitto_pub -p {} -q 1 -t a -m b -u ann -P 'se cret '", mqtt.port()));
+        shell.run(&format!("env {program} ctl pub --user ann a b; env {program} ctl support-bundle bundle"));
+        let ask = |token: &str| format!("curl -fsS -X POST -H 'Authorization: Bearer {token}' {admin}/api/v1/reload");
+        shell.run(&ask("t0ken"));
+        assert!(shell.path("data").is_dir());
+        let said = shell.read("log") + &shell.run("cat bundle");
+        assert!(!["se cret", "t0ken", "is unknown", "ERROR"].iter().any(|word| said.contains(word)), "{said}");
+        if variables == of_files {
+            shell.run("echo second >token");
+            shell.until(&ask("second"));
+            shell.fails(&ask("t0ken"), "401");
+        }
+    }
+}
+
+#[test]
+#[ignore = "e2e/test processes"]
+fn a_secret_in_the_wrong_place_gets_advice_and_is_not_shown() {
+    let (shell, check) = (Shell::new(), "mqtt-broker --check-config --admin 127.0.0.1:1");
+    shell.run("echo s3cret >plain; echo s3cret:s3cret >colon; echo '#s3cret' >comment; echo >blank");
+    let advice = "MQTT_BROKER_USER_PASSWORD_FILE, a file with only the password";
+    for (variables, words) in [
+        ("MQTT_BROKER_PASSWORD_FILE=plain", advice),
+        ("MQTT_BROKER_USER=ann MQTT_BROKER_PASSWORD_FILE=plain", advice),
+        ("MQTT_BROKER_USER=ann MQTT_BROKER_PASSWORD_FILE=colon", advice),
+        ("MQTT_BROKER_USER=ann MQTT_BROKER_PASSWORD_FILE=comment", advice),
+        ("MQTT_BROKER_USER=ann MQTT_BROKER_PASSWORD_FILE=s3cret", advice),
+        ("MQTT_BROKER_USER=ann MQTT_BROKER_USER_PASSWORD_FILE=s3cret", "MQTT_BROKER_USER_PASSWORD_FILE: cannot read"),
+        ("MQTT_BROKER_USER=ann MQTT_BROKER_USER_PASSWORD_FILE=blank", "blank is empty"),
+        ("MQTT_BROKER_USER=ann MQTT_BROKER_PASSWORD=$'\\n'", "MQTT_BROKER_PASSWORD: is blank"),
+        ("MQTT_BROKER_ADMIN_TOKEN_FILE=/missing", "MQTT_BROKER_ADMIN_TOKEN_FILE: cannot read /missing"),
+        ("MQTT_BROKER_STORAGE_URL_FILE=redis://:s3cret@host", "MQTT_BROKER_STORAGE_URL_FILE): cannot read"),
+    ] {
+        let said = shell.attempt(&format!("{variables} {check}")).expect_err(variables);
+        assert!(said.contains(words) && !said.contains("s3cret"), "{variables}\n{said}");
+    }
+    let said = shell.run(&format!("MQTT_BROKER_ADMIN_TOKEN=t MQTT_BROKER_ADMIN_TOKEN_FILE=/missing {check}"));
+    assert!(said.contains("MQTT_BROKER_ADMIN_TOKEN_FILE is ignored, because MQTT_BROKER_ADMIN_TOKEN is set"), "{said}");
 }

@@ -81,7 +81,7 @@ fn check_name(name: &str) -> Result<(), String> {
     if upper.starts_with("MQTT_BACKUP_") {
         return Err(format!("the variable {name} is not for Jobs: use spec.encryption or restoreFrom.identity"));
     }
-    let sends_file = upper.ends_with("_TOKEN_FILE");
+    let sends_file = upper.ends_with("_TOKEN_FILE") || upper == "AWS_SECRET_ACCESS_KEY_FILE";
     let redirects = ["HOSTALIASES", "LOCALDOMAIN", "RES_OPTIONS"].contains(&upper.as_str());
     let configures = upper.starts_with("MQTT_BROKER_") && !upper.starts_with("MQTT_BROKER_LOG");
     if sends_file || loads_code(name) || redirects || configures {

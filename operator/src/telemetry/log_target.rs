@@ -2,8 +2,9 @@
 
 use std::io::{self, Write};
 
+use mqtt_log::Filter;
 use tracing::Metadata;
-use tracing_subscriber::{EnvFilter, filter::ParseError, fmt::MakeWriter};
+use tracing_subscriber::{EnvFilter, fmt::MakeWriter};
 
 /// What every target of the operator begins with.
 const ROOT: &str = "mqtt_operator::";
@@ -15,21 +16,9 @@ const PATHS: [(&str, &str); 3] = [
     ("mqtt_operator::queues", "mqtt_operator::message_queues"),
 ];
 
-/// Parses `RUST_LOG`. A directive for a public path also selects the module that has it.
-pub(super) fn filter(text: &str) -> Result<EnvFilter, ParseError> {
-    let mut filter = EnvFilter::builder().parse(text)?;
-    let split = |directive| str::split_at(directive, str::find(directive, ['[', '=']).unwrap_or(str::len(directive)));
-    let mut directives: Vec<(&str, &str)> = text.split(',').map(str::trim).map(split).collect();
-    // Of two directives for one module the later one counts, which must be the more specific one.
-    directives.sort_by_key(|(target, _)| target.len());
-    for (target, rest) in directives.into_iter().filter(|(target, _)| target.starts_with(ROOT)) {
-        for (path, public) in PATHS {
-            if let Some(below) = target.strip_prefix(public).or(public.starts_with(target).then_some("")) {
-                filter = filter.add_directive(format!("{path}{below}{rest}").parse()?);
-            }
-        }
-    }
-    Ok(filter)
+/// The filter for a subscriber. A directive for a public path also selects the module that has it.
+pub(super) fn filter(asked: &Filter) -> EnvFilter {
+    asked.build(&PATHS)
 }
 
 /// Passes log lines on to another output, each with the public path as its target.
@@ -84,7 +73,8 @@ mod tests {
     fn written(text: &str) -> Vec<String> {
         let (reader, writer) = io::pipe().unwrap();
         let output = PublicTargets(Arc::new(writer));
-        let subscriber = tracing_subscriber::fmt().with_env_filter(filter(text).unwrap()).with_writer(output).json();
+        let subscriber =
+            tracing_subscriber::fmt().with_env_filter(filter(&Filter::parse(text))).with_writer(output).json();
         tracing::subscriber::with_default(subscriber.finish(), || {
             tracing::debug!(target: "mqtt_operator::broker::reconcile", "a line");
             tracing::debug!(target: "mqtt_operator::kubernetes::lease", "a line");
@@ -109,5 +99,6 @@ mod tests {
         assert_eq!(written("warn,mqtt_operator::reconcile=off,mqtt_operator=debug"), own[1..]);
         assert!(written("warn,mqtt_operator::message_queues::changes=info,mqtt_operator::message=debug").is_empty());
         assert_eq!(written("debug,mqtt_operator=info"), ["kube"]);
+        assert_eq!(written("Warning,mqtt_operator::reconcile=verbose"), own[..1]);
     }
 }

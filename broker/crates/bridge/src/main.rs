@@ -45,10 +45,10 @@ use std::process::ExitCode;
 
 use anyhow::{Context as _, Result};
 use clap::Parser;
+use mqtt_log::Filter;
 use mqtt_runtime::note;
 use mqtt_runtime::stop_signals::StopSignals;
 use tokio::runtime::{Builder, LocalOptions};
-use tracing_subscriber::EnvFilter;
 
 use crate::config::{Config, Destination};
 use crate::http::Http;
@@ -56,6 +56,8 @@ use crate::inbound::Source;
 use crate::mqtt::Mqtt;
 use crate::postgres::Postgres;
 use crate::target::Target;
+
+const LOG_VARIABLE: &str = "MQTT_BRIDGE_LOG";
 
 #[global_allocator]
 static ALLOCATOR: tikv_jemallocator::Jemalloc = tikv_jemallocator::Jemalloc;
@@ -157,9 +159,10 @@ fn version() -> &'static str {
 }
 
 fn start_log() {
-    let asked = std::env::var("MQTT_BRIDGE_LOG").ok().filter(|filter| !filter.is_empty());
+    let asked = Filter::of_variable(LOG_VARIABLE).or_default("info");
     // The driver would log every notice of a trigger, and at `debug` every row.
-    let filter = EnvFilter::new(format!("{},tokio_postgres=warn", asked.as_deref().unwrap_or("info")));
+    let filter = asked.build(&[]).add_directive("tokio_postgres=warn".parse().expect("it is a directive"));
     let lines = tracing_subscriber::fmt().with_env_filter(filter).with_target(false).with_writer(std::io::stderr);
     lines.with_ansi(std::io::stderr().is_terminal()).log_internal_errors(false).init();
+    asked.log_warnings(LOG_VARIABLE);
 }

@@ -10,6 +10,7 @@ use anyhow::{Context as _, Result, anyhow};
 use mqtt_client::{Address, Connection, Connector, Credentials, Options, Transport};
 use mqtt_http::tls;
 use mqtt_model::limits::LARGEST_PACKET_BYTES;
+use mqtt_runtime::credential_variables::{Variable, without_line_end};
 use mqtt_runtime::limits::VALUE_FILE_BYTES_MAX;
 use mqtt_runtime::terminal::printable;
 use mqtt_runtime::{bounded_file, pem};
@@ -83,18 +84,31 @@ pub(super) fn options(timeout: Duration) -> Options {
     Options { timeout, silence_max: 2 * timeout, packet_bytes_max: LARGEST_PACKET_BYTES as u32, ..Options::default() }
 }
 
+/// The variable of `--password`.
+const PASSWORD: &str = "MQTT_PASSWORD";
+/// The variable that names a file with that password.
+const PASSWORD_FILE: &str = "MQTT_PASSWORD_FILE";
+
 /// An error of a client, fit for a terminal: it may quote a broker.
 pub(super) fn escaped(error: impl Display) -> anyhow::Error {
     anyhow!("{}", printable(&error.to_string()))
 }
 
-/// The password in the file counts before the given one.
+/// The password in the file counts before the given one. A user without either gets the one in [`PASSWORD_FILE`].
 pub(super) fn credentials(user: Option<&str>, password: Option<&str>, file: Option<&Path>) -> Result<Credentials> {
-    let read = |file: &Path| {
-        bounded_file::read_to_string(file, VALUE_FILE_BYTES_MAX).with_context(|| file.display().to_string())
+    let is_of_variable = |password: &str| std::env::var_os(PASSWORD).is_some_and(|value| value == password);
+    let password = match (file, password) {
+        (Some(file), _) => {
+            let text = bounded_file::read_to_string(file, VALUE_FILE_BYTES_MAX);
+            Some(without_line_end(&text.with_context(|| file.display().to_string())?).to_owned())
+        }
+        (None, Some(password)) if is_of_variable(password) => Some(without_line_end(password).to_owned()),
+        (None, Some(password)) => Some(password.to_owned()),
+        (None, None) => {
+            let variable = user.and_then(|_| Variable::find(PASSWORD, PASSWORD_FILE));
+            variable.map(|variable| variable.read().context(variable.name)).transpose()?.map(|secret| secret.0)
+        }
     };
-    let text = file.map(read).transpose()?;
-    let password = text.as_deref().map(|text| text.trim_end_matches(['\r', '\n'])).or(password);
     Ok(Credentials { user_name: user.map(Into::into), password: password.map(Into::into), authentication: None })
 }
 

@@ -286,7 +286,7 @@ pub struct MqttAccess {
     /// Password; other users of this machine see it on the command line, but not in the variable
     #[arg(long, env = "MQTT_PASSWORD", hide_env_values = true)]
     pub password: Option<String>,
-    /// File with the password
+    /// File with the password [default: the file that MQTT_PASSWORD_FILE names]
     #[arg(long, value_name = "FILE", conflicts_with = "password")]
     pub password_file: Option<PathBuf>,
     /// Authority of the broker's certificate, for mqtts:// (PEM)

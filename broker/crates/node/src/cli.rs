@@ -34,7 +34,9 @@ fn local_broker(config: Option<&Path>) -> Result<LocalBroker> {
     let run = Run::beside_broker(config.map(Path::to_owned))?;
     // The variable of --admin is also that of a broker's own address, which is no URL.
     let listen = run.admin.as_deref().map(|name| host_and_port(name).to_owned());
-    let Config { admin, listeners, .. } = Config::load(&Run { admin: listen, ..run })?;
+    // The broker may have its users from flags, without which its listeners would be invalid. Its storage is of no interest.
+    let run = Run { admin: listen, allow_anonymous: true, storage_url_file: None, ..run };
+    let Config { admin, listeners, .. } = Config::load(&run)?;
     Ok(LocalBroker {
         admin: admin.as_ref().map(|admin| admin.listen),
         token_file: admin.and_then(|admin| admin.token_file),

@@ -645,7 +645,10 @@ fn listeners(
             (None, None) => None,
             _ => return Err(ConfigError::value("--tls-cert", "and --tls-key", "give both, or neither")),
         };
-        return urls.iter().map(|url| listen::from_flag(url, tls.clone(), run.allow_anonymous, shared)).collect();
+        // A list may have spaces and line breaks around its commas, and a comma at its end.
+        let is_listed = |(index, url): &(usize, &str)| *index == 0 || !url.is_empty();
+        let urls = urls.iter().map(|url| url.trim()).enumerate().filter(is_listed);
+        return urls.map(|(_, url)| listen::from_flag(url, tls.clone(), run.allow_anonymous, shared)).collect();
     }
     match file {
         None => Ok(vec![listen::from_flag(LISTEN_DEFAULT, None, run.allow_anonymous, shared)?]),
@@ -671,8 +674,12 @@ fn admin(run: &Run, file: Option<file::Admin>, credentials: &Credentials) -> Res
     let probe_listen = file.as_ref().and_then(|file| file.probe_listen.as_deref());
     let allow_anonymous =
         run.admin_allow_anonymous || file.as_ref().is_some_and(|file| file.allow_anonymous == Some(true));
-    let token_file = file.as_ref().and_then(|file| file.token_file.clone());
     let token = credentials.admin_token()?;
+    let (token, token_file) = match file.as_ref().and_then(|file| file.token_file.clone()) {
+        // In the place of `admin.token_file`, it is reloaded.
+        None if credentials.admin_token_file().is_some() => (None, credentials.admin_token_file()),
+        token_file => (token, token_file),
+    };
     let read_token_file = file.as_ref().and_then(|file| file.read_token_file.clone());
     if allow_anonymous && (token.is_some() || token_file.is_some() || read_token_file.is_some()) {
         let key = if run.admin_allow_anonymous { "--admin-allow-anonymous" } else { "admin.allow_anonymous" };
@@ -755,11 +762,9 @@ fn log_filter(file: Option<String>) -> Result<Option<String>, ConfigError> {
         return Err(ConfigError::value("log.filter", format!("{bytes} bytes"), &remedy));
     }
     if let Some(filter) = &file
-        && tracing_subscriber::EnvFilter::try_new(filter).is_err()
+        && mqtt_log::Filter::parse(filter).valid().is_err()
     {
-        let remedy =
-            "write a level (off, error, warn, info, debug, trace), or TARGET=LEVEL, with commas between several";
-        return Err(ConfigError::value("log.filter", format!("{filter:?}"), remedy));
+        return Err(ConfigError::value("log.filter", format!("{filter:?}"), mqtt_log::REMEDY));
     }
     Ok(file)
 }

@@ -1,10 +1,13 @@
 //! The targets of log lines. Users see and filter the public paths, such as `mqtt_broker::storage`, whichever crate has the module.
 
+use mqtt_log::Filter;
 use tracing_subscriber::EnvFilter;
 use tracing_subscriber::filter::ParseError;
 
+use crate::reload::LOG_FILTER_DEFAULT;
+
 /// Module paths and their public paths. The first match counts.
-const PATHS: [(&str, &str); 24] = [
+const PATHS: [(&str, &str); 25] = [
     ("mqtt_admin_api", "mqtt_broker::admin_api"),
     ("mqtt_admin", "mqtt_broker::admin"),
     ("mqtt_auth::sources::gate::health", "mqtt_broker::login_server"),
@@ -20,6 +23,7 @@ const PATHS: [(&str, &str); 24] = [
     ("mqtt_drill", "mqtt_broker::drill"),
     ("mqtt_frontend", "mqtt_broker"),
     ("mqtt_http", "mqtt_broker::http_client"),
+    ("mqtt_log", "mqtt_broker"),
     ("mqtt_model", "mqtt_broker"),
     ("mqtt_node", "mqtt_broker"),
     ("mqtt_pages", "mqtt_broker::pages"),
@@ -42,20 +46,12 @@ pub(crate) fn public_path(module: &str) -> String {
 /// # Errors
 /// If `text` is not a filter.
 pub fn filter(text: &str) -> Result<EnvFilter, ParseError> {
-    let mut filter = EnvFilter::try_new(text)?;
-    let split = |directive| str::split_at(directive, str::find(directive, ['[', '=']).unwrap_or(str::len(directive)));
-    let mut directives: Vec<(&str, &str)> = text.split(',').map(str::trim).map(split).collect();
-    // Of two directives for one module the later one counts, which must be the more specific one.
-    directives.sort_by_key(|(target, _)| target.len());
-    for (target, rest) in directives.into_iter().filter(|(target, _)| !target.is_empty()) {
-        for (path, public) in PATHS {
-            let Some(below) = target.strip_prefix(public).or(public.starts_with(target).then_some("")) else {
-                continue;
-            };
-            filter = filter.add_directive(format!("{path}{below}{rest}").parse()?);
-        }
-    }
-    Ok(filter)
+    Ok(build(&Filter::parse(text).valid()?.or_default(LOG_FILTER_DEFAULT)))
+}
+
+/// The filter for a subscriber, which selects modules by their public paths.
+pub fn build(filter: &Filter) -> EnvFilter {
+    filter.build(&PATHS)
 }
 
 #[cfg(test)]

@@ -52,7 +52,7 @@ fn add_operator_command(interface: &mut Interface) {
 fn add_operator_telemetry(interface: &mut Interface) {
     let source = read("operator/src/telemetry.rs");
     let (prefix, fields) = (between(&source, "with_prefix(\"", "\""), between(&source, "struct Metrics {", "}"));
-    if source.contains("env::var(EnvFilter::DEFAULT_ENV)") {
+    if source.contains("of_variable(EnvFilter::DEFAULT_ENV)") {
         interface.add("variable mqtt-operator RUST_LOG".to_owned());
     }
     for call in source.split(".register(").skip(1) {

@@ -14,6 +14,7 @@ mod database_connections;
 mod http;
 mod interface;
 mod kafka;
+mod log_levels;
 mod manual;
 mod mqtt;
 mod outages;

@@ -35,7 +35,7 @@ pub struct ImportSource {
     /// Its password; other users of this machine see it on the command line, but not in the variable
     #[arg(long, env = "MQTT_PASSWORD", hide_env_values = true)]
     pub password: Option<String>,
-    /// File with that password
+    /// File with that password [default: the file that MQTT_PASSWORD_FILE names]
     #[arg(long, value_name = "FILE", conflicts_with = "password")]
     pub password_file: Option<PathBuf>,
     /// Authority of the other broker's certificate, for mqtts:// (PEM)

@@ -46,6 +46,11 @@ impl ConfigError {
         ConfigError::Value { place: String::new(), key, value, remedy: remedy.to_owned() }
     }
 
+    /// A secret cannot be read; `error` has the remedy.
+    pub(super) fn of_secret(key: &str, error: &anyhow::Error) -> ConfigError {
+        ConfigError::Malformed { place: String::new(), what: format!("{key}: {error}") }
+    }
+
     /// Adds the larger value that the wrong one is part of.
     pub(super) fn about(mut self, whole: &str) -> ConfigError {
         if let ConfigError::Value { value, .. } = &mut self {

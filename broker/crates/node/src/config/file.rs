@@ -317,8 +317,8 @@ pub struct Logging {
     /// Reload: yes.
     #[serde(default)]
     pub format: LogFormat,
-    /// Level (`error`, `warn`, `info`, `debug`, `trace`, `off`), or `TARGET=LEVEL` separated by commas. The environment
-    /// variable `MQTT_BROKER_LOG` takes precedence.
+    /// Level (`error`, `warn`, `info`, `debug`, `trace`, `off`), or `TARGET=LEVEL` separated by commas. The levels of Mosquitto
+    /// and EMQX, such as `warning` and `notice`, work too. The environment variable `MQTT_BROKER_LOG` takes precedence.
     /// Default: info, with warnings of the Raft library off.
     /// Reload: yes.
     pub filter: Option<String>,

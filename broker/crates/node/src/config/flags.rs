@@ -15,7 +15,7 @@ pub struct Run {
     #[arg(long, value_name = "mqtt://HOST:PORT", env = "MQTT_BROKER_LISTEN", value_delimiter = ',')]
     pub listen: Vec<String>,
     /// Address to listen on if neither --listen, its variable nor the configuration file names one
-    #[arg(long, value_name = "mqtt://HOST:PORT")]
+    #[arg(long, value_name = "mqtt://HOST:PORT", env = "MQTT_BROKER_DEFAULT_LISTEN")]
     pub default_listen: Option<String>,
     /// Certificate for --listen mqtts:// and wss:// (PEM)
     #[arg(long, value_name = "FILE", env = "MQTT_BROKER_TLS_CERT")]
@@ -27,7 +27,7 @@ pub struct Run {
     /// loopback addresses, and only without a password file]
     #[arg(long, env = "MQTT_BROKER_ALLOW_ANONYMOUS")]
     pub allow_anonymous: bool,
-    /// Password file, written by `mqtt-broker passwd`; Mosquitto's format is read too
+    /// File of users and password hashes, written by `mqtt-broker passwd`; Mosquitto's format is read too
     #[arg(long, value_name = "FILE", env = "MQTT_BROKER_PASSWORD_FILE")]
     pub password_file: Option<PathBuf>,
     /// Access control list (Mosquitto format). Without one, every client may publish and subscribe to every topic
@@ -40,6 +40,9 @@ pub struct Run {
     /// redis://:PASSWORD@HOST or memory:. Other users of this machine see flags, so set the environment variable if there is a password
     #[arg(long, value_name = "URL", env = "MQTT_BROKER_STORAGE_URL", hide_env_values = true)]
     pub storage_url: Option<String>,
+    /// File with that URL, if --storage-url is not given
+    #[arg(long, value_name = "FILE", env = "MQTT_BROKER_STORAGE_URL_FILE", hide_env_values = true)]
+    pub storage_url_file: Option<PathBuf>,
     /// For a cluster that moves from data directories to a database, or back, with one configuration for all nodes: a file with the
     /// names of the nodes that store their state at the URL, one a line. The others use the directory, although there is a URL
     #[arg(long, value_name = "FILE", env = "MQTT_BROKER_STORAGE_NODES")]

@@ -84,9 +84,9 @@ fn settings(place: &str, key: &str, asked: file::Listener, shared: Shared<'_>) -
     let certified = tls.as_ref().is_some_and(|tls| tls.user_from != UserFrom::Nothing);
     if !anonymous && !shared.has_users && !certified {
         return refuse(
-            "there are no users, so no client could connect: set --allow-anonymous (or MQTT_BROKER_ALLOW_ANONYMOUS=true, or \
-                 allow_anonymous: true of the listener) to accept every client that reaches this address, or give \
-                 --password-file, or client certificates with tls.user_from, or listen on loopback",
+            "there are no users, so no client could connect: set MQTT_BROKER_USER and MQTT_BROKER_PASSWORD, or give --password-file, \
+             or client certificates with tls.user_from, or listen on loopback; to accept every client that reaches this address, set \
+             --allow-anonymous (or MQTT_BROKER_ALLOW_ANONYMOUS=true, or allow_anonymous: true of the listener)",
         );
     }
     let rate = asked.connections_per_second.map(|rate| match u32::try_from(rate) {

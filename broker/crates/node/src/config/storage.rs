@@ -2,6 +2,7 @@
 
 use std::path::{Path, PathBuf};
 
+use mqtt_runtime::credential_variables::{read_file, without_line_end};
 use mqtt_runtime::settings_file;
 use mqtt_storage::{Place, PostgresPlace, RedisPlace};
 
@@ -54,9 +55,9 @@ pub(super) fn place(
     if let Some(names) = &run.storage_nodes {
         return while_nodes_move(names, run, node, data_dir, storage);
     }
-    let (directory_key, url_key, data_dir, url) = match (&run.data_dir, &run.storage_url) {
+    let (directory_key, url_key, data_dir, url) = match (&run.data_dir, url_of_flags(run)?) {
         (None, None) => ("data_dir", "storage.url", data_dir, storage.url.clone()),
-        (data_dir, url) => ("--data-dir", "--storage-url (or MQTT_BROKER_STORAGE_URL)", data_dir.clone(), url.clone()),
+        (data_dir, url) => ("--data-dir", url_flag(run), data_dir.clone(), url),
     };
     match (data_dir, url) {
         (None, None) => Ok(Place::Memory),
@@ -66,6 +67,24 @@ pub(super) fn place(
             let remedy = format!("{url_key} names another place: set one of them");
             Err(ConfigError::value(directory_key, path.display(), &remedy))
         }
+    }
+}
+
+/// The URL of `--storage-url`, or else the one in `--storage-url-file`.
+fn url_of_flags(run: &Run) -> Result<Option<String>, ConfigError> {
+    match (&run.storage_url, &run.storage_url_file) {
+        (None, Some(file)) => match read_file(file) {
+            Ok(url) => Ok(Some(url.0)),
+            Err(error) => Err(ConfigError::of_secret(url_flag(run), &error)),
+        },
+        (url, _) => Ok(url.as_deref().map(|url| without_line_end(url).to_owned())),
+    }
+}
+
+fn url_flag(run: &Run) -> &'static str {
+    match (&run.storage_url, &run.storage_url_file) {
+        (None, Some(_)) => "--storage-url-file (or MQTT_BROKER_STORAGE_URL_FILE)",
+        _ => "--storage-url (or MQTT_BROKER_STORAGE_URL)",
     }
 }
 
@@ -81,11 +100,11 @@ fn while_nodes_move(
     let refused = |remedy: &str| ConfigError::value(key, names.display(), remedy);
     let text = settings_file::read_to_string(names, limits::VALUE_FILE_BYTES_MAX)
         .map_err(|error| refused(&format!("it can't be read: {error}")))?;
-    let url = run.storage_url.clone().or_else(|| storage.url.clone());
+    let url = url_of_flags(run)?.or_else(|| storage.url.clone());
     let directory_of_node = run.data_dir.clone().or(data_dir);
     match text.lines().any(|name| name.trim() == node) {
         true => match url {
-            Some(url) => from_url("--storage-url (or MQTT_BROKER_STORAGE_URL)", &url, storage),
+            Some(url) => from_url(url_flag(run), &url, storage),
             None => Err(refused("it names this node, which has no URL: set --storage-url")),
         },
         false => match directory_of_node {

@@ -5,10 +5,10 @@ use std::sync::Arc;
 
 use anyhow::{Context as _, Result, anyhow, ensure};
 use mqtt_auth::{PasswordError, Passwords, hash_password};
-use mqtt_runtime::credential_variables::USER;
+use mqtt_runtime::credential_variables::{PASSWORD, USER, USER_PASSWORD_FILE};
 
 use super::{Report, log_warnings, note, text};
-use crate::config::{Config, User};
+use crate::config::{Config, Credentials, User};
 
 const OF_USERS: &str = "auth.password_file";
 const OF_DEVICES: &str = "auth.devices.password_file";
@@ -17,10 +17,30 @@ const OF_DEVICES: &str = "auth.devices.password_file";
 pub(crate) fn at_start(config: &Config) -> Result<Option<Arc<Passwords>>> {
     let users = match &config.user {
         Some(user) => Some(of_user(user)?),
-        None => config.password_file.as_ref().map(|path| read(path, None)).transpose().context(OF_USERS)?,
+        None => config.password_file.as_deref().map(read_users).transpose().context(OF_USERS)?,
     };
     let devices = config.device_password_file().map(|path| read(path, None)).transpose().context(OF_DEVICES)?;
     Ok(users.map(|users| combine(users, devices)))
+}
+
+/// Reads the file of users. By Docker's convention, its variable looks like the one for a file with a single password.
+fn read_users(path: &Path) -> Result<Arc<Passwords>> {
+    let lacks_password = Credentials::of_process().lacks_password();
+    let advice = format!(
+        "this setting and MQTT_BROKER_PASSWORD_FILE name a file of users and hashes. For a single user, set {USER} and either \
+         {PASSWORD} or {USER_PASSWORD_FILE}, a file with only the password"
+    );
+    // The path may be the password itself.
+    ensure!(!lacks_password || path.exists(), "there is no such file; {advice}");
+    let is_one_line = || text::read(path).is_ok_and(|text| text.trim().lines().count() == 1);
+    match read(path, None) {
+        Err(error) if is_one_line() || !path.exists() => Err(anyhow!("{error:#}; {advice}")),
+        // A password may look like a comment.
+        Ok(users) if lacks_password && users.is_empty() && is_one_line() => {
+            Err(anyhow!("{}: has no users; {advice}", path.display()))
+        }
+        read => read,
+    }
 }
 
 /// The passwords after a reload.

@@ -8,7 +8,7 @@ use std::time::Duration;
 use anyhow::{Context as _, Result, ensure};
 use hyper::Uri;
 use mqtt_http::HttpClient;
-use mqtt_runtime::pem;
+use mqtt_runtime::{credential_variables, pem};
 use object_store::aws::{AmazonS3, AmazonS3Builder};
 use object_store::{BackoffConfig, RetryConfig};
 
@@ -31,6 +31,10 @@ const SOURCES: [&[&str]; 5] = [
 /// The first that is set names the server.
 const ENDPOINTS: [&str; 3] = ["AWS_ENDPOINT_URL_S3", "AWS_ENDPOINT_URL", "AWS_ENDPOINT"];
 const SECRETS: [&str; 3] = ["AWS_SECRET_ACCESS_KEY", "AWS_SESSION_TOKEN", "AWS_SSE_CUSTOMER_KEY_BASE64"];
+/// Secrets, and the variables that name a file with them. The id of the key has none: it is sent as it is, so whoever sets the variables
+/// of a Job could have its admin token sent to a server of their own.
+const SECRET_FILES: [(&str, &str); 2] =
+    [("AWS_SECRET_ACCESS_KEY", "AWS_SECRET_ACCESS_KEY_FILE"), ("AWS_SESSION_TOKEN", "AWS_SESSION_TOKEN_FILE")];
 
 /// The variables that are not empty, without the blanks and line ends around their values.
 pub(super) struct Settings(BTreeMap<String, String>);
@@ -44,6 +48,16 @@ impl Settings {
             if name.starts_with("AWS_") && !value.is_empty() {
                 ensure!(!value.contains(char::is_control), "{name} has a line break or a control character; remove it");
                 settings.0.insert(name.into_owned(), value.to_owned());
+            }
+        }
+        for (name, file) in SECRET_FILES {
+            if let (None, Some(path)) = (settings.get(name), settings.get(file)) {
+                let secret = credential_variables::read_file(Path::new(path)).context(file)?;
+                ensure!(
+                    !secret.0.contains(char::is_control),
+                    "{file}: the file has a second line or a control character; remove it"
+                );
+                settings.0.insert(name.to_owned(), secret.0.trim().to_owned());
             }
         }
         ensure!(
@@ -131,6 +145,15 @@ mod tests {
         let known = settings(&KEYS).unwrap();
         assert_eq!(known.get("AWS_ACCESS_KEY_ID"), Some("id"));
         assert_eq!(known.without_secrets("it is hidden", str::to_owned), "it is …");
+    }
+
+    #[test]
+    fn a_secret_comes_from_its_file_unless_the_variable_has_it() {
+        let file = tempfile::NamedTempFile::new().unwrap();
+        std::fs::write(&file, "of the file\r\n").unwrap();
+        let named = ("AWS_SECRET_ACCESS_KEY_FILE", file.path().to_str().unwrap());
+        assert_eq!(settings(&[KEYS[0], named]).unwrap().get("AWS_SECRET_ACCESS_KEY"), Some("of the file"));
+        assert_eq!(settings(&[KEYS[0], KEYS[1], named]).unwrap().get("AWS_SECRET_ACCESS_KEY"), Some("hidden"));
     }
 
     #[test]
