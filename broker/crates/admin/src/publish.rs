@@ -12,12 +12,13 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
-use axum::body::{Body, HttpBody as _, to_bytes};
+use axum::body::{Body, HttpBody as _};
 use axum::extract::{Request, State};
 use axum::http::{HeaderValue, StatusCode, header};
 use axum::response::{IntoResponse as _, Response};
 use axum::routing::post;
 use axum::{Extension, Json, Router};
+use futures_util::StreamExt as _;
 use mqtt_admin_api::publish::Acknowledged;
 use mqtt_model::protocol::ReasonCode;
 use tokio::sync::{Semaphore, SemaphorePermit};
@@ -174,19 +175,29 @@ impl Publishes {
             );
             Failure(StatusCode::PAYLOAD_TOO_LARGE, what)
         };
-        // A chunked body has no length.
-        let bytes = body.size_hint().upper().unwrap_or(bytes_max as u64);
-        if bytes > bytes_max as u64 {
+        let announced = body.size_hint().lower();
+        if announced > bytes_max as u64 {
             return Err(too_large());
         }
-        let room = self.room.acquire_many(bytes.max(IN_FLIGHT_BYTES_MIN as u64) as u32);
-        let Ok(Ok(room)) = timeout(ROOM_WAIT, room).await else {
+        let mut room = self.room_for((announced as usize).max(IN_FLIGHT_BYTES_MIN)).await?;
+        let (mut chunks, mut bytes) = (body.into_data_stream(), Vec::with_capacity(announced as usize));
+        while let Some(chunk) = chunks.next().await {
+            // Otherwise it fails only if the caller has gone.
+            let chunk = chunk.ok().filter(|chunk| bytes.len() + chunk.len() <= bytes_max).ok_or_else(too_large)?;
+            // A chunked body has no length, and most are small. It takes all the rest at once, so that it waits only once.
+            if bytes.len() + chunk.len() > room.num_permits() {
+                room.merge(self.room_for(bytes_max - room.num_permits()).await?);
+            }
+            bytes.extend_from_slice(&chunk);
+        }
+        Ok((Publication::parse(&bytes)?, room))
+    }
+
+    async fn room_for(&self, bytes: usize) -> Result<SemaphorePermit<'_>, Failure> {
+        timeout(ROOM_WAIT, self.room.acquire_many(bytes as u32)).await.ok().and_then(Result::ok).ok_or_else(|| {
             let what = "too many publishes are in flight on this node; send fewer at a time, or use an MQTT client";
-            return Err(Failure(StatusCode::TOO_MANY_REQUESTS, what.to_owned()));
-        };
-        // Otherwise it fails only if the caller has gone.
-        let body = to_bytes(body, bytes_max).await.map_err(|_| too_large())?;
-        Ok((Publication::parse(&body)?, room))
+            Failure(StatusCode::TOO_MANY_REQUESTS, what.to_owned())
+        })
     }
 }
 
@@ -246,6 +257,18 @@ impl Failure {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[tokio::test]
+    async fn a_chunked_body_takes_the_room_of_the_largest_one_only_if_it_is_large() {
+        let publishes = Publishes::new();
+        for (payload_bytes, expected) in
+            [(10, Some(IN_FLIGHT_BYTES_MIN)), (2 << 20, Some(BODY_BYTES_MAX)), (BODY_BYTES_MAX, None)]
+        {
+            let parts = [r#"{"topic": "a", "payload": ""#.to_owned(), "x".repeat(payload_bytes), r#""}"#.to_owned()];
+            let body = Body::from_stream(futures_util::stream::iter(parts.map(Ok::<_, std::io::Error>)));
+            assert_eq!(publishes.read(body, 4 << 20).await.ok().map(|(_, room)| room.num_permits()), expected);
+        }
+    }
 
     #[tokio::test(start_paused = true)]
     async fn requests_in_flight_and_their_bodies_are_bounded() {
