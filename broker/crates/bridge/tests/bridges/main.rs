@@ -15,6 +15,7 @@ mod database_connections;
 mod http;
 mod interface;
 mod kafka;
+mod log_levels;
 mod manual;
 mod mqtt;
 mod outages;
