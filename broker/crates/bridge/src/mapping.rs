@@ -74,8 +74,8 @@ impl Expression {
 
     /// Whether it is a plain path to a field or an element that the message has, be it null.
     pub(crate) fn is_present_field(&self, message: &Message<'_>) -> bool {
-        let is_present = |path: &Path| path.variable().is_none() && matches!(path.follow(message), Ok(Some(_)));
-        self.program.is_none() && is_present(&self.paths[0])
+        let Form::Path(path) = &self.form else { return false };
+        path.variable().is_none() && matches!(path.follow(message), Ok(Some(_)))
     }
 
     /// The function whose result is that of the whole expression, as `int` is of `int(json.count)`.
