@@ -8,8 +8,8 @@ use bytes::Bytes;
 use mqtt_pages::{Entry, Id, Page, PageError, REASON_BYTES_MAX};
 
 use crate::evidence::{Evidence, Refusal, Series};
-use crate::limits::{BATCH_MESSAGES_MAX, REASONS_MAX};
-use crate::mapping::{Message, Payload, Selection};
+use crate::limits::{BATCH_MESSAGES_MAX, MAPPING_WINDOW, REASONS_MAX, TARGET_WINDOW};
+use crate::mapping::{Message, Payload, Selection, Value};
 use crate::position::Position;
 use crate::target::Failure;
 
@@ -60,7 +60,7 @@ pub(crate) struct Ticket<'a> {
     pub id: Id,
     pub stored_at_ms: u64,
     pub topic: &'a str,
-    /// Counts the messages of its partition that meet the condition.
+    /// Counts the messages of its partition that are not filtered.
     pub number: u64,
 }
 
@@ -74,6 +74,15 @@ pub(crate) fn map_entry<T>(
     let message = Message::new(entry, &payload, selection.each.as_ref());
     let holds = selection.condition.as_ref().map_or(Ok(true), |condition| condition.holds(&message));
     holds.map_err(|error| format!("where: {error}"))?.then(|| take(&message)).transpose()
+}
+
+/// Whether the list of `each` is empty. The target gets nothing of such a message, so it is no evidence that the target works.
+fn has_empty_list(selection: &Selection, message: &Message<'_>) -> bool {
+    match selection.each.as_ref().map(|each| each.evaluate(message)) {
+        Some(Ok(Value::Json(list))) => list.strip_prefix('[').is_some_and(|rest| rest.trim_start().starts_with(']')),
+        Some(Ok(Value::Times(times))) => times.is_empty(),
+        _ => false,
+    }
 }
 
 impl<'a> Batch<'a> {
@@ -133,13 +142,16 @@ impl<'a> Batch<'a> {
                 let Entry { place, stored_at_ms, topic, .. } = *entry;
                 let ticket = Ticket { place, id: entry.id(), stored_at_ms, topic, number: self.series.next_number() };
                 self.first.get_or_insert(place);
-                match map_entry(entry, self.selection, &mut take) {
+                let taken = map_entry(entry, self.selection, |message| {
+                    (!has_empty_list(self.selection, message)).then(|| take(message)).transpose()
+                });
+                match taken.map(Option::flatten) {
                     Ok(Some(())) => tickets.push(ticket),
                     Ok(None) => {
                         self.tally.filtered += 1;
                         continue;
                     }
-                    Err(reason) => self.judge(ticket, Refusal::of_content(reason)),
+                    Err(reason) => self.judge(ticket, Refusal::of_content(reason), MAPPING_WINDOW),
                 }
                 self.series.count_message();
             }
@@ -155,7 +167,7 @@ impl<'a> Batch<'a> {
     /// The target refuses a message that was taken. That is rejected, or doubted until the batch [concludes](Batch::conclude).
     pub(crate) fn refuse(&mut self, ticket: Ticket<'a>, refusal: Refusal) {
         self.tally.written -= 1;
-        self.judge(ticket, refusal);
+        self.judge(ticket, refusal, TARGET_WINDOW);
     }
 
     /// Rejects a message that was taken, and that the evidence has rejected.
@@ -220,8 +232,8 @@ impl<'a> Batch<'a> {
         self.end = Some(ticket.place).filter(|place| self.first != Some(*place));
     }
 
-    fn judge(&mut self, ticket: Ticket<'a>, refusal: Refusal) {
-        self.series.note(ticket, &refusal);
+    fn judge(&mut self, ticket: Ticket<'a>, refusal: Refusal, window: u64) {
+        self.series.note(ticket, &refusal, window);
         match !self.evidence.doubt(&ticket, &refusal.cause) && self.evidence.rejects(&ticket, &refusal.cause) {
             true => self.record(ticket, &refusal.words),
             false => self.doubted.push((ticket, refusal)),

@@ -19,6 +19,7 @@ pub(crate) use self::credential::Credential;
 pub(crate) use self::error::suggestion;
 pub(crate) use self::file::{OnMissingPosition, OnUnknownError};
 use crate::broker::{Broker, TlsFiles};
+use crate::http::Format;
 use crate::mapping::{Expression, Selection};
 use crate::postgres::{self, OnConflict, TableName, Update};
 
@@ -41,7 +42,6 @@ pub(crate) enum Destination {
     Http(Box<crate::http::Settings>),
     Mqtt(crate::mqtt::Settings),
     FromMqtt(crate::mqtt::Settings),
-    #[cfg_attr(not(feature = "kafka"), expect(dead_code, reason = "the program refuses it"))]
     Kafka(Box<crate::kafka::Outbound>),
     #[cfg_attr(not(feature = "kafka"), expect(dead_code, reason = "the program refuses it"))]
     FromKafka(crate::kafka::Inbound),
@@ -110,10 +110,61 @@ impl Config {
 }
 
 impl Destination {
+    /// Fails for an expression about an element if there are none. Only `--check` asks, since earlier releases start with one.
+    pub(crate) fn check_elements(&self, selection: &Selection) -> Result<()> {
+        let found = self.expressions().into_iter().find(|(_, expression)| expression.needs_element());
+        match found.filter(|_| selection.each.is_none()) {
+            Some((key, _)) => bail!("{key}: `item` and `index` need the key `each`; add it, or use `json`"),
+            None => Ok(()),
+        }
+    }
+
+    /// The expressions of a target, each with its key.
+    fn expressions(&self) -> Vec<(String, &Expression)> {
+        fn one<'a>(key: &str, expression: Option<&'a Expression>) -> Vec<(String, &'a Expression)> {
+            Vec::from_iter(expression.map(|expression| (format!("to.{key}"), expression)))
+        }
+        fn all<'a>(key: &str, named: &'a [(impl std::fmt::Display, Expression)]) -> Vec<(String, &'a Expression)> {
+            Vec::from_iter(named.iter().map(|(name, expression)| (format!("to.{key}.{name}"), expression)))
+        }
+        match self {
+            Destination::Postgres(settings) => all("postgres.columns", settings.columns.as_deref().unwrap_or_default()),
+            Destination::Http(settings) => match &settings.format {
+                Format::JsonLines { body } => one("http.body", body.as_ref()),
+                Format::Single(single) => [
+                    one("http.path", single.path.as_ref()),
+                    all("http.query", &single.query),
+                    all("http.messageHeaders", &single.headers),
+                    one("http.body", single.body.as_ref()),
+                ]
+                .concat(),
+                Format::LineProtocol(points) => [
+                    one("http.measurement", Some(&points.measurement)),
+                    all("http.tags", &points.tags),
+                    all("http.fields", &points.fields),
+                    one("http.time", points.time.as_ref()),
+                ]
+                .concat(),
+            },
+            Destination::Kafka(settings) => {
+                let crate::kafka::Mapping { topic, key, value, headers, .. } = &settings.mapping;
+                let topic = if let crate::kafka::Topic::Computed(topic) = topic { Some(topic) } else { None };
+                [
+                    one("kafka.topicFrom", topic),
+                    one("kafka.key", key.as_ref()),
+                    one("kafka.value", value.as_ref()),
+                    all("kafka.headers", headers.as_deref().unwrap_or_default()),
+                ]
+                .concat()
+            }
+            Destination::Mqtt(_) | Destination::FromMqtt(_) | Destination::FromKafka(_) => Vec::new(),
+        }
+    }
+
     fn takes_elements(&self) -> bool {
         match self {
             Destination::Postgres(_) | Destination::Kafka(_) => true,
-            Destination::Http(settings) => !matches!(settings.format, crate::http::Format::Single(_)),
+            Destination::Http(settings) => !matches!(settings.format, Format::Single(_)),
             _ => false,
         }
     }

@@ -13,7 +13,7 @@ use tokio::time::{Instant, sleep};
 
 use crate::batch::{Batch, Ticket};
 use crate::evidence::{Cause, Evidence, Refusal, Series};
-use crate::limits::{BACKOFF, DOUBTS_MAX};
+use crate::limits::{BACKOFF, DOUBTS_MAX, TARGET_WINDOW};
 use crate::position::Position;
 use crate::target::Failure;
 
@@ -130,6 +130,9 @@ impl Deliveries {
             progress: &mut progress,
         };
         let (sent, outcomes) = (delivery.run(send).await, delivery.outcomes);
+        for (ticket, _) in tickets.iter().zip(&outcomes).filter(|(_, outcome)| **outcome == Some(Outcome::Skipped)) {
+            batch.series.discount(ticket);
+        }
         let delivered =
             sent.and_then(|()| batch.conclude([].iter())).and_then(|()| batch.wait_at(batch.series.objection()));
         let known = tickets.iter().zip(outcomes).filter_map(|(ticket, outcome)| Some((ticket, outcome?)));
@@ -251,7 +254,7 @@ impl Delivery<'_, '_> {
             let (ticket, was_refused) = (&self.tickets[index], self.outcomes[index].is_some());
             match &outcome {
                 Outcome::Refused(refusal) => {
-                    self.series.note(*ticket, refusal);
+                    self.series.note(*ticket, refusal, TARGET_WINDOW);
                     is_dense = is_dense || self.series.is_dense_at(ticket);
                 }
                 _ => self.series.withdraw(ticket),

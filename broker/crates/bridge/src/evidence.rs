@@ -149,7 +149,7 @@ impl Evidence {
     }
 
     /// The rejections since the target has last taken a message.
-    pub(crate) fn rejections_in_a_row(&self) -> usize {
+    fn rejections_in_a_row(&self) -> usize {
         self.rejections_in_a_row.get()
     }
 
@@ -187,13 +187,17 @@ impl Evidence {
 
     /// Why a partition waits at this message, for people.
     pub(crate) fn explain(&self, ticket: &Ticket<'_>, Refusal { cause, words }: &Refusal) -> String {
-        let outlook = match cause {
-            Cause::Wait => "it waits; `mqtt-broker ctl queue reject` sets it aside",
-            Cause::LikelySetUp => {
-                "it waits until the target has a place for it; `mqtt-broker ctl queue reject` sets it aside"
+        let way_out = match self.has_dead_letters.get() {
+            Some(false) => {
+                "to get past it, exclude it with `where`, or give the group a dead-letter queue and then reject it"
             }
+            _ => "`mqtt-broker ctl queue reject` sets it aside",
+        };
+        let outlook = match cause {
+            Cause::Wait => &format!("it waits; {way_out}"),
+            Cause::LikelySetUp => &format!("it waits until the target has a place for it; {way_out}"),
             Cause::Unknown(_) if self.on_unknown_error == OnUnknownError::Wait => {
-                "it waits because of `onUnknownError: wait`; `mqtt-broker ctl queue reject` sets it aside"
+                &format!("it waits because of `onUnknownError: wait`; {way_out}")
             }
             _ if self.lacks_witness(ticket) => {
                 "the target has accepted no later message, so this one waits; check the target and the mapping"
@@ -280,6 +284,19 @@ mod tests {
             for (accepted, expected) in [None, Some(4), Some(6)].into_iter().zip(expected) {
                 let found = is_rejected(has_dead_letters, cause.clone(), accepted).await;
                 assert_eq!(found, expected, "{has_dead_letters:?} {cause:?} {accepted:?}");
+            }
+        }
+    }
+
+    #[test]
+    fn only_a_group_with_a_dead_letter_queue_is_told_to_reject_at_once() {
+        for cause in [Cause::Wait, Cause::LikelySetUp, Cause::Unknown("500".to_owned())] {
+            for has_dead_letters in [true, false] {
+                let evidence = Evidence::new(OnUnknownError::Wait);
+                evidence.has_dead_letters.set(Some(has_dead_letters));
+                let said = evidence.explain(&ticket(1), &Refusal { cause: cause.clone(), words: String::new() });
+                assert_eq!(said.contains("ctl queue reject"), has_dead_letters, "{said}");
+                assert_eq!(said.contains("give the group a dead-letter queue"), !has_dead_letters, "{said}");
             }
         }
     }

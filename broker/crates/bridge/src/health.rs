@@ -11,7 +11,7 @@ use tokio::sync::watch;
 use tokio::time::Instant;
 
 use crate::batch::Tally;
-use crate::limits::{ERROR_BYTES_MAX, ERROR_REMINDER_INTERVAL};
+use crate::limits::{ERROR_BYTES_MAX, ERROR_REMINDER_INTERVAL, REJECTIONS_IN_A_ROW_NOTED};
 
 pub(crate) struct Health {
     /// Only the state and the errors are set.
@@ -50,6 +50,8 @@ struct Log {
     errors: LogRate,
     last_error_at: Option<Instant>,
     rejections: LogRate,
+    /// Those since the last batch that has written a message.
+    rejections_in_a_row: usize,
 }
 
 impl From<u16> for Part {
@@ -141,6 +143,19 @@ impl Health {
         }
     }
 
+    /// Says so if the committed batches, of which this is the last, have had nothing but rejections for a while.
+    pub(crate) fn note_rejections_in_a_row(&self, tally: &Tally, has_dead_letters: Option<bool>) {
+        let count = if tally.written > 0 { 0 } else { self.log.borrow().rejections_in_a_row + tally.rejected.len() };
+        self.log.borrow_mut().rejections_in_a_row = count;
+        let Some((_, reason)) = tally.rejected.last().filter(|_| count >= REJECTIONS_IN_A_ROW_NOTED) else { return };
+        self.note(&match has_dead_letters {
+            Some(false) => format!(
+                "{count} messages in a row were discarded, since the group has no dead-letter queue; check the set-up: {reason}"
+            ),
+            _ => format!("every message is rejected; check the set-up, and then redrive the dead letters: {reason}"),
+        });
+    }
+
     fn set_last_error(&self, error: String) {
         let at_ms = self.clock.wall_ms();
         self.status.send_modify(|status| (status.last_error, status.last_error_at_ms) = (Some(error), Some(at_ms)));
@@ -173,4 +188,26 @@ impl Health {
 
 fn one_line(error: &str) -> String {
     printable(&error[..error.floor_char_boundary(ERROR_BYTES_MAX)].replace('\n', " "))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn rejections_are_noted_only_while_nothing_is_written() {
+        for (has_dead_letters, words) in
+            [(true, "redrive the dead letters"), (false, "20 messages in a row were discarded")]
+        {
+            let health = Health::new();
+            let commit = |written, rejected| {
+                let rejected = vec![(mqtt_pages::Id::default(), "too long".into()); rejected];
+                let tally = Tally { written, rejected, ..Tally::default() };
+                health.note_rejections_in_a_row(&tally, Some(has_dead_letters));
+                health.status.borrow().last_error.clone()
+            };
+            assert_eq!([commit(0, 19), commit(151, 51), commit(0, 19)], [None, None, None]);
+            assert!(commit(0, 1).unwrap().contains(words));
+        }
+    }
 }

@@ -47,8 +47,12 @@ pub(crate) const CONFIRMATION_TIME_MIN: Duration = Duration::from_secs(2);
 pub(crate) const CONFIRMATION_PAUSE_MAX: Duration = Duration::from_secs(1);
 /// For how long an accepted message and a confirmed code are evidence against further messages.
 pub(crate) const EVIDENCE_AGE_MAX: Duration = Duration::from_secs(30);
-/// So many equal refusals among so many consecutive messages of a partition are a fault of the set-up, whatever else is accepted.
-pub(crate) const DENSE_REFUSALS: (usize, u64) = (20, 60);
+/// So many equal refusals within a window of consecutive messages of a partition are a fault of the set-up, whatever else is accepted.
+pub(crate) const DENSE_REFUSALS: usize = 20;
+/// That window for refusals by the target.
+pub(crate) const TARGET_WINDOW: u64 = 200;
+/// That window for failures of the mapping. It is shorter, since any garbage causes those.
+pub(crate) const MAPPING_WINDOW: u64 = 60;
 /// More equal refusals than these are a fault of the set-up while they exceed that share of the messages from the first on.
 pub(crate) const FEW_REFUSALS_MAX: usize = 4;
 /// How long a few messages wait for a place in the target, such as a partition of a table, before they become dead letters.

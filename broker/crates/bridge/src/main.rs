@@ -109,6 +109,9 @@ fn main() -> ExitCode {
 async fn start(arguments: &Arguments) -> Result<()> {
     let signals = StopSignals::listen().context("listening to SIGTERM and SIGINT")?;
     let (config, destination) = Config::load(&arguments.config)?;
+    if arguments.check {
+        destination.check_elements(&config.selection)?;
+    }
     match destination {
         Destination::Postgres(settings) => run(arguments, Postgres::new(settings, &config), config, signals).await,
         Destination::Http(settings) => run(arguments, Http::new(*settings), config, signals).await,

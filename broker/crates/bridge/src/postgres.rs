@@ -159,8 +159,10 @@ impl Postgres {
         }
         // Updates are sorted by their key.
         let ignores = self.on_conflict == OnConflict::Ignore;
-        if batch.doubted().len() == 0 && self.in_turn(ignores, commit.at_once(batch)).await? {
-            return batch.conclude(tickets.iter());
+        if batch.doubted().len() == 0
+            && let Some(accepted) = self.in_turn(ignores, commit.at_once(batch)).await?
+        {
+            return batch.conclude(accepted.iter());
         }
         is_unaltered().await?;
         self.in_turn(self.on_conflict != OnConflict::Reject, commit.in_steps(batch, &tickets)).await

@@ -17,7 +17,7 @@ use tokio::time::sleep;
 use self::subscription::Subscription;
 use crate::batch::Batch;
 use crate::bridge::Bridge;
-use crate::limits::{BACKOFF, CONFIRMATION_PAUSE_MAX, IDLE_CHECK_INTERVAL, LOOK_AHEAD_TIME, REJECTIONS_IN_A_ROW_NOTED};
+use crate::limits::{BACKOFF, CONFIRMATION_PAUSE_MAX, IDLE_CHECK_INTERVAL, LOOK_AHEAD_TIME};
 use crate::outbound::Outbound;
 use crate::position::Position;
 use crate::target::{Failure, Target};
@@ -132,13 +132,7 @@ impl<T: Target> Reader<T> {
             }
         };
         health.count(&batch.tally);
-        if let Some((_, reason)) =
-            batch.tally.rejected.last().filter(|_| evidence.rejections_in_a_row() >= REJECTIONS_IN_A_ROW_NOTED)
-        {
-            health.note(&format!(
-                "every message is rejected; check the set-up, and then redrive the dead letters: {reason}"
-            ));
-        }
+        health.note_rejections_in_a_row(&batch.tally, evidence.has_dead_letters.get());
         subscription.acknowledge(batch.tally.pages, &batch.after)?;
         Ok(batch.after)
     }

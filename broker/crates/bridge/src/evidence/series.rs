@@ -13,7 +13,7 @@ use super::{Cause, Evidence, Refusal};
 use crate::batch::Ticket;
 use crate::limits::{
     CONFIRMATION_TIME_MIN, DENSE_REFUSALS, EVIDENCE_AGE_MAX, FEW_REFUSALS_MAX, REASONS_MAX, STRAY_EVIDENCE_AGE_MAX,
-    STRAY_WAIT,
+    STRAY_WAIT, TARGET_WINDOW,
 };
 
 /// The refusals of one attempt at a batch.
@@ -22,6 +22,8 @@ pub(crate) struct Series<'a> {
     partition: u16,
     /// The number of the next message.
     next: u64,
+    /// The numbers of the messages that the target has neither taken nor refused, in order.
+    discounted: Vec<u64>,
     /// By the number of the message.
     refusals: BTreeMap<u64, Refused<'a>>,
 }
@@ -54,6 +56,8 @@ struct Refused<'a> {
     ticket: Ticket<'a>,
     refusal: Refusal,
     kind: Kind,
+    /// The consecutive messages within which refusals like it are dense.
+    window: u64,
 }
 
 /// What equal refusals share.
@@ -66,13 +70,14 @@ struct Weight {
     refusals: usize,
     /// The messages behind the first of them that are not refused.
     others: usize,
+    window: u64,
     is_dense: bool,
 }
 
 impl<'a> Series<'a> {
     pub(crate) fn new(evidence: &'a Evidence, partition: u16) -> Series<'a> {
         let next = evidence.history.borrow_mut().partitions.entry(partition).or_default().next;
-        Series { evidence, partition, next, refusals: BTreeMap::new() }
+        Series { evidence, partition, next, discounted: Vec::new(), refusals: BTreeMap::new() }
     }
 
     /// The number for the next message that meets the condition.
@@ -84,6 +89,18 @@ impl<'a> Series<'a> {
         self.next += 1;
     }
 
+    /// A message tells nothing about the target, so it does not dilute the refusals around it.
+    pub(crate) fn discount(&mut self, ticket: &Ticket<'_>) {
+        if let Err(index) = self.discounted.binary_search(&ticket.number) {
+            self.discounted.insert(index, ticket.number);
+        }
+    }
+
+    /// The number of a message among those that count.
+    fn rank(&self, number: u64) -> u64 {
+        number - self.discounted.partition_point(|discounted| *discounted < number) as u64
+    }
+
     /// Whether the series may overrule the rejection of a message for this cause.
     pub(crate) fn covers(&self, cause: &Cause) -> bool {
         match cause {
@@ -93,10 +110,10 @@ impl<'a> Series<'a> {
         }
     }
 
-    pub(crate) fn note(&mut self, ticket: Ticket<'a>, refusal: &Refusal) {
+    pub(crate) fn note(&mut self, ticket: Ticket<'a>, refusal: &Refusal, window: u64) {
         if self.covers(&refusal.cause) {
             let (refusal, kind) = (refusal.clone(), Kind::of(&refusal.words));
-            self.refusals.insert(ticket.number, Refused { ticket, refusal, kind });
+            self.refusals.insert(ticket.number, Refused { ticket, refusal, kind, window });
         }
     }
 
@@ -107,10 +124,10 @@ impl<'a> Series<'a> {
 
     /// Whether so many refusals lead up to this one that there is an objection, whatever becomes of the later messages.
     pub(crate) fn is_dense_at(&self, ticket: &Ticket<'_>) -> bool {
-        let (count, among) = DENSE_REFUSALS;
-        let near = self.refusals.range(ticket.number.saturating_sub(among - 1)..=ticket.number);
-        let kind = self.refusals.get(&ticket.number).map(|refused| refused.kind);
-        near.filter(|(_, refused)| Some(refused.kind) == kind).count() >= count
+        let Some(last) = self.refusals.get(&ticket.number) else { return false };
+        let earlier = self.refusals.range(..=ticket.number).rev();
+        let near = earlier.take_while(|(number, _)| self.rank(ticket.number) - self.rank(**number) < last.window);
+        near.filter(|(_, refused)| refused.kind == last.kind).count() >= DENSE_REFUSALS
     }
 
     /// The first message that has to wait, whatever the evidence against it, and why.
@@ -140,10 +157,10 @@ impl<'a> Series<'a> {
     pub(crate) fn commit(&self) {
         let History { partitions, rejected_at } = &mut *self.evidence.history.borrow_mut();
         let partition = partitions.entry(self.partition).or_default();
-        partition.next = self.next;
+        partition.next = self.rank(self.next);
         partition.waiting.clear();
-        partition.rejected.extend(self.refusals.iter().map(|(number, refused)| (*number, refused.kind)));
-        partition.rejected.retain(|(number, _)| number + DENSE_REFUSALS.1 > self.next);
+        partition.rejected.extend(self.refusals.iter().map(|(number, refused)| (self.rank(*number), refused.kind)));
+        partition.rejected.retain(|(number, _)| number + TARGET_WINDOW > partition.next);
         if rejected_at.len() >= REASONS_MAX {
             rejected_at.clear();
         }
@@ -155,16 +172,15 @@ impl<'a> Series<'a> {
         let mut kinds = HashMap::<Kind, (&Refused<'a>, usize, Vec<u64>)>::new();
         for (index, (number, refused)) in self.refusals.iter().enumerate() {
             let (.., numbers) = kinds.entry(refused.kind).or_insert_with(|| (refused, index, Vec::new()));
-            numbers.push(*number);
+            numbers.push(self.rank(*number));
         }
-        let (count, among) = DENSE_REFUSALS;
         let weights = kinds.into_values().map(|(first, index, numbers)| {
             let rejected = history.partitions.get(&self.partition).into_iter().flat_map(|known| &known.rejected);
             let rejected = rejected.filter(|(_, kind)| *kind == first.kind).map(|(number, _)| number);
             let all = Vec::from_iter(rejected.chain(&numbers));
-            let is_dense = all.windows(count).any(|window| window[count - 1] - window[0] < among);
-            let others = (self.next - first.ticket.number) as usize - (self.refusals.len() - index);
-            (first, Weight { refusals: numbers.len(), others, is_dense })
+            let is_dense = all.windows(DENSE_REFUSALS).any(|run| run[DENSE_REFUSALS - 1] - run[0] < first.window);
+            let others = (self.rank(self.next) - numbers[0]) as usize - (self.refusals.len() - index);
+            (first, Weight { refusals: numbers.len(), others, window: first.window, is_dense })
         });
         weights.collect()
     }
@@ -198,6 +214,7 @@ impl History {
             |sum, Waiting { weight, .. }| Weight {
                 refusals: sum.refusals + weight.refusals,
                 others: sum.others + weight.others,
+                window: sum.window,
                 is_dense: sum.is_dense || weight.is_dense,
             },
         )
@@ -228,8 +245,8 @@ impl Kind {
 
 impl Weight {
     fn blames_set_up(self) -> bool {
-        let ((count, among), all) = (DENSE_REFUSALS, self.refusals + self.others);
-        self.is_dense || (self.refusals > FEW_REFUSALS_MAX && self.refusals * among as usize > all * count)
+        let exceeds_share = self.refusals * self.window as usize > (self.refusals + self.others) * DENSE_REFUSALS;
+        self.is_dense || (self.refusals > FEW_REFUSALS_MAX && exceeds_share)
     }
 }
 

@@ -41,22 +41,25 @@ impl Default for Pace {
 }
 
 impl Commit<'_> {
-    /// Commits the batch with one statement. False: nothing has changed, since the server refuses a row, or needs smaller steps.
-    pub(super) async fn at_once(&self, batch: &Batch<'_>) -> Result<bool, Failure> {
+    /// Commits the batch with one statement, and returns its messages unless conflicts have skipped all.
+    /// `None`: nothing has changed, since the server refuses a row, or needs smaller steps.
+    pub(super) async fn at_once(&self, batch: &Batch<'_>) -> Result<Option<&[Ticket<'_>]>, Failure> {
         let rows = self.rows.of(0..self.rows.len());
         if self.rows.len() > self.pace.messages_max.get() || self.rows.runs(rows.clone()).len() > 1 {
-            return Ok(false);
+            return Ok(None);
         }
         let (moving, arrays) = (self.positions.moving(batch.before, &batch.after), self.rows.arrays(rows.clone()));
         self.connection.expect_bytes(bytes_of(&arrays));
         let of_position = moving.parameters();
         let fence = if *IGNORES_LOST_RACE { "" } else { "WHERE EXISTS (TABLE moved)" };
         let insertion = insertion(self.positions.table, self.rows.omitted(&rows), of_position.len(), fence);
-        let statement = format!("WITH moved AS ({}), written AS ({insertion}) TABLE moved", moving.statement());
+        let has_written = if self.may_skip() { "EXISTS (TABLE written)" } else { "true" };
+        let statement =
+            format!("WITH moved AS ({}), written AS ({insertion}) SELECT {has_written} FROM moved", moving.statement());
         match self.connection.transaction(&statement, &[of_position, parameters(&arrays)].concat()).await {
             Ok(moved) if moved.is_empty() => Err(Failure::MOVED),
-            Ok(_) => Ok(true),
-            Err(error) if error.refusal().is_some() => Ok(false),
+            Ok(moved) => Ok(Some(if moved[0].try_get(0)? { self.tickets } else { &[] })),
+            Err(error) if error.refusal().is_some() => Ok(None),
             Err(error) => Err(self.failure(error, 0..self.rows.len())),
         }
     }
@@ -82,6 +85,9 @@ impl Commit<'_> {
     ///
     /// A step that fails is halved, and after one that succeeds the next is twice as long. So a bad row among good ones costs a few
     /// statements, and one among bad ones costs one.
+    ///
+    /// A message that a conflict skips has passed the mapping and the early checks of the server. It counts as accepted only while no
+    /// other check, such as a foreign key, has raised a doubt.
     async fn insert_in_steps<'a>(
         &self,
         batch: &mut Batch<'a>,
@@ -89,20 +95,38 @@ impl Commit<'_> {
     ) -> Result<&'static str, Failure> {
         let (mut from, mut length, mut before_step) = (0, tickets.len().div_ceil(2), KEEP);
         let (mut accepted, mut doubts_in_a_row, mut untried) = (Vec::new(), 0, None);
+        let (mut skipped, mut needs_rows) = (Vec::new(), false);
         while from < tickets.len() {
             length = length.clamp(1, self.pace.messages_max.get()).min(tickets.len() - from);
-            let Err(error) = self.insert(before_step, from..from + length).await else {
-                accepted.extend(&tickets[from..from + length]);
-                (from, length, before_step, doubts_in_a_row) = (from + length, 2 * length, KEEP, 0);
-                continue;
+            let step = from..from + length;
+            let error = match self.insert(before_step, step.clone()).await {
+                // It does not tell which of the messages were skipped.
+                Ok(written) if needs_rows && length > 1 && (1..self.rows.of(step.clone()).len()).contains(&written) => {
+                    (length, before_step) = (length / 2, UNDO);
+                    continue;
+                }
+                Ok(written) => {
+                    match written {
+                        0 if needs_rows => tickets[step].iter().for_each(|ticket| batch.series.discount(ticket)),
+                        0 => skipped.extend(&tickets[step]),
+                        _ => accepted.extend(&tickets[step]),
+                    }
+                    (from, length, before_step, doubts_in_a_row) = (from + length, 2 * length, KEEP, 0);
+                    continue;
+                }
+                Err(error) => error,
             };
             let Some(refusal) = error.refusal() else { return Err(self.failure(error, from..from + length)) };
             if length == 1 {
                 let (ticket, is_of_content) = (tickets[from], refusal.cause == Cause::Content);
                 let needs_evidence = batch.evidence.doubt(&ticket, &refusal.cause);
+                if needs_evidence && !error.precedes_conflicts() {
+                    needs_rows = true;
+                    skipped.drain(..).for_each(|ticket| batch.series.discount(ticket));
+                }
                 batch.refuse(ticket, refusal);
                 if batch.series.is_dense_at(&ticket) {
-                    batch.conclude(accepted.iter().copied())?;
+                    batch.conclude(accepted.iter().chain(&skipped).copied())?;
                 }
                 doubts_in_a_row += usize::from(batch.evidence.lacks_witness(&ticket));
                 from += 1;
@@ -116,14 +140,20 @@ impl Commit<'_> {
             }
             (length, before_step) = (length / 2, UNDO);
         }
-        batch.conclude(accepted.into_iter())?;
+        batch.conclude(accepted.into_iter().chain(skipped))?;
         let Some(untried) = untried else { return Ok(before_step) };
         batch.end_before(untried);
         Err(Failure::Refused(format!("many messages before {untried} are refused")))
     }
 
+    fn may_skip(&self) -> bool {
+        self.positions.table.on_conflict.may_skip()
+    }
+
+    /// Returns the number of rows that no conflict has skipped.
+    ///
     /// Only the server knows all ways in which two keys are equal, so if it finds such among the rows of a message, each goes alone.
-    async fn insert(&self, commands_before: &str, messages: Range<usize>) -> Result<(), Error> {
+    async fn insert(&self, commands_before: &str, messages: Range<usize>) -> Result<usize, Error> {
         let rows = self.rows.of(messages.clone());
         match self.insert_runs(commands_before, &self.rows.runs(rows.clone())).await {
             Err(error) if error.is_repeated_key() && messages.len() == 1 && rows.len() > 1 => {
@@ -134,16 +164,17 @@ impl Commit<'_> {
     }
 
     /// Inserts each run of rows with a statement of its own.
-    async fn insert_runs(&self, mut commands_before: &str, runs: &[Range<usize>]) -> Result<(), Error> {
+    async fn insert_runs(&self, mut commands_before: &str, runs: &[Range<usize>]) -> Result<usize, Error> {
+        let mut returned = 0;
         for runs in runs.chunks(STATEMENTS_IN_FLIGHT_MAX) {
             let arrays = Vec::from_iter(runs.iter().map(|rows| self.rows.arrays(rows.clone())));
             self.connection.expect_bytes(arrays.iter().map(|arrays| bytes_of(arrays)).sum());
             let statements = Vec::from_iter(runs.iter().zip(&arrays).map(|(rows, arrays)| {
                 (insertion(self.positions.table, self.rows.omitted(rows), 0, ""), parameters(arrays))
             }));
-            self.connection.execute_all(std::mem::take(&mut commands_before), &statements).await?;
+            returned += self.connection.execute_all(std::mem::take(&mut commands_before), &statements).await?;
         }
-        Ok(())
+        Ok(if self.may_skip() { returned } else { runs.iter().map(Range::len).sum() })
     }
 
     /// A statement that has taken too long would do so again, unless it gets fewer messages, or a single large one more time.

@@ -149,15 +149,21 @@ impl OnConflict<Upsert> {
             if !key.contains(&index) && *latest_by != Some(index))
     }
 
+    /// Whether a conflict can leave a row unwritten. The statement then returns a row for each that it writes.
+    pub(super) fn may_skip(&self) -> bool {
+        matches!(self, OnConflict::Ignore | OnConflict::Update(Upsert { latest_by: Some(_), .. }))
+    }
+
     pub(super) fn statement(&self, insertion: &Insertion<'_>) -> String {
+        let returning = if self.may_skip() { "RETURNING 1" } else { "" };
         let Insertion { table, columns, messages, fence, .. } = *insertion;
         let ending = match self {
             OnConflict::Reject => "",
             OnConflict::Ignore => "ON CONFLICT DO NOTHING",
-            OnConflict::Update(upsert) => return upsert.statement(insertion),
+            OnConflict::Update(upsert) => return format!("{} {returning}", upsert.statement(insertion)),
         };
         let names = list(0..columns.len(), |index| quote(&columns[index].name), ", ");
-        format!("INSERT INTO {table} ({names}) SELECT * FROM ({messages}) AS typed {fence} {ending}")
+        format!("INSERT INTO {table} ({names}) SELECT * FROM ({messages}) AS typed {fence} {ending} {returning}")
     }
 }
 
@@ -172,11 +178,14 @@ impl Upsert {
             let has_null = list(key(), |index| format!("v{index} IS NULL"), " OR ");
             distinct = format!("{distinct}, CASE WHEN {has_null} THEN number END");
         }
-        // The server checks NOT NULL before it looks for a conflict.
-        let listed = || (0..columns.len()).filter(|index| !omitted.contains(index) || columns[*index].is_required());
-        let value = |index| match omitted.contains(&index) {
-            true => format!("({}) AS v{index}", self.stored_value(insertion, index)),
-            false => format!("v{index}"),
+        // The server checks the proposed row before it looks for a conflict, so that needs the stored values.
+        let listed =
+            || (0..columns.len()).filter(|index| !omitted.contains(index) || columns[*index].default.is_some());
+        let value = |index: usize| match &columns[index] {
+            Column { default: Some(default), type_name, .. } if omitted.contains(&index) => {
+                format!("CASE WHEN is_stored THEN s{index} ELSE ({default})::{type_name} END AS v{index}")
+            }
+            _ => format!("v{index}"),
         };
         let others = Vec::from_iter((0..columns.len()).filter(|at| !self.key.contains(at) && !omitted.contains(at)));
         let changed = if others.is_empty() { &self.key } else { &others };
@@ -185,17 +194,21 @@ impl Upsert {
         let is_later = |index| format!("WHERE existing.{0} IS NULL OR existing.{0} <= excluded.{0}", name(index));
         format!(
             "INSERT INTO {table} AS existing ({}) SELECT DISTINCT ON ({distinct}) {}
-             FROM (SELECT *, row_number() OVER () AS number FROM ({messages}) AS typed) AS numbered
+             FROM (SELECT *, row_number() OVER () AS number FROM ({messages}) AS typed) AS numbered {}
              {fence} ORDER BY {distinct}, {order}number DESC ON CONFLICT ({}) DO UPDATE SET {changes} {}",
             list(listed(), name, ", "),
             list(listed(), value, ", "),
+            self.join_stored(insertion),
             list(key(), name, ", "),
             self.latest_by.map(is_later).unwrap_or_default()
         )
     }
 
-    /// A query for what the row with the same key has in a column.
-    fn stored_value(&self, Insertion { table, columns, .. }: &Insertion<'_>, index: usize) -> String {
+    /// A join with the row of the same key. It has `is_stored`, and `s0`, `s1` and so on for the omitted columns.
+    fn join_stored(&self, Insertion { table, columns, omitted, .. }: &Insertion<'_>) -> String {
+        if omitted.is_empty() {
+            return String::new();
+        }
         let is_equal = |index: usize| {
             let (stored, new) = (format!("stored.{}", quote(&columns[index].name)), format!("numbered.v{index}"));
             match self.are_nulls_equal {
@@ -204,7 +217,11 @@ impl Upsert {
             }
         };
         let is_same = list(self.key.iter().copied(), is_equal, " AND ");
-        format!("SELECT stored.{} FROM {table} AS stored WHERE {is_same} LIMIT 1", quote(&columns[index].name))
+        let value = |index: usize| format!("stored.{} AS s{index}", quote(&columns[index].name));
+        let values = list(omitted.iter().copied(), value, ", ");
+        format!(
+            "LEFT JOIN LATERAL (SELECT true AS is_stored, {values} FROM {table} AS stored WHERE {is_same} LIMIT 1) AS kept ON true"
+        )
     }
 }
 

@@ -122,27 +122,29 @@ impl Connection {
         Ok(done.and(rows)?)
     }
 
-    /// Runs commands, and then statements, in one round trip. Each has its own timeout.
+    /// Runs commands, and then statements, in one round trip. Each has its own timeout. Counts the rows that they return.
     pub(super) async fn execute_all(
         &self,
         commands: &str,
         statements: &[(String, Vec<Parameter<'_>>)],
-    ) -> Result<(), Error> {
+    ) -> Result<usize, Error> {
         let (Connection { client, .. }, bytes) = (self, self.next_bytes.get());
-        let mut requests = vec![maybe_done(client.batch_execute(commands).boxed_local())];
+        let mut requests = vec![maybe_done(client.batch_execute(commands).map_ok(|()| 0).boxed_local())];
         for (statement, parameters) in statements {
-            requests.push(maybe_done(client.query_typed(statement, parameters).map_ok(drop).boxed_local()));
+            requests
+                .push(maybe_done(client.query_typed(statement, parameters).map_ok(|rows| rows.len()).boxed_local()));
         }
         // A request is sent when it is first polled.
         for request in &mut requests {
             _ = request.now_or_never();
         }
+        let mut count = 0;
         for request in &mut requests {
             self.next_bytes.set(bytes);
             self.within(&mut *request).await?;
-            Pin::new(request).take_output().transpose()?;
+            count += Pin::new(request).take_output().transpose()?.unwrap_or_default();
         }
-        Ok(())
+        Ok(count)
     }
 
     pub(super) async fn execute(&self, commands: &str) -> Result<(), Error> {
@@ -210,6 +212,12 @@ impl Error {
             _ => Cause::Unknown(code.to_owned()),
         };
         Some(Refusal { cause, words: format!("PostgreSQL: {}", error.message()) })
+    }
+
+    /// Whether the server makes the check that has failed before it looks for a conflict: that of a type, NOT NULL, CHECK or a partition.
+    pub(super) fn precedes_conflicts(&self) -> bool {
+        let Error::Database(error) = self else { return false };
+        error.code().map(SqlState::code).is_some_and(|code| code.starts_with("22") || matches!(code, "23502" | "23514"))
     }
 
     /// Whether a statement has met one row twice.

@@ -21,18 +21,27 @@ const DESCRIBE: &str = "
             OR relkind = 'p' AND EXISTS (SELECT FROM pg_inherits JOIN pg_class part ON part.oid = inhrelid WHERE inhparent = pg_class.oid
                 AND (part.relkind = 'p' OR EXISTS (SELECT FROM pg_trigger WHERE tgrelid = part.oid AND NOT tgisinternal))) AS has_triggers
         FROM pg_class WHERE oid = coalesce(to_regclass($1), to_regclass($2))
+    ), parts AS (
+        SELECT oid, relkind, relpersistence FROM relation
+        UNION ALL
+        SELECT part.oid, part.relkind, part.relpersistence
+        FROM parts JOIN pg_inherits ON inhparent = parts.oid JOIN pg_class part ON part.oid = inhrelid WHERE parts.relkind = 'p'
     ), columns AS (
-        SELECT attnum, attname, atttypid AS type, attnotnull, atthasdef OR attidentity <> '' AS has_default, atttypmod AS modifier
+        SELECT attnum, attname, atttypid AS type, attnotnull, atthasdef OR attidentity <> '' AS has_default, atttypmod AS modifier,
+            (SELECT pg_get_expr(adbin, 0) FROM pg_attrdef WHERE (adrelid, adnum) = (attrelid, attnum) AND attgenerated = '') AS fallback
         FROM pg_attribute WHERE attrelid = (SELECT oid FROM relation) AND attnum > 0 AND NOT attisdropped
         UNION ALL
-        SELECT attnum, attname, typbasetype, attnotnull OR typnotnull, has_default OR typdefault IS NOT NULL, typtypmod
+        SELECT attnum, attname, typbasetype, attnotnull OR typnotnull, has_default OR typdefault IS NOT NULL, typtypmod,
+            coalesce(fallback, pg_get_expr(typdefaultbin, 0))
         FROM columns JOIN pg_type ON oid = type WHERE typtype = 'd'
     )
     SELECT nspname::text, relname::text, relpersistence = 'p' AND relkind <> 'f',
         (SELECT EXISTS (SELECT FROM pg_index WHERE indrelid = beside.oid AND indisunique)
             FROM pg_class beside WHERE relnamespace = relation.relnamespace AND relname = $3::name),
-        attname::text, format_type(type, -1), attnotnull AND NOT has_triggers AND relkind IN ('r', 'p'), has_default, attnotnull,
-        format_type(type, CASE WHEN (SELECT typcategory FROM pg_type WHERE oid = type) IN ('N', 'D', 'T') THEN modifier ELSE -1 END)
+        attname::text, format_type(type, -1), attnotnull AND NOT has_triggers AND relkind IN ('r', 'p'), has_default,
+        CASE WHEN has_default THEN fallback ELSE 'NULL' END,
+        format_type(type, CASE WHEN (SELECT typcategory FROM pg_type WHERE oid = type) IN ('N', 'D', 'T') THEN modifier ELSE -1 END),
+        (SELECT min(oid)::regclass::text FROM parts WHERE relkind = 'f' OR relkind = 'r' AND relpersistence <> 'p')
     FROM relation JOIN pg_namespace ON pg_namespace.oid = relnamespace, columns
     WHERE (SELECT typtype FROM pg_type WHERE oid = type) <> 'd' ORDER BY attnum";
 
@@ -57,8 +66,9 @@ pub(super) struct Column {
     pub needs_value: bool,
     /// It keeps its stored value if a message omits it.
     pub may_be_omitted: bool,
+    /// The expression for its value in a new row that omits it. `None` if only the server can fill it, as with an identity.
+    pub default: Option<String>,
     has_default: bool,
-    is_not_null: bool,
 }
 
 impl Table {
@@ -76,6 +86,11 @@ impl Table {
         if !first.try_get::<_, bool>(2)? {
             let remedy = "so it can lose rows that its position counts as written; use an ordinary table";
             return Err(Failure::Unavailable(format!("the table is unlogged or foreign, {remedy}")));
+        }
+        if let Some(partition) = first.try_get::<_, Option<&str>>(10)? {
+            let remedy =
+                "so it can lose rows that the position counts as written; make it an ordinary table, or detach it";
+            return Err(Failure::Unavailable(format!("the partition {partition} is unlogged or foreign, {remedy}")));
         }
         let all = rows.iter().map(Column::of).collect::<Result<Vec<_>, _>>()?;
         let columns = choose(&all, mapping).map_err(Failure::Unavailable)?;
@@ -118,13 +133,8 @@ impl Column {
             needs_value: row.try_get(6)?,
             may_be_omitted: false,
             has_default: row.try_get(7)?,
-            is_not_null: row.try_get(8)?,
+            default: row.try_get(8)?,
         })
-    }
-
-    /// Whether a statement has to give it a value.
-    pub(super) fn is_required(&self) -> bool {
-        self.is_not_null && !self.has_default
     }
 }
 

@@ -27,6 +27,8 @@ fn a_table_that_would_refuse_every_row_fails() {
          CREATE TABLE beside (topic text PRIMARY KEY, n integer UNIQUE DEFERRABLE);
          CREATE TABLE computed (topic text, n integer GENERATED ALWAYS AS (1) STORED);
          CREATE TABLE keyless (topic text, n integer); CREATE TABLE bare (topic text, n integer) PARTITION BY RANGE (n);
+         CREATE TABLE nested (topic text, n integer) PARTITION BY RANGE (n);
+         CREATE TABLE middle PARTITION OF nested DEFAULT PARTITION BY RANGE (n); CREATE UNLOGGED TABLE fleeting PARTITION OF middle DEFAULT;
          CREATE TABLE secured (topic text PRIMARY KEY, n integer); ALTER TABLE secured ENABLE ROW LEVEL SECURITY;
          CREATE POLICY writers ON secured FOR INSERT WITH CHECK (true); GRANT ALL ON ALL TABLES IN SCHEMA public TO app;
          CREATE TABLE appended (topic text PRIMARY KEY, n integer); GRANT INSERT ON appended TO app",
@@ -42,11 +44,20 @@ fn a_table_that_would_refuse_every_row_fails() {
         ("computed", "generated column"),
         ("keyless, onConflict: update, conflictKey: [topic]", "no unique or exclusion constraint"),
         ("bare", "has no partition"),
+        ("nested", "the partition fleeting is unlogged"),
         ("secured", ""),
         ("secured, onConflict: update", "create one FOR SELECT"),
         ("appended, onConflict: update", "permission denied for table appended"),
     ] {
         expect(&scene.config(&format!("table: {keys}, {COLUMNS}"), ""), words);
+    }
+
+    for (value, lines, words) in [
+        ("item.n", "", "to.postgres.columns.n: `item` and `index` need the key `each`"),
+        ("index + 1", "", "need the key `each`"),
+        ("item.n", "each: json", ""),
+    ] {
+        expect(&scene.config(&format!("table: keyless, columns: {{ n: {value} }}"), lines), words);
     }
 
     // The positions belong to another user, and the table is yet to be created.

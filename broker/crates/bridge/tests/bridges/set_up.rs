@@ -73,3 +73,29 @@ fn a_constraint_that_refuses_many_waits_and_a_single_wrong_message_does_not() {
     scene.until_drained();
     bridge.until_metric("rejected_total 2");
 }
+
+#[test]
+#[ignore = "e2e/test databases"]
+fn a_skipped_repeat_is_no_evidence_against_rows_that_a_foreign_key_refuses() {
+    let scene = without_dead_letter_queue(1);
+    scene.database.ask(
+        "CREATE TABLE known (n integer PRIMARY KEY); CREATE TABLE readings (topic text, n integer PRIMARY KEY REFERENCES known);
+         INSERT INTO known VALUES (0); INSERT INTO readings VALUES ('', 0)",
+    );
+    [1..3, 0..1].into_iter().for_each(|numbers| scene.publish_numbers(numbers));
+    let bridge = scene.bridge(&format!("onConflict: ignore, {COLUMNS}"));
+    bridge.until_logged("the target has accepted no later message");
+    until_attempts(&bridge, 6);
+
+    // Nor do repeats dilute the refusals, once a new row is accepted.
+    scene.publish((3..10).flat_map(|n| [n].into_iter().chain([0; 30])).map(|n| ("plant/1", format!(r#"{{"n":{n}}}"#))));
+    scene.database.ask("INSERT INTO known VALUES (9)");
+    until(|| bridge.log(), |log| log.contains("; many are refused alike"));
+    scene.database.ask("INSERT INTO known SELECT generate_series(1, 8)");
+    scene.until_numbers(10);
+    bridge.until_metric("rejected_total 0");
+
+    // A repeat has passed the mapping, so garbage among repeats holds up nothing.
+    scene.publish([("plant/1", "garbage"), ("plant/1", r#"{"n":0}"#)]);
+    bridge.until_metric("rejected_total 1");
+}
