@@ -207,6 +207,7 @@ impl Target for Postgres {
     async fn check(&self) -> Result<String, Failure> {
         let check = async |connection: &Connection| match self.describe(connection).await? {
             Some(table) => {
+                self.mapping.check_types(&table.columns)?;
                 check::check_table(connection, &table).await?;
                 self.positions(&table, 0).check(connection).await?;
                 Ok("the table takes these columns")

@@ -4,6 +4,7 @@ use std::error::Error;
 use std::ops::Range;
 
 use bytes::{BufMut as _, BytesMut};
+use mqtt_pages::Entry;
 use tokio_postgres::types::{IsNull, ToSql, Type, to_sql_checked};
 
 use super::cell::Kind;
@@ -12,7 +13,7 @@ use super::connection::Parameter;
 use super::names::TableName;
 use super::table::{Column, Table};
 use crate::limits::OUTPUT_BYTES_MAX;
-use crate::mapping::{Expression, Message, Value, json};
+use crate::mapping::{Expression, Message, Payload, Value, json};
 use crate::target::Failure;
 
 /// The table that the bridge creates, without the payload: the name, the type and the expression of each column.
@@ -99,6 +100,25 @@ impl Mapping {
             "CREATE TABLE IF NOT EXISTS {} ({envelope}, payload text, payload_bytes bytea)",
             name.spellings()[0]
         ))
+    }
+
+    /// Fails if a column of numbers gets a variable that is a time, a list or an object in every message.
+    pub(super) fn check_types(&self, columns: &[Column]) -> Result<(), Failure> {
+        let (entry, payload) = (Entry::default(), Payload::new(&[]));
+        let blank = Message::new(&entry, &payload, None);
+        for ((name, source), column) in self.0.iter().zip(columns) {
+            // The type of a function's result may depend on the message.
+            if let (Source::Expression(expression), Kind::Integer | Kind::Number) = (source, &column.kind)
+                && expression.outermost_function().is_none()
+                && matches!(expression.evaluate(&blank), Ok(Value::Time(_) | Value::Json(_)))
+            {
+                return Err(Failure::Unavailable(format!(
+                    "the column `{name}` has the type {}, and its expression never gives a number; change one of them",
+                    column.type_name
+                )));
+            }
+        }
+        Ok(())
     }
 
     /// The rows as JSON, with the values that these columns would be given.

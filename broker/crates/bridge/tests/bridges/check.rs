@@ -56,6 +56,11 @@ fn a_table_that_would_refuse_every_row_fails() {
         ("item.n", "", "to.postgres.columns.n: `item` and `index` need the key `each`"),
         ("index + 1", "", "need the key `each`"),
         ("item.n", "each: json", ""),
+        ("time", "", "`n` has the type integer, and its expression never gives a number"),
+        ("levels", "", "never gives a number"),
+        ("json", "", ""),
+        ("'levels[0]'", "", ""),
+        ("'has(json.n) ? json.n : time'", "", ""),
     ] {
         expect(&scene.config(&format!("table: keyless, columns: {{ n: {value} }}"), lines), words);
     }
