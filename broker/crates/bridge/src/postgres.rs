@@ -159,8 +159,10 @@ impl Postgres {
         }
         // Updates are sorted by their key.
         let ignores = self.on_conflict == OnConflict::Ignore;
-        if batch.doubted().len() == 0 && self.in_turn(ignores, commit.at_once(batch)).await? {
-            return batch.conclude(tickets.iter());
+        if batch.doubted().len() == 0
+            && let Some(accepted) = self.in_turn(ignores, commit.at_once(batch)).await?
+        {
+            return batch.conclude(accepted.iter());
         }
         is_unaltered().await?;
         self.in_turn(self.on_conflict != OnConflict::Reject, commit.in_steps(batch, &tickets)).await
@@ -205,6 +207,7 @@ impl Target for Postgres {
     async fn check(&self) -> Result<String, Failure> {
         let check = async |connection: &Connection| match self.describe(connection).await? {
             Some(table) => {
+                self.mapping.check_types(&table.columns)?;
                 check::check_table(connection, &table).await?;
                 self.positions(&table, 0).check(connection).await?;
                 Ok("the table takes these columns")
