@@ -109,6 +109,14 @@ impl<'a> Batch<'a> {
         &mut self,
         mut take: impl FnMut(&Message<'_>) -> Result<(), String>,
     ) -> Result<Vec<Ticket<'a>>, PageError> {
+        self.filter_map(|message| take(message).map(Some))
+    }
+
+    /// As [`Batch::map`], but `take` gives `None` for a message with nothing to write, which is left out as by the condition.
+    pub(crate) fn filter_map(
+        &mut self,
+        mut take: impl FnMut(&Message<'_>) -> Result<Option<()>, String>,
+    ) -> Result<Vec<Ticket<'a>>, PageError> {
         let (mut tickets, mut messages, end) = (Vec::new(), 0, self.end.take());
         // The evidence against a message lies behind it.
         let messages_max = if self.evidence.has_doubts(self.partition) { usize::MAX } else { self.messages_max };
@@ -133,7 +141,7 @@ impl<'a> Batch<'a> {
                 let Entry { place, stored_at_ms, topic, .. } = *entry;
                 let ticket = Ticket { place, id: entry.id(), stored_at_ms, topic, number: self.series.next_number() };
                 self.first.get_or_insert(place);
-                match map_entry(entry, self.selection, &mut take) {
+                match map_entry(entry, self.selection, &mut take).map(Option::flatten) {
                     Ok(Some(())) => tickets.push(ticket),
                     Ok(None) => {
                         self.tally.filtered += 1;

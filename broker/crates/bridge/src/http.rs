@@ -30,7 +30,7 @@ use self::format::Record;
 pub(crate) use self::line_protocol::Points;
 pub(crate) use self::single::Single;
 use crate::batch::Batch;
-use crate::delivery::{Answer, Bounds, Deliveries, Outcome};
+use crate::delivery::{Answer, Bounds, Deliveries};
 use crate::limits::{BACKOFF, HTTP_BODY_BYTES_MAX, HTTP_ENDPOINT_AGE_MAX, HTTP_PROBE_INTERVAL, HTTP_TIMEOUT_SECONDS};
 use crate::mapping::Message;
 use crate::position::Position;
@@ -179,7 +179,7 @@ impl Target for Http {
         let Settings { format, timeout, batch_size, .. } = &self.settings;
         let mut records = Vec::new();
         batch.messages_max = batch.messages_max.min(*batch_size);
-        let tickets = batch.map(|message| format.record(message).map(|record| records.push(record)))?;
+        let tickets = batch.filter_map(|message| Ok(format.record(message)?.map(|record| records.push(record))))?;
         let bytes_of = |index: usize| records[index].body.len();
         let bounds = Bounds {
             messages_max: *batch_size,
@@ -187,15 +187,8 @@ impl Target for Http {
             bytes_of: &bytes_of,
             timeout: *timeout,
         };
-        let send = async |indexes: &[usize]| {
-            let request = Vec::from_iter(indexes.iter().map(|index| &records[*index]));
-            // A message with an empty list has no line.
-            if request.iter().all(|record| record.lines == 0) {
-                Ok(Answer::Each(vec![Some(Outcome::Skipped); request.len()]))
-            } else {
-                self.send(&request).await
-            }
-        };
+        let send =
+            async |indexes: &[usize]| self.send(&Vec::from_iter(indexes.iter().map(|index| &records[*index]))).await;
         self.deliveries.deliver(batch, &tickets, bounds, send).await.inspect_err(|_| _ = self.endpoint.take())
     }
 

@@ -78,6 +78,21 @@ impl Expression {
         path.variable().is_none() && matches!(path.follow(message), Ok(Some(_)))
     }
 
+    /// Whether a null that it gives stands for a failed reading of the payload, rather than for something that is missing.
+    pub(crate) fn finds_failed_reading(&self, message: &Message<'_>) -> bool {
+        let find = || {
+            Ok(Value::Bool(match &self.form {
+                Form::Path(path) => path.is_of_payload() && path.follow(message) == Ok(Some(Value::Null)),
+                Form::Program(program) => program.finds_failed_reading(message),
+            }))
+        };
+        let found = match message.shared().filter(|_| !self.needs_element()) {
+            Some(shared) => shared.results.get_or_insert(&format!("@failed {}", self.source), find),
+            None => find(),
+        };
+        found == Ok(Value::Bool(true))
+    }
+
     /// The function whose result is that of the whole expression, as `int` is of `int(json.count)`.
     pub(crate) fn outermost_function(&self) -> Option<&str> {
         let Form::Program(program) = &self.form else { return None };

@@ -50,6 +50,15 @@ pub(super) struct Line {
     pub quoted: Vec<Quoted>,
 }
 
+/// What a message or an element gives.
+pub(super) enum Mapped {
+    Line(Line),
+    /// It has only failed readings, so there is nothing to write.
+    Failed,
+    /// The mapping finds nothing, which may be its own fault.
+    Missing,
+}
+
 /// What a request has from its messages.
 pub(super) struct Content<'a> {
     pub path: &'a str,
@@ -59,27 +68,30 @@ pub(super) struct Content<'a> {
 }
 
 impl Record {
-    /// An element that has no line is left out, so that a failed sensor does not cost the others. If no element has one, the reason is
+    /// An element that has no line is left out, so that a failed sensor does not cost the others. If all are missing, the reason is
     /// `no_line`.
     fn of_lines(
         message: &Message<'_>,
         no_line: &str,
-        line: impl Fn(&Message<'_>) -> Result<Option<Line>, String>,
-    ) -> Result<Record, String> {
-        let (mut all, mut lines, mut is_empty_list) = (Line::default(), 0, true);
+        line: impl Fn(&Message<'_>) -> Result<Mapped, String>,
+    ) -> Result<Option<Record>, String> {
+        let (mut all, mut lines, mut has_failed, mut has_missing) = (Line::default(), 0, false, false);
         message.for_each_element(|message| {
-            is_empty_list = false;
-            if let Some(line) = line(message)? {
-                all.append(line);
-                all.text.push('\n');
-                lines += 1;
+            match line(message)? {
+                Mapped::Line(line) => {
+                    all.append(line);
+                    all.text.push('\n');
+                    lines += 1;
+                }
+                Mapped::Failed => has_failed = true,
+                Mapped::Missing => has_missing = true,
             }
             Ok(all.text.len() + size_of_val(&all.quoted[..]))
         })?;
-        if lines == 0 && !is_empty_list {
-            return Err(no_line.to_owned());
+        if lines == 0 {
+            return if has_missing && !has_failed { Err(no_line.to_owned()) } else { Ok(None) };
         }
-        Ok(Record { body: all.text.into(), quoted: all.quoted, lines, ..Record::default() })
+        Ok(Some(Record { body: all.text.into(), quoted: all.quoted, lines, ..Record::default() }))
     }
 
     /// The body with the types that its fields have now.
@@ -100,10 +112,10 @@ impl Line {
 }
 
 impl Format {
-    /// The error is the reason of a dead letter.
-    pub(super) fn record(&self, message: &Message<'_>) -> Result<Record, String> {
+    /// `None` for an empty list, or if there are only failed readings. The error is the reason of a dead letter.
+    pub(super) fn record(&self, message: &Message<'_>) -> Result<Option<Record>, String> {
         let record = match self {
-            Format::Single(single) => Record { lines: 1, ..single.record(message)? },
+            Format::Single(single) => single.record(message)?,
             Format::JsonLines { body } => {
                 Record::of_lines(message, json_lines::NO_LINE, |message| json_lines::line(body.as_ref(), message))?
             }
@@ -111,6 +123,7 @@ impl Format {
                 Record::of_lines(message, line_protocol::NO_LINE, |message| points.line(message))?
             }
         };
+        let Some(record) = record else { return Ok(None) };
         let Entry { topic, client_id, properties, payload, .. } = message.entry;
         let (factor, more) = if message.has_elements() { ELEMENTS_GROWTH_MAX } else { HTTP_GROWTH_MAX };
         let bytes_max = factor * (topic.len() + client_id.len() + properties.len() + payload.len()) + more;
@@ -118,7 +131,7 @@ impl Format {
         if record.path.len() + record.query.len() + in_headers + record.body.len() > bytes_max {
             return Err(format!("the message would grow to more than {factor} times its size"));
         }
-        Ok(Record { id: message.entry.id(), ..record })
+        Ok(Some(Record { id: message.entry.id(), ..record }))
     }
 
     /// `records` is not empty.
@@ -141,7 +154,7 @@ impl Format {
 
     /// The record as one line, without what the configuration adds to it, which may be secret.
     pub(super) fn preview(&self, method: &Method, message: &Message<'_>) -> Result<String, String> {
-        let record = self.record(message)?;
+        let Some(record) = self.record(message)? else { return Ok("nothing, since it has no readings".to_owned()) };
         let (Record { path, query, headers, .. }, body) = (&record, record.typed_body());
         let body = str::from_utf8(&body).map_or_else(|_| format!("({} bytes)", body.len()), str::to_owned);
         if !matches!(self, Format::Single(_)) {

@@ -3,7 +3,7 @@
 use std::borrow::Cow;
 use std::sync::LazyLock;
 
-use super::format::Line;
+use super::format::{Line, Mapped};
 use crate::mapping::{Expression, Message, Value, json};
 
 /// The members that every line has without `body`, beside the payload.
@@ -15,18 +15,18 @@ static ENVELOPE: LazyLock<[(&str, Expression); 9]> = LazyLock::new(|| {
 /// Why a message is rejected if it has no line.
 pub(super) const NO_LINE: &str = "body: the value is missing or null";
 
-/// `None` if the body is null.
-pub(super) fn line(body: Option<&Expression>, message: &Message<'_>) -> Result<Option<Line>, String> {
+pub(super) fn line(body: Option<&Expression>, message: &Message<'_>) -> Result<Mapped, String> {
     let json = match body.map(|body| body.evaluate(message)).transpose().map_err(|error| format!("body: {error}"))? {
         None if let Some(item) = message.whole_element()? => item.to_owned(),
         None => whole_message(message)?,
-        Some(Value::Null) => return Ok(None),
+        Some(Value::Null) if body.is_some_and(|body| body.finds_failed_reading(message)) => return Ok(Mapped::Failed),
+        Some(Value::Null) => return Ok(Mapped::Missing),
         Some(Value::Document(text)) if let Some(json) = json::of_document(text) => json.into_owned(),
         Some(value) => value.to_bounded_json().map_err(|error| format!("body: {error}"))?.into_owned(),
     };
     // JSON has line breaks only as white space.
     let text = if json.contains(['\n', '\r']) { json.replace(['\n', '\r'], " ") } else { json };
-    Ok(Some(Line { text, ..Line::default() }))
+    Ok(Mapped::Line(Line { text, ..Line::default() }))
 }
 
 /// `payload` is for use, and `payloadBase64` is there if that does not have all of the bytes.

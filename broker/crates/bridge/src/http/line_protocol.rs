@@ -7,7 +7,7 @@ use std::collections::HashSet;
 use std::fmt::Write as _;
 
 use super::field_types::{FieldTypes, Quoted, float, measurement_of};
-use super::format::{Line, as_text};
+use super::format::{Line, Mapped, as_text};
 use super::json_lines::is_binary;
 use crate::limits::{FIELD_NAME_BYTES_MAX, JSON_DEPTH_MAX, POINT_FIELDS_MAX};
 use crate::mapping::{Expression, Message, Value, is_failed_reading, json, number_in, time};
@@ -43,6 +43,8 @@ struct Fields<'a> {
     are_mapped: bool,
     /// A further field has the whole payload, so a value with a stray byte can be left out.
     has_base64: bool,
+    /// A failed reading was left out.
+    has_failed: bool,
     line: Line,
     /// Those of the tags and of the time count as taken.
     names: HashSet<String>,
@@ -50,8 +52,7 @@ struct Fields<'a> {
 }
 
 impl Points {
-    /// `None` if no field has a value.
-    pub(super) fn line(&self, message: &Message<'_>) -> Result<Option<Line>, String> {
+    pub(super) fn line(&self, message: &Message<'_>) -> Result<Mapped, String> {
         let text_of = |expression: &Expression| {
             expression.evaluate(message).map(|value| as_text(value).filter(|text| !text.is_empty()))
         };
@@ -67,14 +68,17 @@ impl Points {
                 line.extend([",", &escaped(name, ",= "), "=", &escaped(&value, ",= ")]);
             }
         }
-        let Some(fields) = self.fields(&measurement, message)? else { return Ok(None) };
+        let fields = match self.fields(&measurement, message)? {
+            Mapped::Line(fields) => fields,
+            nothing => return Ok(nothing),
+        };
         let mut line = Line { text: line + " ", ..Line::default() };
         line.append(fields);
         _ = write!(line.text, " {}", self.nanos(message).map_err(|error| format!("time: {error}"))?);
-        Ok(Some(line))
+        Ok(Mapped::Line(line))
     }
 
-    fn fields(&self, measurement: &str, message: &Message<'_>) -> Result<Option<Line>, String> {
+    fn fields(&self, measurement: &str, message: &Message<'_>) -> Result<Mapped, String> {
         let names = self.tags.iter().map(|(name, _)| name.as_str()).chain(["time"]).map(str::to_owned).collect();
         let are_mapped = !self.fields.is_empty();
         let mut fields = Fields {
@@ -82,6 +86,7 @@ impl Points {
             measurement,
             are_mapped,
             has_base64: false,
+            has_failed: false,
             line: Line::default(),
             names,
             count: 0,
@@ -94,11 +99,16 @@ impl Points {
                 (Some("int"), Value::Number(digits)) => fields.push(name, &format!("{digits}i")),
                 (Some("uint"), Value::Number(digits)) => fields.push(name, &format!("{digits}u")),
                 (Some("string"), Value::Text(text)) => fields.push(name, &string(&text)),
+                (_, Value::Null) => Ok(()),
                 (_, value) => fields.add(name, value, 0),
             });
             added.map_err(|error| format!("field {name}: {error}"))?;
         }
-        Ok((fields.count > 0).then_some(fields.line))
+        if fields.count > 0 {
+            return Ok(Mapped::Line(fields.line));
+        }
+        let has_failed = fields.has_failed || self.fields.iter().any(|(_, field)| field.finds_failed_reading(message));
+        Ok(if has_failed { Mapped::Failed } else { Mapped::Missing })
     }
 
     fn nanos(&self, message: &Message<'_>) -> Result<i64, String> {
@@ -127,7 +137,7 @@ impl Fields<'_> {
         }
         let text = message.text().ok().filter(|text| !is_binary(text));
         if text.is_some_and(is_failed_reading) {
-            return Ok(());
+            return self.add("value", Value::Null, 0);
         }
         if let Some((digits, _)) = text.and_then(number_in) {
             return self.add("value", Value::Number(digits.into()), 0);
@@ -140,7 +150,7 @@ impl Fields<'_> {
         }
         let Some(text) = text else { return self.push("base64", &base64()) };
         match value {
-            Ok(Value::Null) => Ok(()),
+            Ok(Value::Null) => self.add("value", Value::Null, 0),
             Ok(value @ Value::Bool(_)) => self.add("flag", value, 0),
             Ok(Value::Text(text)) => self.push("text", &string(&text)),
             _ => self.push("text", &string(text)),
@@ -155,14 +165,17 @@ impl Fields<'_> {
             ));
         }
         match value {
-            Value::Null => Ok(()),
+            Value::Null => {
+                self.has_failed = true;
+                Ok(())
+            }
             Value::Bool(truth) => self.push(name, &truth.to_string()),
             Value::Json(json) => self.add_members(name, &json, depth),
             Value::Times(_) => self.add_members(name, &value.to_json(), depth),
             Value::Number(digits) if loses_digits(&digits) => self.add_text(name, &digits),
             Value::Number(digits) => match digits.parse::<f64>() {
                 Ok(number) if number.is_finite() => self.push(name, &float(number)),
-                _ => Ok(()),
+                _ => self.add(name, Value::Null, depth),
             },
             Value::Text(text) => self.add_text(name, &text),
             Value::Document(text) => self.add_text(name, text),
@@ -177,13 +190,13 @@ impl Fields<'_> {
         if is_failed_reading(digits) {
             // `INF` is also a level of a log.
             let is_word = !digits.to_ascii_lowercase().contains("nan") && types.is_text(measurement, &on_server);
-            return if is_word { self.push(&name, &string(text)) } else { Ok(()) };
+            return if is_word { self.push(&name, &string(text)) } else { self.add("", Value::Null, 0) };
         }
         let value = string(text);
         self.push(&name, &value)?;
         match digits.parse::<f64>().ok().filter(|number| number.is_finite()) {
             Some(number) => {
-                let field = types.field(measurement, &on_server, is_reading(digits, self.are_mapped));
+                let field = types.field(measurement, &on_server, !loses_digits(digits));
                 let end = self.line.text.len();
                 self.line.quoted.push(Quoted::new(end - value.len()..end, number, field));
             }
@@ -227,13 +240,6 @@ impl Fields<'_> {
         self.count += 1;
         Ok(())
     }
-}
-
-/// Whether the first number in quotes makes its field a float. An identifier such as `007`, `+4930123` or `12e34` does not.
-fn is_reading(number: &str, is_mapped: bool) -> bool {
-    let unsigned = number.trim_start_matches('-');
-    let may_be_hexadecimal = unsigned.contains(['e', 'E']) && !unsigned.contains(['+', '-']);
-    number.contains('.') || json::checked(number).is_ok() && !loses_digits(number) && (is_mapped || !may_be_hexadecimal)
 }
 
 /// Whether it is a whole number of which a float may not have all digits.

@@ -41,17 +41,19 @@ pub(crate) struct Single {
 }
 
 impl Single {
-    pub(super) fn record(&self, message: &Message<'_>) -> Result<Record, String> {
+    /// `None` if the body is a failed reading.
+    pub(super) fn record(&self, message: &Message<'_>) -> Result<Option<Record>, String> {
         let path = self.path.as_ref().map(|path| segments(path.evaluate(message)?));
         let path = path.transpose().map_err(|error| format!("path: {error}"))?.unwrap_or_default();
         let query = self.query(message)?;
         if path.len() + query.len() > HTTP_SUFFIX_BYTES_MAX {
             return Err(format!("the path and the query exceed the limit of {HTTP_SUFFIX_BYTES_MAX} bytes"));
         }
-        let (content_type, body) = match &self.body {
+        let content = match &self.body {
             Some(body) => mapped_body(body, message).map_err(|error| format!("body: {error}"))?,
-            None => payload(message),
+            None => Some(payload(message)),
         };
+        let Some((content_type, body)) = content else { return Ok(None) };
         let mut headers = HeaderMap::from_iter([(CONTENT_TYPE, content_type)]);
         for (name, expression) in HEADERS.iter().chain(&self.headers) {
             let value = expression.evaluate(message).map_err(|error| format!("header {name}: {error}"))?;
@@ -60,7 +62,7 @@ impl Single {
                 None => headers.remove(name),
             };
         }
-        Ok(Record { path, query, headers, body, ..Record::default() })
+        Ok(Some(Record { lines: 1, path, query, headers, body, ..Record::default() }))
     }
 
     fn query(&self, message: &Message<'_>) -> Result<String, String> {
@@ -118,13 +120,14 @@ fn payload(message: &Message<'_>) -> (HeaderValue, Bytes) {
     (declared.map_or(HeaderValue::from_static(found), header), Bytes::copy_from_slice(body))
 }
 
-fn mapped_body(body: &Expression, message: &Message<'_>) -> Result<(HeaderValue, Bytes), String> {
+fn mapped_body(body: &Expression, message: &Message<'_>) -> Result<Option<(HeaderValue, Bytes)>, String> {
     let (content_type, body) = match body.evaluate(message)? {
+        Value::Null if body.finds_failed_reading(message) => return Ok(None),
         Value::Null => return Err("the value is missing or null".to_owned()),
         Value::Bytes(bytes) => (BINARY, bytes.into_owned()),
         Value::Text(text) => (PLAIN_TEXT, text.into_owned().into_bytes()),
         Value::Document(text) => (if json::checked(text).is_ok() { JSON } else { PLAIN_TEXT }, text.into()),
         other => (JSON, other.to_json().into_owned().into_bytes()),
     };
-    Ok((HeaderValue::from_static(content_type), body.into()))
+    Ok(Some((HeaderValue::from_static(content_type), body.into())))
 }

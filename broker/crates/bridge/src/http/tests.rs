@@ -1,3 +1,4 @@
+mod failed_sensors;
 mod field_types;
 
 use mqtt_pages::{Entry, Id};
@@ -132,7 +133,7 @@ fn a_point_has_the_fields_of_any_payload() {
         (b"[1,2]", "value_0=1,value_1=2"),
         (
             br#"{"a":{"b":[1.0,"2.5"]},"a_b_0":false,"serial":"007","n":null,"x":"NaN","y":1e999}"#,
-            r#"a_b_0=1,a_b_1=2.5,a_b_0_=false,serial="007""#,
+            "a_b_0=1,a_b_1=2.5,a_b_0_=false,serial=7",
         ),
         (br#"{"time":1,"topic":2,"":3,"a b,=\\\n":4}"#, r"time_=1,topic_=2,_=3,a\ b\,\=%5C%0A=4"),
     ] {
@@ -141,13 +142,9 @@ fn a_point_has_the_fields_of_any_payload() {
     }
     let (deep, wide) = ("[".repeat(40) + &"]".repeat(40), format!("[{}0]", "0,".repeat(1000)));
     let long_names = format!("{{\"{}\":[{}0]}}", "n".repeat(200), "0,".repeat(900));
-    for (payload, reason) in [
-        ("{}", "none has a value"),
-        ("nan", "none has a value"),
-        (&deep, "32 levels"),
-        (&wide, "1000 fields"),
-        (&long_names, "16 times"),
-    ] {
+    for (payload, reason) in
+        [("{}", "none has a value"), (&deep, "32 levels"), (&wide, "1000 fields"), (&long_names, "16 times")]
+    {
         let shown = shown("format: lineProtocol", "a", payload);
         assert!(shown.starts_with("dead letter") && shown.contains(reason), "{shown}");
     }
@@ -170,7 +167,8 @@ fn the_key_of_a_batch_is_equal_only_for_the_same_messages_and_lines() {
     let key = |body: &str, offset: u64| {
         let Settings { format, .. } = settings(&format!("{URL}, format: jsonLines, body: {body}")).unwrap();
         let entry = Entry { place: Id { offset, ..Id::default() }, ..entry("a", b"1") };
-        let record = map_entry(&entry, &Selection::default(), |message| format.record(message)).unwrap().unwrap();
+        let record =
+            map_entry(&entry, &Selection::default(), |message| format.record(message)).unwrap().flatten().unwrap();
         format.request(&[&record]).headers[IDEMPOTENCY_KEY].clone()
     };
     assert_eq!(key("json", 1), key("json", 1));
@@ -186,7 +184,7 @@ fn a_failed_sensor_costs_no_other_value() {
     };
     let (list, points) = (br#"[{"t":NaN},{"t":2}]"#, "format: lineProtocol, time: '1', fields: { t: int(item.t) }");
     assert_eq!(shown_each(points, list).unwrap(), "readings,topic=a t=2i 1000000000");
-    assert_eq!(shown_each(points, br#"[{"t":NaN}]"#).unwrap_err(), "fields: none has a value");
+    assert_eq!(shown_each(points, br#"[{"t":NaN}]"#).unwrap(), failed_sensors::NOTHING);
     assert_eq!(shown_each("format: jsonLines", list).unwrap(), "{\"t\":null}\n{\"t\":2}");
     assert_eq!(shown_each("format: jsonLines, body: item.t", list).unwrap(), "2");
     for keys in ["format: jsonLines", "format: lineProtocol"] {

@@ -18,6 +18,7 @@ use cel::common::value::{CowVal, Val};
 use cel::{DeclarationError, Env, ExecutionError, RuntimeOptions, extensions};
 use chrono::{DateTime, Utc};
 
+use super::conversion;
 use super::time::{self, strptime};
 use super::value::{is_failed_reading, number_in};
 use crate::limits::ITERATIONS_MAX;
@@ -42,15 +43,29 @@ pub(super) const SUGGESTED: [&str; 12] = [
 ];
 
 /// Gives null for a text that is a failed reading, and any other value as it is.
-pub(super) const READING: &str = "@reading";
+const READING: &str = "@reading";
+/// As [`READING`], but gives the number in a text. A list gives its numbers, or null if one has failed.
+const NUMBER: &str = "@number";
 /// Gives a timestamp without its offset, and any other value as it is.
 pub(super) const IN_UTC: &str = "@inUtc";
 
 /// The functions of CEL that make a number or a time of a text.
 const CONVERSIONS: [&str; 4] = ["double", "int", "uint", "timestamp"];
 /// The other functions of CEL with one argument that give null for null.
-const CALCULATIONS: [&str; 8] =
-    ["string", "math.abs", "math.ceil", "math.floor", "math.round", "math.sign", "math.sqrt", "math.trunc"];
+const CALCULATIONS: [&str; 9] = [
+    "string",
+    "math.abs",
+    "math.ceil",
+    "math.floor",
+    "math.round",
+    "math.sign",
+    "math.sqrt",
+    "math.trunc",
+    "math.bitNot",
+];
+/// Those with two. The first are `math.greatest` and `math.least`.
+const BINARY_CALCULATIONS: [&str; 7] =
+    ["math.@max", "math.@min", "math.bitAnd", "math.bitOr", "math.bitXor", "math.bitShiftLeft", "math.bitShiftRight"];
 const ARITHMETIC: [&str; 5] = [op::ADD, op::SUBSTRACT, op::MULTIPLY, op::DIVIDE, op::MODULO];
 const COMPARISONS: [&str; 6] = [op::EQUALS, op::NOT_EQUALS, op::LESS, op::LESS_EQUALS, op::GREATER, op::GREATER_EQUALS];
 
@@ -62,9 +77,9 @@ pub(super) fn replacement(operator: &str) -> Option<String> {
     is_replaced.then(|| format!("@{operator}"))
 }
 
-/// Whether the argument of a function has to pass through [`READING`].
-pub(super) fn takes_reading(function: &str) -> bool {
-    CONVERSIONS.contains(&function)
+/// The function through which the arguments of another have to pass.
+pub(super) fn reader_of(function: &str) -> Option<&'static str> {
+    if function.starts_with("math.") { Some(NUMBER) } else { CONVERSIONS.contains(&function).then_some(READING) }
 }
 
 fn environment() -> Result<Env, DeclarationError> {
@@ -95,6 +110,7 @@ fn environment() -> Result<Env, DeclarationError> {
     }
     add_unary(&mut env, &format!("@{}", op::NEGATE), negate)?;
     add_unary(&mut env, READING, |value| Ok(if is_absent(value.as_ref()) { CowVal::owned(CelNull) } else { value }))?;
+    add_unary(&mut env, NUMBER, number)?;
     add_unary(&mut env, IN_UTC, |value| {
         let at = value.as_ref().downcast_ref::<CelTimestamp>().map(|at| at.inner().to_utc());
         Ok(at.map_or(value, |at| CowVal::owned(CelTimestamp::from(at.fixed_offset()))))
@@ -112,7 +128,7 @@ fn add_unary(
 }
 
 fn add_null_overloads(env: &mut Env) -> Result<(), DeclarationError> {
-    for name in CONVERSIONS.into_iter().chain(CALCULATIONS) {
+    for name in CONVERSIONS.into_iter().chain(CALCULATIONS).chain(["math.@max", "math.@min"]) {
         env.add_overload_with(name, &format!("{name}_null"), vec![NULL_TYPE], |_| Ok(CowVal::owned(CelNull)))?;
     }
     for (name, holds) in [("math.isNaN", true), ("math.isInf", false), ("math.isFinite", false)] {
@@ -120,8 +136,7 @@ fn add_null_overloads(env: &mut Env) -> Result<(), DeclarationError> {
             Ok(CowVal::owned(CelBool::from(holds)))
         })?;
     }
-    // These are `math.greatest` and `math.least`.
-    for name in ["math.@max", "math.@min"] {
+    for name in BINARY_CALCULATIONS {
         let null_first = vec![NULL_TYPE, DYN_TYPE];
         let null_last = [DOUBLE_TYPE, INT_TYPE, UINT_TYPE].map(|number| vec![number, NULL_TYPE]);
         for (index, types) in null_last.into_iter().chain([null_first]).enumerate() {
@@ -164,7 +179,25 @@ fn parse_time<'b, 'v>(arguments: &[CowVal<'b, 'v>]) -> Outcome<'b, 'v> {
     Ok(CowVal::owned(CelTimestamp::from(at)))
 }
 
+fn number<'b, 'v>(value: CowVal<'b, 'v>) -> Outcome<'b, 'v> {
+    fn read(value: cel::Value) -> cel::Value {
+        match &value {
+            cel::Value::String(text) if is_failed_reading(text) => cel::Value::Null,
+            cel::Value::String(text) if let Some((_, number)) = number_in(text) => cel::Value::Float(number),
+            cel::Value::List(elements) => {
+                let numbers = Vec::from_iter(elements.iter().cloned().map(read));
+                if numbers.contains(&cel::Value::Null) { cel::Value::Null } else { cel::Value::List(numbers.into()) }
+            }
+            _ => value,
+        }
+    }
+    let Ok(plain) = cel::Value::try_from(value.as_ref()) else { return Ok(value) };
+    let number = conversion::boxed(read(plain)).map_err(|error| ExecutionError::function_error("math", error))?;
+    Ok(CowVal::Owned(number))
+}
+
 fn negate<'b, 'v>(value: CowVal<'b, 'v>) -> Outcome<'b, 'v> {
+    let value = if value.as_ref().downcast_ref::<CelString<'_>>().is_some() { number(value)? } else { value };
     if is_absent(value.as_ref()) {
         return Ok(CowVal::owned(CelNull));
     }
@@ -233,7 +266,7 @@ fn calculate(operator: &str, left: f64, right: f64) -> f64 {
 }
 
 /// Whether it is null, or a text that is a failed reading.
-fn is_absent(value: &dyn Val) -> bool {
+pub(super) fn is_absent(value: &dyn Val) -> bool {
     value.downcast_ref::<CelNull>().is_some()
         || value.downcast_ref::<CelString<'_>>().is_some_and(|text| is_failed_reading(text.inner()))
 }

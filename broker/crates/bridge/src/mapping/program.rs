@@ -6,9 +6,10 @@ use std::rc::Rc;
 use cel::common::ast::Expr;
 use cel::common::value::{CowVal, Val};
 use cel::context::VariableResolver;
+use cel::objects::OptionalValue;
 use cel::{Context, ExecutionError, IdedExpr};
 
-use super::functions::ENVIRONMENT;
+use super::functions::{ENVIRONMENT, is_absent};
 use super::message::Message;
 use super::path::Path;
 use super::value::Value;
@@ -19,6 +20,10 @@ pub(super) struct Program {
     tree: IdedExpr,
     /// The paths come first, since the invariants use them.
     operands: Vec<Operand>,
+    /// It only looks into its first path, as `json.times[index]` does, so what is missing is null.
+    is_lookup: bool,
+    /// It has a null of its own, which its result may be.
+    has_null: bool,
 }
 
 struct Operand {
@@ -41,7 +46,8 @@ struct Variables<'a>(Vec<&'a Result<Box<dyn Val>, String>>);
 impl Program {
     /// `source` is the text of the tree.
     pub(super) fn compile(mut tree: IdedExpr, source: &str) -> Result<Program, String> {
-        let paths = syntax::prepare(&mut tree)?;
+        let (paths, has_null) = syntax::prepare(&mut tree)?;
+        let is_lookup = syntax::make_lookup_optional(&mut tree);
         let invariants = invariants::extract(&mut tree, &paths).into_iter().enumerate().map(|(index, part)| Operand {
             shared_as: Some(format!("{index} of {source}")),
             source: Source::Invariant(part),
@@ -50,10 +56,34 @@ impl Program {
             shared_as: (!path.is_of_element()).then(|| format!("{path:?}")),
             source: Source::Path(path),
         });
-        Ok(Program { tree, operands: paths.chain(invariants).collect() })
+        Ok(Program { tree, operands: paths.chain(invariants).collect(), is_lookup, has_null })
     }
 
     pub(super) fn evaluate(&self, message: &Message<'_>) -> Result<Value<'static>, String> {
+        let result = interpret(&self.tree, &self.operand_values(message));
+        match (result, self.operands.first().map(|operand| &operand.source)) {
+            (Err(error), Some(Source::Path(list))) if self.is_lookup && error == missing(list) => Ok(Value::Null),
+            (result, _) => conversion::from_cel(result?),
+        }
+    }
+
+    /// Whether a path into the payload leads to a failed reading, or the result is a null that can only have come from the payload.
+    pub(super) fn finds_failed_reading(&self, message: &Message<'_>) -> bool {
+        let values = self.operand_values(message);
+        let mut of_payload = (self.operands.iter().zip(&values))
+            .filter(|(operand, _)| matches!(&operand.source, Source::Path(path) if path.is_of_payload()))
+            .filter_map(|(_, value)| Result::as_ref(value).ok())
+            .peekable();
+        let is_null = |result: cel::Value| {
+            let value = <&OptionalValue>::try_from(&result).map_or(Some(&result), OptionalValue::value);
+            matches!(value, Some(cel::Value::Null))
+        };
+        of_payload.peek().is_some()
+            && (of_payload.any(|value| is_absent(value.as_ref()))
+                || !self.has_null && interpret(&self.tree, &values).is_ok_and(is_null))
+    }
+
+    fn operand_values(&self, message: &Message<'_>) -> Vec<OperandValue> {
         let mut values = Vec::with_capacity(self.operands.len());
         for Operand { source, shared_as } in &self.operands {
             let evaluate = || Rc::new(source.evaluate(message, &values));
@@ -63,7 +93,7 @@ impl Program {
             };
             values.push(value);
         }
-        conversion::from_cel(interpret(&self.tree, &values)?)
+        values
     }
 
     pub(super) fn outermost_function(&self) -> Option<&str> {
@@ -79,12 +109,14 @@ impl Program {
 impl Source {
     fn evaluate(&self, message: &Message<'_>, earlier: &[OperandValue]) -> Result<Box<dyn Val>, String> {
         match self {
-            Source::Path(path) => {
-                conversion::to_cel(path.follow(message)?.ok_or_else(|| format!("{path} is missing"))?)
-            }
+            Source::Path(path) => conversion::to_cel(path.follow(message)?.ok_or_else(|| missing(path))?),
             Source::Invariant(part) => conversion::boxed(interpret(part, earlier)?),
         }
     }
+}
+
+fn missing(path: &Path) -> String {
+    format!("{path} is missing")
 }
 
 fn interpret(tree: &IdedExpr, operands: &[OperandValue]) -> Result<cel::Value, String> {
@@ -100,8 +132,14 @@ impl Variables<'_> {
     }
 
     fn explain(&self, error: &ExecutionError) -> String {
-        let ExecutionError::UndeclaredReference(variable) = error else { return error.to_string() };
-        self.get(variable).and_then(|operand| operand.as_ref().err().cloned()).unwrap_or_else(|| error.to_string())
+        let reason = match error {
+            ExecutionError::UndeclaredReference(name) => self.get(name).and_then(|value| value.as_ref().err().cloned()),
+            ExecutionError::IndexOutOfBounds(index) => conversion::from_cel(index.clone())
+                .ok()
+                .map(|index| format!("the list has no element {index}; compare the index with its size() first")),
+            _ => None,
+        };
+        reason.unwrap_or_else(|| error.to_string())
     }
 }
 

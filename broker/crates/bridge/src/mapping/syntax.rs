@@ -1,8 +1,8 @@
 //! One walk over a parsed expression: it refuses unknown names, which CEL would only find at the first message, makes a variable of each
 //! path, and replaces some operators and functions by those of [`functions`].
 
-use cel::IdedExpr;
-use cel::common::ast::{CallExpr, ComprehensionExpr, EntryExpr, Expr, LiteralValue};
+use cel::common::ast::{CallExpr, ComprehensionExpr, EntryExpr, Expr, LiteralValue, operators};
+use cel::{Context, IdedExpr};
 
 use super::functions::{self, ENVIRONMENT};
 use super::message::VARIABLES;
@@ -13,11 +13,27 @@ use crate::config::suggestion;
 /// No name that a user can write begins like this.
 const OPERAND_PREFIX: &str = "@operand";
 
-/// Returns the paths that the expression now has as its first operands.
-pub(super) fn prepare(expression: &mut IdedExpr) -> Result<Vec<Path>, String> {
+/// Returns the paths that the expression now has as its first operands, and whether it has the literal `null`.
+pub(super) fn prepare(expression: &mut IdedExpr) -> Result<(Vec<Path>, bool), String> {
     let mut walk = Walk::default();
     walk.visit(expression)?;
-    Ok(walk.paths)
+    Ok((walk.paths, walk.has_null))
+}
+
+/// If a prepared expression is a path with computed indexes, it then gives nothing instead of an error where that leads nowhere.
+pub(super) fn make_lookup_optional(expression: &mut IdedExpr) -> bool {
+    match &mut expression.expr {
+        Expr::Ident(name) => operand_index(name).is_some(),
+        Expr::Select(select) => !select.test && make_lookup_optional(&mut select.operand),
+        Expr::Call(call) if call.func_name == operators::INDEX => {
+            let is_lookup = call.args.first_mut().is_some_and(make_lookup_optional);
+            if is_lookup {
+                call.func_name = operators::OPT_INDEX.to_owned();
+            }
+            is_lookup
+        }
+        _ => false,
+    }
 }
 
 /// The variable that stands for an operand.
@@ -42,6 +58,7 @@ struct Walk {
     /// The variables of the loops around the present place.
     bound: Vec<String>,
     has_parsed_time: bool,
+    has_null: bool,
 }
 
 impl Walk {
@@ -68,6 +85,10 @@ impl Walk {
                 EntryExpr::StructField(field) => self.visit(&mut field.value),
             }),
             Expr::Struct(message) => Err(format!("there is no type `{}`", message.type_name)),
+            Expr::Literal(LiteralValue::Null) => {
+                self.has_null = true;
+                Ok(())
+            }
             Expr::Literal(_) | Expr::Unspecified => Ok(()),
         }
     }
@@ -101,7 +122,10 @@ impl Walk {
         if name == "parseTime" {
             return self.visit_parse_time(call);
         }
-        let takes_reading = functions::takes_reading(qualified.as_deref().unwrap_or(name));
+        if name == "matches" {
+            call.args.last().map_or(Ok(()), check_pattern)?;
+        }
+        let reader = functions::reader_of(qualified.as_deref().unwrap_or(name));
         // The interpreter builds the result of a loop in place only with its own `+`.
         let accumulates =
             matches!(call.args.first(), Some(IdedExpr { expr: Expr::Ident(first), .. }) if first.starts_with('@'));
@@ -110,8 +134,8 @@ impl Walk {
         }
         let target = call.target.as_deref_mut().filter(|_| !has_namespace);
         target.into_iter().chain(&mut call.args).try_for_each(|operand| self.visit(operand))?;
-        if takes_reading {
-            call.args.iter_mut().for_each(|argument| pass_through(functions::READING, argument));
+        if let Some(reader) = reader {
+            call.args.iter_mut().for_each(|argument| pass_through(reader, argument));
         }
         // The getters of CEL are in UTC, but the interpreter's would use the offset that a parsed time keeps for its day.
         if self.has_parsed_time && call.func_name.starts_with("get") {
@@ -148,6 +172,19 @@ impl Walk {
         self.bound.truncate(outer);
         Ok(())
     }
+}
+
+/// Fails for a constant pattern of `matches` that is no regular expression.
+fn check_pattern(pattern: &IdedExpr) -> Result<(), String> {
+    let Expr::Literal(LiteralValue::String(text)) = &pattern.expr else { return Ok(()) };
+    let (target, args) = (Some(Box::new(pattern.clone())), vec![pattern.clone()]);
+    let trial = IdedExpr { id: 0, expr: Expr::Call(CallExpr { func_name: "matches".to_owned(), target, args }) };
+    Context::with_env(ENVIRONMENT.clone()).resolve(&trial).map(drop).map_err(|error| {
+        // The lines before the last draw the pattern.
+        let error = error.to_string();
+        let reason = error.lines().last().unwrap_or_default().trim_start_matches("error: ");
+        format!("matches: {:?} is not a regular expression: {reason}", text.inner())
+    })
 }
 
 /// Makes an expression the argument of a function.

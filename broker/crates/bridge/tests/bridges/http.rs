@@ -3,6 +3,7 @@
 mod server;
 
 mod access;
+mod failed_sensors;
 mod field_types;
 mod proof;
 

@@ -11,7 +11,7 @@ fn points() -> Format {
 
 fn record(format: &Format, topic: &str, payload: &str) -> Record {
     let entry = entry(topic, payload.as_bytes());
-    map_entry(&entry, &Selection::default(), |message| format.record(message)).unwrap().unwrap()
+    map_entry(&entry, &Selection::default(), |message| format.record(message)).unwrap().flatten().unwrap()
 }
 
 /// The lines without their times.
@@ -33,16 +33,16 @@ fn conflict(measurement: &str, field: &str, kind: &str) -> String {
 }
 
 #[test]
-fn a_reading_is_a_float_whatever_its_digits_and_an_identifier_keeps_them() {
+fn a_reading_is_a_float_whatever_its_digits_unless_that_would_lose_some() {
     let first = |text: &str| {
         let format = points();
         body(&format, &[&record(&format, "m", &format!(r#"{{"v":"{text}"}}"#))])
     };
     let readings = ["21.53", "21.50", "21", "21.0", "0", "-0.50", "-7", "09.50", "+21.5", " 21.5", "1e-05", "1.5E3"];
-    for text in readings {
+    for text in readings.into_iter().chain(["05", "00", "-05", "007", "+21", "1e3", "2.15E+01", "21.", ".5"]) {
         assert_eq!(first(text), format!("m v={};", text.trim().parse::<f64>().unwrap()).replace("0.00001", "1e-5"));
     }
-    for text in ["007", "+4930123", "12e34", "89490200001234567891", "1.2.3"] {
+    for text in ["9007199254740993", "89490200001234567891", "1.2.3", "0x1F"] {
         assert_eq!(first(text), format!("m v=\"{text}\";"));
     }
 }
@@ -50,9 +50,9 @@ fn a_reading_is_a_float_whatever_its_digits_and_an_identifier_keeps_them() {
 #[test]
 fn later_values_take_the_type_of_the_first() {
     let format = points();
-    let records = [r#"{"id":"007","level":"WRN","t":"21"}"#, r#"{"id":"107","level":"INF","t":"007"}"#]
+    let records = [r#"{"id":"A07","level":"WRN","t":"21"}"#, r#"{"id":"107","level":"INF","t":"007"}"#]
         .map(|payload| record(&format, "m", payload));
-    assert_eq!(body(&format, &records.each_ref()), r#"m id="007",level="WRN",t=21;m id="107",level="INF",t=7;"#);
+    assert_eq!(body(&format, &records.each_ref()), r#"m id="A07",level="WRN",t=21;m id="107",level="INF",t=7;"#);
 }
 
 #[test]

@@ -45,3 +45,18 @@ fn an_error_of_a_shared_part_counts_only_where_it_is_used() {
     let error = evaluate_each("json.all", "json.all.all(a, json.all.all(b, b > 0)) && item > 0", payload(200));
     assert!(error.unwrap_err().contains("budget"));
 }
+
+#[test]
+fn what_a_parallel_list_lacks_is_null_but_a_calculation_with_it_fails() {
+    let payload = r#"{"all":[1,2],"times":[7],"rows":[{"t":7}],"other":[{},{"t":8}]}"#;
+    for (source, expected) in [
+        ("json.times[index]", "7 null"),
+        ("json.rows[index].t", "7 null"),
+        ("json.other[index].t", "null 8"),
+        ("json.none[index]", "null null"),
+    ] {
+        assert_eq!(evaluate_each("json.all", source, payload).as_deref(), Ok(expected), "{source}");
+    }
+    let error = evaluate_each("json.all", "json.times[index] * 2", payload).unwrap_err();
+    assert_eq!(error, "the list has no element 1; compare the index with its size() first, in element 1");
+}

@@ -22,6 +22,8 @@ fn a_failed_reading_is_null_wherever_json_has_a_value() {
 fn a_calculation_with_a_failed_reading_is_null_and_a_comparison_false() {
     let nulls = ["X * 2", "1.5 + X", "-X", "int(X)", "uint(X)", "math.round(double(X) * 10) / 10", "timestamp(X)"];
     let more = ["unixMillis(X)", "parseTime(X, '%F')", "math.greatest(double(X), 0)", "string(double(X))"];
+    let of_math = ["math.round(X)", "math.abs(X)", "math.sqrt(X)", "math.least(X)", "math.least(0, X)"];
+    let more = more.into_iter().chain(of_math).chain(["math.greatest(1, X, 2)", "math.bitAnd(int(X), 1)"]);
     let others = [("X > 20 || X <= 20", "false"), ("math.isNaN(double(X))", "true")];
     for (source, expected) in nulls.into_iter().chain(more).map(|source| (source, "null")).chain(others) {
         for (variable, payload) in [("json.a", r#"{"a":NaN}"#), ("json.a", r#"{"a":"-inf"}"#), ("text", "nan")] {

@@ -82,3 +82,15 @@ fn the_text_and_the_getters_of_a_parsed_time_are_in_utc() {
     let source = "[parseTime(text, '%F', 'Europe/Berlin')].map(at, [string(at), at.getHours(), at.getDate('Europe/Berlin'), [at]])";
     assert_eq!(evaluate(source, "2026-07-01").unwrap(), r#"[["2026-06-30T22:00:00Z",22,1,["2026-06-30T22:00:00Z"]]]"#);
 }
+
+#[test]
+fn the_half_of_the_day_changes_only_an_hour_from_1_to_12() {
+    for (text, expected) in
+        [("13:30 AM", "13"), ("13:30 PM", "13"), ("00:30 PM", "00"), ("01:30 pm", "13"), ("12:30 AM", "00")]
+    {
+        for format in ["%F %H:%M %p", "%F %R %P"] {
+            let parsed = parse(&format!("2026-07-01 {text}"), &format!("'{format}'"), "2026-01-01T00:00:00Z");
+            assert_eq!(parsed, Ok(format!("2026-07-01T{expected}:30:00Z")), "{text} with {format}");
+        }
+    }
+}

@@ -34,8 +34,8 @@ const ABBREVIATIONS: [(f32, &[&str]); 19] = [
 
 /// All of its fields have their full width.
 const SAMPLE: civil::DateTime = civil::datetime(2026, 11, 23, 22, 48, 59, 123_456_789);
-/// It takes the place of a zone in the format and in the text, so that the fields around it stay apart.
-const ZONE_PLACEHOLDER: &str = "|";
+/// It takes the place of a zone or of AM and PM in the format and in the text, so that the fields around it stay apart.
+const PLACEHOLDER: &str = "|";
 
 /// What a text says about its zone.
 #[derive(Default)]
@@ -98,23 +98,37 @@ fn read(text: &str, format: &str, zone: &TimeZone, near: Timestamp) -> Result<(T
     Ok((offset.to_timestamp(local).map_err(reason)?, offset))
 }
 
-/// Takes the zones out of the text, and lets jiff read the rest.
+/// Takes the zones out of the text, and lets jiff read the rest. It would make 01:30 of `13:30 AM`, so `%p` beside `%H` is taken out too.
 fn fields<'t>(mut rest: &'t str, format: &str) -> Result<(BrokenDownTime, WrittenZone<'t>), String> {
     let (mut plain_format, mut plain_text, mut written) = (String::new(), String::new(), WrittenZone::default());
-    let mut section_start = 0;
+    let (mut section_start, mut meridiem) = (0, None);
+    let has_24_hours = pieces(format)
+        .any(|piece| piece.contains("%H") || piece.starts_with('%') && piece.ends_with(['H', 'k', 'R', 'T']));
     for piece in pieces(format) {
-        if !is_zone(&piece) {
+        let is_meridiem =
+            has_24_hours && piece.starts_with('%') && piece.ends_with(['p', 'P']) && !piece.contains("%I");
+        if !is_zone(&piece) && !is_meridiem {
             plain_format.push_str(&piece);
             continue;
         }
         let (_, length) = BrokenDownTime::parse_prefix(&plain_format[section_start..], rest).map_err(reason)?;
-        let (section, zone) = rest.split_at_checked(length).ok_or("the text does not have this format")?;
-        rest = written.read(&piece, zone.trim_start())?;
-        plain_text.extend([section, ZONE_PLACEHOLDER]);
-        plain_format.push_str(ZONE_PLACEHOLDER);
+        let (section, taken) = rest.split_at_checked(length).ok_or("the text does not have this format")?;
+        rest = taken.trim_start();
+        if is_meridiem {
+            let (half, length) = BrokenDownTime::parse_prefix(&piece, rest).map_err(reason)?;
+            (meridiem, rest) = (half.meridiem(), &rest[length..]);
+        } else {
+            rest = written.read(&piece, rest)?;
+        }
+        plain_text.extend([section, PLACEHOLDER]);
+        plain_format.push_str(PLACEHOLDER);
         section_start = plain_format.len();
     }
-    Ok((strtime::parse(plain_format, plain_text + rest).map_err(reason)?, written))
+    let mut fields = strtime::parse(plain_format, plain_text + rest).map_err(reason)?;
+    if meridiem.is_some() && matches!(fields.hour(), Some(1..=12)) {
+        fields.set_meridiem(meridiem);
+    }
+    Ok((fields, written))
 }
 
 /// The directives of a format as jiff knows them, and the texts between them.
