@@ -118,6 +118,14 @@ impl<'a> Batch<'a> {
         &mut self,
         mut take: impl FnMut(&Message<'_>) -> Result<(), String>,
     ) -> Result<Vec<Ticket<'a>>, PageError> {
+        self.filter_map(|message| take(message).map(Some))
+    }
+
+    /// As [`Batch::map`], but `take` gives `None` for a message with nothing to write, which is left out as by the condition.
+    pub(crate) fn filter_map(
+        &mut self,
+        mut take: impl FnMut(&Message<'_>) -> Result<Option<()>, String>,
+    ) -> Result<Vec<Ticket<'a>>, PageError> {
         let (mut tickets, mut messages, end) = (Vec::new(), 0, self.end.take());
         // The evidence against a message lies behind it.
         let messages_max = if self.evidence.has_doubts(self.partition) { usize::MAX } else { self.messages_max };
@@ -143,7 +151,7 @@ impl<'a> Batch<'a> {
                 let ticket = Ticket { place, id: entry.id(), stored_at_ms, topic, number: self.series.next_number() };
                 self.first.get_or_insert(place);
                 let taken = map_entry(entry, self.selection, |message| {
-                    (!has_empty_list(self.selection, message)).then(|| take(message)).transpose()
+                    (!has_empty_list(self.selection, message)).then(|| take(message)).transpose().map(Option::flatten)
                 });
                 match taken.map(Option::flatten) {
                     Ok(Some(())) => tickets.push(ticket),
