@@ -196,7 +196,7 @@ impl Fields<'_> {
         self.push(&name, &value)?;
         match digits.parse::<f64>().ok().filter(|number| number.is_finite()) {
             Some(number) => {
-                let field = types.field(measurement, &on_server, !loses_digits(digits));
+                let field = types.field(measurement, &on_server, is_reading(digits, self.are_mapped));
                 let end = self.line.text.len();
                 self.line.quoted.push(Quoted::new(end - value.len()..end, number, field));
             }
@@ -240,6 +240,16 @@ impl Fields<'_> {
         self.count += 1;
         Ok(())
     }
+}
+
+/// Whether the first number in quotes makes its field a float. An identifier such as `007`, `+4930123` or `12e34` does not.
+fn is_reading(number: &str, is_mapped: bool) -> bool {
+    let unsigned = number.trim_start_matches('-');
+    let may_be_hexadecimal = unsigned.contains(['e', 'E']) && !unsigned.contains(['+', '-']);
+    // Firmware prints `05` with `%02d`.
+    let is_padded = unsigned.len() == 2;
+    let is_json = json::checked(number).is_ok() && !loses_digits(number);
+    number.contains('.') || is_padded || is_json && (is_mapped || !may_be_hexadecimal)
 }
 
 /// Whether it is a whole number of which a float may not have all digits.

@@ -133,7 +133,7 @@ fn a_point_has_the_fields_of_any_payload() {
         (b"[1,2]", "value_0=1,value_1=2"),
         (
             br#"{"a":{"b":[1.0,"2.5"]},"a_b_0":false,"serial":"007","n":null,"x":"NaN","y":1e999}"#,
-            "a_b_0=1,a_b_1=2.5,a_b_0_=false,serial=7",
+            r#"a_b_0=1,a_b_1=2.5,a_b_0_=false,serial="007""#,
         ),
         (br#"{"time":1,"topic":2,"":3,"a b,=\\\n":4}"#, r"time_=1,topic_=2,_=3,a\ b\,\=%5C%0A=4"),
     ] {

@@ -39,10 +39,10 @@ fn a_reading_is_a_float_whatever_its_digits_unless_that_would_lose_some() {
         body(&format, &[&record(&format, "m", &format!(r#"{{"v":"{text}"}}"#))])
     };
     let readings = ["21.53", "21.50", "21", "21.0", "0", "-0.50", "-7", "09.50", "+21.5", " 21.5", "1e-05", "1.5E3"];
-    for text in readings.into_iter().chain(["05", "00", "-05", "007", "+21", "1e3", "2.15E+01", "21.", ".5"]) {
+    for text in readings.into_iter().chain(["05", "00", "-05", "2.15E+01", "21.", ".5"]) {
         assert_eq!(first(text), format!("m v={};", text.trim().parse::<f64>().unwrap()).replace("0.00001", "1e-5"));
     }
-    for text in ["9007199254740993", "89490200001234567891", "1.2.3", "0x1F"] {
+    for text in ["007", "+4930123", "12e34", "9007199254740993", "89490200001234567891", "1.2.3", "0x1F"] {
         assert_eq!(first(text), format!("m v=\"{text}\";"));
     }
 }
