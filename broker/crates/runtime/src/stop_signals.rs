@@ -18,7 +18,10 @@ impl StopSignals {
     /// # Errors
     /// If the system accepts no signal handler.
     pub fn listen() -> io::Result<StopSignals> {
-        Ok(StopSignals { terminate: signal(SignalKind::terminate())?, interrupt: signal(SignalKind::interrupt())? })
+        // The handler is installed before it knows what to do, and loses a signal that arrives in between.
+        while_blocked(|| {
+            Ok(StopSignals { terminate: signal(SignalKind::terminate())?, interrupt: signal(SignalKind::interrupt())? })
+        })
     }
 
     /// Waits for either signal since the last call.
@@ -45,4 +48,21 @@ impl StopSignals {
             unsafe { libc::signal(number, handler) };
         }
     }
+}
+
+/// Runs `act` with both signals blocked on this thread. One that arrives meanwhile is delivered afterwards.
+fn while_blocked<T>(act: impl FnOnce() -> T) -> T {
+    // SAFETY: all zeros are a valid `sigset_t`, and the calls only read and write these two sets.
+    let before = unsafe {
+        let (mut blocked, mut before): (libc::sigset_t, libc::sigset_t) = std::mem::zeroed();
+        libc::sigemptyset(&raw mut blocked);
+        libc::sigaddset(&raw mut blocked, libc::SIGTERM);
+        libc::sigaddset(&raw mut blocked, libc::SIGINT);
+        libc::pthread_sigmask(libc::SIG_BLOCK, &raw const blocked, &raw mut before);
+        before
+    };
+    let result = act();
+    // SAFETY: `before` is the mask that this thread had.
+    unsafe { libc::pthread_sigmask(libc::SIG_SETMASK, &raw const before, std::ptr::null_mut()) };
+    result
 }
