@@ -17,10 +17,13 @@ impl ReadRuleSource for Policy {
     fn infer_read_rules(&self, user: Option<&str>, client_id: &str, subscriptions: &[&str]) -> Option<ReadRules> {
         // Release 0.1 has not stored the user of a session.
         let acl = self.acl.as_ref().filter(|acl| !acl.is_open && (user.is_some() || !self.has_users()))?;
-        let presumed = self.may_bring_rights(user).then(|| {
-            let filters = subscriptions.iter().filter_map(|subscription| parse_filter(subscription));
-            Granted { rules: filters.map(|parsed| Rule::reading(parsed.filter)).collect(), ..Granted::copy_of(None) }
-        });
+        let mut presumed = None;
+        if self.may_bring_rights(user) {
+            let filters = subscriptions.iter().filter_map(|subscription| Some(parse_filter(subscription)?.filter));
+            // Each subscription is compared with each of these rules, so a list that no shard would take ends it now.
+            RuleList::of(filters.clone().map(|filter| (true, filter)))?;
+            presumed = Some(Granted { rules: filters.map(Rule::reading).collect(), ..Granted::copy_of(None) });
+        }
         let client = Client { user, client_id, granted: presumed.as_ref() };
         // A user may be missing from the list only because this node has yet to load a newer one.
         let (mut is_known, mut is_restricted) = (user.is_some_and(|user| acl.knows(user)), false);
