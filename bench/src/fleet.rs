@@ -6,6 +6,7 @@
 mod access;
 mod contender;
 mod cost;
+mod io_counters;
 mod options;
 mod picture;
 mod poller;

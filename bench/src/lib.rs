@@ -36,6 +36,7 @@ mod loopback;
 pub mod peers;
 pub mod plot;
 mod publisher;
+mod quota;
 pub mod report;
 pub mod running;
 pub mod scale;

@@ -11,7 +11,6 @@ mod options;
 mod outcome;
 mod presence;
 mod process;
-mod quota;
 mod round;
 mod tally;
 mod users;

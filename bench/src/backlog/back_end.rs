@@ -38,7 +38,7 @@ impl BackEnd {
     pub(crate) fn start(node: SocketAddr, devices: u32, prefetch: Option<u16>) -> Result<BackEnd> {
         let filter = match prefetch {
             None => FILTER.to_owned(),
-            Some(prefetch) => declare_queue(node, FILTER, prefetch)?,
+            Some(prefetch) => declare_queue(node, FILTER, Some(prefetch), None)?,
         };
         BackEnd::subscribe(node, devices, filter)
     }
@@ -93,9 +93,16 @@ impl Shared {
 }
 
 /// Declares a message queue with one group, and returns the filter of its members.
-pub(crate) fn declare_queue(node: SocketAddr, filter: &str, prefetch: impl Into<Option<u16>>) -> Result<String> {
-    let prefetch = prefetch.into().map_or("null".to_owned(), |prefetch| prefetch.to_string());
-    let body = format!(r#"{{"filters":["{filter}"],"groups":[{{"name":"{NAME}","prefetch":{prefetch}}}]}}"#);
+pub(crate) fn declare_queue(
+    node: SocketAddr,
+    filter: &str,
+    prefetch: Option<u16>,
+    partitions: Option<u16>,
+) -> Result<String> {
+    let partitions = partitions.map(|count| format!(r#""partitions":{count},"#)).unwrap_or_default();
+    let prefetch = prefetch.map_or("null".to_owned(), |prefetch| prefetch.to_string());
+    let body =
+        format!(r#"{{{partitions}"filters":["{filter}"],"groups":[{{"name":"{NAME}","prefetch":{prefetch}}}]}}"#);
     let answer = cluster::ask(node, &format!("PUT /api/v1/message-queues/{NAME}"), &body)?;
     check_declared(&answer)?;
     Ok(format!("$share/{NAME}/{filter}"))

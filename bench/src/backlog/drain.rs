@@ -39,7 +39,7 @@ pub fn rate(program: &Path, reader: Reader, messages: u64, sync_delay: Duration)
     cluster::wait_until_all_lead(&running.nodes)?;
     let filter = match reader {
         Reader::Session => FILTER.to_owned(),
-        Reader::Member => declare_queue(running.nodes[0], FILTER, None)?,
+        Reader::Member => declare_queue(running.nodes[0], FILTER, None, None)?,
     };
     let mut back_end = BackEnd::subscribe(running.nodes[0], DEVICES, filter)?;
     back_end.set_away(true);

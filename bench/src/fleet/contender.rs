@@ -16,6 +16,7 @@ use super::storm;
 use crate::broker::{self, Broker};
 use crate::cluster::{self, NODES, Prepared};
 use crate::peers::Peer;
+use crate::quota::{CGROUPS, Quota};
 use crate::running::{self, Running};
 use crate::side_by_side::BROKER_CORE;
 
@@ -58,6 +59,15 @@ pub(super) struct Cluster {
     pub(super) is_ours: bool,
     /// If the listeners want TLS and passwords.
     pub(super) access: Option<Access>,
+    /// One for each process, or none. After `running`, so that they are dropped when they are empty.
+    quotas: Vec<Quota>,
+}
+
+impl Cluster {
+    /// Limits each node to `--cpu-percent` from now on.
+    pub(super) fn apply_quotas(&self) -> Result<()> {
+        self.quotas.iter().zip(self.running.process_ids()).try_for_each(|(quota, process)| quota.add(process))
+    }
 }
 
 /// The baselines and `ours` for each size and commit delay, and then the other brokers.
@@ -120,6 +130,8 @@ impl Contender {
         let access = (scenario == Scenario::Storm).then(|| Access::create(folder.path(), options.storm_devices));
         let mut access = access.transpose().context("making a certificate and passwords")?;
         let (commands, nodes) = self.prepare(folder.path(), access.as_mut())?;
+        let quota = |node| options.cpu_percent.map(|percent| Quota::create(Path::new(CGROUPS), node, percent));
+        let quotas = (0..commands.len() as u16).filter_map(quota).collect::<Result<_>>()?;
         let spawn = || Running::spawn(&self.name, commands, nodes, folder);
         let (mut running, slow_disk) = match delay_ms {
             0 => (spawn()?, None),
@@ -134,7 +146,7 @@ impl Contender {
         if is_ours {
             cluster::wait_until_all_lead(&running.nodes)?;
         }
-        Ok(Cluster { slow_disk, running, is_ours, access })
+        Ok(Cluster { slow_disk, running, is_ours, access, quotas })
     }
 
     fn prepare(&self, folder: &Path, access: Option<&mut Access>) -> Result<Prepared> {

@@ -1,4 +1,4 @@
-//! What the threads of a cluster use between two moments, from `/proc/PID/task/*/schedstat`.
+//! What a cluster uses between two moments: its threads, from `/proc/PID/task/*/schedstat`, and its disk.
 
 use std::collections::BTreeMap;
 use std::ffi::OsString;
@@ -8,6 +8,7 @@ use std::time::{Duration, Instant};
 use anyhow::{Context as _, Result};
 
 use super::contender::Cluster;
+use super::io_counters::Written;
 use super::sample::{Column, Sample};
 use super::slow_disk::SlowDisk;
 
@@ -17,6 +18,7 @@ pub(super) struct Reading {
     threads: BTreeMap<OsString, Thread>,
     /// Only a slow disk counts them.
     syncs: Option<u64>,
+    written: Option<Written>,
 }
 
 /// The difference of two readings. A thread that has ended between them is not counted.
@@ -27,6 +29,8 @@ pub(super) struct Cost {
     named: bool,
     memory_bytes: u64,
     syncs: Option<u64>,
+    /// The share of one node.
+    written: Option<Written>,
 }
 
 #[derive(Default)]
@@ -54,7 +58,9 @@ impl Reading {
                 }
             }
         }
-        Ok(Reading { at: Instant::now(), threads, syncs: cluster.slow_disk.as_ref().map(SlowDisk::syncs) })
+        let (syncs, written) =
+            (cluster.slow_disk.as_ref().map(SlowDisk::syncs), Written::to_device_of(cluster.running.folder()));
+        Ok(Reading { at: Instant::now(), threads, syncs, written })
     }
 
     pub(super) fn until_now(mut self, cluster: &Cluster) -> Result<Cost> {
@@ -66,9 +72,15 @@ impl Reading {
             Thread { cpu_ns, switches, ..thread }
         });
         let syncs = now.syncs.zip(self.syncs).map(|(now, before)| now - before);
+        let nodes = cluster.running.nodes.len() as u64;
+        let written = now.written.zip(self.written).map(|(now, before)| Written {
+            requests: (now.requests - before.requests) / nodes,
+            bytes: (now.bytes - before.bytes) / nodes,
+        });
         Ok(Cost {
             elapsed,
             syncs,
+            written,
             threads: threads.collect(),
             named: cluster.is_ours,
             memory_bytes: cluster.running.memory()?,
@@ -77,20 +89,31 @@ impl Reading {
 }
 
 impl Cost {
-    /// Adds the cost of each of `count` messages or connections to a sample.
+    /// Adds the cost to a sample: that of a second, and that of each of `count` messages or connections.
     pub(super) fn record(&self, sample: &mut Sample, count: u64) {
-        let each = |total: u64| total as f64 / count as f64;
         let cpu_ns = self.threads.iter().map(|thread| thread.cpu_ns).sum();
-        sample.set(Column::Cpu, each(cpu_ns) / 1e3);
-        sample.set(Column::Switches, each(self.threads.iter().map(|thread| thread.switches).sum()));
         sample.set(Column::Busy, cpu_ns as f64 / self.elapsed.as_nanos() as f64 * 100.0);
         sample.set(Column::Memory, self.memory_bytes as f64 / f64::from(1 << 20));
+        if let Some(Written { requests, bytes }) = self.written {
+            sample.set(Column::DiskBytes, self.per_second(bytes) / 1e3);
+            sample.set(Column::DiskWrites, self.per_second(requests));
+        }
+        if count == 0 {
+            return;
+        }
+        let each = |total: u64| total as f64 / count as f64;
+        sample.set(Column::Cpu, each(cpu_ns) / 1e3);
+        sample.set(Column::Switches, each(self.threads.iter().map(|thread| thread.switches).sum()));
         sample.values.extend(self.syncs.map(|syncs| (Column::Syncs, each(syncs))));
         for thread in self.threads.iter().filter(|_| self.named) {
             let [cpu_us, switches] = sample.threads.entry(thread.name.clone()).or_default();
             *cpu_us += each(thread.cpu_ns) / 1e3;
             *switches += each(thread.switches);
         }
+    }
+
+    pub(super) fn per_second(&self, count: u64) -> f64 {
+        count as f64 / self.elapsed.as_secs_f64()
     }
 }
 
@@ -111,6 +134,7 @@ mod tests {
         let threads = ["worker-0\n", "worker-12\n", "log\n"].map(|name| Thread::parse(name, "4000 77 6\n").unwrap());
         let cost = Cost {
             syncs: None,
+            written: None,
             elapsed: Duration::from_micros(24),
             threads: threads.into(),
             named: true,

@@ -27,12 +27,24 @@ pub struct Options {
     /// Run only these scenarios
     #[arg(long, value_enum, value_delimiter = ',', default_values_t = Scenario::value_variants().to_vec())]
     pub(super) only: Vec<Scenario>,
-    /// Messages a second that are offered in the fan-in scenarios; `max` is as many as the broker takes
+    /// Messages a second that are offered in the fan-in scenarios; 0 is idle, and `max` as many as the broker takes
     #[arg(long, value_delimiter = ',', value_parser = offer, default_value = "1000,10000,max")]
     pub(super) rates: Vec<Offer>,
     /// Sizes of this project's clusters
     #[arg(long, value_delimiter = ',', value_parser = value_parser!(u16).range(3..=9), default_value = "3")]
     pub(super) nodes: Vec<u16>,
+    /// Limit each node to so many percent of a core while devices publish, with a cgroup; needs root
+    #[arg(long, value_parser = value_parser!(u8).range(1..=100))]
+    pub(super) cpu_percent: Option<u8>,
+    /// Members of the shared group, or of the group of the message queue
+    #[arg(long, value_parser = value_parser!(u32).range(1..=1000), default_value_t = 5)]
+    pub(super) members: u32,
+    /// The `prefetch` of the message queue's group; 0 leaves it unset
+    #[arg(long, value_parser = value_parser!(u16).range(..=1024), default_value_t = 256)]
+    pub(super) prefetch: u16,
+    /// Partitions of the message queue [default: the broker's]
+    #[arg(long, value_parser = value_parser!(u16).range(1..=16))]
+    pub(super) partitions: Option<u16>,
     /// Milliseconds that are added to each fsync and fdatasync of every broker; `0,2` measures both
     #[arg(long, value_delimiter = ',', value_parser = value_parser!(u16).range(..=1000), default_value = "0")]
     pub(super) sync_delay_ms: Vec<u16>,
@@ -74,6 +86,8 @@ pub struct Options {
 /// The load that is offered.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Offer {
+    /// The clients are only connected.
+    Nothing,
     /// Messages a second of all devices, whatever the broker does.
     Rate(NonZeroU32),
     /// As many as the broker takes and delivers.
@@ -90,7 +104,8 @@ impl Offer {
 fn offer(text: &str) -> Result<Offer, &'static str> {
     match text {
         "max" => Ok(Offer::Most),
-        number => number.parse().map(Offer::Rate).map_err(|_| "expected a number above 0, or `max`"),
+        "0" => Ok(Offer::Nothing),
+        number => number.parse().map(Offer::Rate).map_err(|_| "expected a whole number, or `max`"),
     }
 }
 

@@ -25,6 +25,9 @@ pub(super) enum Column {
     Syncs,
     Switches,
     Busy,
+    DiskBytes,
+    DiskWrites,
+    Traffic,
     Memory,
 }
 
@@ -56,6 +59,9 @@ impl Column {
             Column::Syncs => "syncs",
             Column::Switches => "switches",
             Column::Busy => "core %",
+            Column::DiskBytes => "disk kB/s",
+            Column::DiskWrites => "disk writes/s",
+            Column::Traffic => "kB/s between nodes",
             Column::Memory => "MiB",
         }
     }

@@ -24,11 +24,10 @@ const PAYLOAD_BYTES: usize = 200;
 const SUITE_PAYLOAD_BYTES: usize = 16;
 /// Matches the topics of all devices.
 const FILTER: &str = "fleet/#";
-/// Members of a shared group, or of the group of a message queue.
-const MEMBERS: u32 = 5;
+/// Members of the suite's shared group.
+const SUITE_MEMBERS: u32 = 5;
 /// The suite has so many times more connections in its scenario of connections than publishers in the others.
 const SUITE_CONNECTIONS: u32 = 10;
-const PREFETCH: u16 = 256;
 /// The loads of [`Scenario::Hop`], and their names in `mqtt-bench run`.
 const HOPS: [(&str, &str); 2] = [("on the same node", "cluster-near-qos1"), ("to another node", "cluster-far-qos1")];
 
@@ -63,7 +62,7 @@ pub(super) enum Scenario {
 
 impl Scenario {
     pub(super) fn title(self, options: &Options) -> String {
-        let Options { devices, pairs, storm_devices, connect_rate, .. } = options;
+        let Options { devices, pairs, storm_devices, connect_rate, members, .. } = options;
         let fan_in = |to: &str| {
             format!(
                 "{devices} devices on all nodes, QoS 1, {PAYLOAD_BYTES} bytes, one message in flight each, to {to}."
@@ -75,9 +74,14 @@ impl Scenario {
         let small = format!("one message a second, QoS 1, {SUITE_PAYLOAD_BYTES} bytes, clean sessions");
         match self {
             Scenario::FanIn => fan_in("one persistent back end"),
-            Scenario::FanInShared => fan_in(&format!("a shared group of {MEMBERS} persistent sessions")),
+            Scenario::FanInShared => fan_in(&format!("a shared group of {members} persistent sessions")),
             Scenario::FanInQueue => {
-                fan_in(&format!("a declared queue with {MEMBERS} members and a prefetch of {PREFETCH}"))
+                let partitions = options.partitions.map(|count| format!("{count} partitions, ")).unwrap_or_default();
+                let prefetch = match options.prefetch {
+                    0 => "no prefetch".to_owned(),
+                    prefetch => format!("a prefetch of {prefetch}"),
+                };
+                fan_in(&format!("a declared queue with {partitions}{members} members and {prefetch}"))
             }
             Scenario::Pairs => format!(
                 "{pairs} devices each send one message a second, QoS 1, {PAYLOAD_BYTES} bytes, to a persistent session of their own \
@@ -112,7 +116,7 @@ impl Scenario {
             }
             Scenario::SuiteFanIn => suite(
                 "sharedsub-1K-5-1K-1K",
-                format!("{devices} publishers to a shared group of {MEMBERS}, each with {small}"),
+                format!("{devices} publishers to a shared group of {SUITE_MEMBERS}, each with {small}"),
             ),
         }
     }
@@ -129,20 +133,23 @@ impl Scenario {
             }
             Scenario::Hop => return hop(cluster, options, record),
             Scenario::FanIn => Layout::fan_in(devices, 1, FILTER),
-            Scenario::FanInShared => Layout::fan_in(devices, MEMBERS, &shared),
+            Scenario::FanInShared => Layout::fan_in(devices, options.members, &shared),
             Scenario::FanInQueue => {
-                Layout::fan_in(devices, MEMBERS, &back_end::declare_queue(cluster.running.nodes[0], FILTER, PREFETCH)?)
+                let prefetch = Some(options.prefetch).filter(|prefetch| *prefetch > 0);
+                let group = back_end::declare_queue(cluster.running.nodes[0], FILTER, prefetch, options.partitions)?;
+                Layout::fan_in(devices, options.members, &group)
             }
             Scenario::Pairs => Layout::pairs(options.pairs),
             Scenario::SuitePairs => Layout::pairs(devices).of_suite(),
             Scenario::SuiteFanOut => Layout { to_all: true, ..Layout::fan_in(1, devices, &topic(0)).of_suite() },
-            Scenario::SuiteFanIn => Layout::fan_in(devices, MEMBERS, &shared).of_suite(),
+            Scenario::SuiteFanIn => Layout::fan_in(devices, SUITE_MEMBERS, &shared).of_suite(),
         };
         let offers = match self {
             Scenario::FanIn | Scenario::FanInShared | Scenario::FanInQueue => options.rates.clone(),
             _ => vec![Offer::one_each(layout.topics.len() as u32)],
         };
         let mut traffic = Traffic::connect(&cluster.running.nodes, &layout, options.deadline)?;
+        cluster.apply_quotas()?;
         for offer in offers {
             record(traffic.measure(cluster, offer, options.warm_up, options.seconds)?);
         }

@@ -11,7 +11,8 @@ use super::sample::{Column, Sample, number};
 use super::scenario::Scenario;
 
 /// The figures that are compared with the baseline; of each, less is better.
-const COMPARED: [Column; 4] = [Column::Time, Column::Cpu, Column::PubackMedian, Column::DeliveryMedian];
+const COMPARED: [Column; 6] =
+    [Column::Time, Column::Cpu, Column::PubackMedian, Column::DeliveryMedian, Column::DiskBytes, Column::DiskWrites];
 
 /// A scenario on one kind of disk.
 pub(super) struct Table {
@@ -35,7 +36,8 @@ pub(super) fn legend(options: &Options) -> String {
     format!(
         "Medians of {} rounds of {:?} after {:?} of warm-up; the brokers take turns. All nodes of a broker share one core, and the \
          load has the other. CPU time, context switches and syncs are those of all nodes, for each delivered message or each \
-         connection; memory is the anonymous memory of all nodes. Waits begin when a message was due. \"Baseline ÷\" is the \
+         connection; memory is the anonymous memory of all nodes. The disk's figures are one node's share of what the device wrote, \
+         and the traffic includes IP and TCP. Waits begin when a message was due. \"Baseline ÷\" is the \
          figure of the first baseline with as many nodes, divided by that of the row: above 1, the row is better.\n",
         options.rounds, options.seconds, options.warm_up
     )

@@ -14,6 +14,7 @@ use rand::{RngCore as _, SeedableRng as _};
 
 use super::contender::Cluster;
 use super::cost::Reading;
+use super::io_counters::bytes_between_nodes;
 use super::options::Offer;
 use super::poller::Poller;
 use super::sample::{Column, Sample};
@@ -50,8 +51,7 @@ pub(super) struct Traffic {
     payload_bytes: usize,
     random: SmallRng,
     epoch: Instant,
-    /// `None` while nothing new is sent.
-    offer: Option<Offer>,
+    offer: Offer,
     /// When the offer began, and how many messages have become due since.
     schedule: (u64, u64),
     sent: u64,
@@ -104,7 +104,7 @@ impl Traffic {
             payload_bytes: layout.payload_bytes,
             random: SmallRng::seed_from_u64(0),
             epoch: Instant::now(),
-            offer: None,
+            offer: Offer::Nothing,
             schedule: (0, 0),
             sent: 0,
             acknowledged: 0,
@@ -121,29 +121,38 @@ impl Traffic {
         warm_up: Duration,
         window: Duration,
     ) -> Result<Sample> {
-        (self.offer, self.schedule) = (Some(offer), (self.now_ns(), 0));
+        (self.offer, self.schedule) = (offer, (self.now_ns(), 0));
         (0..self.devices.len()).try_for_each(|device| self.send(device))?;
         let mut scratch = vec![0; SCRATCH_BYTES];
         self.run_for(warm_up, &mut scratch)?;
         self.puback_ns.clear();
         self.delivery_ns.clear();
-        let before = Reading::of(cluster)?;
+        let (traffic_before, before) = (self.bytes_between_nodes()?, Reading::of(cluster)?);
         self.run_for(window, &mut scratch)?;
-        let cost = before.until_now(cluster)?;
+        let (cost, traffic) = (before.until_now(cluster)?, self.bytes_between_nodes()?.saturating_sub(traffic_before));
         let (pubacks, deliveries) = (std::mem::take(&mut self.puback_ns), std::mem::take(&mut self.delivery_ns));
         self.drain(&mut scratch)?;
-        ensure!(!deliveries.is_empty(), "nothing was delivered within {window:?}: raise --seconds");
+        ensure!(
+            offer == Offer::Nothing || !deliveries.is_empty(),
+            "nothing was delivered within {window:?}: raise --seconds"
+        );
 
         let mut sample = match offer {
             Offer::Rate(rate) => Sample { offered: Some(rate.get()), ..Sample::new(format!("{rate} a second")) },
+            Offer::Nothing => Sample::new("idle".into()),
             Offer::Most => Sample::new("as many as it takes".into()),
         };
         cost.record(&mut sample, deliveries.len() as u64);
-        sample.set(Column::Acknowledged, pubacks.len() as f64 / cost.elapsed.as_secs_f64());
-        sample.set(Column::Delivered, deliveries.len() as f64 / cost.elapsed.as_secs_f64());
+        sample.set(Column::Acknowledged, cost.per_second(pubacks.len() as u64));
+        sample.set(Column::Delivered, cost.per_second(deliveries.len() as u64));
+        sample.set(Column::Traffic, cost.per_second(traffic) / 1e3);
         sample.set_waits([Column::PubackMedian, Column::PubackP99], pubacks);
         sample.set_waits([Column::DeliveryMedian, Column::DeliveryP99], deliveries);
         Ok(sample)
+    }
+
+    fn bytes_between_nodes(&self) -> Result<u64> {
+        bytes_between_nodes(self.connections.iter().map(|connection| &connection.stream))
     }
 
     fn run_for(&mut self, time: Duration, scratch: &mut [u8]) -> Result<()> {
@@ -166,7 +175,7 @@ impl Traffic {
 
     /// Sends nothing more, and waits for the PUBACKs and deliveries of all that was sent.
     fn drain(&mut self, scratch: &mut [u8]) -> Result<()> {
-        self.offer = None;
+        self.offer = Offer::Nothing;
         self.devices.iter_mut().for_each(|device| device.waiting.clear());
         let (mut before, mut progress) = (None, Instant::now());
         loop {
@@ -193,7 +202,7 @@ impl Traffic {
 
     /// In the middle of its interval, so that no message is due just when a window begins or ends.
     fn next_due_ns(&self) -> Option<u64> {
-        let (Some(Offer::Rate(rate)), (begin_ns, count)) = (self.offer, self.schedule) else { return None };
+        let (Offer::Rate(rate), (begin_ns, count)) = (self.offer, self.schedule) else { return None };
         Some(begin_ns + (u128::from(2 * count + 1) * 500_000_000 / u128::from(rate.get())) as u64)
     }
 
@@ -203,7 +212,7 @@ impl Traffic {
         let device = &mut self.devices[number];
         let due_ns = match self.offer {
             _ if device.in_flight.is_some() => None,
-            Some(Offer::Most) => (device.sent.saturating_sub(device.arrived) < AHEAD_MAX).then_some(now_ns),
+            Offer::Most => (device.sent.saturating_sub(device.arrived) < AHEAD_MAX).then_some(now_ns),
             _ => device.waiting.pop_front(),
         };
         let Some(due_ns) = due_ns else { return Ok(()) };

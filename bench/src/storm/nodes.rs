@@ -9,8 +9,8 @@ use std::time::Duration;
 use anyhow::{Context as _, Result, ensure};
 
 use super::options::{Options, Share};
-use super::quota::{CGROUPS, Quota};
 use super::{client, presence, users};
+use crate::quota::{CGROUPS, Quota};
 use crate::running::Running;
 use crate::side_by_side::BROKER_CORE;
 use crate::{broker, cluster, tls};

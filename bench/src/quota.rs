@@ -7,16 +7,16 @@ use std::{fs, process};
 use anyhow::{Context as _, Result};
 
 /// Where cgroups of version 2 are mounted; the CPU controller of version 1 is in `cpu` below.
-pub(super) const CGROUPS: &str = "/sys/fs/cgroup";
+pub(crate) const CGROUPS: &str = "/sys/fs/cgroup";
 /// The default of the kernel.
 const PERIOD_US: u32 = 100_000;
 
 /// Removed when dropped; its process must have ended by then.
 #[derive(Debug)]
-pub(super) struct Quota(PathBuf);
+pub(crate) struct Quota(PathBuf);
 
 impl Quota {
-    pub(super) fn create(cgroups: &Path, node: u16, percent: u8) -> Result<Quota> {
+    pub(crate) fn create(cgroups: &Path, node: u16, percent: u8) -> Result<Quota> {
         let (parent, file) = if cgroups.join("cgroup.controllers").exists() {
             (cgroups.to_owned(), "cpu.max")
         } else {
@@ -32,7 +32,7 @@ impl Quota {
         Ok(quota)
     }
 
-    pub(super) fn add(&self, process: u32) -> Result<()> {
+    pub(crate) fn add(&self, process: u32) -> Result<()> {
         self.set("cgroup.procs", process).with_context(|| format!("moving process {process} to {}", self.0.display()))
     }
 
