@@ -23,6 +23,7 @@ mod format;
 mod identity_record;
 mod index;
 mod node_identity;
+mod padding;
 mod place;
 mod queue;
 mod queue_segment;
@@ -51,7 +52,7 @@ pub use disk::{Disk, FileDisk, MemoryDisk, Space};
 pub use format::{Sample, newer_format};
 pub use log::{
     Damage, ExclusiveGroup, GroupLog, Health, Limits, Log, Options, PurgeHold, Recovered, Torn, Usage,
-    nominal_queue_room, queue_room_beside, remove_snapshot,
+    nominal_queue_room, pad_small_writes, queue_room_beside, remove_snapshot,
 };
 pub use place::{Place, Store};
 pub use queue_segment::SegmentFiles;

@@ -370,6 +370,11 @@ impl Log {
     }
 }
 
+/// Has a log in a file system write into space that it has filled before, which makes small syncs cheaper.
+pub fn pad_small_writes(log: &Log) {
+    log.hold.shared.pads.set(true);
+}
+
 /// [`Log::queue_room`] if the largest snapshot has grown to this size since the last measurement.
 pub fn queue_room_beside(log: &Log, largest_bytes: u64) -> Option<QueueRoom> {
     let growth = largest_bytes.saturating_sub(log.hold.shared.account.largest_bytes.get());
@@ -436,7 +441,7 @@ async fn replay(
             offset => disk.truncate(file, offset).await?,
         }
     }
-    recovered.torn = replay.torn;
+    recovered.torn = replay.torn.filter(|_| !replay.is_torn_end_blank);
     recovered.unattributed = replay.unattributed.clone();
     recovered.unreadable = replay.unreadable;
     for (id, group) in &replay.groups {

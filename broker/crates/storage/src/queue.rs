@@ -59,7 +59,8 @@ pub(super) struct Batch {
     durable_before: u32,
     /// Number of queue items that it completes.
     items: usize,
-    end: u32,
+    /// Where its records end.
+    pub end: u32,
 }
 
 impl Batch {

@@ -1,6 +1,6 @@
 //! The bytes of the log: records, and the header of a segment. Encoding and checking only; no files, no state.
 //!
-//! A segment is a header and then records, without padding. All numbers are little-endian.
+//! A segment is a header and then records, without gaps. Only the last one may end with [padding](super::padding). All numbers are little-endian.
 //!
 //! ```text
 //! segment header                                record

@@ -23,6 +23,8 @@ pub(super) struct Replay {
     /// Numbers and lengths of the segments that remain.
     pub segments: Vec<(u64, u32)>,
     pub torn: Option<Torn>,
+    /// The torn end has only zeros, as [padding](super::padding) has.
+    pub is_torn_end_blank: bool,
     /// Number of unreadable places.
     pub unreadable: u64,
     doubt: Option<Doubt>,
@@ -47,6 +49,7 @@ impl Replay {
             unattributed: None,
             segments: Vec::new(),
             torn: None,
+            is_torn_end_blank: false,
             unreadable: 0,
             doubt: None,
         }
@@ -196,6 +199,7 @@ impl Replay {
 
     fn tear(&mut self, segment: u64, bytes: &[u8], offset: u32) {
         self.torn = Some(Torn { segment, offset: u64::from(offset), bytes: bytes.len() as u64 - u64::from(offset) });
+        self.is_torn_end_blank = offset > 0 && bytes[offset as usize..].iter().all(|byte| *byte == 0);
     }
 
     /// Finds the first valid record header from `from` on.

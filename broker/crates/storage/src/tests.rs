@@ -5,6 +5,7 @@ mod damage;
 mod faults;
 mod files;
 mod model;
+mod padding;
 mod queue_segments;
 mod snapshots;
 mod spill;

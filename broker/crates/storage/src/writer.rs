@@ -16,6 +16,7 @@ use super::budget::Budget;
 use super::disk::{Disk, Durability, FileName, Pending, WriteError};
 use super::index::Place;
 use super::log::Health;
+use super::padding::Padding;
 use super::queue::{Batch, Verdicts};
 use super::queue_segment::SegmentIndex;
 use super::record::{Kind, RECORD_HEADER_BYTES};
@@ -45,6 +46,9 @@ pub(super) struct Shared {
     abandoned: Cell<bool>,
     /// A task is removing old segments.
     is_deleting: Cell<bool>,
+    /// Whether small writes get [padding](super::padding).
+    pub pads: Cell<bool>,
+    padding: Cell<Option<Padding>>,
 }
 
 impl Shared {
@@ -64,6 +68,8 @@ impl Shared {
             progress: Notify::new(),
             abandoned: Cell::new(false),
             is_deleting: Cell::new(false),
+            pads: Cell::new(false),
+            padding: Cell::new(None),
         })
     }
 
@@ -224,11 +230,8 @@ async fn write(shared: &Shared, sync: bool) -> io::Result<()> {
         (true, false) => Durability::Data,
         (true, true) => Durability::DataAndName,
     };
-    let file = FileName::Segment(batch.segment);
-    let buffers = std::mem::take(&mut batch.buffers);
-    let offset = u64::from(batch.offset);
     let begun = Instant::now();
-    let outcome = match shared.disk.write(file, offset, buffers, durability).await {
+    let outcome = match write_padded(shared, &mut batch, durability).await {
         Ok(()) => {
             if synced {
                 shared.state.borrow_mut().syncs.note(begun.elapsed());
@@ -247,6 +250,26 @@ async fn write(shared: &Shared, sync: bool) -> io::Result<()> {
     shared.progress.notify_waiters();
     tell(verdicts);
     outcome.map_err(|(error, _)| error)
+}
+
+/// Writes a batch into the padding, or with new padding. A segment that ends, and a log that closes, lose their padding first.
+async fn write_padded(shared: &Shared, batch: &mut Batch, durability: Durability) -> Result<(), WriteError> {
+    let (is_closed, is_healthy, segment_bytes) = {
+        let state = shared.state.borrow();
+        (state.closed, state.health == Health::Healthy, state.segment_bytes)
+    };
+    if let Some(Padding { segment, from, .. }) = shared.padding.get().filter(|_| batch.begins_segment || is_closed) {
+        shared.disk.truncate(FileName::Segment(segment), from.into()).await.map_err(WriteError::Write)?;
+        shared.padding.set(None);
+    }
+    // After a failed write, the disk may have room for the records alone.
+    let may_pad = shared.pads.get() && is_healthy && !is_closed && durability != Durability::None;
+    let left = shared.padding.get().and_then(|padding| padding.after(batch));
+    let padding = left.or_else(|| may_pad.then(|| Padding::add(batch, segment_bytes))?);
+    let buffers = std::mem::take(&mut batch.buffers);
+    shared.disk.write(FileName::Segment(batch.segment), batch.offset.into(), buffers, durability).await?;
+    shared.padding.set(padding);
+    Ok(())
 }
 
 /// Removes a failed write from the disk, so that the log ends with its last durable record.
@@ -278,6 +301,9 @@ async fn repair(shared: &Shared, batch: &Batch, error: WriteError) -> (io::Error
             repaired => break repaired,
         }
     };
+    if repaired.is_ok() && !batch.begins_segment {
+        shared.padding.set(None);
+    }
     let health = match (repaired, error.kind()) {
         (Err(repair), _) => Health::Failed(format!("{error}, and then: {repair}")),
         (Ok(()), io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded) => Health::Full,

@@ -13,7 +13,7 @@ use mqtt_model::identity::GroupId;
 use proptest::prelude::*;
 
 use super::{entries, open, simulate};
-use crate::{Crash, Faults, Log, SimulatedDisk};
+use crate::{Crash, Faults, Log, SimulatedDisk, pad_small_writes};
 
 const GROUPS: u16 = 3;
 
@@ -111,9 +111,16 @@ async fn observe(log: &Log) -> Model {
     model
 }
 
-async fn run(seed: u64, steps: Vec<Step>) {
+async fn run(seed: u64, is_padded: bool, steps: Vec<Step>) {
     let faults = Faults { delay_max: Duration::from_millis(seed % 3), ..Faults::default() };
     let mut disk = SimulatedDisk::new(seed, faults);
+    let open = async |disk: &SimulatedDisk| {
+        let (log, recovered) = open(disk).await;
+        if is_padded {
+            pad_small_writes(&log);
+        }
+        (log, recovered)
+    };
     let mut log = open(&disk).await.0;
     let mut history = History::new(vec![Group::default(); usize::from(GROUPS)]);
     for (number, step) in steps.into_iter().enumerate() {
@@ -203,6 +210,8 @@ proptest! {
         seed in any::<u64>(),
         steps in prop::collection::vec(step(), 1..120),
     ) {
-        simulate(run(seed, steps));
+        for is_padded in [false, true] {
+            simulate(run(seed, is_padded, steps.clone()));
+        }
     }
 }
