@@ -1,13 +1,14 @@
 //! When the leader of a shard sends append requests to a follower. A request costs both nodes far more than a small entry in it does.
 //!
 //! The followers that make the majority get every entry at once. One that answers after the majority has the entry is *redundant*, and
-//! gets its entries in batches. If another follower or the leader's disk slows down, its next answer is needed, and the batches end.
+//! gets its entries in batches. If another follower or the leader's disk slows down, a commit is slow, and the batches end.
 //!
 //! Only the leader answers for its shard, so followers need not know at once what is committed. They learn it at intervals, and apply
 //! several entries together.
 
 use std::cell::{Cell, RefCell};
 use std::collections::BTreeMap;
+use std::pin::pin;
 use std::rc::{Rc, Weak};
 
 use futures_util::{Stream, StreamExt as _, stream};
@@ -16,7 +17,7 @@ use openraft::raft::AppendEntriesRequest;
 use tokio::sync::Notify;
 use tokio::time::{Instant, timeout, timeout_at};
 
-use crate::limits::{APPLY_INTERVAL, BATCH_BYTES_MAX, BATCH_INTERVAL, COMMIT_INDEX_DELAY};
+use crate::limits::{APPLY_INTERVAL, BATCH_BYTES_MAX, BATCH_INTERVAL, COMMIT_INDEX_DELAY, SLOW_COMMIT};
 use crate::raft::{LogId, Types};
 use crate::state_machine::Applied;
 use crate::status::is_majority;
@@ -31,11 +32,47 @@ pub(super) struct Quorum {
     /// Has the voters. Weak, since a replica is not opened again while anything else holds this.
     applied: Weak<RefCell<Applied>>,
     acknowledged: RefCell<BTreeMap<u64, LogId>>,
+    /// Bytes of entries since the batches were last full.
+    proposed_bytes: Cell<usize>,
+    /// Until then all followers get every entry at once.
+    unbatched_until: Cell<Option<Instant>>,
+    /// Ends the waits for batches.
+    batch_due: Notify,
 }
 
 impl Quorum {
     pub(super) fn new(leader: u64, log: GroupLog, applied: &Rc<RefCell<Applied>>) -> Quorum {
-        Quorum { leader, log, applied: Rc::downgrade(applied), acknowledged: RefCell::default() }
+        let (acknowledged, proposed_bytes, unbatched_until, batch_due) = Default::default();
+        let applied = Rc::downgrade(applied);
+        Quorum { leader, log, applied, acknowledged, proposed_bytes, unbatched_until, batch_due }
+    }
+
+    /// Waits for the commit of an entry of so many bytes.
+    pub(super) async fn commit<T>(&self, bytes: usize, committed: impl Future<Output = T>) -> T {
+        self.proposed_bytes.set(self.proposed_bytes.get() + bytes);
+        let mut committed = pin!(committed);
+        let Ok(result) = timeout(SLOW_COMMIT, &mut committed).await else {
+            self.suspend_batches();
+            return committed.await;
+        };
+        if self.proposed_bytes.get() >= BATCH_BYTES_MAX {
+            self.proposed_bytes.set(0);
+            self.batch_due.notify_waiters();
+        }
+        result
+    }
+
+    /// All followers get what they lack, and for a while every new entry at once.
+    pub(super) fn suspend_batches(&self) {
+        self.unbatched_until.set(Some(Instant::now() + BATCH_INTERVAL));
+        self.batch_due.notify_waiters();
+    }
+
+    async fn until_batch_is_due(&self) {
+        if self.unbatched_until.get().is_none_or(|until| Instant::now() >= until) {
+            // The timeout is the usual end of a batch.
+            let _ = timeout(BATCH_INTERVAL, self.batch_due.notified()).await;
+        }
     }
 
     /// Whether a majority has stored an entry.
@@ -54,12 +91,11 @@ pub(super) struct Appends {
     follower: u64,
     quorum: Rc<Quorum>,
     is_redundant: Cell<bool>,
-    needed: Notify,
 }
 
 impl Appends {
     pub(super) fn new(follower: u64, quorum: Rc<Quorum>) -> Appends {
-        Appends { follower, quorum, is_redundant: Cell::new(false), needed: Notify::new() }
+        Appends { follower, quorum, is_redundant: Cell::new(false) }
     }
 
     /// The follower has stored the entries of a request, up to `last`.
@@ -67,7 +103,7 @@ impl Appends {
         let is_redundant = self.quorum.has(last);
         self.quorum.acknowledged.borrow_mut().insert(self.follower, last);
         if self.is_redundant.replace(is_redundant) && !is_redundant {
-            self.needed.notify_waiters();
+            self.quorum.batch_due.notify_waiters();
         }
     }
 
@@ -85,8 +121,7 @@ impl Appends {
         previous: Option<Sent>,
     ) -> Option<(Append, Sent)> {
         if previous.is_some_and(|previous| previous.is_small) && self.is_redundant.get() {
-            // The timeout is the usual end of a batch.
-            let _ = timeout(BATCH_INTERVAL, self.needed.notified()).await;
+            self.quorum.until_batch_is_due().await;
         }
         let mut request = requests.next().await?;
         // The first request is never delayed: a heartbeat is a stream of its own.

@@ -31,7 +31,7 @@ use super::state_machine::{EffectSink, Position};
 use super::status::{Leadership, ReplicationStatus};
 use super::stepping::{Stepper, Stepping};
 use super::tombstone::{Removal, was_erased};
-use super::wire::{decode, encode};
+use super::wire::{decode_shared, encode};
 use crate::StateMachine;
 
 /// A snapshot whose next piece takes longer does not arrive any more, unless it is still needed and its leader is alive.
@@ -171,7 +171,7 @@ impl<S: StateMachine> Group<S> {
     /// are committed in the order in which these futures were first polled.
     pub async fn propose(&self, entry: Bytes) -> Result<(), ProposeError> {
         self.throttle(true).await;
-        match self.raft().client_write(Command(entry)).await {
+        match self.inner.replica.quorum.commit(entry.len(), self.raft().client_write(Command(entry))).await {
             Ok(_) => Ok(()),
             Err(RaftError::APIError(ClientWriteError::ForwardToLeader(forward))) => {
                 Err(ProposeError::NotLeader { leader: forward.leader_id.map(NodeId) })
@@ -366,7 +366,7 @@ impl<S: StateMachine> Group<S> {
     /// Answers a call from [`Transport::call`] of another node. Calls of one node must be started in the order in which
     /// they arrived.
     pub async fn receive(&self, request: Bytes) -> Bytes {
-        let answer = match decode::<Request>("request", &request) {
+        let answer = match decode_shared::<Request>("request", &request) {
             Ok(request) => self.answer(request).await,
             Err(error) => Answer::Failed(error.to_string()),
         };

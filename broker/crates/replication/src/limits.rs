@@ -12,15 +12,16 @@ pub(crate) const SNAPSHOT_LOAD_TIMEOUT: Duration = Duration::from_secs(120);
 
 // Append requests.
 
-/// A follower that the majority does not need gets entries at this interval. It is also the longest that a commit waits for such a
-/// follower when another one stalls.
-pub const BATCH_INTERVAL: Duration = Duration::from_millis(10);
-/// After a request of this size the next follows at once.
+/// A follower that the majority does not need gets entries at this interval.
+pub const BATCH_INTERVAL: Duration = Duration::from_millis(100);
+/// When a commit takes this long, such a follower gets every entry at once for a [`BATCH_INTERVAL`]: another one may have stalled.
+pub(crate) const SLOW_COMMIT: Duration = Duration::from_millis(10);
+/// It gets a batch early when so many bytes of entries have been proposed, and after a request of this size the next follows at once.
 pub const BATCH_BYTES_MAX: usize = 64 << 10;
 /// While small entries follow each other, a follower gets a new commit index at this interval.
-pub const APPLY_INTERVAL: Duration = Duration::from_millis(20);
+pub const APPLY_INTERVAL: Duration = Duration::from_millis(100);
 /// How long a new commit index waits for the next entry, which takes it along: on its own it would cost as much.
-pub const COMMIT_INDEX_DELAY: Duration = Duration::from_millis(50);
+pub const COMMIT_INDEX_DELAY: Duration = Duration::from_millis(250);
 
 // Queue segments.
 

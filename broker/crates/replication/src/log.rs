@@ -7,6 +7,7 @@ use std::fmt::Debug;
 use std::io;
 use std::ops::{Bound, RangeBounds};
 
+use bytes::Bytes;
 use futures_util::stream::{self, Stream, TryStreamExt as _};
 use mqtt_model::faults::{self, Bug};
 use mqtt_storage::GroupLog;
@@ -17,7 +18,7 @@ use tokio::sync::oneshot;
 
 use super::raft::{Entry, LogId, Types, Vote};
 use super::tombstone::Tombstone;
-use super::wire::{decode, encode};
+use super::wire::{decode, decode_shared, encode};
 
 pub(super) const VOTE: u8 = 1;
 pub(super) const PURGED: u8 = 2;
@@ -37,8 +38,8 @@ impl RaftLog {
 }
 
 /// Decodes an entry; an error names its index.
-pub(super) fn decode_entry(index: u64, bytes: &[u8]) -> io::Result<Entry> {
-    decode(format_args!("log entry {index}"), bytes)
+pub(super) fn decode_entry(index: u64, bytes: &Bytes) -> io::Result<Entry> {
+    decode_shared(format_args!("log entry {index}"), bytes)
 }
 
 /// Starts a change of the log that takes a callback, and waits until it is durable.

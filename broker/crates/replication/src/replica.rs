@@ -60,7 +60,7 @@ pub(super) struct Parts<S: StateMachine> {
 
 impl<S: StateMachine> Parts<S> {
     /// Opens the replica, from its current state or from its snapshot.
-    async fn open(&self, keeps_state: bool, compactor: &Compactor) -> io::Result<Running<S>> {
+    async fn open(&self, keeps_state: bool, compactor: &Compactor, quorum: &Rc<Quorum>) -> io::Result<Running<S>> {
         if let Some(damage) = self.log.damage() {
             return Err(io::Error::new(io::ErrorKind::InvalidData, damage.reason));
         }
@@ -82,7 +82,7 @@ impl<S: StateMachine> Parts<S> {
             log: self.log.clone(),
             snapshots: self.snapshots.clone(),
             purge_below,
-            quorum: Rc::new(Quorum::new(self.node.0, self.log.clone(), &self.applied)),
+            quorum: quorum.clone(),
         };
         if let Some(purged) = purged(&self.log)?.filter(|purged| machine.last_applied() < Some(*purged)) {
             let reason = format!("the snapshot that has the entries up to {} is missing", purged.index());
@@ -109,6 +109,7 @@ pub(super) struct Replica<S: StateMachine> {
     pub(super) campaign: Campaign,
     pub(super) last_transfer: Cell<Option<Transfer>>,
     pub(super) compactor: Compactor,
+    pub(super) quorum: Rc<Quorum>,
     /// Locked while the replica is opened again; stopping the replica waits for it.
     opening: Mutex<()>,
     /// Keeps the group's log exclusive while the replica lives.
@@ -127,7 +128,8 @@ impl<S: StateMachine> Replica<S> {
         let claim = RefCell::new(Some(parts.log.claim()?));
         let fresh = parts.state.borrow().snapshot().to_bytes();
         let compactor = Compactor::default();
-        let raft = parts.open(false, &compactor).await?;
+        let quorum = Rc::new(Quorum::new(parts.node.0, parts.log.clone(), &parts.applied));
+        let raft = parts.open(false, &compactor, &quorum).await?;
         let (leadership, _) = watch::channel(Leadership::read(&raft.metrics().borrow_watched()));
         let replica = Rc::new(Replica {
             parts,
@@ -139,6 +141,7 @@ impl<S: StateMachine> Replica<S> {
             campaign: Campaign::default(),
             last_transfer: Cell::default(),
             compactor,
+            quorum,
             opening: Mutex::default(),
             claim,
         });
@@ -236,7 +239,7 @@ impl<S: StateMachine> Replica<S> {
             self.parts.stepper.load(&self.fresh).await?;
             (self.parts.sink)(Default::default(), None);
         }
-        let raft = self.parts.open(keeps_state, &self.compactor).await?;
+        let raft = self.parts.open(keeps_state, &self.compactor, &self.quorum).await?;
         *self.raft.borrow_mut() = raft;
         self.vouches.set(false);
         Ok(())

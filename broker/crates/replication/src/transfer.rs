@@ -34,11 +34,14 @@ impl<S: StateMachine> Replica<S> {
         let raft = self.raft();
         let ReplicationStatus { voters, last_index, .. } = ReplicationStatus::read(&raft.metrics().borrow_watched());
         let has_log = |metrics: &_| ReplicationStatus::read(metrics).matched_by(to) >= last_index;
+        self.quorum.suspend_batches();
         if !voters.contains(&to) || raft.wait(Some(SUCCESSOR_TIMEOUT)).metrics(has_log, "the successor").await.is_err()
         {
             return Err(ChangeError(format!("node {to} is not in sync")));
         }
         let term = self.leadership().borrow().term;
+        // The group accepts nothing until the successor has the last entry.
+        self.quorum.suspend_batches();
         raft.trigger().transfer_leader(to.0).await.map_err(ChangeError::of)?;
         self.last_transfer.set(Some(Transfer { term, to }));
         let replica = Rc::downgrade(self);

@@ -35,6 +35,11 @@ pub(super) trait Encodable: Sized + 'static {
     fn to_wire(&self) -> Self::Wire<'_>;
 
     fn from_wire(wire: Self::Wire<'_>) -> Self;
+
+    /// The same for a layout that was read from `buffer`, whose commands the value then shares.
+    fn from_wire_in(wire: Self::Wire<'_>, _buffer: &Bytes) -> Self {
+        Self::from_wire(wire)
+    }
 }
 
 /// Encodes for the log and for other nodes.
@@ -45,11 +50,18 @@ pub(super) fn encode(value: &impl Encodable) -> Bytes {
 
 /// Decodes what [`encode`] has encoded. An error names `what`.
 pub(super) fn decode<T: Encodable>(what: impl fmt::Display, bytes: &[u8]) -> io::Result<T> {
+    decode_wire::<T>(what, bytes).map(T::from_wire)
+}
+
+/// The same without copies of commands, which keep `bytes` in memory.
+pub(super) fn decode_shared<T: Encodable>(what: impl fmt::Display, bytes: &Bytes) -> io::Result<T> {
+    decode_wire::<T>(what, bytes).map(|wire| T::from_wire_in(wire, bytes))
+}
+
+fn decode_wire<T: Encodable>(what: impl fmt::Display, bytes: &[u8]) -> io::Result<T::Wire<'_>> {
     let invalid = |why: String| io::Error::new(io::ErrorKind::InvalidData, format!("{what}: {why}"));
     match bytes.split_first() {
-        Some((&FORMAT, rest)) => {
-            postcard::from_bytes(rest).map(T::from_wire).map_err(|error| invalid(error.to_string()))
-        }
+        Some((&FORMAT, rest)) => postcard::from_bytes(rest).map_err(|error| invalid(error.to_string())),
         Some((format, _)) => Err(invalid(format!("format {format} is unknown to this version"))),
         None => Err(invalid("there is nothing".to_string())),
     }
@@ -249,6 +261,15 @@ impl Encodable for network::Request {
         }
     }
 
+    fn from_wire_in(mut wire: Request<'_>, buffer: &Bytes) -> Self {
+        let Request::Append { entries, .. } = &mut wire else { return Self::from_wire(wire) };
+        let entries = std::mem::take(entries).into_iter().map(|entry| raft::Entry::from_wire_in(entry, buffer));
+        match Self::from_wire(wire) {
+            Self::Append(request) => Self::Append(AppendEntriesRequest { entries: entries.collect(), ..request }),
+            other => other,
+        }
+    }
+
     fn from_wire(wire: Request<'_>) -> Self {
         let has_segments = matches!(wire, Request::SnapshotWithSegments { .. });
         match wire {
@@ -383,6 +404,15 @@ impl Encodable for raft::Entry {
             EntryPayload::Membership(membership) => Payload::Membership(Membership::of(membership)),
         };
         Entry { id: self.log_id.to_wire(), payload }
+    }
+
+    fn from_wire_in(wire: Entry<'_>, buffer: &Bytes) -> Self {
+        match wire.payload {
+            Payload::Command(command) => {
+                Self::new(from_wire(wire.id), EntryPayload::Normal(raft::Command(buffer.slice_ref(command.0))))
+            }
+            _ => Self::from_wire(wire),
+        }
     }
 
     fn from_wire(Entry { id, payload }: Entry<'_>) -> Self {

@@ -20,7 +20,7 @@ const PERIOD: Duration = Duration::from_secs(5);
 /// The timer of a busy thread.
 const BUSY_INTERVAL: Duration = Duration::from_millis(10);
 /// A thread is busy if it runs for more than one part in so many of the time.
-const BUSY_PARTS: u32 = 20;
+const BUSY_PARTS: u32 = 8;
 /// The timer of an idle thread is due so long after its tick, since timers are rounded up to milliseconds.
 const TICK_MARGIN: Duration = Duration::from_millis(3);
 

@@ -3,7 +3,7 @@
 use tokio::time::{Instant, sleep};
 
 use super::*;
-use crate::limits::BATCH_INTERVAL;
+use crate::limits::{BATCH_BYTES_MAX, BATCH_INTERVAL, SLOW_COMMIT};
 
 /// A leader, a near follower, and a far one that has been redundant for a while. All disks are fast.
 async fn near_and_far(nodes: &Nodes, far: u64) -> (Group<History>, NodeId, NodeId) {
@@ -34,9 +34,20 @@ fn a_redundant_follower_gets_all_entries_in_few_requests() {
         nodes.appends.take();
         write(&leader, 100).await;
         let appends = nodes.appends.take();
-        assert!(appends[&near] == 100 && appends[&far] < 40, "{appends:?}");
+        assert!(appends[&near] == 100 && appends[&far] < 10, "{appends:?}");
         let follower = nodes.groups.borrow()[&far].clone();
         within(1, || (history(&follower).len() == 120).then_some(())).await;
+    });
+}
+
+#[test]
+fn a_redundant_follower_gets_a_full_batch_early() {
+    simulate(1, async |nodes| {
+        let (leader, _, far) = near_and_far(&nodes, 3).await;
+        for _ in 0..30 {
+            leader.propose(vec![b'x'; BATCH_BYTES_MAX / 4].into()).await.unwrap();
+        }
+        assert!(leader.replication_status().in_sync(far, 8));
     });
 }
 
@@ -46,8 +57,8 @@ fn when_the_near_follower_stalls_one_commit_waits_for_a_batch() {
         let (leader, near, _) = near_and_far(&nodes, 3).await;
         nodes.delays.borrow_mut().insert(near, Duration::from_millis(500));
         let times = write(&leader, 20).await;
-        assert!(times[0] <= BATCH_INTERVAL + BATCH_INTERVAL / 2, "{times:?}");
-        assert!(times[1..].iter().all(|time| *time <= BATCH_INTERVAL / 2), "{times:?}");
+        assert!(times[0] <= SLOW_COMMIT + SLOW_COMMIT / 2, "{times:?}");
+        assert!(times[1..].iter().all(|time| *time <= SLOW_COMMIT / 2), "{times:?}");
     });
 }
 
@@ -94,9 +105,11 @@ fn a_redundant_follower_can_be_given_the_leadership_under_load() {
         let writer = leader.clone();
         tokio::task::spawn_local(async move { while writer.propose("entry".into()).await.is_ok() {} });
         within(1, || (!leader.replication_status().in_sync(far, 1)).then_some(())).await;
+        let begun = Instant::now();
         leader.transfer_leader(far).await.unwrap();
         let successor = nodes.groups.borrow()[&far].clone();
         within(1, || successor.leadership().borrow().ready.then_some(())).await;
+        assert!(begun.elapsed() < BATCH_INTERVAL / 2, "it has waited for a batch: {:?}", begun.elapsed());
     });
 }
 

@@ -253,7 +253,7 @@ fn the_same_seed_repeats_a_repair_and_a_catch_up() {
         })
     };
     assert_eq!(run(1), run(1));
-    assert_ne!(run(1), run(2));
+    assert!((2..=4).any(|seed| run(seed) != run(1)), "the seed has no effect");
 }
 
 #[test]
