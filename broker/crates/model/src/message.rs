@@ -6,7 +6,7 @@ use std::ops::Deref;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use serde::{Deserialize, Deserializer, Serialize};
+use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 use crate::encoding::encoded;
 
@@ -114,7 +114,7 @@ impl Message {
 }
 
 /// Bytes of the names of publisher, author and recipient that do not count for a message's size: users reckon with what they send.
-const FREE_NAME_BYTES: usize = 128;
+pub const FREE_NAME_BYTES: usize = 128;
 
 fn size(content_bytes: usize, names: [Option<&str>; 3]) -> usize {
     content_bytes + names.into_iter().flatten().map(str::len).sum::<usize>().saturating_sub(FREE_NAME_BYTES)
@@ -173,12 +173,7 @@ impl EncodedMessage {
 
     /// Reads the fields. Allocates nothing.
     pub fn view(&self) -> MessageView<'_> {
-        postcard::from_bytes(&self.0).unwrap_or_else(|error| {
-            // The message was encoded by this node, or by another member of the cluster.
-            let bytes = self.0.len();
-            tracing::error!(%error, bytes, "cannot decode a queued message; an empty message takes its place");
-            MessageView::default()
-        })
+        view_of(&self.0)
     }
 
     /// The message, which shares payload and properties with this buffer.
@@ -233,6 +228,42 @@ impl MessageView<'_> {
     }
 }
 
+/// [`EncodedMessage::view`] of bytes that are only borrowed.
+pub fn view_of(encoded: &[u8]) -> MessageView<'_> {
+    postcard::from_bytes(encoded).unwrap_or_else(|error| {
+        // The message was encoded by this node, or by another member of the cluster.
+        let bytes = encoded.len();
+        tracing::error!(%error, bytes, "cannot decode a queued message; an empty message takes its place");
+        MessageView::default()
+    })
+}
+
+/// Encodes a message like a [`Message`] with the same fields, without making one.
+pub fn encode_view(message: &MessageView<'_>) -> EncodedMessage {
+    /// Serde would write a slice byte by byte.
+    struct Whole<'b>(&'b [u8]);
+    impl Serialize for Whole<'_> {
+        fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+            serializer.serialize_bytes(self.0)
+        }
+    }
+    let MessageView { topic, payload, qos, retain, properties, expires_at_ms, publisher, author, recipient, serial } =
+        *message;
+    let (payload, properties) = (Whole(payload), Whole(properties));
+    EncodedMessage(encoded(&(
+        topic,
+        payload,
+        qos,
+        retain,
+        properties,
+        expires_at_ms,
+        publisher,
+        author,
+        recipient,
+        serial,
+    )))
+}
+
 /// One subscription of a session.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Subscription {
@@ -272,6 +303,23 @@ impl SubscriptionOptions {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_view_is_encoded_to_the_bytes_that_it_was_read_from() {
+        let encoded = EncodedMessage::from(Message::new(MessageFields {
+            topic: "a/b".into(),
+            payload: vec![200; 300].into(),
+            qos: QoS::ExactlyOnce,
+            retain: true,
+            properties: "properties".into(),
+            expires_at_ms: Some(1 << 40),
+            publisher: "publisher".into(),
+            author: Some("author".into()),
+            recipient: Some("recipient".into()),
+            serial: u64::MAX,
+        }));
+        assert_eq!(encode_view(&encoded.view()), encoded);
+    }
 
     #[test]
     fn an_encoded_message_arrives_as_it_was_sent_and_bytes_that_are_no_message_are_read_as_an_empty_one() {

@@ -84,6 +84,11 @@ impl Blob {
     }
 }
 
+/// Reads the bytes of a blob in place. Their first [clone](Blob::bytes) would allocate a reference count.
+pub fn read_blob<T>(blob: &Blob, read: impl FnOnce(&[u8]) -> T) -> T {
+    read(&blob.bytes.borrow())
+}
+
 impl Drop for Blob {
     fn drop(&mut self) {
         if self.in_memory.get() {

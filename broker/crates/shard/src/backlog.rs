@@ -142,14 +142,24 @@ impl Backlog {
         if let Some(run) = self.run_from(start) {
             return Part::Run(run);
         }
+        Part::Tail(self.tail_from(start).map(|(offset, queued, at_ms)| Item::of(offset, queued, at_ms)).collect())
+    }
+
+    /// Whether the messages from an offset on are all in the tail.
+    pub(crate) fn is_in_tail(&self, offset: u64) -> bool {
+        self.run_from(Start::Offset(offset)).is_none()
+    }
+
+    /// As much of the tail from a position on as a run has: each message with its offset, and with the time when it was stored.
+    pub(crate) fn tail_from(&self, start: Start) -> impl Iterator<Item = (u64, &Queued, u64)> {
         let (from, mut bytes) = (self.tail_index(start), 0);
-        let tail = self.tail.range(from..).take_while(|(queued, _)| {
+        let tail = self.tail.range(from..).take_while(move |(queued, _)| {
             let has_room = bytes < limits::RUN_BYTES_MAX;
             bytes += queued.size();
             has_room
         });
         let offsets = self.tail_first + from as u64..;
-        Part::Tail(offsets.zip(tail).map(|(offset, (queued, at_ms))| Item::of(offset, queued, *at_ms)).collect())
+        offsets.zip(tail).map(|(offset, (queued, at_ms))| (offset, queued, *at_ms))
     }
 
     /// All messages, in order.

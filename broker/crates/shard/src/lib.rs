@@ -58,6 +58,7 @@ pub use inspection::{
 };
 pub use legacy::disk_budget::QueueUsage;
 pub use legacy::scaled_reserves::RESERVE_FACTOR;
+pub use outbox::relay::encoded_leaving;
 pub use queue::long_queues::LongQueue;
 pub use queue::peek::{PeekedMessage, QueuePlace, QueueRead, QueuedId};
 pub use queue::removal::Removal;

@@ -13,10 +13,12 @@ mod declaration;
 mod dispatch;
 mod finished;
 mod group;
+mod leases;
 mod legacy;
 mod members;
 mod message_status;
 mod metadata;
+mod number_map;
 mod offsets;
 #[doc(hidden)]
 pub mod pages;
@@ -38,7 +40,8 @@ use mqtt_model::cluster_version::ClusterVersion;
 use mqtt_model::identity::ShardId;
 use mqtt_model::message::{EncodedMessage, Message, QoS};
 
-use self::members::{Lease, LeaseKey, Member, MemberKey};
+use self::leases::Leases;
+use self::members::{Member, MemberKey};
 use self::partition::{Admission, Partition};
 pub(crate) use self::record::{PartitionRecord, QueuesRecord, SweepRecord};
 use crate::backlog::sealing::Candidates;
@@ -73,7 +76,7 @@ pub(crate) struct MessageQueues {
     shards: u16,
     partitions: BTreeMap<PartitionId, Partition>,
     members: BTreeMap<MemberKey, Member>,
-    leases: BTreeMap<LeaseKey, Lease>,
+    leases: Leases,
     /// The messages of all partitions and windows.
     pub totals: QueueTotals,
     candidates: Candidates<PartitionId>,
@@ -155,6 +158,13 @@ impl MessageQueues {
     }
 }
 
+/// Whether a group has members, and messages that none of them has got yet.
+pub fn has_unleased_messages(shard: &Shard) -> bool {
+    let has_some =
+        |partition: &Partition| partition.groups.values().any(|group| group.has_unleased(partition.log.end()));
+    shard.message_queues.partitions.values().any(has_some)
+}
+
 /// Replaces routes. The new ones come first, so that a filter that stays has a route all the time.
 fn announce(old: &BTreeSet<Arc<str>>, new: &BTreeSet<Arc<str>>, effects: &mut Vec<Effect>) {
     effects.extend(new.difference(old).cloned().map(Effect::RouteAdded));
@@ -205,27 +215,27 @@ impl Shard {
     /// Stores a message from another queue in a partition. It has no publisher that could be refused: its source holds it back while this
     /// queue is full. Only a dead-letter queue that may drop applies its limits to it.
     pub(crate) fn append_moved(&mut self, id: PartitionId, message: EncodedMessage) -> Outcome {
-        self.append(id, message, None)
+        let outline = Outline::of(&message.view());
+        self.append(id, Stored::of_encoded(&self.spill_buffer, message, outline, self.now_ms), None)
     }
 
     /// Stores a message in a partition. Without an `assurance` for its publisher, it is [moved](Shard::append_moved).
-    pub(crate) fn append(&mut self, id: PartitionId, message: EncodedMessage, assurance: Option<Assurance>) -> Outcome {
+    pub(crate) fn append(&mut self, id: PartitionId, message: Stored, assurance: Option<Assurance>) -> Outcome {
         let is_moved = assurance.is_none();
-        let (free, recoveries, outline) = (self.unprotected_bytes(), self.recoveries(), Outline::of(&message.view()));
-        let (quota, of_quota) = self.quota_overflow(id, message.bytes().len()).unzip();
+        let (free, recoveries, encoded_bytes) = (self.unprotected_bytes(), self.recoveries(), message.kept().len());
+        let (quota, of_quota) = self.quota_overflow(id, encoded_bytes).unzip();
         let is_reserved = || {
             !is_moved
-                && may_use_reserve(self.version, &message.view())
-                && self.partition_has_reserve(id, message.bytes().len())
+                && message.read(|message| may_use_reserve(self.version, message))
+                && self.partition_has_reserve(id, encoded_bytes)
         };
-        let shortage = of_quota.or_else(|| self.store_overflow(id, message.bytes().len()));
+        let shortage = of_quota.or_else(|| self.store_overflow(id, encoded_bytes));
         let shortage = shortage.filter(|overflow| *overflow != Overflow::Refuse || !is_reserved());
         let drops_for_others = shortage == Some(Overflow::Refuse)
             && assurance == Some(Assurance::OthersReceive)
             && self.message_queues.declaration_of(id).is_some_and(|declared| self.drops_for_others(declared.overflow));
         let MessageQueues { partitions, totals, candidates, .. } = &mut self.message_queues;
         let Some(partition) = partitions.get_mut(&id) else { return Outcome::Stored(0) };
-        let message = Stored::of_encoded(&self.spill_buffer, message, outline, self.now_ms);
         let queued =
             Queued { message, qos: QoS::AtLeastOnce, retain: false, received: false, identifiers: Default::default() };
         let bytes = queued.size();

@@ -6,17 +6,18 @@
 //! over any connection, the shard finds the packet id and does not deliver the message again, except to receivers that have refused it.
 
 pub(crate) mod leases;
+mod outgoing;
 pub(crate) mod relay;
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 
 use mqtt_model::identity::{ClientId, NodeIncarnation, ShardId};
-use mqtt_model::message::Message;
+use mqtt_model::message::{EncodedMessage, Message};
 use serde::{Deserialize, Serialize};
 
+pub(crate) use self::outgoing::Outgoing;
 use crate::command::{Destination, Fanout, Outcome, Refusal};
-use crate::queue::stored::Stored;
 use crate::recovery::before_first;
 use crate::space::prospect::OtherReceiver;
 use crate::streams::Stream;
@@ -107,7 +108,7 @@ impl Pending {
 /// A message in transit, and its sender.
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) struct OutboxEntry {
-    pub message: Stored,
+    pub message: Outgoing,
     pub behalf: OnBehalfOf,
 }
 
@@ -210,7 +211,7 @@ impl Outboxes {
     }
 
     /// The messages to `to` from `number` on, up to about `bytes_max`.
-    pub(crate) fn leaving(&self, to: Destination, number: u64, bytes_max: usize) -> Vec<(u64, Message)> {
+    pub(crate) fn leaving(&self, to: Destination, number: u64, bytes_max: usize) -> Vec<(u64, EncodedMessage)> {
         let Some(outbox) = self.outboxes.get(&to) else { return Vec::new() };
         let skip = usize::try_from(number.saturating_sub(outbox.first)).unwrap_or(usize::MAX);
         let mut bytes = 0;
@@ -220,6 +221,6 @@ impl Outboxes {
             bytes += leaving.message.size();
             before < bytes_max
         });
-        fitting.map(|(place, leaving)| (outbox.first + place as u64, leaving.message.message())).collect()
+        fitting.map(|(place, leaving)| (outbox.first + place as u64, leaving.message.encoded())).collect()
     }
 }

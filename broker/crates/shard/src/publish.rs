@@ -120,6 +120,12 @@ impl Shard {
         let others_receive = other_receiver.is_some_and(|other| self.has_room_elsewhere(other));
         if let Some(recipient) = message.recipient {
             let assurance = if others_receive { Assurance::OthersReceive } else { Assurance::None };
+            if let Some(PartitionAddress { partition, group }) = PartitionAddress::parse(recipient) {
+                let (outline, assurance) = (Outline::of(&message), group.is_none().then_some(assurance));
+                let message = Stored::of_encoded(&self.spill_buffer, encoded, outline, self.now_ms);
+                let outcome = self.append(partition, message.clone(), assurance);
+                return self.published(publisher, outcome, || message.encoded(), effects);
+            }
             let outcome = self.store_for(recipient, &encoded, &message, assurance, effects);
             return self.published(publisher, outcome, || encoded, effects);
         }
@@ -139,7 +145,7 @@ impl Shard {
         );
     }
 
-    /// Stores a message for a partition, or for a member of a shared subscription.
+    /// Stores a message for a member of a shared subscription.
     fn store_for(
         &mut self,
         recipient: &str,
@@ -148,11 +154,6 @@ impl Shard {
         assurance: Assurance,
         effects: &mut Vec<Effect>,
     ) -> Outcome {
-        match PartitionAddress::parse(recipient) {
-            Some(address) if address.group.is_some() => return self.append_moved(address.partition, encoded.clone()),
-            Some(address) => return self.append(address.partition, encoded.clone(), Some(assurance)),
-            None => {}
-        }
         let (bytes, version) = (message.size() + QUEUE_ENTRY_BYTES, self.version);
         let space = Member::parse(recipient).map_or(Ok(()), |member| {
             self.check_space(member.client_id, bytes, assurance, || may_use_reserve(version, message), effects)

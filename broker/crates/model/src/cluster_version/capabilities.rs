@@ -136,6 +136,8 @@ capabilities! {
     has_route_locks: V7..;
     /// Backups have the read rules of sessions, and a leader infers those that the session of an absent client lacks.
     has_restored_read_rules: V7..;
+    /// A leader sends leases in batches, and tells the nodes when it waits for their settlements: `docs/internals/queues.md`.
+    has_lease_batches: V7..;
 }
 
 impl ClusterVersion {

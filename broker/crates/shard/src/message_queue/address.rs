@@ -132,7 +132,7 @@ impl<'a> PartitionAddress<'a> {
     pub fn parse(text: &'a str) -> Option<PartitionAddress<'a>> {
         // A reason and an origin may follow.
         let address = text.strip_prefix("\0p")?;
-        let mut fields = address[..address.bytes().position(|byte| byte == 0).unwrap_or(address.len())].split('/');
+        let mut fields = fields(&address[..address.bytes().position(|byte| byte == 0).unwrap_or(address.len())]);
         Some(PartitionAddress { partition: PartitionId::parse(&mut fields)?, group: fields.next().zip(fields.next()) })
     }
 
@@ -149,7 +149,7 @@ impl<'a> PartitionAddress<'a> {
 impl LeaseAddress {
     /// Decodes a recipient; `None` if it is of another kind.
     pub fn parse(text: &str) -> Option<LeaseAddress> {
-        let fields = &mut text.strip_prefix("\0l")?.split('/');
+        let fields = &mut fields(text.strip_prefix("\0l")?);
         let membership = Membership { worker: number(fields)?, number: number(fields)? };
         Some(LeaseAddress { membership, ack_timeout_seconds: number(fields)? })
     }
@@ -199,6 +199,17 @@ impl MessageId {
         let id = MessageId { history, partition: number(fields)?, offset: number(fields)? };
         fields.next().is_none().then_some(id)
     }
+}
+
+/// The parts between slashes. They are too short for the search that `str::split` prepares.
+fn fields(text: &str) -> impl Iterator<Item = &str> {
+    let mut rest = Some(text);
+    std::iter::from_fn(move || {
+        let text = rest?;
+        let end = text.bytes().position(|byte| byte == b'/').unwrap_or(text.len());
+        rest = text.get(end + 1..);
+        Some(&text[..end])
+    })
 }
 
 fn number<'t, T: FromStr>(fields: &mut impl Iterator<Item = &'t str>) -> Option<T> {

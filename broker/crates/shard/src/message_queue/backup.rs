@@ -33,7 +33,7 @@ impl Partition {
         let (mut finished_by, mut begun_by) = (Vec::new(), Vec::new());
         for (name, group) in self.groups.iter().filter(|(_, group)| item.offset < group.state.next) {
             let parked = group.parked.deliveries(item.offset).map(|deliveries| deliveries.failures);
-            match group.window().get(&item.offset).map(|job| job.failures).or(parked) {
+            match group.window().get(item.offset).map(|job| job.failures).or(parked) {
                 Some(failures) => begun_by.push((name.clone(), failures)),
                 None => finished_by.push(name.clone()),
             }

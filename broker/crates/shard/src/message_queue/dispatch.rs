@@ -1,6 +1,7 @@
 //! The way of messages out of a partition: from the windows of its groups to members, and to other queues. Groups work at the end of
 //! an entry, once for all its commands.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use mqtt_model::message::{Message, MessageView};
@@ -9,12 +10,13 @@ use super::MessageQueues;
 use super::address::{LeaseAddress, LeaseKind, PartitionAddress, PartitionId};
 use super::declaration::DEAD_LETTER_PREFIX;
 use super::group::Job;
-use super::members::{Lease, MemberKey};
-use super::metadata::{Origin, add_metadata, append_reason};
+use super::leases::Lease;
+use super::members::MemberKey;
+use super::metadata::{Origin, append_reason, properties_with_metadata};
 use crate::backlog::sealing::Sealing;
 use crate::command::{Destination, Effect};
 use crate::limits;
-use crate::outbox::{OnBehalfOf, OutboxEntry};
+use crate::outbox::{OnBehalfOf, OutboxEntry, Outgoing};
 use crate::queue::Account;
 use crate::queue::stored::Stored;
 use crate::state_machine::Shard;
@@ -55,29 +57,35 @@ impl Shard {
         group.sleep();
         let declaration = partition.queue.declaration.group(name)?;
         let (has_metadata, mut attempts) = (declaration.metadata && self.version.has_message_metadata(), Vec::new());
+        let mut recipients = BTreeMap::new();
         let lease = |(node, membership): MemberKey, offset: u64, job: &Job| {
             if self.traffic.bytes() >= limits::SHARD_OUTBOX_BYTES_MAX / 2 {
                 return None;
-            }
-            let mut message = job.queued.message.message();
-            let address = LeaseAddress { membership, ack_timeout_seconds: declaration.ack_timeout_seconds };
-            let fields = message.fields_mut();
-            if has_metadata {
-                let origin =
-                    Origin::of(fields, partition.state.message_id(&partition.queue, id, offset), job.stored_at_ms);
-                // Only the failures are known from before a restore, and from before the group had metadata.
-                let attempt = job.attempts.max(job.failures).saturating_add(1);
-                add_metadata(fields, origin, attempt);
-                attempts.push((offset, attempt));
             }
             let kind = match (declaration.adaptive_prefetch && self.version.has_adaptive_prefetch(), job.failures) {
                 (false, _) => LeaseKind::Fixed,
                 (true, 0) => LeaseKind::Paced,
                 (true, _) => LeaseKind::PacedRetry,
             };
-            (fields.topic, fields.recipient) = (job.topic.clone(), Some(address.text_of(kind)));
+            let address = LeaseAddress { membership, ack_timeout_seconds: declaration.ack_timeout_seconds };
+            let recipient = &*recipients.entry((membership, kind as u8)).or_insert_with(|| address.text_of(kind));
+            let copy = |message: &MessageView<'_>| {
+                let properties = has_metadata.then(|| {
+                    let message_id = partition.state.message_id(&partition.queue, id, offset);
+                    // Only the failures are known from before a restore, and from before the group had metadata.
+                    let attempt = job.attempts.max(job.failures).saturating_add(1);
+                    attempts.push((offset, attempt));
+                    let origin = Origin::of_recipient(message.recipient, message_id, job.stored_at_ms);
+                    properties_with_metadata(message, origin, attempt)
+                });
+                let properties = properties.as_deref().unwrap_or(message.properties);
+                let message = MessageView { topic: &job.topic, properties, recipient: Some(recipient), ..*message };
+                Stored::of_view(&self.spill_buffer, &message, self.now_ms).into()
+            };
+            let is_unchanged = !has_metadata && !partition.queue.declaration.dead_letters;
+            let shared = is_unchanged.then(|| Outgoing::readdressed(&job.queued.message, recipient, self.now_ms));
             let (to, message) =
-                (Destination::LeaseHolder(node), Stored::new(&self.spill_buffer, &message, self.now_ms));
+                (Destination::LeaseHolder(node), shared.flatten().unwrap_or_else(|| job.queued.message.read(copy)));
             let key = (node, self.traffic.put(to, OutboxEntry { message, behalf: OnBehalfOf::Nobody }, recoveries));
             leases.insert(
                 key,
@@ -113,7 +121,7 @@ impl Shard {
         let to = Destination::Shard(queue.shard(index, self.message_queues.shards));
         let recipient = append_reason(reason, address.text());
         let recipient = Origin::append(self.version.has_message_metadata().then_some(origin), recipient);
-        let message = Stored::new(&self.spill_buffer, &message.with_recipient(recipient), self.now_ms);
+        let message = Stored::new(&self.spill_buffer, &message.with_recipient(recipient), self.now_ms).into();
         self.traffic.put(to, OutboxEntry { message, behalf: OnBehalfOf::Nobody }, self.recoveries());
         if effects.last() != Some(&Effect::Relayable(to)) {
             effects.push(Effect::Relayable(to));

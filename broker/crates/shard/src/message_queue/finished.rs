@@ -64,7 +64,8 @@ impl Partition {
         let (mut begun, read_to) = (Offsets::default(), self.read_to());
         for group in self.groups.values() {
             begun.merge(group.parked.offsets(), read_to);
-            group.window().range(..read_to).for_each(|(offset, job)| begun.insert(*offset, job.queued.size()));
+            let window = group.window().iter().take_while(|(offset, _)| *offset < read_to);
+            window.for_each(|(offset, job)| begun.insert(offset, job.queued.size()));
         }
         begun
     }

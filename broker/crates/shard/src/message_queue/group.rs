@@ -6,33 +6,34 @@
 mod look_ahead;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
-use std::ops::Bound;
 use std::sync::Arc;
 
 use mqtt_model::flow::Amount;
 use mqtt_model::presence::{is_client_event, order_key};
 use serde::{Deserialize, Serialize};
 
-use self::look_ahead::HotTopics;
+pub(super) use self::look_ahead::HotTopics;
 use super::declaration::{GroupDeclaration, Order};
-use super::members::{LeaseKey, MemberKey};
+use super::leases::{LeaseKey, TopicLeases};
+use super::members::MemberKey;
+use super::number_map::NumberMap;
 use super::offsets::Offsets;
 use super::pages::Progress;
 use super::parked::Parked;
 use crate::limits;
-use crate::queue::{Account, QueueTotals, Queued};
+use crate::queue::{QueueTotals, Queued};
 
 #[derive(Default)]
 pub(super) struct Group {
     pub state: GroupState,
     /// By offset.
-    window: BTreeMap<u64, Job>,
+    window: NumberMap<Job>,
     window_bytes: usize,
     /// The offsets in the window without a lease.
-    waiting: BTreeSet<u64>,
+    waiting: NumberMap<()>,
     seats: BTreeMap<MemberKey, Seat>,
-    /// The leases of each [`order_key`], by offset, with their members. With [`Order::Topic`] those are all the same.
-    topics: BTreeMap<Arc<str>, BTreeMap<(u64, LeaseKey), MemberKey>>,
+    /// The leases of each [`order_key`], which with [`Order::Topic`] all have the same member.
+    topics: TopicLeases,
     /// It may have something to do.
     is_awake: bool,
     pub parked: Parked,
@@ -109,7 +110,7 @@ impl Group {
         Group { state, ..Group::default() }
     }
 
-    pub(super) fn window(&self) -> &BTreeMap<u64, Job> {
+    pub(super) fn window(&self) -> &NumberMap<Job> {
         &self.window
     }
 
@@ -128,9 +129,14 @@ impl Group {
         !self.seats.is_empty()
     }
 
+    /// Whether it has members, and a message below `end` that waits for one.
+    pub(super) fn has_unleased(&self, end: u64) -> bool {
+        self.has_seats() && (!self.waiting.is_empty() || self.state.next < end || !self.parked.offsets().is_empty())
+    }
+
     /// The lowest offset that it has not finished.
     pub(super) fn finished_to(&self) -> u64 {
-        let of_window = self.window.first_key_value().map_or(self.state.next, |(offset, _)| *offset);
+        let of_window = self.window.first().unwrap_or(self.state.next);
         self.parked.offsets().first().map_or(of_window, |parked| parked.min(of_window))
     }
 
@@ -142,11 +148,13 @@ impl Group {
 
     /// Whether it has yet to finish the message at an offset.
     pub(super) fn needs(&self, offset: u64) -> bool {
-        offset >= self.state.next || self.window.contains_key(&offset) || self.parked.offsets().contains(offset)
+        offset >= self.state.next || self.window.contains(offset) || self.parked.offsets().contains(offset)
     }
 
     pub(super) fn set_attempts(&mut self, offset: u64, attempts: u16) {
-        self.window.entry(offset).and_modify(|job| job.attempts = attempts);
+        if let Some(job) = self.window.get_mut(offset) {
+            job.attempts = attempts;
+        }
     }
 
     pub(super) fn wake(&mut self) {
@@ -171,24 +179,26 @@ impl Group {
     }
 
     pub(super) fn add(&mut self, offset: u64, job: Job, totals: &mut QueueTotals) {
-        totals.add(Account::NOBODY, &job.queued);
+        totals.add_copy(&job.queued);
         self.window_bytes += job.queued.size();
-        self.waiting.extend(job.lease.is_none().then_some(offset));
+        if job.lease.is_none() {
+            self.waiting.insert(offset, ());
+        }
         self.window.insert(offset, job);
     }
 
     /// Takes a message out of the window.
     pub(super) fn finish(&mut self, offset: u64, totals: &mut QueueTotals) -> Option<Job> {
-        let job = self.window.remove(&offset)?;
-        totals.subtract(Account::NOBODY, &job.queued);
+        let job = self.window.remove(offset)?;
+        totals.subtract_copy(&job.queued);
         self.window_bytes -= job.queued.size();
-        self.waiting.remove(&offset);
+        self.waiting.remove(offset);
         Some(job)
     }
 
     /// Gives up the messages below an offset. Their leases count for their members until they end.
     pub(super) fn forget_below(&mut self, offset: u64, totals: &mut QueueTotals) {
-        while let Some(oldest) = self.window.keys().next().copied().filter(|oldest| *oldest < offset) {
+        while let Some(oldest) = self.window.first().filter(|oldest| *oldest < offset) {
             self.finish(oldest, totals);
         }
         self.parked.remove_below(offset);
@@ -220,28 +230,27 @@ impl Group {
     /// Forgets all members and their leases, which are then counted again.
     pub(super) fn clear_seats(&mut self) {
         self.seats.clear();
-        self.topics.clear();
+        self.topics = TopicLeases::default();
     }
 
     pub(super) fn count_lease(&mut self, key: LeaseKey, member: MemberKey, topic: &Arc<str>, offset: u64) {
         self.seats.entry(member).and_modify(|seat| seat.in_flight += 1);
-        self.topics.entry(shared_order_key(topic)).or_default().insert((offset, key), member);
+        self.topics.insert(shared_order_key(topic), (offset, key), member);
     }
 
-    /// Ends a lease. Returns its message, which waits again, unless that was given up meanwhile.
+    /// Ends a lease. Returns its message, unless that was given up meanwhile. It has to [finish](Group::finish) or to
+    /// [wait again](Group::wait_again).
     pub(super) fn end_lease(&mut self, key: LeaseKey, member: MemberKey, topic: &str, offset: u64) -> Option<&mut Job> {
         self.seats.entry(member).and_modify(|seat| seat.in_flight -= 1);
-        let order_key = order_key(topic);
-        if let Some(leases) = self.topics.get_mut(&*order_key) {
-            leases.remove(&(offset, key));
-            if leases.is_empty() {
-                self.topics.remove(&*order_key);
-            }
-        }
-        let job = self.window.get_mut(&offset).filter(|job| job.lease == Some(key))?;
+        self.topics.remove(&order_key(topic), (offset, key));
+        let job = self.window.get_mut(offset).filter(|job| job.lease == Some(key))?;
         job.lease = None;
-        self.waiting.insert(offset);
         Some(job)
+    }
+
+    /// A message whose lease has ended waits for another.
+    pub(super) fn wait_again(&mut self, offset: u64) {
+        self.waiting.insert(offset, ());
     }
 
     /// Leases waiting messages to members with room, the oldest first. `lease` sends one, or returns `None` if it cannot now; then the
@@ -255,16 +264,13 @@ impl Group {
     ) -> bool {
         let has_room = |seat: &Seat| seat.in_flight < seat.leases_max(declaration);
         let mut free = if self.waiting.is_empty() { VecDeque::new() } else { self.in_rotation(has_room) };
-        let (mut after, mut draining) = (Bound::Unbounded, BTreeSet::new());
+        let (mut from, mut draining) = (0, BTreeSet::new());
         let mut waiting_topic = None;
         while !free.is_empty()
-            && let Some((&offset, job)) = self
-                .waiting
-                .range((after, Bound::Unbounded))
-                .next()
-                .and_then(|offset| self.window.get_key_value(offset))
+            && let Some(offset) = self.waiting.first_from(from)
+            && let Some(job) = self.window.get(offset)
         {
-            after = Bound::Excluded(offset);
+            from = offset + 1;
             *work += 1;
             if let Some(held) = held.as_mut().filter(|_| job.has_failed_for_good(declaration)) {
                 held.push(offset);
@@ -276,11 +282,10 @@ impl Group {
             let (order_key, is_ordered) = (order_key(&job.topic), declaration.order == Order::Topic);
             // The events of a client have several topics, and a member need not match them all.
             let spans_topics = is_ordered && is_client_event(&job.topic);
-            let leases = self.topics.get(&*order_key).filter(|_| is_ordered);
-            let last = leases.and_then(BTreeMap::last_key_value);
-            let pinned = last.map(|(_, member)| *member);
+            let last = is_ordered.then(|| self.topics.last(&order_key)).flatten();
+            let pinned = last.map(|(_, member)| member);
             // A message that has come back holds its topic until the later ones have, too; then any member can have them in order.
-            let has_come_back = last.is_some_and(|((last, _), _)| *last >= offset);
+            let has_come_back = last.is_some_and(|(last, _)| last >= offset);
             if has_come_back || pinned.is_some_and(|member| self.passes_on(member, &job.topic, &free)) {
                 draining.insert(shared_order_key(&job.topic));
             }
@@ -304,8 +309,10 @@ impl Group {
             let Some(key) = lease(member, offset, job) else { return false };
             let topic = job.topic.clone();
             self.count_lease(key, member, &topic, offset);
-            self.waiting.remove(&offset);
-            self.window.entry(offset).and_modify(|job| job.lease = Some(key));
+            self.waiting.remove(offset);
+            if let Some(job) = self.window.get_mut(offset) {
+                job.lease = Some(key);
+            }
             self.state.rotation = if pinned.is_some() { self.state.rotation } else { Some(member) };
             free.extend(self.seats.get(&member).is_some_and(has_room).then_some(member));
         }
@@ -315,7 +322,7 @@ impl Group {
     /// Whether a member gets no more of one of its topics, because it has others and one of the `free` members is idle. Under a
     /// backlog its leases of the topic would never all end, and added members would get nothing.
     fn passes_on(&self, member: MemberKey, topic: &str, free: &VecDeque<MemberKey>) -> bool {
-        let of_topic = self.topics.get(&*order_key(topic)).map_or(0, BTreeMap::len);
+        let of_topic = self.topics.count(&order_key(topic));
         let is_idle = |seat: &Seat| seat.in_flight == 0 && intersects(&seat.filter, topic);
         self.seats.get(&member).is_some_and(|seat| usize::from(seat.in_flight) > of_topic)
             && free.iter().filter_map(|other| self.seats.get(other)).any(is_idle)
@@ -341,12 +348,17 @@ pub(super) fn intersects(left: &str, right: &str) -> bool {
     if left.starts_with('$') != right.starts_with('$') {
         return false;
     }
-    let (mut left, mut right) = (left.split('/'), right.split('/'));
+    let (mut left, mut right) = (levels(left), levels(right));
     loop {
         match (left.next(), right.next()) {
-            (Some("#"), _) | (_, Some("#")) | (None, None) => return true,
-            (Some(left), Some(right)) if left == right || left == "+" || right == "+" => {}
+            (Some(b"#"), _) | (_, Some(b"#")) | (None, None) => return true,
+            (Some(left), Some(right)) if left == right || left == b"+" || right == b"+" => {}
             _ => return false,
         }
     }
+}
+
+/// Levels are too short for the search that `str::split` prepares.
+fn levels(filter: &str) -> impl Iterator<Item = &[u8]> {
+    filter.as_bytes().split(|byte| *byte == b'/')
 }

@@ -7,18 +7,15 @@ use mqtt_model::identity::NodeIncarnation;
 use serde::{Deserialize, Serialize};
 
 use super::MessageQueues;
-use super::address::PartitionId;
 use super::command::{MemberCommand, Membership, Verdict};
 use super::declaration::DEAD_LETTER_PREFIX;
 use super::group::intersects;
+use super::leases::{Lease, LeaseKey};
 use super::partition::Partition;
 use crate::command::Effect;
 use crate::state_machine::Shard;
 
 pub(super) type MemberKey = (NodeIncarnation, Membership);
-
-/// The node of a member, and the number of the lease in the outbox for that node.
-pub(super) type LeaseKey = (NodeIncarnation, u64);
 
 #[derive(Clone, Serialize, Deserialize)]
 pub(super) struct Member {
@@ -28,15 +25,6 @@ pub(super) struct Member {
     /// A snapshot has it in its part for cluster version 5.
     #[serde(skip)]
     credit: Option<u16>,
-}
-
-#[derive(Clone, Serialize, Deserialize)]
-pub(super) struct Lease {
-    pub membership: Membership,
-    pub partition: PartitionId,
-    pub group: Arc<str>,
-    pub offset: u64,
-    pub topic: Arc<str>,
 }
 
 impl Partition {
@@ -63,11 +51,16 @@ impl MessageQueues {
             partition.groups.values_mut().for_each(|group| group.clear_seats());
             self.members.iter().for_each(|(key, member)| _ = partition.seat(*key, member));
         }
-        self.leases.retain(|key, lease| {
+        let mut orphans = Vec::new();
+        for (key, lease) in self.leases.iter() {
             let group =
                 self.partitions.get_mut(&lease.partition).and_then(|partition| partition.groups.get_mut(&lease.group));
-            group.map(|group| group.count_lease(*key, (key.0, lease.membership), &lease.topic, lease.offset)).is_some()
-        });
+            match group {
+                Some(group) => group.count_lease(key, (key.0, lease.membership), &lease.topic, lease.offset),
+                None => orphans.push(key),
+            }
+        }
+        orphans.into_iter().for_each(|key| _ = self.leases.remove(key));
     }
 
     /// The credits of all members, in their order.
@@ -109,14 +102,13 @@ impl MessageQueues {
         let Some(member) = self.members.get(&old).cloned() else { return };
         let (node, membership) = (old.0, Membership { number: successor, ..old.1 });
         self.put_member((node, membership), Member { credit, ..member });
-        let of_node = self.leases.range_mut((node, 0)..=(node, u64::MAX));
-        for (key, lease) in of_node.filter(|(_, lease)| lease.membership == old.1) {
+        for (key, lease) in self.leases.of_node_mut(node).filter(|(_, lease)| lease.membership == old.1) {
             let partition = self.partitions.get_mut(&lease.partition);
             let Some(group) = partition.and_then(|partition| partition.groups.get_mut(&lease.group)) else { continue };
             if sent.binary_search(&key.1).is_ok() {
                 lease.membership = membership;
-                group.count_lease(*key, (node, membership), &lease.topic, lease.offset);
-            } else if let Some(job) = group.window().get(&lease.offset).filter(|job| job.lease == Some(*key)) {
+                group.count_lease(key, (node, membership), &lease.topic, lease.offset);
+            } else if let Some(job) = group.window().get(lease.offset).filter(|job| job.lease == Some(key)) {
                 group.set_attempts(lease.offset, job.attempts.saturating_sub(1));
             }
         }
@@ -125,11 +117,10 @@ impl MessageQueues {
 
     /// Removes members, which are in order. Their messages wait again.
     fn leave(&mut self, gone: &[MemberKey]) {
-        let (Some((first, _)), Some((last, _))) = (gone.first(), gone.last()) else { return };
-        let of_nodes = self.leases.range((*first, 0)..=(*last, u64::MAX));
+        let of_nodes = gone.chunk_by(|one, next| one.0 == next.0).flat_map(|members| self.leases.of_node(members[0].0));
         let leases = of_nodes.filter(|((node, _), lease)| gone.binary_search(&(*node, lease.membership)).is_ok());
         let verdict = if faults::has(Bug::ForgetGroupLeases) { Verdict::Done } else { Verdict::Denied };
-        for key in leases.map(|(key, _)| *key).collect::<Vec<_>>() {
+        for key in leases.map(|(key, _)| key).collect::<Vec<_>>() {
             self.settle(key, verdict);
         }
         for key in gone {
@@ -144,7 +135,7 @@ impl MessageQueues {
         self.settle(key, Verdict::Denied);
         let Some(Partition { groups, sweep, .. }) = self.partitions.get_mut(&lease.partition) else { return };
         let Some(group) = groups.get_mut(&lease.group) else { return };
-        let job = group.window().get(&lease.offset).filter(|job| job.lease.is_none());
+        let job = group.window().get(lease.offset).filter(|job| job.lease.is_none());
         if job.is_some_and(|job| job.queued.message.expires_at_ms() <= now_ms) {
             group.finish(lease.offset, &mut self.totals);
             sweep.expired += 1;
@@ -154,7 +145,7 @@ impl MessageQueues {
     /// Ends a lease, and returns it if its message has failed for good in a group with a dead-letter queue. The message is still in
     /// the window then.
     fn settle(&mut self, key: LeaseKey, verdict: Verdict) -> Option<Lease> {
-        let lease = self.leases.remove(&key)?;
+        let lease = self.leases.remove(key)?;
         let Partition { queue, groups, .. } = self.partitions.get_mut(&lease.partition)?;
         let (group, declaration) = (groups.get_mut(&lease.group)?, queue.declaration.group(&lease.group)?);
         group.wake();
@@ -167,10 +158,12 @@ impl MessageQueues {
         let is_dead_letter = job.has_failed_for_good(declaration);
         group.state.failed += u64::from(matches!(verdict, Verdict::Failed | Verdict::Rejected));
         let counter = match verdict {
-            Verdict::Failed | Verdict::Rejected if is_dead_letter => return Some(lease),
-            Verdict::Denied | Verdict::Failed => return None,
             Verdict::Done => &mut group.state.acknowledged,
-            Verdict::Rejected => &mut group.state.discarded,
+            Verdict::Rejected if !is_dead_letter => &mut group.state.discarded,
+            Verdict::Denied | Verdict::Failed | Verdict::Rejected => {
+                group.wait_again(lease.offset);
+                return (is_dead_letter && verdict != Verdict::Denied).then_some(lease);
+            }
         };
         *counter += 1;
         group.finish(lease.offset, &mut self.totals);
@@ -210,7 +203,7 @@ impl Shard {
                 self.work += verdicts.len();
                 for (number, verdict) in verdicts {
                     // A late verdict from before its node was fenced may have the number of a newer lease.
-                    let lease = self.message_queues.leases.get(&(member.0, number));
+                    let lease = self.message_queues.leases.get((member.0, number));
                     let Some(lease) = lease.filter(|lease| lease.membership == member.1) else { continue };
                     if verdict == Verdict::Denied && self.version.has_expired_leases() {
                         self.message_queues.take_back((member.0, number), lease.clone(), self.now_ms);

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use mqtt_model::message::MessageFields;
+use mqtt_model::message::{MessageFields, MessageView};
 use mqtt_model::protocol::{Properties, PropertiesBuilder, PropertyValue};
 
 use super::address::MessageId;
@@ -43,7 +43,12 @@ impl Origin {
 
     /// The origin of a message that is stored with this id and time.
     pub(super) fn of(message: &MessageFields, id: MessageId, stored_at_ms: u64) -> Origin {
-        message.recipient.as_deref().and_then(Origin::parse).unwrap_or(Origin { id, stored_at_ms })
+        Origin::of_recipient(message.recipient.as_deref(), id, stored_at_ms)
+    }
+
+    /// The same for a message with this recipient.
+    pub(super) fn of_recipient(recipient: Option<&str>, id: MessageId, stored_at_ms: u64) -> Origin {
+        recipient.and_then(Origin::parse).unwrap_or(Origin { id, stored_at_ms })
     }
 }
 
@@ -57,10 +62,10 @@ pub(crate) fn reason_in(recipient: &str) -> Option<&str> {
     recipient.split_once(REASON_SEPARATOR)?.1.split('\0').next()
 }
 
-/// Adds the user properties to a message, and removes those of the same names that its publisher has sent.
-pub(super) fn add_metadata(message: &mut MessageFields, origin: Origin, attempt: u16) {
+/// The properties of a message with these user properties, and without those of the same names that its publisher has sent.
+pub(super) fn properties_with_metadata(message: &MessageView<'_>, origin: Origin, attempt: u16) -> Vec<u8> {
     let mut properties = PropertiesBuilder::new();
-    for (id, value) in Properties::built(&message.properties).iter() {
+    for (id, value) in Properties::built(message.properties).iter() {
         properties = match value {
             PropertyValue::Pair(name, _) if NAMES.contains(&name) => properties,
             PropertyValue::Pair(name, value) => properties.user(name, value),
@@ -70,9 +75,9 @@ pub(super) fn add_metadata(message: &mut MessageFields, origin: Origin, attempt:
         };
     }
     let values: [&str; 4] =
-        [&origin.id.to_string(), &origin.stored_at_ms.to_string(), &message.publisher, &attempt.to_string()];
-    let values = values.into_iter().chain(message.recipient.as_deref().and_then(reason_in));
+        [&origin.id.to_string(), &origin.stored_at_ms.to_string(), message.publisher, &attempt.to_string()];
+    let values = values.into_iter().chain(message.recipient.and_then(reason_in));
     let properties =
         NAMES.into_iter().zip(values).fold(properties, |properties, (name, value)| properties.user(name, value));
-    message.properties = properties.into_raw().into();
+    properties.into_raw()
 }

@@ -9,6 +9,7 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 
 use super::group::intersects;
+use super::number_map::NumberMap;
 use super::offsets::Offsets;
 use crate::limits;
 
@@ -112,10 +113,10 @@ impl Parked {
     }
 
     /// The topics that have a member and no message among the `waiting` ones, in the order of their oldest offsets, and with those.
-    pub(super) fn wanted(&self, waiting: &BTreeSet<u64>) -> impl Iterator<Item = (u64, &Arc<str>)> {
+    pub(super) fn wanted(&self, waiting: &NumberMap<()>) -> impl Iterator<Item = (u64, &Arc<str>)> {
         self.matched.iter().filter_map(move |offset| {
             let name = self.oldest.get(offset)?;
-            self.topics.get(name)?.last_read.is_none_or(|last| !waiting.contains(&last)).then_some((*offset, name))
+            self.topics.get(name)?.last_read.is_none_or(|last| !waiting.contains(last)).then_some((*offset, name))
         })
     }
 

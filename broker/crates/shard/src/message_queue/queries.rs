@@ -70,7 +70,7 @@ impl Partition {
         };
         let groups = self.groups.iter().map(|(name, group)| {
             let unfinished = (group.begun().items + self.held_from(group.state.next).items) as u64;
-            let oldest = group.window().get(&group.finished_to()).map(|job| job.stored_at_ms);
+            let oldest = group.window().get(group.finished_to()).map(|job| job.stored_at_ms);
             GroupStatus {
                 name: name.clone(),
                 waiting: unfinished - group.in_flight() as u64,

@@ -2,13 +2,14 @@
 
 use std::sync::Arc;
 
+use mqtt_model::message::MessageView;
 use mqtt_model::spill_buffer::SpillBuffer;
 
 use super::MessageQueues;
 use super::address::{PartitionAddress, PartitionId};
 use super::command::Start;
 use super::dispatch::delivered_topic;
-use super::group::{Group, Job};
+use super::group::{Group, HotTopics, Job};
 use super::parked::Deliveries;
 use crate::backlog::run::Item;
 use crate::limits;
@@ -17,6 +18,22 @@ use crate::state_machine::Shard;
 
 /// Runs that a group reads in one entry while it parks or passes over messages. A `Tick` has it go on.
 const PASSED_RUNS_MAX: usize = 4;
+
+/// What decides where a new message goes that a group reads.
+struct Reading<'g> {
+    group: &'g str,
+    is_dead_letter: bool,
+    hot_topics: HotTopics,
+    now_ms: u64,
+}
+
+enum Sorted {
+    /// It belongs into the window, under this topic.
+    Window(Arc<str>),
+    Expired,
+    /// It is parked, or for another group.
+    Passed,
+}
 
 impl Shard {
     /// Reads the next messages into the window of a group, if it has room. `None` if the replica has to supply them first.
@@ -27,39 +44,45 @@ impl Shard {
         let (group, is_dead_letter) = (partition.groups.get_mut(name)?, partition.queue.declaration.dead_letters);
         let may_read = group.hot_topics.is_some() || group.may_read(totals, plenty_bytes);
         let Some(from) = group.next_read(partition.log.end()).filter(|_| may_read) else { return Some(()) };
-        let items = self.segment_io.read(partition.log.part_from(Start::Offset(from)), totals.segments())?;
-        let end = items.last().map_or(partition.log.end(), |last| last.offset + 1);
-        let (hot_topics, enough) =
-            (group.hot_topics.take().unwrap_or_default(), group.window().len() + items.len() / 2);
-        self.work += items.len();
+        let is_parked = from < group.state.next;
+        // The window shares the messages of the tail, which are most while the members keep up.
+        let (items, tail) = match !is_parked && partition.log.is_in_tail(from) {
+            true => (Vec::new(), Vec::from_iter(partition.log.tail_from(Start::Offset(from)))),
+            false => {
+                (self.segment_io.read(partition.log.part_from(Start::Offset(from)), totals.segments())?, Vec::new())
+            }
+        };
+        let last = items.last().map(|item| item.offset).or(tail.last().map(|(offset, ..)| *offset));
+        let (end, count) = (last.map_or(partition.log.end(), |last| last + 1), items.len() + tail.len());
+        let (hot_topics, enough) = (group.hot_topics.take().unwrap_or_default(), group.window().len() + count / 2);
+        self.work += count;
         let (mut expired, removed) = (Vec::new(), &partition.sweep.removed);
-        if from < group.state.next {
+        if is_parked {
             group.read_parked(items, is_dead_letter, &self.spill_buffer, totals);
         } else {
             group.state.next = end;
+            let reading = Reading { group: name, is_dead_letter, hot_topics, now_ms: self.now_ms };
             for item in items.into_iter().filter(|item| item.offset >= from && !removed.contains(item.offset)) {
-                let message = item.message.view();
-                let failed_in = message.recipient.and_then(PartitionAddress::parse).and_then(|address| address.group);
-                let is_for_another = !is_dead_letter && failed_in.is_some_and(|(_, only)| only != name);
-                let has_expired = message.expires_at_ms.is_some_and(|at_ms| at_ms <= self.now_ms);
-                if is_for_another || has_expired {
-                    expired.extend((!is_for_another && self.version.has_backlog_gaps()).then_some(item));
-                    continue;
-                }
-                let topic = delivered_topic(&message, is_dead_letter);
-                let last_read = hot_topics.get(&topic);
-                if last_read.is_some() || group.parked.has_topic(&topic) {
-                    group.parked.add(
-                        &topic,
-                        item.offset,
-                        message.size() + limits::QUEUE_ENTRY_BYTES,
-                        Deliveries::default(),
-                    );
-                    last_read.inspect(|offset| group.parked.set_last_read(&topic, **offset));
-                } else {
-                    group.add(item.offset, Job::of(item, topic, Deliveries::default(), &self.spill_buffer), totals);
+                match group.sort(&reading, item.offset, &item.message.view()) {
+                    Sorted::Window(topic) => {
+                        group.add(item.offset, Job::of(item, topic, Deliveries::default(), &self.spill_buffer), totals)
+                    }
+                    Sorted::Expired => expired.push(item),
+                    Sorted::Passed => {}
                 }
             }
+            for (offset, queued, stored_at_ms) in tail.into_iter().filter(|(offset, ..)| !removed.contains(*offset)) {
+                match queued.message.read(|message| group.sort(&reading, offset, message)) {
+                    Sorted::Window(topic) => {
+                        let job =
+                            Job { queued: queued.clone(), topic, stored_at_ms, failures: 0, attempts: 0, lease: None };
+                        group.add(offset, job, totals);
+                    }
+                    Sorted::Expired => expired.push(Item::of(offset, queued, stored_at_ms)),
+                    Sorted::Passed => {}
+                }
+            }
+            expired.retain(|_| self.version.has_backlog_gaps());
         }
         group.passed_runs += usize::from(group.window().len() <= enough || !group.parked.offsets().is_empty());
         // This group has lost each of them, whether or not another has.
@@ -97,6 +120,25 @@ impl Shard {
 }
 
 impl Group {
+    /// Decides about a new message, and parks it if need be.
+    fn sort(&mut self, reading: &Reading<'_>, offset: u64, message: &MessageView<'_>) -> Sorted {
+        let failed_in = message.recipient.and_then(PartitionAddress::parse).and_then(|address| address.group);
+        if !reading.is_dead_letter && failed_in.is_some_and(|(_, only)| only != reading.group) {
+            return Sorted::Passed;
+        }
+        if message.expires_at_ms.is_some_and(|at_ms| at_ms <= reading.now_ms) {
+            return Sorted::Expired;
+        }
+        let topic = delivered_topic(message, reading.is_dead_letter);
+        let last_read = reading.hot_topics.get(&topic);
+        if last_read.is_none() && !self.parked.has_topic(&topic) {
+            return Sorted::Window(topic);
+        }
+        self.parked.add(&topic, offset, message.size() + limits::QUEUE_ENTRY_BYTES, Deliveries::default());
+        last_read.inspect(|offset| self.parked.set_last_read(&topic, **offset));
+        Sorted::Passed
+    }
+
     /// Moves the parked messages of a run to the window, as far as their topics are wanted.
     fn read_parked(
         &mut self,

@@ -12,7 +12,8 @@ use super::address::PartitionId;
 use super::catalog::Catalog;
 use super::dispatch::delivered_topic;
 use super::group::{Group, GroupState, Job};
-use super::members::{Lease, LeaseKey, Member, MemberKey};
+use super::leases::{Lease, LeaseKey};
+use super::members::{Member, MemberKey};
 use super::pages::Progress;
 use super::parked::Parked;
 use super::partition::{Partition, PartitionState};
@@ -79,7 +80,7 @@ impl MessageQueues {
     /// In the order of the partitions.
     pub(crate) fn sweep_records(&self) -> Vec<SweepRecord> {
         let of_group = |group: &Group| {
-            let attempts = group.window().iter().map(|(offset, job)| (*offset, job.attempts));
+            let attempts = group.window().iter().map(|(offset, job)| (offset, job.attempts));
             let attempts = attempts.filter(|(_, count)| *count > 0).collect();
             GroupRecord { parked: group.parked.clone(), attempts, progress: group.progress, reader: group.reader }
         };
@@ -107,7 +108,7 @@ impl MessageQueues {
             catalog: self.catalog.clone(),
             shards: self.shards,
             members: self.members.clone(),
-            leases: self.leases.clone(),
+            leases: self.leases.iter().map(|(key, lease)| (key, lease.clone())).collect(),
             segments: self.totals.segments().ids(),
             candidates: self.candidates.clone(),
             blocked: self.blocked.clone(),
@@ -123,9 +124,10 @@ impl MessageQueues {
         let (&id, partition) =
             self.partitions.range((after.map_or(Bound::Unbounded, Bound::Excluded), Bound::Unbounded)).next()?;
         let log = partition.log.record(place);
-        let mut job = |(&offset, job): (&u64, &Job)| {
+        let mut job = |(offset, job): (u64, &Job)| {
             let Job { stored_at_ms, failures, lease, .. } = *job;
-            JobRecord { offset, queued: job.queued.record(place), stored_at_ms, failures, lease }
+            let copy = Queued { message: job.queued.message.copy(stored_at_ms), ..job.queued.clone() };
+            JobRecord { offset, queued: copy.record(place), stored_at_ms, failures, lease }
         };
         let groups = partition.groups.iter();
         let groups = groups
@@ -140,6 +142,7 @@ impl MessageQueues {
         messages: &[Stored],
     ) -> Option<MessageQueues> {
         let QueuesRecord { catalog, shards, members, leases, segments, candidates, blocked } = record;
+        let leases = leases.into_iter().collect();
         let mut queues =
             MessageQueues { catalog, shards, members, leases, candidates, blocked, ..MessageQueues::default() };
         segments.into_iter().for_each(|id| queues.totals.add_segment(Segment::stored(id)));

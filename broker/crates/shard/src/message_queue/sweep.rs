@@ -140,7 +140,7 @@ impl Partition {
 
     /// Removes a message that has expired, unless a member has it: that one may be at work on it.
     fn expire(&mut self, offset: u64, bytes: usize, topic: &Arc<str>, totals: &mut QueueTotals) {
-        if self.groups.values().any(|group| group.window().get(&offset).is_some_and(|job| job.lease.is_some())) {
+        if self.groups.values().any(|group| group.window().get(offset).is_some_and(|job| job.lease.is_some())) {
             return self.sweep.plan(0);
         }
         self.sweep.expired += u64::from(self.is_unfinished(offset));

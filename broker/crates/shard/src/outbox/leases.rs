@@ -128,7 +128,7 @@ impl Shard {
             return self.return_to_fallback(message, fallback, effects);
         }
         let (to, message) = (Destination::LeaseHolder(node), Stored::new(&self.spill_buffer, &message, self.now_ms));
-        let entry = OutboxEntry { message: message.clone(), behalf: OnBehalfOf::Nobody };
+        let entry = OutboxEntry { message: message.clone().into(), behalf: OnBehalfOf::Nobody };
         let number = self.traffic.put(to, entry, self.recoveries());
         self.leases.put(node, number, MessageLease { message, holder, fallback });
         effects.push(Effect::Relayable(to));

@@ -149,7 +149,7 @@ impl Shard {
                 continue;
             }
             sent.outstanding += 1;
-            self.traffic.put(to, OutboxEntry { message, behalf: behalf.clone() }, self.recoveries());
+            self.traffic.put(to, OutboxEntry { message: message.into(), behalf: behalf.clone() }, self.recoveries());
             effects.push(Effect::Relayable(to));
         }
         local_copies.extend(here.then(|| (EncodedMessage::from(&message), None)));
@@ -294,14 +294,17 @@ impl Shard {
         for (at, leaving) in self.traffic.take(to, number) {
             let refused = refused.filter(|_| at == number);
             let waited_for = matches!(leaving.behalf, OnBehalfOf::Exchange { .. });
-            if refused.is_some() && !waited_for && is_for_member(&leaving.message) {
+            if refused.is_some() && !waited_for && is_for_member(&leaving.message.stored()) {
                 self.unassigned.put(leaving.message.message());
             }
             if let (Some(_), true, Destination::Shard(shard)) = (refused, waited_for, to) {
                 self.stop_relays(shard, at, &leaving);
             }
-            let refused =
-                refused.map(|why| RefusedCopy { why, to: Some(to), recipient: recipient_of(&leaving.message) });
+            let refused = refused.map(|why| RefusedCopy {
+                why,
+                to: Some(to),
+                recipient: recipient_of(&leaving.message.stored()),
+            });
             let stored = u32::from(refused.is_none() || !self.version.has_refused_copies());
             self.arrived(leaving.behalf, stored, refused, effects);
         }
@@ -313,7 +316,7 @@ impl Shard {
     /// These incarnations of a node have ended, and with them their subscribers.
     pub(crate) fn forget_destinations(&mut self, gone: NodeIncarnation, effects: &mut Vec<Effect>) {
         for leaving in self.traffic.forget(gone) {
-            let shared = leaving.message.is_for_one();
+            let shared = leaving.message.stored().is_for_one();
             if shared {
                 self.unassigned.put(leaving.message.message());
                 effects.push(Effect::Unassigned);
@@ -444,8 +447,14 @@ impl Shard {
 
     /// The messages to `to` from `number` on, up to about `bytes_max`.
     pub fn leaving(&self, to: Destination, number: u64, bytes_max: usize) -> Vec<(u64, Message)> {
-        self.traffic.leaving(to, number, bytes_max)
+        let leaving = self.traffic.leaving(to, number, bytes_max);
+        leaving.into_iter().map(|(number, message)| (number, message.decode())).collect()
     }
+}
+
+/// [`Shard::leaving`] for a caller that need not decode the messages.
+pub fn encoded_leaving(shard: &Shard, to: Destination, number: u64, bytes_max: usize) -> Vec<(u64, EncodedMessage)> {
+    shard.traffic.leaving(to, number, bytes_max)
 }
 
 /// Answers the commands that wait for these exchanges, which end before their messages have reached all receivers.

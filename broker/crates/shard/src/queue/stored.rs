@@ -4,8 +4,8 @@
 use std::rc::Rc;
 
 use bytes::Bytes;
-use mqtt_model::message::{EncodedMessage, Message, MessageView};
-use mqtt_model::spill_buffer::{Blob, Header, SpillBuffer};
+use mqtt_model::message::{EncodedMessage, Message, MessageView, encode_view, view_of};
+use mqtt_model::spill_buffer::{Blob, Header, SpillBuffer, read_blob};
 use serde::{Deserialize, Serialize};
 
 /// An encoded message in the spill buffer. It is one pointer, since a broadcast puts one into the queue of every device.
@@ -50,6 +50,11 @@ impl Stored {
         let encoded = EncodedMessage::from(message);
         let outline = Outline::of(&encoded.view());
         Stored::of_encoded(spill_buffer, encoded, outline, now_ms)
+    }
+
+    /// Keeps a copy of these fields.
+    pub(crate) fn of_view(spill_buffer: &SpillBuffer, message: &MessageView<'_>, now_ms: u64) -> Stored {
+        Stored::of_encoded(spill_buffer, encode_view(message), Outline::of(message), now_ms)
     }
 
     /// Keeps a message in the buffer that it came in.
@@ -100,6 +105,18 @@ impl Stored {
     /// The message as it is kept. Reading it may wait for the disk.
     pub(crate) fn encoded(&self) -> EncodedMessage {
         EncodedMessage::from_bytes(self.0.bytes())
+    }
+
+    /// Reads its fields in place. May wait for the disk.
+    pub(crate) fn read<T>(&self, read: impl FnOnce(&MessageView<'_>) -> T) -> T {
+        read_blob(&self.0, |bytes| read(&view_of(bytes)))
+    }
+
+    /// The same bytes as a message of its own, which was stored at `at_ms`.
+    pub(crate) fn copy(&self, at_ms: u64) -> Stored {
+        let outline =
+            Outline { size: self.0.header.size, for_one: self.is_for_one(), expires_at_ms: self.expires_at_ms() };
+        Stored::of_encoded(&SpillBuffer::default(), self.encoded(), outline, at_ms)
     }
 
     /// Decodes the message without copying payload and properties. May wait for the disk.

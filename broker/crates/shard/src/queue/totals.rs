@@ -171,13 +171,28 @@ impl QueueTotals {
 
     /// A message has come into a queue.
     pub(crate) fn add(&mut self, account: Account<'_>, queued: &Queued) {
+        self.add_counted(account, queued, queued.message.kept().enter_queue());
+    }
+
+    /// A message has come into the window of a group. It counts as a copy, which it is in a snapshot, also while the two share memory.
+    pub(crate) fn add_copy(&mut self, queued: &Queued) {
+        self.add_counted(Account::NOBODY, queued, true);
+    }
+
+    /// Such a message has left its window.
+    pub(crate) fn subtract_copy(&mut self, queued: &Queued) {
+        self.subtract_sealed(Account::NOBODY, queued.amount());
+        self.release_memory(Account::NOBODY, queued, true);
+    }
+
+    fn add_counted(&mut self, account: Account<'_>, queued: &Queued, is_first: bool) {
         self.add_protected(account, queued.amount());
         self.quotas.enter(account, |ledger| ledger.hold(queued));
         self.items += 1;
         self.bytes += queued.size();
         self.distinct_bytes += queued.entry_size();
         self.unsealed_bytes += SLOT_BYTES_MIN;
-        if queued.message.kept().enter_queue() {
+        if is_first {
             self.unsealed_bytes += queued.message.kept().len();
             self.distinct_bytes += queued.message.size() + limits::QUEUE_ENTRY_BYTES;
         }
@@ -232,10 +247,14 @@ impl QueueTotals {
 
     /// A message of a queue takes no memory any more: it has left the queue, or was sealed.
     pub(crate) fn leave_memory(&mut self, account: Account<'_>, queued: &Queued) {
+        self.release_memory(account, queued, queued.message.kept().leave_queue());
+    }
+
+    fn release_memory(&mut self, account: Account<'_>, queued: &Queued, is_last: bool) {
         self.quotas.enter(account, |ledger| ledger.release(queued));
         self.distinct_bytes -= queued.entry_size();
         self.unsealed_bytes -= SLOT_BYTES_MIN;
-        if queued.message.kept().leave_queue() {
+        if is_last {
             self.interned.forget(&queued.message);
             self.unsealed_bytes -= queued.message.kept().len();
             self.distinct_bytes -= queued.message.size() + limits::QUEUE_ENTRY_BYTES;

@@ -226,7 +226,7 @@ impl Shard {
                 }
                 NewOwner::To(destination, recipient) => {
                     let message = Stored::new(&self.spill_buffer, &message.with_recipient(recipient), self.now_ms);
-                    let entry = OutboxEntry { message, behalf: OnBehalfOf::Nobody };
+                    let entry = OutboxEntry { message: message.into(), behalf: OnBehalfOf::Nobody };
                     self.traffic.put(destination, entry, self.recoveries());
                     effects.push(Effect::Relayable(destination));
                 }

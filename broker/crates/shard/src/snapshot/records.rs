@@ -156,7 +156,7 @@ impl SessionRecord {
 impl OutboxesRecord {
     /// `place` returns the index of a message.
     pub(super) fn of(traffic: &Outboxes, place: &mut impl FnMut(&Stored) -> usize) -> OutboxesRecord {
-        let mut leaving = |leaving: &OutboxEntry| LeavingRecord::of(place(&leaving.message), &leaving.behalf);
+        let mut leaving = |leaving: &OutboxEntry| LeavingRecord::of(place(&leaving.message.stored()), &leaving.behalf);
         let outboxes = traffic.outboxes.iter();
         let outboxes =
             outboxes.map(|(to, outbox)| (*to, outbox.first, outbox.leaving.iter().map(&mut leaving).collect()));
@@ -170,7 +170,7 @@ impl OutboxesRecord {
     /// `None` if a message is missing.
     pub(super) fn restore(self, messages: &[Stored]) -> Option<Outboxes> {
         let leaving = |record: LeavingRecord| {
-            Some(OutboxEntry { message: messages.get(record.message)?.clone(), behalf: record.behalf() })
+            Some(OutboxEntry { message: messages.get(record.message)?.clone().into(), behalf: record.behalf() })
         };
         let mut outboxes = BTreeMap::new();
         for (to, first, records) in self.outboxes {

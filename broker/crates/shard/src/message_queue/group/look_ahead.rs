@@ -61,7 +61,7 @@ impl Group {
     }
 
     fn waiting_jobs(&self) -> impl Iterator<Item = (u64, &Job)> {
-        self.window.iter().filter(|(_, job)| job.lease.is_none()).map(|(offset, job)| (*offset, job))
+        self.window.iter().filter(|(_, job)| job.lease.is_none())
     }
 
     pub(super) fn matches(&self, topic: &str) -> bool {
@@ -73,7 +73,7 @@ impl Group {
         if self.parked.is_full() {
             return;
         }
-        let is_unmatched = |topic: &str| !self.topics.contains_key(&*order_key(topic)) && !self.matches(topic);
+        let is_unmatched = |topic: &str| self.topics.count(&order_key(topic)) == 0 && !self.matches(topic);
         let unmatched: Vec<u64> =
             self.waiting_jobs().filter(|(_, job)| is_unmatched(&job.topic)).map(|(offset, _)| offset).collect();
         for offset in unmatched {
