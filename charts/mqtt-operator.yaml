@@ -5901,7 +5901,8 @@ spec:
                   commitDelayMs:
                     description: |-
                       Time for which a broker waits for more messages, to store them together. A fleet that sends many small messages then takes less
-                      CPU, and each commit takes up to that much longer. Defaults to 0. A change restarts the brokers one by one.
+                      CPU, and each commit takes up to that much longer. With 0 it never waits. By default it waits up to 4 ms, and only while many
+                      clients each publish little. A change restarts the brokers one by one.
                     format: int32
                     maximum: 100.0
                     minimum: 0.0

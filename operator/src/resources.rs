@@ -367,7 +367,8 @@ pub(crate) struct Replication {
     pub repair_after_seconds: Option<i32>,
 
     /// Time for which a broker waits for more messages, to store them together. A fleet that sends many small messages then takes less
-    /// CPU, and each commit takes up to that much longer. Defaults to 0. A change restarts the brokers one by one.
+    /// CPU, and each commit takes up to that much longer. With 0 it never waits. By default it waits up to 4 ms, and only while many
+    /// clients each publish little. A change restarts the brokers one by one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 0, max = 100))]
     pub commit_delay_ms: Option<i32>,

@@ -226,8 +226,10 @@ impl Config {
             acl_mode, devices, client_id, log_filter, log_format, sys_interval_seconds, sys_client_events,
             allow_control_characters, allow_revoked_publishers, copy_per_subscription_identifier,
             probe_interval_seconds, telemetry, replication_factor, shards, queues, quotas, repair_after_seconds,
-            take_over_after_seconds, commit_delay_ms, pause_max_ms, excessive_packet_bytes_max, edge_packet_bytes_max,
+            take_over_after_seconds, pause_max_ms, excessive_packet_bytes_max, edge_packet_bytes_max,
             shared_subscriptions, absence_seconds_max, presence;
+            // Only the file tells a delay of 0 from none.
+            commit_delay_ms: Some(self.commit_delay_ms).filter(|delay| *delay > 0 || base.commit_delay_ms.is_some()),
             listeners: self.listeners.into_iter().map(listener).collect(),
             jwt: self.jwt.into_iter().map(issuer).collect(),
             login_server: self.login_server.map(|server| server.over(base.login_server.unwrap_or_default())),
@@ -282,8 +284,9 @@ impl From<inner::Config> for Config {
             acl_mode, devices, client_id, log_filter, log_format, sys_interval_seconds, sys_client_events,
             allow_control_characters, allow_revoked_publishers, copy_per_subscription_identifier,
             probe_interval_seconds, telemetry, replication_factor, shards, queues, quotas, repair_after_seconds,
-            take_over_after_seconds, commit_delay_ms, pause_max_ms, limits, excessive_packet_bytes_max,
+            take_over_after_seconds, pause_max_ms, limits, excessive_packet_bytes_max,
             edge_packet_bytes_max, shared_subscriptions, absence_seconds_max, presence;
+            commit_delay_ms: config.commit_delay_ms.unwrap_or(0),
             password_file: config.user.map(|_| USER_PATH.into()).or(config.password_file),
             listeners: config.listeners.into_iter().map(Into::into).collect(),
             jwt: config.jwt.into_iter().map(Into::into).collect(),

@@ -374,7 +374,7 @@ async fn run(place: Place, brokers: &Rc<Brokers>) -> anyhow::Result<()> {
         factor: None,
         queues: brokers.queues.borrow().clone(),
         repair_after: Duration::from_secs(300),
-        commit_delay: Duration::ZERO,
+        commit_delay: None,
         pause_max: mqtt_cluster::limits::PAUSE_MAX_DEFAULT,
         quotas: watch::Sender::default().subscribe(),
         space: brokers.space.subscribe(),

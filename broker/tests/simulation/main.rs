@@ -2,7 +2,7 @@
 //!
 //! `chaos` draws everything from a seed and judges every line of the contract that clients can see; it is the one to run with
 //! many seeds. `k1` to `k20` and `clocks` stage what one line promises, `space` fills small stores, `links` judges the service
-//! beside bad links, `groups` has Raft groups without
+//! beside bad links, `rounds` counts syncs, `groups` has Raft groups without
 //! brokers, and `bugs` proves that what is planted is found.
 //! `seeds` says how to choose seeds; `SIMULATION_LOG` shows what the brokers log (`info`, `debug`).
 
@@ -27,6 +27,7 @@ mod k8;
 mod links;
 mod pauses;
 mod replicas;
+mod rounds;
 mod seeds;
 mod space;
 mod spoilt;

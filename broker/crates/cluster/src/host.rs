@@ -51,6 +51,7 @@ use mqtt_shard::{
     Subscriptions, Totals,
 };
 use tokio::sync::oneshot;
+use tokio::time::Instant;
 
 use self::admin::{Inspections, Listing, PartitionQueries};
 use self::barrier::{Question, Subject, Target};
@@ -107,9 +108,10 @@ impl ShardHost {
             Rc::new(ShardHost { io, replicas, origin, leaders, receiver, inspections, partition_queries, captures });
         let (turns, ticks) = (host.clone(), host.clone());
         host.io.deps.tasks.spawn(async move {
+            let mut next_entry = None;
             loop {
-                turns.io.end_of_turn.reached().await;
-                turns.end_turn();
+                turns.io.end_of_turn.reached_by(next_entry).await;
+                next_entry = turns.end_turn();
             }
         });
         host.io.deps.tasks.spawn(async move {
@@ -129,8 +131,8 @@ impl ShardHost {
         self.receiver.borrow_mut()
     }
 
-    /// Sends everything that the turn has produced.
-    fn end_turn(&self) {
+    /// Sends everything that the turn has produced. Returns when the next log entry is due.
+    fn end_turn(&self) -> Option<Instant> {
         let me = self.io.me();
         while let Some(mail) = self.io.next_mail() {
             match mail {
@@ -141,7 +143,7 @@ impl ShardHost {
         self.origin().end_turn();
         self.receiver().end_turn();
         self.send_commands();
-        self.leaders.end_turn();
+        self.leaders.end_turn()
     }
 
     fn send_commands(&self) {
@@ -149,8 +151,15 @@ impl ShardHost {
         let unsent = self.origin().shards_with_unsent();
         for shard in unsent {
             for (leader, commands) in std::iter::from_fn(|| self.origin().next_commands(shard)) {
+                let may_piggyback = self.origin().may_piggyback(shard, &commands);
                 let frame = ShardFrame::Commands { shard, commands };
-                if leader == me.node { self.handle(me, frame) } else { self.io.send(leader, frame) }
+                if leader == me.node {
+                    self.handle(me, frame);
+                } else if may_piggyback {
+                    self.io.piggyback(leader, frame);
+                } else {
+                    self.io.send(leader, frame);
+                }
             }
         }
     }
@@ -247,6 +256,7 @@ impl ShardHost {
             ShardFrame::Leased { shard, to, number } => {
                 self.origin().arrived(shard, Destination::LeaseHolder(sender(to)), number, None);
             }
+            ShardFrame::AwaitsSettlements { shard } => self.origin().hurry_settlements(shard, from.node),
             ShardFrame::HasSlowReaders { shard } => self.origin().resume(|slow| slow.announced(shard, from.node)),
             ShardFrame::ReadersTook { shard, numbers } => self.origin().resume(|slow| slow.answered(shard, &numbers)),
             ShardFrame::Wills { shard, answer } => self.origin().will_barrier.answered(shard, &answer),
@@ -275,9 +285,16 @@ impl ShardHost {
                 self.origin().leader_known(shard, from.node, term);
                 io.to_worker(connection, ToWorker::Attach { connection, client_id, epoch });
             }
-            ShardFrame::Relay { to, .. } | ShardFrame::LeaseOut { to, .. } if to != io.me().incarnation => {}
+            ShardFrame::Relay { to, .. } | ShardFrame::LeaseOut { to, .. } | ShardFrame::LeasesOut { to, .. }
+                if to != io.me().incarnation => {}
             ShardFrame::Relay { shard, number, message, .. } => self.receiver().relay(from, shard, number, message),
             ShardFrame::LeaseOut { shard, number, message, .. } => self.receiver().lease(from, shard, number, message),
+            ShardFrame::LeasesOut { shard, first, messages, .. } => {
+                let mut receiver = self.receiver();
+                (first..)
+                    .zip(messages)
+                    .for_each(|(number, message)| receiver.lease(from, shard, number, message.decode()));
+            }
             ShardFrame::Arrivals { number } | ShardFrame::UnderWayKept { number } => {
                 self.receiver().barrier_answered(number, Target::Node(from.node));
             }
@@ -486,7 +503,7 @@ impl Shards for ShardHost {
         self.leaders.each(|leader| leader.propose_settings());
     }
 
-    fn set_silent(&self, silent: Vec<(NodeId, tokio::time::Instant)>) {
+    fn set_silent(&self, silent: Vec<(NodeId, Instant)>) {
         self.io.losses.borrow_mut().set_silent(silent);
     }
 

@@ -118,6 +118,19 @@ pub const STREAM_COMMANDS_MAX: usize = 65_536;
 /// How long acknowledgements of subscribers wait to share a log entry with another command. An entry of their own would cost as much as a
 /// message.
 pub const ACK_BATCH_DELAY: Duration = Duration::from_millis(50);
+/// The same for those of the members of a message queue, while no message waits for a member. With the wait for a frame on their link,
+/// it is shorter than the time after which a node repeats its commands.
+pub(crate) const SETTLEMENT_DELAY: Duration = Duration::from_millis(200);
+/// While a message does wait, a leader tells the nodes so at most this often, and at least at each tick.
+pub(crate) const SETTLEMENT_NOTICE_INTERVAL: Duration = Duration::from_millis(250);
+/// While many publishers each send little, their messages are proposed at this interval, unless `replication.commit_delay_ms` is set.
+pub(crate) const FLEET_COMMIT_INTERVAL_MS: u64 = 4;
+/// A publisher sends little if it has not published in the current window of this length, nor in the one before it.
+pub(crate) const PUBLISHER_WINDOW: Duration = Duration::from_millis(25);
+/// So many publishers in such a window, in the shards that a node leads, are many.
+pub(crate) const FLEET_PUBLISHERS_MIN: usize = 4;
+/// Publishers that a node remembers for one window. The messages of further ones are proposed at once.
+pub(crate) const RECENT_PUBLISHERS_MAX: usize = 1024;
 /// While the cluster thread is saturated, a leader pauses after an entry with this many commands, to batch more in the next.
 pub const GATHERING_COMMANDS_MIN: usize = 8;
 /// The longest such pause.

@@ -166,7 +166,7 @@ impl ClusterNode {
             transport: self.clone(),
             log: self.log.clone(),
             settings: self.config.settings.quiet(),
-            commit_delay: Some(self.config.commit_delay).filter(|delay| !delay.is_zero()),
+            commit_delay: self.config.commit_delay,
             clock: self.clock.clone(),
             spans: self.config.spans.clone(),
             tasks: self.tasks.clone(),

@@ -157,7 +157,7 @@ impl Cluster {
             factor: self.factor,
             queues: Default::default(),
             repair_after: Duration::from_secs(10),
-            commit_delay: Duration::ZERO,
+            commit_delay: None,
             pause_max: crate::limits::PAUSE_MAX_DEFAULT,
             quotas: tokio::sync::watch::Sender::default().subscribe(),
             space: tokio::sync::watch::Sender::default().subscribe(),

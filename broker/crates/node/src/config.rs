@@ -173,8 +173,8 @@ pub struct Config {
     pub repair_after_seconds: u16,
     /// Seconds for which a node may be missing before another one takes over the shards that only it had.
     pub take_over_after_seconds: u16,
-    /// Milliseconds for which the leader of a shard waits for more commands.
-    pub commit_delay_ms: u16,
+    /// Milliseconds for which the leader of a shard waits for more commands; `None` if that follows the load.
+    pub commit_delay_ms: Option<u16>,
     /// Milliseconds for which a node may stand still without losing its connections.
     pub pause_max_ms: u64,
     /// Limits of clients.
@@ -444,9 +444,10 @@ impl Config {
                 None => TAKE_OVER_AFTER_SECONDS_DEFAULT,
                 Some(seconds) => within("replication.take_over_after_seconds", seconds, REPAIR_AFTER_SECONDS_MAX)?,
             },
-            commit_delay_ms: match replication.commit_delay_ms.unwrap_or(0) {
-                delay if delay <= u64::from(COMMIT_DELAY_MS_MAX) => delay as u16,
-                delay => {
+            commit_delay_ms: match replication.commit_delay_ms {
+                None => None,
+                Some(delay) if delay <= u64::from(COMMIT_DELAY_MS_MAX) => Some(delay as u16),
+                Some(delay) => {
                     let remedy = format!("choose from 0 to {COMMIT_DELAY_MS_MAX}");
                     return Err(ConfigError::value("replication.commit_delay_ms", delay, &remedy));
                 }

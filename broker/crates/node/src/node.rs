@@ -392,6 +392,9 @@ fn spawn_cluster(
     event_loop::spawn("cluster".into(), async move || {
         let running = async move {
             let log = open_log(&store, config.queue_memory_bytes, &|what| channels.tell_start(what)).await?;
+            if matches!(config.storage, Place::Directory(_)) {
+                mqtt_storage::pad_small_writes(&log);
+            }
             if let Some(size_limit) = size_limit {
                 log.keep_within(size_limit).await;
             }
@@ -525,7 +528,7 @@ fn cluster_config(config: &Config, store: Store, shared: Shared) -> ClusterConfi
         factor: config.replication_factor,
         queues: config.queues.clone(),
         repair_after: Duration::from_secs(u64::from(config.repair_after_seconds)),
-        commit_delay: Duration::from_millis(u64::from(config.commit_delay_ms)),
+        commit_delay: config.commit_delay_ms.map(|delay_ms| Duration::from_millis(delay_ms.into())),
         take_over: config.storage.is_shared().then(|| take_over(config)),
         settings: settings(config),
         pause_max: Duration::from_millis(config.pause_max_ms),

@@ -142,7 +142,8 @@ pub async fn run_with_pause_max(
     let config = fields!(config => inner::ClusterConfig {
         name, zone, address, listen, peers, version, founding, founded, outlived, is_memory_scarce,
         is_removed_user, congestion, runnable_time, initial_version, shards, factor, queues, repair_after,
-        commit_delay, take_over, settings, spans, seed;
+        take_over, settings, spans, seed;
+        commit_delay: Some(config.commit_delay),
         pause_max,
         quotas: channels.quotas,
         space: watch::Sender::default().subscribe(),

@@ -127,7 +127,7 @@ fn content(input: &BuildInput<'_>) -> BTreeMap<String, Value> {
     if let Some(pause) = spec.replication.pause_max_ms {
         replication["pause_max_ms"] = json!(pause);
     }
-    if let Some(delay) = spec.replication.commit_delay_ms.filter(|delay| *delay > 0) {
+    if let Some(delay) = spec.replication.commit_delay_ms {
         replication["commit_delay_ms"] = json!(delay);
     }
 

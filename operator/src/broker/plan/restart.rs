@@ -30,7 +30,7 @@ pub(crate) fn hash(
     let fixed_limit = spec.limits.peer_batches_max;
     let queue_memory = spec.queues.memory_bytes;
     let repair_after = spec.replication.repair_after_seconds;
-    let commit_delay = spec.replication.commit_delay_ms.filter(|delay| *delay > 0);
+    let commit_delay = spec.replication.commit_delay_ms;
     let allow_anonymous = spec.auth.anonymous().then_some(true);
     let auth = Auth {
         allow_anonymous,
@@ -149,6 +149,7 @@ mod tests {
             "{image: i, queues: {memoryBytes: 1}}",
             "{image: i, replication: {repairAfterSeconds: 1}}",
             "{image: i, replication: {commitDelayMs: 2}}",
+            "{image: i, replication: {commitDelayMs: 0}}",
             "{image: i, replication: {pauseMaxMs: 5000}}",
             "{image: i, config: {sys_interval_seconds: 1}}",
             "{image: i, listeners: [{name: mqtt, type: ws}]}",

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use mqtt_model::encoding::{encoded, encoded_bytes, pieces};
 use mqtt_model::identity::{ClientId, ConnectionId, Incarnation, NodeId, NodeIncarnation, ShardId};
-use mqtt_model::message::{Message, Subscription};
+use mqtt_model::message::{EncodedMessage, Message, Subscription};
 use mqtt_shard::message_queue::pages::{PageAnswer, PageQuery};
 use mqtt_shard::message_queue::{PartitionId, Query, QueryAnswer};
 use mqtt_shard::space::holders::HolderUsage;
@@ -120,6 +120,10 @@ pub(super) enum ShardFrame {
     AskMembers { shard: ShardId, asker: ShardId, token: u64, client_ids: Vec<ClientId> },
     /// Answers `AskMembers`, from the leader of shard `of`.
     BusyMembers { shard: ShardId, of: ShardId, token: u64, client_ids: Vec<ClientId> },
+    /// Takes the place of several `LeaseOut`, whose numbers begin with `first`.
+    LeasesOut { shard: ShardId, to: Incarnation, first: u64, messages: Vec<EncodedMessage> },
+    /// From a leader to all nodes, at intervals: messages of its queues wait until members settle others.
+    AwaitsSettlements { shard: ShardId },
 }
 
 /// A part of what a session has, as [`Outcome::Opened`] tells it.

@@ -139,6 +139,15 @@ impl Io {
         }
     }
 
+    /// The same for a frame that nobody waits for.
+    pub(super) fn piggyback(&self, to: NodeId, frame: ShardFrame) {
+        if to == self.me().node {
+            self.post(Mail::Frame(frame))
+        } else {
+            self.deps.mesh.piggyback_shard(to, frame.encode())
+        }
+    }
+
     /// Sends to a node only while it is in this incarnation: a later one would misunderstand.
     pub(super) fn send_to(&self, to: NodeIncarnation, frame: ShardFrame) {
         if self.is_linked(to) {

@@ -16,9 +16,11 @@ pub(super) mod proposals;
 mod queries;
 mod read_rules;
 mod redistribution;
+pub(super) mod schedule;
 mod search_throttle;
 mod session_reader;
 mod sessions;
+mod settlements;
 mod slow_readers;
 mod space;
 pub(super) mod wills;
@@ -27,6 +29,7 @@ use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::rc::{Rc, Weak};
 use std::sync::Arc;
+use std::time::Duration;
 
 use mqtt_model::faults::{self, Bug};
 use mqtt_model::identity::{NodeId, NodeIncarnation, ShardId};
@@ -48,6 +51,7 @@ use self::proposals::{Accepted, Proposals};
 use self::queries::Queries;
 use self::read_rules::RuleRefresh;
 use self::redistribution::Redistribution;
+use self::schedule::Schedule;
 use self::search_throttle::SearchThrottle;
 pub(super) use self::session_reader::SessionReader;
 use self::sessions::{OverflowLog, Postponed};
@@ -84,6 +88,7 @@ pub(super) struct Leader {
     page_queries: PageQueries,
     space: Reporting,
     read_rules: RuleRefresh,
+    next_settlement_notice: Instant,
 }
 
 /// The counters of the leaders on one thread, and their shares of its time and of the links.
@@ -96,10 +101,15 @@ pub(super) struct Shared {
     pub stores: Stores,
     /// The shards that are doing what has fallen due.
     pub expiring: BTreeSet<ShardId>,
-    /// Delayed commands will be proposed soon; those of all shards together, so that one write to the log has them all.
-    pub has_delay_timer: bool,
+    schedule: Schedule,
     gathering: Gathering,
     searches: SearchThrottle,
+}
+
+impl Shared {
+    pub(super) fn new(commit_delay: Option<Duration>) -> Shared {
+        Shared { schedule: Schedule::new(commit_delay), ..Shared::default() }
+    }
 }
 
 /// The outcomes of commands with their numbers, by origin.
@@ -137,7 +147,7 @@ impl Leader {
         tracing::info!(shard = shard.0, term, sessions = totals.persistent_sessions, "became leader of the shard");
         let leader = Rc::new_cyclic(|me| {
             RefCell::new(Leader {
-                proposals: Proposals::new(io.deps.commit_delay.is_some()),
+                proposals: Proposals::default(),
                 io,
                 origin,
                 shared,
@@ -158,6 +168,7 @@ impl Leader {
                 page_queries: PageQueries::default(),
                 space: Reporting::default(),
                 read_rules: RuleRefresh::default(),
+                next_settlement_notice: Instant::now(),
             })
         });
         leader.borrow_mut().start_term();
@@ -228,8 +239,9 @@ impl Leader {
                 }
             }
         }
-        let shard = self.shard;
-        match self.group.with(|state| self.proposals.accept(state, from, commands, &mut self.deliveries)) {
+        let (shard, now, clock) = (self.shard, Instant::now(), &self.io.deps.clock);
+        let deadline = |command: &_| self.shared.borrow_mut().schedule.deadline(command, now, || clock.cluster_ms());
+        match self.group.with(|state| self.proposals.accept(state, from, commands, &mut self.deliveries, deadline)) {
             Accepted::All => {}
             Accepted::Expects(seq) => self.io.send(from.node, ShardFrame::Expects { shard, seq }),
             Accepted::Refused(numbers) => {
@@ -238,24 +250,23 @@ impl Leader {
             }
         }
         acknowledged.iter().for_each(|client_id| self.deliver(client_id));
+        if self.proposals.has_settlements() {
+            self.check_settlements();
+        }
         self.io.end_of_turn.ask();
     }
 
-    /// Proposes the entries that are due. True if commands are left that wait for [`Leader::hurry`].
-    pub(super) fn end_turn(&mut self) -> bool {
+    /// Proposes the entries that are due, and returns when the next one is.
+    pub(super) fn end_turn(&mut self, now: Instant) -> Option<Instant> {
         if let Some(askers) = self.pacer.as_mut().map(Pacer::take_answers) {
             self.answer_askers(askers);
         }
         let clock = &self.io.deps.clock;
         let now_ms = if faults::has(Bug::TrustWallClock) { clock.wall_ms() } else { clock.cluster_ms() };
-        while let Some(entry) = self.proposals.next_entry(now_ms) {
+        while let Some(entry) = self.proposals.next_entry(now, now_ms) {
             self.propose(&entry);
         }
-        self.proposals.is_waiting()
-    }
-
-    pub(super) fn hurry(&mut self) {
-        self.proposals.hurry();
+        self.proposals.deadline()
     }
 
     fn propose(&mut self, entry: &Entry) {
@@ -340,6 +351,7 @@ impl Leader {
         // With this answer a worker stops postponing QoS 0, which must not pass what the shard has postponed (K5).
         enqueued.into_iter().for_each(|(origin, replies)| self.reply(origin, replies));
         relayable.into_iter().for_each(|to| self.relay(to));
+        self.check_settlements();
         if has_unassigned {
             self.redistribute();
         }
@@ -426,6 +438,7 @@ impl Leader {
         self.retry_wills();
         self.retry_presence();
         self.tick_read_rules();
+        self.check_settlements();
         self.group.with(|state| self.relays.tick(state)).into_iter().for_each(|to| self.relay(to));
     }
 

@@ -9,7 +9,7 @@ use std::rc::Rc;
 use mqtt_model::identity::{ClientId, GroupId, NodeId, NodeIncarnation, ShardId};
 use mqtt_replication::{Group, Position, Stepping};
 use mqtt_shard::{Command, Effect, Outcome, Shard};
-use tokio::time::sleep;
+use tokio::time::{Instant, sleep};
 
 use crate::control::replica::{Replica, replica_of};
 use crate::host::frames::ShardFrame;
@@ -19,7 +19,7 @@ use crate::host::origin::slow_shards::Question;
 use crate::host::origin::{LeaderRequest, OriginPort, ReplyTo};
 use crate::host::replicas::Replicas;
 use crate::host::space::ScopeReport;
-use crate::limits::{ACK_BATCH_DELAY, DUE_PAUSE};
+use crate::limits::DUE_PAUSE;
 
 /// The leaders of the shards that this node leads.
 pub(super) struct Leaders {
@@ -34,7 +34,8 @@ pub(super) struct Leaders {
 impl Leaders {
     pub(super) fn new(io: Rc<Io>, origin: OriginPort, replicas: Rc<Replicas>) -> Leaders {
         let stepping = Stepping::new(io.me().node, Some(mqtt_shard::STEPWISE));
-        Leaders { io, origin, replicas, stepping, shared: Rc::default(), led: RefCell::default() }
+        let shared = Rc::new(RefCell::new(Shared::new(io.deps.commit_delay)));
+        Leaders { io, origin, replicas, stepping, shared, led: RefCell::default() }
     }
 
     /// Starts this node's replica of a shard, and follows its leadership.
@@ -177,25 +178,15 @@ impl Leaders {
         }
     }
 
-    /// Proposes the collected commands. Those that nobody waits for follow after a while, if nothing else has taken them along.
-    /// With a commit delay, all do.
-    pub(super) fn end_turn(self: &Rc<Self>) {
+    /// Proposes the entries that are due, and returns when the next one is.
+    pub(super) fn end_turn(&self) -> Option<Instant> {
         let scopes = self.shared().stores.plan();
         if !scopes.is_empty() {
             self.io.set_space_short(self.shared().stores.is_short());
             self.each(|leader| leader.follow_plans(&scopes));
         }
-        let mut is_delaying = false;
-        self.each(|leader| is_delaying |= leader.end_turn());
-        if is_delaying && !std::mem::replace(&mut self.shared().has_delay_timer, true) {
-            let leaders = self.clone();
-            self.io.deps.tasks.spawn(async move {
-                sleep(leaders.io.deps.commit_delay.unwrap_or(ACK_BATCH_DELAY)).await;
-                leaders.shared().has_delay_timer = false;
-                leaders.each(Leader::hurry);
-                leaders.io.end_of_turn.ask();
-            });
-        }
+        let now = Instant::now();
+        self.led.borrow().values().filter_map(|leader| leader.borrow_mut().end_turn(now)).min()
     }
 
     /// Measures this node's store.

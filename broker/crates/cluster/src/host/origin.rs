@@ -40,6 +40,7 @@ use self::will_barrier::WillBarrier;
 use crate::host::barrier::{Mark, Question, Questions, Subject, waits_for_shard};
 use crate::host::frames::{SessionPart, ShardFrame};
 use crate::host::io::{Io, Mail};
+use crate::host::leader::schedule::is_settlement;
 use crate::host::replicas::Replicas;
 use crate::limits::{COMMAND_BYTES_MAX, LIST_BYTES_MAX, STREAMS_MESSAGE_BYTES_MAX};
 
@@ -195,6 +196,19 @@ impl Origin {
             stream.leader().filter(|to| self.io.linked(*to).is_some() && !self.io.deps.mesh.is_crowded(*to))?;
         let commands = stream.take_unsent();
         (!commands.is_empty()).then_some((leader, commands))
+    }
+
+    /// Whether commands to a shard may wait for the next frame on their link.
+    pub(super) fn may_piggyback(&self, shard: ShardId, commands: &[(u64, Command)]) -> bool {
+        commands.iter().all(|(_, command)| is_settlement(command))
+            && self.io.deps.directory.cluster_version().has_lease_batches()
+            && !self.streams.get(&shard).is_some_and(CommandStream::are_settlements_awaited)
+    }
+
+    /// The leader of a shard waits for settlements, of which some may wait for a frame.
+    pub(super) fn hurry_settlements(&mut self, shard: ShardId, leader: NodeId) {
+        self.streams.entry(shard).or_default().hurry_settlements();
+        self.io.deps.mesh.flush(leader);
     }
 
     pub(super) fn opened_part(&mut self, leader: NodeId, shard: ShardId, seq: u64, part: SessionPart) {

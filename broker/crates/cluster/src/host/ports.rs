@@ -54,6 +54,12 @@ pub(crate) trait Mesh {
     /// elsewhere is not sent while the way to the node [is crowded](Mesh::is_crowded). For this node itself: `NotLinked`.
     fn send_shard(&self, to: NodeId, frame: Bytes) -> Result<(), NotLinked>;
 
+    /// The same for a frame that may wait for the next one on its link, or for the link's next sign of life.
+    fn piggyback_shard(&self, to: NodeId, frame: Bytes);
+
+    /// Sends such frames now.
+    fn flush(&self, to: NodeId);
+
     /// Whether `node` does not keep up with what it is sent. [`Shards::link_has_room`] tells when it does again.
     fn is_crowded(&self, node: NodeId) -> bool;
 }
@@ -293,7 +299,7 @@ pub(crate) struct ShardHostDeps {
     pub log: Log,
     /// Timing of the Raft groups.
     pub settings: Settings,
-    /// How long a leader waits for more commands before it proposes an entry, if at all.
+    /// How long a leader waits for more commands before it proposes an entry; `None` if that follows the load.
     pub commit_delay: Option<Duration>,
     /// The process's clock.
     pub clock: Clock,

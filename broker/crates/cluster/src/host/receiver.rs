@@ -12,7 +12,7 @@ use std::rc::Rc;
 use std::sync::Arc;
 
 use mqtt_model::faults::{self, Bug};
-use mqtt_model::identity::{ClientId, ConnectionId, NodeIncarnation, ShardId};
+use mqtt_model::identity::{ClientId, ConnectionId, NodeId, NodeIncarnation, ShardId};
 use mqtt_model::message::Message;
 use mqtt_model::shared_subscription::MessageLease;
 use mqtt_shard::bus::{LeaseEnd, ToWorker};
@@ -39,6 +39,8 @@ pub(super) struct Receiver {
     receipts: RelayReceipts,
     /// The last number of a message lease that was accepted from each shard.
     leased: BTreeMap<ShardId, u64>,
+    /// Those that are confirmed at the end of the turn, with the leader of each shard.
+    lease_receipts: BTreeMap<ShardId, (NodeId, u64)>,
     ended_leases: EndedLeases,
     barriers: Barriers,
     /// The connections that have asked to wait for arrivals in this turn, with their tokens.
@@ -51,8 +53,21 @@ pub(super) struct Receiver {
 impl Receiver {
     pub(super) fn new(io: Rc<Io>, origin: OriginPort) -> Receiver {
         let (barriers, reads) = (Barriers::new(io.keys.clone()), Reads::new(io.keys.clone()));
-        let (relayed, receipts, leased, ended_leases, awaiting, surveys, copies) = Default::default();
-        Receiver { io, origin, relayed, receipts, leased, ended_leases, barriers, awaiting, surveys, reads, copies }
+        let (relayed, receipts, leased, lease_receipts, ended_leases, awaiting, surveys, copies) = Default::default();
+        Receiver {
+            io,
+            origin,
+            relayed,
+            receipts,
+            leased,
+            lease_receipts,
+            ended_leases,
+            barriers,
+            awaiting,
+            surveys,
+            reads,
+            copies,
+        }
     }
 
     /// Replaces the messages in a frame from another node by the equal ones that clients here are getting already.
@@ -81,7 +96,8 @@ impl Receiver {
         let to = self.io.me().incarnation;
         let lease_out = || self.io.deps.workers.lease_out(MessageLease { shard, run: to, number }, message);
         if let Some(number) = accept_once(self.leased.entry(shard).or_default(), number, lease_out) {
-            self.io.send(leader.node, ShardFrame::Leased { shard, to, number });
+            self.lease_receipts.insert(shard, (leader.node, number));
+            self.io.end_of_turn.ask();
         }
     }
 
@@ -209,6 +225,10 @@ impl Receiver {
 
     pub(super) fn end_turn(&mut self) {
         self.receipts.end_turn(&self.io);
+        while let Some((shard, (leader, number))) = self.lease_receipts.pop_first() {
+            let receipt = ShardFrame::Leased { shard, to: self.io.me().incarnation, number };
+            self.io.piggyback(leader, receipt);
+        }
         self.ended_leases.report(|shard, command, reply_to| self.origin.submit(shard, command, reply_to));
         if !self.awaiting.is_empty() {
             let step = self.barriers.await_arrivals(std::mem::take(&mut self.awaiting), || everybody(&self.io));

@@ -331,6 +331,16 @@ impl Links {
         self.inner.live.borrow().get(&to).inspect(|live| live.outbound.send(frame, lane, None)).is_some()
     }
 
+    /// Queues a frame that is worth no write of its own, if there is a link.
+    pub(crate) fn piggyback(&self, to: NodeId, frame: &Frame) {
+        self.inner.live.borrow().get(&to).inspect(|live| live.outbound.queue(frame, lane_of(frame), None));
+    }
+
+    /// Writes such frames now.
+    pub(crate) fn flush(&self, to: NodeId) {
+        self.inner.live.borrow().get(&to).inspect(|live| live.outbound.flush());
+    }
+
     /// Whether so much waits on the way to a node that nothing should be sent that can wait elsewhere. Once this was said,
     /// [`LinkEvents::has_room`] tells when it is no longer so.
     pub fn is_crowded(&self, to: NodeId) -> bool {

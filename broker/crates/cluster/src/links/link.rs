@@ -173,6 +173,17 @@ impl Outbound {
 
     /// Queues a frame; it is written with all others of this turn. A `call` can be [given up](Outbound::give_up).
     pub fn send(&self, frame: &Frame, lane: Lane, call: Option<u64>) {
+        self.queue(frame, lane, call);
+        self.flush();
+    }
+
+    /// Has all queued frames written in this turn.
+    pub(crate) fn flush(&self) {
+        self.wake.notify_one();
+    }
+
+    /// Queues a frame that goes with the next write: at the latest after [`PING_MS`], or when [`PROCESSED_BYTES`] have come.
+    pub(crate) fn queue(&self, frame: &Frame, lane: Lane, call: Option<u64>) {
         let mut queue = self.queues[lane as usize].borrow_mut();
         if call.is_some() || queue.back().is_none_or(|last| last.call.is_some()) {
             queue.push_back(Queued { bytes: BytesMut::with_capacity(SMALL_FRAME_BYTES), call, is_begun: false });
@@ -183,7 +194,6 @@ impl Outbound {
         if lane != Lane::Control {
             self.waiting_bytes.set(self.waiting_bytes.get() + last.bytes.len() - before);
         }
-        self.wake.notify_one();
     }
 
     /// Nobody waits for the answer to a call any more: it need not be written, if it was not begun.

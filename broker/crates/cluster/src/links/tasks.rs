@@ -4,6 +4,7 @@ use std::cell::Cell;
 use std::future::Future;
 
 use tokio::sync::Notify;
+use tokio::time::{Instant, timeout_at};
 use tokio_util::sync::{CancellationToken, DropGuard};
 
 /// Spawns tasks on the current thread; [`Tasks::end`] ends all of them. Clones share the same tasks.
@@ -61,7 +62,15 @@ impl EndOfTurn {
 
     /// Waits until there is work, and everything that was ready to run has run. For one task.
     pub async fn reached(&self) {
-        self.wake.notified().await;
+        self.reached_by(None).await;
+    }
+
+    /// The same, but a `deadline` counts as work.
+    pub(crate) async fn reached_by(&self, deadline: Option<Instant>) {
+        match deadline {
+            Some(deadline) => _ = timeout_at(deadline, self.wake.notified()).await,
+            None => self.wake.notified().await,
+        }
         tokio::task::yield_now().await;
         self.asked.set(false);
     }

@@ -40,6 +40,14 @@ impl Mesh for ClusterNode {
         if self.links.send(to, &Frame::Shard(frame)) { Ok(()) } else { Err(NotLinked(to)) }
     }
 
+    fn piggyback_shard(&self, to: NodeId, frame: Bytes) {
+        self.links.piggyback(to, &Frame::Shard(frame));
+    }
+
+    fn flush(&self, to: NodeId) {
+        self.links.flush(to);
+    }
+
     fn is_crowded(&self, node: NodeId) -> bool {
         self.links.is_crowded(node)
     }

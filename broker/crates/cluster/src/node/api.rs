@@ -93,8 +93,8 @@ pub struct ClusterConfig {
     pub queues: QueuePolicy,
     /// How long a replica may be unreachable before its shard gets a replica on another member, if one is free.
     pub repair_after: Duration,
-    /// How long the leader of a shard waits for more commands before it proposes an entry.
-    pub commit_delay: Duration,
+    /// How long the leader of a shard waits for more commands before it proposes an entry; `None` if that follows the load.
+    pub commit_delay: Option<Duration>,
     /// How this node adopts the shards of members that are gone; `None` where only they reach their state.
     pub take_over: Option<TakeOver>,
     /// Timing of the Raft groups.

@@ -516,7 +516,8 @@ pub struct Replication {
     pub take_over_after_seconds: Option<u64>,
     /// Time for which the leader of a shard waits for more messages, to store them together. A fleet that sends many small messages then
     /// takes less CPU and fewer syncs, and each commit takes up to that much longer. A PUBACK waits for one commit; QoS 2 may take several.
-    /// Default: `0`.
+    /// With 0 it never waits.
+    /// Default: up to 4 ms, and only while many clients each publish little.
     /// Range: 0 to 100.
     pub commit_delay_ms: Option<u64>,
     /// The longest time for which a node may stand still without losing its connections. Beyond the default, the wills of a machine that

@@ -50,7 +50,7 @@ limits: { packet_bytes_max: 1000 }
     )
     .unwrap();
     assert_eq!((config.node_name.as_str(), config.workers, config.shards), ("mqtt-0", 2, 4));
-    assert_eq!(config.commit_delay_ms, 2);
+    assert_eq!(config.commit_delay_ms, Some(2));
     assert_eq!(config.queue_memory_bytes, 1_000_000);
     let cluster = config.cluster.unwrap();
     assert_eq!((cluster.advertise.as_str(), cluster.peers.len()), ("mqtt-0.peers:7883", 2));

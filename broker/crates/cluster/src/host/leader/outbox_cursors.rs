@@ -5,8 +5,8 @@
 use std::collections::BTreeMap;
 
 use mqtt_model::identity::NodeId;
-use mqtt_model::message::Message;
-use mqtt_shard::{Destination, Shard};
+use mqtt_model::message::EncodedMessage;
+use mqtt_shard::{Destination, Shard, encoded_leaving};
 use tokio::time::Instant;
 
 use crate::limits::RELAY_PAUSE_MAX;
@@ -42,16 +42,22 @@ impl Relays {
     }
 
     /// The messages to send to a destination now.
-    pub(super) fn next(&mut self, shard: &Shard, to: Destination) -> Vec<(u64, Message)> {
+    pub(super) fn next(&mut self, shard: &Shard, to: Destination) -> Vec<(u64, EncodedMessage)> {
         let first = shard.first_leaving(to);
         let cursor = self.cursors.entry(to).or_insert(Cursor { next: first, first_at_tick: 0 });
         cursor.next = cursor.next.max(first);
         if cursor.next >= first + RELAYS_AHEAD_MAX {
             return Vec::new();
         }
-        let leaving = shard.leaving(to, cursor.next, RELAY_BYTES);
+        let leaving = encoded_leaving(shard, to, cursor.next, RELAY_BYTES);
         cursor.next += leaving.len() as u64;
         leaving
+    }
+
+    /// Whether an outbox has leases that were not sent yet.
+    pub(super) fn has_unsent_leases(&self, shard: &Shard) -> bool {
+        let mut cursors = self.cursors.iter().filter(|(to, _)| matches!(to, Destination::LeaseHolder(_)));
+        cursors.any(|(to, cursor)| !encoded_leaving(shard, *to, cursor.next, 1).is_empty())
     }
 
     /// Sends everything that has not arrived to this destination again.

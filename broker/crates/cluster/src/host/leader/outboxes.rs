@@ -61,8 +61,14 @@ impl Leader {
         if must_wait {
             return;
         }
-        let shard = self.shard;
-        for (number, message) in self.group.with(|state| self.relays.next(state, to)) {
+        let (shard, messages) = (self.shard, self.group.with(|state| self.relays.next(state, to)));
+        if let (Destination::LeaseHolder(node), Some(&(first, _))) = (to, messages.first())
+            && self.io.deps.directory.cluster_version().has_lease_batches()
+        {
+            let messages = messages.into_iter().map(|(_, message)| message).collect();
+            return self.io.send_to(node, ShardFrame::LeasesOut { shard, to: node.incarnation, first, messages });
+        }
+        for (number, message) in messages.into_iter().map(|(number, message)| (number, message.decode())) {
             let reply_to = ReplyTo::Leader(shard, LeaderRequest::Relay { to, number });
             match to {
                 Destination::Shard(other) => {

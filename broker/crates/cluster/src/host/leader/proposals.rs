@@ -9,8 +9,10 @@ use mqtt_model::flow::Window;
 use mqtt_model::identity::NodeIncarnation;
 use mqtt_model::state_machine::StateMachine as _;
 use mqtt_shard::{Command, Entry, Expected, Numbered, ProposedPages, Shard};
+use tokio::time::Instant;
 
 use super::deliveries::Deliveries;
+use super::schedule::is_settlement;
 use crate::host::origin::command_stream::command_bytes;
 use crate::limits::{COMMAND_BYTES_MAX, ENTRY_BYTES_MAX};
 
@@ -25,10 +27,10 @@ pub(crate) struct Proposals {
     gathered: VecDeque<(Numbered, usize)>,
     gathered_bytes: usize,
     pages: ProposedPages,
-    /// Somebody waits for one of them, or they have waited long enough.
-    is_urgent: bool,
-    /// There is a commit delay: no command is urgent before [`Proposals::hurry`].
-    delays_all: bool,
+    /// The earliest deadline of those commands.
+    deadline: Option<Instant>,
+    /// One of them is a [settlement](is_settlement) that no message waits for yet.
+    has_settlements: bool,
     entries: Window<IN_FLIGHT_MAX>,
     /// Some of an entry was applied since the last [`Proposals::take_waiting_origins`].
     has_progress: bool,
@@ -46,18 +48,15 @@ pub(crate) enum Accepted {
 }
 
 impl Proposals {
-    pub(crate) fn new(delays_all: bool) -> Proposals {
-        Proposals { delays_all, ..Proposals::default() }
-    }
-
     /// Accepts commands of an origin, in order. A command that was already applied is proposed again to produce its
-    /// answer. `deliveries` learns of acknowledgements and closed connections at once.
+    /// answer. `deliveries` learns of acknowledgements and closed connections at once, and `deadline` tells when a command is due.
     pub(crate) fn accept(
         &mut self,
         shard: &Shard,
         origin: NodeIncarnation,
         commands: Vec<(u64, Command)>,
         deliveries: &mut Deliveries,
+        mut deadline: impl FnMut(&Command) -> Instant,
     ) -> Accepted {
         let Expected::Next(applied_next) = shard.expected(origin) else {
             return Accepted::Refused(commands.into_iter().map(|(seq, _)| seq).collect());
@@ -78,30 +77,38 @@ impl Proposals {
                 continue;
             }
             let (command, bytes) = carried(self.pages.shorten(shard, (origin, seq), command));
-            self.is_urgent |= !self.delays_all && !is_unhurried(&command);
+            self.propose_by(deadline(&command));
+            self.has_settlements |= is_settlement(&command);
             self.gathered_bytes += bytes;
             self.gathered.push_back((Numbered { origin, seq, command }, bytes));
         }
         Accepted::All
     }
 
-    /// Whether there are commands that wait for others to take them along, or for [`Proposals::hurry`].
-    pub(crate) fn is_waiting(&self) -> bool {
-        !self.gathered.is_empty() && !self.is_urgent
+    fn propose_by(&mut self, deadline: Instant) {
+        self.deadline = Some(self.deadline.map_or(deadline, |earlier| earlier.min(deadline)));
     }
 
-    /// The gathered commands go into the next entry, whatever they are.
-    pub(crate) fn hurry(&mut self) {
-        self.is_urgent = !self.gathered.is_empty();
+    pub(crate) fn has_settlements(&self) -> bool {
+        self.has_settlements
     }
 
-    /// The next entry to propose: at once if no other is in flight, otherwise when it is full.
-    pub(crate) fn next_entry(&mut self, now_ms: u64) -> Option<Entry> {
-        let full = self.gathered_bytes >= ENTRY_BYTES_MAX;
-        if self.is_waiting() && !full {
-            return None;
+    /// Brings the gathered settlements forward to `deadline`, if there are any.
+    pub(crate) fn hurry_settlements(&mut self, deadline: impl FnOnce() -> Instant) {
+        if std::mem::take(&mut self.has_settlements) {
+            self.propose_by(deadline());
         }
-        if self.gathered.is_empty() || self.entries.is_full() || (self.entries.in_flight() > 0 && !full) {
+    }
+
+    /// When the next entry is due; `None` without commands, and while they wait for the entry in flight.
+    pub(crate) fn deadline(&self) -> Option<Instant> {
+        self.deadline.filter(|_| self.entries.in_flight() == 0)
+    }
+
+    /// The next entry to propose: at its deadline if no other is in flight, and at any time when it is full.
+    pub(crate) fn next_entry(&mut self, now: Instant, now_ms: u64) -> Option<Entry> {
+        let is_due = self.deadline().is_some_and(|deadline| deadline <= now);
+        if !(is_due || self.gathered_bytes >= ENTRY_BYTES_MAX) || self.entries.is_full() {
             return None;
         }
         let expected = self.gathered.len().div_ceil(self.gathered_bytes.div_ceil(ENTRY_BYTES_MAX));
@@ -113,7 +120,7 @@ impl Proposals {
             commands.push(numbered);
         }
         self.gathered_bytes -= entry_bytes;
-        self.hurry();
+        (self.deadline, self.has_settlements) = ((!self.gathered.is_empty()).then_some(now), false);
         self.entries.acquire(1);
         Some(Entry { now_ms, commands })
     }
@@ -150,15 +157,8 @@ impl Proposals {
         self.gathered.clear();
         self.pages = ProposedPages::default();
         self.gathered_bytes = 0;
-        self.is_urgent = false;
+        (self.deadline, self.has_settlements) = (None, false);
     }
-}
-
-/// Nobody waits until this is stored: acknowledgements of subscribers. The leader has made room for their next messages already; if it
-/// dies, their node sends them again, and if both die, the messages come once more ([MQTT-4.4.0-1]). A PUBREC is not among them, since
-/// PUBREL has to wait for it.
-fn is_unhurried(command: &Command) -> bool {
-    matches!(command, Command::Acknowledge { acks, .. } if acks.iter().all(|ack| ack.received().is_none()))
 }
 
 /// A command as it goes into the log, and its [`command_bytes`]. Its node has refused one that is too large; here it keeps its
@@ -174,16 +174,18 @@ fn carried(command: Command) -> (Command, usize) {
 
 #[cfg(test)]
 mod tests {
+    use std::time::Duration;
+
     use mqtt_model::identity::{ClientId, ConnectionId, Incarnation, NodeId};
     use mqtt_model::message::{Message, MessageFields};
-    use mqtt_shard::{Ack, Attached, Close, CloseCause, Holder};
+    use mqtt_shard::{Attached, Close, CloseCause, Holder};
 
     use super::*;
 
     const ORIGIN: NodeIncarnation = NodeIncarnation { node: NodeId(1), incarnation: Incarnation(1) };
 
     fn accept(proposals: &mut Proposals, shard: &Shard, commands: Vec<(u64, Command)>) -> Accepted {
-        proposals.accept(shard, ORIGIN, commands, &mut Deliveries::default())
+        proposals.accept(shard, ORIGIN, commands, &mut Deliveries::default(), |_| Instant::now())
     }
 
     fn ticks(seqs: impl IntoIterator<Item = u64>) -> Vec<(u64, Command)> {
@@ -196,12 +198,12 @@ mod tests {
         assert_eq!(accept(&mut proposals, &shard, ticks([2])), Accepted::Expects(1));
         assert_eq!(accept(&mut proposals, &shard, ticks([1, 2])), Accepted::All);
         assert_eq!(accept(&mut proposals, &shard, ticks([1, 2, 3])), Accepted::All);
-        let entry = proposals.next_entry(5).unwrap();
+        let entry = proposals.next_entry(Instant::now(), 5).unwrap();
         assert_eq!(entry.commands.iter().map(|numbered| numbered.seq).collect::<Vec<_>>(), [1, 2, 3]);
         shard.apply_entry(entry, &mut Vec::new());
         proposals.applied();
         assert_eq!(accept(&mut proposals, &shard, ticks([3])), Accepted::All);
-        assert!(proposals.next_entry(6).is_some(), "what was applied is answered through the log");
+        assert!(proposals.next_entry(Instant::now(), 6).is_some(), "what was applied is answered through the log");
         shard.apply_entry(
             Entry {
                 now_ms: 7,
@@ -219,51 +221,49 @@ mod tests {
             Message::new(MessageFields { payload: vec![0; ENTRY_BYTES_MAX / 16].into(), ..Default::default() }).into(),
         );
         accept(&mut proposals, &shard, vec![(1, publish.clone())]);
-        assert_eq!(proposals.next_entry(0).unwrap().commands.len(), 1);
+        assert_eq!(proposals.next_entry(Instant::now(), 0).unwrap().commands.len(), 1);
         accept(&mut proposals, &shard, vec![(2, publish.clone())]);
-        assert!(proposals.next_entry(0).is_none(), "gathers while the first is written");
+        assert!(proposals.next_entry(Instant::now(), 0).is_none(), "gathers while the first is written");
         accept(&mut proposals, &shard, (3..200).map(|seq| (seq, publish.clone())).collect());
         let sizes: Vec<usize> =
-            std::iter::from_fn(|| proposals.next_entry(0)).map(|entry| entry.commands.len()).collect();
+            std::iter::from_fn(|| proposals.next_entry(Instant::now(), 0)).map(|entry| entry.commands.len()).collect();
         assert_eq!(sizes, [15, 15, 15]);
     }
 
     #[test]
-    fn acknowledgements_wait_for_a_command_that_takes_them_along_and_a_pubrec_does_not() {
-        let (mut proposals, shard) = (Proposals::default(), Shard::default());
-        let acknowledge = |ack| Command::Acknowledge { client_id: "c".into(), epoch: 1, acks: vec![ack] };
-        accept(&mut proposals, &shard, vec![(1, acknowledge(Ack::Done(7))), (2, acknowledge(Ack::Completed(8)))]);
-        assert!(proposals.next_entry(0).is_none() && proposals.is_waiting());
-        accept(&mut proposals, &shard, ticks([3]));
-        assert_eq!(proposals.next_entry(0).unwrap().commands.len(), 3);
+    fn commands_wait_for_the_earliest_of_their_deadlines_unless_the_entry_is_full() {
+        let (mut proposals, shard, now) = (Proposals::default(), Shard::default(), Instant::now());
+        let [soon, late] = [1, 2].map(|seconds| now + Duration::from_secs(seconds));
+        for (seq, deadline) in [(1, late), (2, soon), (3, late)] {
+            proposals.accept(&shard, ORIGIN, ticks([seq]), &mut Deliveries::default(), |_| deadline);
+        }
+        assert!(proposals.next_entry(now, 0).is_none() && proposals.deadline() == Some(soon));
+        assert_eq!(proposals.next_entry(soon, 0).unwrap().commands.len(), 3);
         proposals.applied();
-        accept(&mut proposals, &shard, vec![(4, acknowledge(Ack::Done(9)))]);
-        assert!(proposals.next_entry(0).is_none());
-        proposals.hurry();
-        assert_eq!(proposals.next_entry(0).unwrap().commands.len(), 1);
-        proposals.applied();
-        accept(&mut proposals, &shard, vec![(5, acknowledge(Ack::Received(10)))]);
-        assert!(proposals.next_entry(0).is_some());
+        assert_eq!(proposals.deadline(), None);
+        let large = Message::new(MessageFields { payload: vec![0; ENTRY_BYTES_MAX].into(), ..Default::default() });
+        proposals
+            .accept(&shard, ORIGIN, vec![(4, Command::Publish(large.into()))], &mut Deliveries::default(), |_| late);
+        assert!(proposals.next_entry(now, 0).is_some());
     }
 
     #[test]
-    fn with_a_commit_delay_every_command_waits_until_the_entry_is_full() {
-        let (mut proposals, shard) = (Proposals::new(true), Shard::default());
-        accept(&mut proposals, &shard, ticks([1, 2]));
-        assert!(proposals.next_entry(0).is_none() && proposals.is_waiting());
-        proposals.hurry();
-        assert_eq!(proposals.next_entry(0).unwrap().commands.len(), 2);
-        proposals.applied();
-        let large = Message::new(MessageFields { payload: vec![0; ENTRY_BYTES_MAX].into(), ..Default::default() });
-        accept(&mut proposals, &shard, vec![(3, Command::Publish(large.into()))]);
-        assert!(proposals.next_entry(0).is_some());
+    fn only_settlements_are_hurried() {
+        let (mut proposals, shard, now) = (Proposals::default(), Shard::default(), Instant::now());
+        let late = now + Duration::from_secs(1);
+        for (seq, command, deadline) in [(1, Command::Tick, late), (2, Command::Relayed(Vec::new()), now)] {
+            proposals.accept(&shard, ORIGIN, vec![(seq, command)], &mut Deliveries::default(), |_| late);
+            assert_eq!(proposals.deadline(), Some(late));
+            proposals.hurry_settlements(|| now);
+            assert_eq!(proposals.deadline(), Some(deadline));
+        }
     }
 
     #[test]
     fn after_a_loss_the_stream_resumes_from_what_is_applied() {
         let (mut proposals, shard) = (Proposals::default(), Shard::default());
         accept(&mut proposals, &shard, ticks([1, 2]));
-        proposals.next_entry(0).unwrap();
+        proposals.next_entry(Instant::now(), 0).unwrap();
         proposals.lost();
         assert_eq!(accept(&mut proposals, &shard, ticks([3])), Accepted::Expects(1));
         assert_eq!(accept(&mut proposals, &shard, ticks([1, 2, 3])), Accepted::All);
@@ -291,7 +291,7 @@ mod tests {
                 session_expiry_seconds: None,
                 sent_to: 0,
             };
-            proposals.accept(&shard, ORIGIN, vec![(epoch, Command::Close(close))], &mut deliveries);
+            proposals.accept(&shard, ORIGIN, vec![(epoch, Command::Close(close))], &mut deliveries, |_| Instant::now());
             assert_eq!(deliveries.node_of(&client_id), node, "after the end of epoch {epoch}");
         }
     }

@@ -151,6 +151,9 @@ const UNSERVED_TICKS: u32 = ticks_of(limits::UNSERVED_AFTER);
 /// without a known leader if no one announces one.
 const DENIAL_TICKS: u32 = 20;
 
+/// Calls of [`CommandStream::tick`] for which settlements count as awaited. A leader repeats that at its own ticks.
+const AWAITED_TICKS: u32 = 3;
+
 /// The stream of commands to one shard.
 #[derive(Debug, Default)]
 pub(crate) struct CommandStream {
@@ -183,6 +186,8 @@ pub(crate) struct CommandStream {
     retaining: BTreeMap<u64, ShardId>,
     /// The node to send to, and its term.
     leader: Option<(NodeId, u64)>,
+    /// The tick at which the leader last said that it waits for settlements.
+    settlements_awaited_at: Option<u32>,
 }
 
 impl CommandStream {
@@ -435,6 +440,16 @@ impl CommandStream {
         }
         let place = usize::try_from(seq.saturating_sub(self.answered + 1)).unwrap_or(usize::MAX);
         self.sent = self.sent.min(place);
+    }
+
+    /// The leader waits for settlements.
+    pub(crate) fn hurry_settlements(&mut self) {
+        self.settlements_awaited_at = Some(self.ticks);
+    }
+
+    /// Whether it has said so lately.
+    pub(crate) fn are_settlements_awaited(&self) -> bool {
+        self.settlements_awaited_at.is_some_and(|at| self.ticks.wrapping_sub(at) < AWAITED_TICKS)
     }
 
     /// The node to send to.

@@ -66,8 +66,9 @@ impl Origin {
                 self.give(key, *target, message.clone(), None);
             }
         }
-        for member in members {
-            self.give_member(key, member, message.clone(), other.as_ref());
+        // The last gets the message itself, whose fields then need no copy.
+        for (message, member) in std::iter::repeat_n(message, members.len()).zip(members) {
+            self.give_member(key, member, message, other.as_ref());
         }
         if let Some(key) = key {
             self.end_part(key, Ok(0));

@@ -14,6 +14,7 @@ use mqtt_shard::{
 };
 use proptest::collection::vec;
 use proptest::prelude::*;
+use tokio::time::Instant;
 
 use crate::host::frames::{SessionPart, ShardFrame};
 use crate::host::leader::Deliveries;
@@ -186,11 +187,11 @@ proptest! {
         while stream.has_unsent() {
             let commands = stream.take_unsent();
             let alone = commands.len() == 1;
-            leader.accept(&state, origin, commands.clone(), &mut Deliveries::default());
+            leader.accept(&state, origin, commands.clone(), &mut Deliveries::default(), |_| Instant::now());
             let frame = ShardFrame::Commands { shard, commands }.encode();
             prop_assert!(alone || frame.len() <= COMMANDS_FRAME_BYTES_MAX + FRAME_HEAD_BYTES, "{}", frame.len());
         }
-        while let Some(entry) = leader.next_entry(u64::MAX) {
+        while let Some(entry) = leader.next_entry(Instant::now(), u64::MAX) {
             leader.applied();
             let bytes = postcard::to_stdvec(&entry).unwrap().len();
             prop_assert!(entry.commands.len() == 1 || bytes <= ENTRY_BYTES_MAX + FRAME_HEAD_BYTES, "{bytes}");
@@ -346,8 +347,8 @@ fn a_command_that_is_too_large_keeps_its_number_and_asks_for_nothing() {
     let (mut leader, state) = (Proposals::default(), Shard::default());
     let message = Message::new(MessageFields { payload: vec![0; COMMAND_BYTES_MAX].into(), ..Default::default() });
     let commands = vec![(1, Command::Publish(message.into())), (2, Command::Tick)];
-    leader.accept(&state, NodeIncarnation::default(), commands, &mut Deliveries::default());
-    let entry = leader.next_entry(0).unwrap();
+    leader.accept(&state, NodeIncarnation::default(), commands, &mut Deliveries::default(), |_| Instant::now());
+    let entry = leader.next_entry(Instant::now(), 0).unwrap();
     assert_eq!(entry.commands.len(), 2);
     assert_eq!(entry.commands[0].command, Command::Tick);
 }

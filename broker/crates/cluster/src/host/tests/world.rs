@@ -612,6 +612,12 @@ impl Mesh for Wire {
         Ok(())
     }
 
+    fn piggyback_shard(&self, to: NodeId, frame: Bytes) {
+        _ = self.send_shard(to, frame);
+    }
+
+    fn flush(&self, _to: NodeId) {}
+
     fn is_crowded(&self, node: NodeId) -> bool {
         self.world.upgrade().is_some_and(|world| world.crowded.get() == Some(node))
     }

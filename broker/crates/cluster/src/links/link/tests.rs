@@ -185,3 +185,30 @@ async fn a_pause_of_this_node_is_no_silence_of_the_peer() {
     assert_eq!(timeout(Duration::from_millis(LINK_TIMEOUT_MS), listening).await, Ok(None));
     assert!(!outbound.hears());
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_frame_that_is_only_queued_goes_with_the_next_one_or_with_a_ping() {
+    struct Nobody;
+    impl LinkUser for Nobody {
+        fn frame(&self, _: Frame) {}
+        fn has_room(&self) {}
+    }
+    let (outbound, (writer, mut reader)) = (Outbound::default(), tokio::io::duplex(1024));
+    let peer = async {
+        let mut next_write = async || {
+            let (begun, mut bytes) = (Instant::now(), BytesMut::new());
+            reader.read_buf(&mut bytes).await.unwrap();
+            (begun.elapsed().as_millis() as u64, read_frames(&mut Begun::default(), &mut bytes, &Outbound::default()))
+        };
+        assert_eq!(next_write().await.1, [Frame::Ping]);
+        outbound.queue(&shard(1), Lane::Usual, None);
+        outbound.send(&shard(2), Lane::Usual, None);
+        assert_eq!(next_write().await, (0, vec![shard(1), shard(2)]));
+        outbound.queue(&shard(3), Lane::Usual, None);
+        assert_eq!(next_write().await, (PING_MS, vec![Frame::Ping, shard(3)]));
+    };
+    tokio::select! {
+        error = write(writer, &outbound, &Nobody) => panic!("{error}"),
+        () = peer => {}
+    }
+}

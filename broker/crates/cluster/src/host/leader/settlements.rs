@@ -1,0 +1,24 @@
+//! Whether messages of a shard's queues wait for [settlements](super::schedule::is_settlement). While none does, those wait for the next
+//! frame on their link, and then for the next entry.
+
+use mqtt_shard::message_queue::has_unleased_messages;
+use tokio::time::Instant;
+
+use super::Leader;
+use crate::host::frames::ShardFrame;
+use crate::limits::SETTLEMENT_NOTICE_INTERVAL;
+
+impl Leader {
+    /// Hurries the settlements that have gathered here, and those of all nodes, if a message waits for a member with room or in an outbox.
+    pub(super) fn check_settlements(&mut self) {
+        if !self.group.with(|state| has_unleased_messages(state) || self.relays.has_unsent_leases(state)) {
+            return;
+        }
+        let now = Instant::now();
+        self.proposals.hurry_settlements(|| self.shared.borrow_mut().schedule.earliest(now));
+        if self.io.deps.directory.cluster_version().has_lease_batches() && self.next_settlement_notice <= now {
+            self.next_settlement_notice = now + SETTLEMENT_NOTICE_INTERVAL;
+            self.io.broadcast(&ShardFrame::AwaitsSettlements { shard: self.shard });
+        }
+    }
+}
