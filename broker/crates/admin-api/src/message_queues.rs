@@ -170,6 +170,8 @@ pub struct MessageQueue {
     pub expired: Option<u64>,
     /// The quota for which it counts.
     pub quota: Option<String>,
+    /// Why further nodes do not raise its rate, and the remedy; null if it uses all nodes.
+    pub bottleneck: Option<String>,
     /// The figures of its groups.
     #[serde(default)]
     pub groups: Vec<GroupFigures>,

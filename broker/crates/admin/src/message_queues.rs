@@ -10,6 +10,7 @@ pub(super) mod flow;
 pub(super) mod position;
 pub(super) mod replay;
 mod search;
+mod spread;
 pub(super) mod traced;
 
 use std::sync::Arc;

@@ -220,9 +220,15 @@ mod tests {
     fn a_queue_without_limits_is_limited_by_the_disk_and_its_text_is_harmless() {
         let declaration =
             json!({ "filters": ["a"], "owner": "\u{1b}[2J", "overflow": "refuse", "keep": { "seconds": 7200 } });
-        let queue = json!({ "name": "q", "ready": true, "declaration": declaration, "seconds_until_full": 600 });
+        let queue = json!({ "name": "q", "ready": true, "declaration": declaration, "seconds_until_full": 600, "bottleneck": "few nodes" });
         let shown = tables::describe(&serde_json::from_value(queue).unwrap());
-        for words in ["limit: the disk, then refuse", "keeps for replay: 2 h", "10 min", "owner: \\u{1b}[2J"] {
+        for words in [
+            "limit: the disk, then refuse",
+            "bottleneck: few nodes",
+            "keeps for replay: 2 h",
+            "10 min",
+            "owner: \\u{1b}[2J",
+        ] {
             assert!(shown.contains(words), "{shown}");
         }
     }

@@ -18,6 +18,7 @@ use tokio::time::{Instant, timeout_at};
 use super::Failure;
 use super::description::describe;
 use super::position::Times;
+use super::spread::bottleneck;
 use crate::Shared;
 use crate::limits::{ADMIN_REQUEST_WAIT, QUEUE_PARTITION_WAIT, QUEUE_REQUEST_WAIT};
 
@@ -87,6 +88,7 @@ impl<'s> Access<'s> {
         let quotas = node.quotas.borrow().clone();
         let quota = quotas.iter().find(|quota| quota.queue_prefixes.iter().any(|prefix| name.starts_with(prefix)));
         described.quota = quota.map(|quota| quota.name.clone());
+        described.bottleneck = bottleneck(queue, &node.cluster.status.borrow());
         let verdict = node.monitor.consumer_verdict();
         for group in &mut described.groups {
             (group.bridge, group.finding) = (verdict.bridge_of(name, &group.name), verdict.of_group(name, &group.name));

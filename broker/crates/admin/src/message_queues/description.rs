@@ -42,6 +42,7 @@ pub(super) fn describe(
         dropped: sum(|partition| partition.dropped),
         expired: sum(|partition| partition.expired),
         quota: None,
+        bottleneck: None,
         groups,
     }
 }

@@ -58,7 +58,7 @@ async fn the_heart_of_a_running_node_beats() {
         factor: None,
         queues: Default::default(),
         repair_after: std::time::Duration::from_secs(300),
-        commit_delay: std::time::Duration::ZERO,
+        commit_delay: None,
         pause_max: mqtt_cluster::limits::PAUSE_MAX_DEFAULT,
         quotas: tokio::sync::watch::Sender::default().subscribe(),
         space: tokio::sync::watch::Sender::default().subscribe(),

@@ -24,6 +24,7 @@ pub(super) fn describe(queue: &MessageQueue) -> String {
         ("owner", declared.owner.text()),
         ("stores", stores(declared)),
         ("partitions", declared.partitions.text()),
+        ("bottleneck", queue.bottleneck.text()),
         ("limit", format!("{limit}, then {}", declared.overflow.map(|overflow| overflow.name()).text())),
         ("keeps for replay", either(keep.seconds.map(duration), keep.bytes, "nothing")),
         ("holds", holds.text()),

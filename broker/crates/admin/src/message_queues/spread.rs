@@ -1,0 +1,56 @@
+//! Whether a message queue uses all nodes. A partition is applied by one thread on each of its replicas, and its leader does most, so
+//! nodes that lead none add little to the queue's rate.
+
+use std::collections::BTreeSet;
+
+use mqtt_cluster::control::state::MemberState;
+use mqtt_cluster::control::status::Status;
+use mqtt_shard::limits::QUEUE_PARTITIONS_MAX;
+use mqtt_shard::message_queue::DeclaredQueue;
+
+/// Why further nodes do not raise the rate of a queue, and the remedy. `None` also while a partition has no leader.
+pub(super) fn bottleneck(queue: &DeclaredQueue, status: &Status) -> Option<String> {
+    let leader = |(_, shard)| status.leaders.get(&shard).map(|(leader, _)| *leader);
+    let leaders = queue.partitions(status.shards).map(leader).collect::<Option<BTreeSet<_>>>()?;
+    let nodes = status.members.iter().filter(|member| member.state == MemberState::Active).count();
+    let spread = Spread { partitions: queue.declaration.partitions, leaders: leaders.len(), nodes };
+    // Where every node has every shard, all do about the same work.
+    (nodes > status.factor && !queue.declaration.dead_letters).then(|| spread.bottleneck(status.shards))?
+}
+
+struct Spread {
+    partitions: u16,
+    /// The nodes that lead a partition.
+    leaders: usize,
+    nodes: usize,
+}
+
+impl Spread {
+    fn bottleneck(&self, shards: u16) -> Option<String> {
+        let (Spread { leaders, nodes, .. }, most) = (self, shards.min(QUEUE_PARTITIONS_MAX));
+        let remedy = match self.partitions < most {
+            true => format!("declare a queue with {most} partitions"),
+            false if shards < QUEUE_PARTITIONS_MAX => format!("the cluster needs more than its {shards} shards"),
+            false => "divide the topics among several queues".to_owned(),
+        };
+        (leaders < nodes)
+            .then(|| format!("its partitions are led by {leaders} of {nodes} nodes; for a higher rate, {remedy}"))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_queue_that_leaves_nodes_unused_says_what_would_use_them() {
+        let of = |partitions, leaders, nodes, shards| Spread { partitions, leaders, nodes }.bottleneck(shards);
+        assert_eq!(
+            of(4, 3, 9, 16).as_deref(),
+            Some("its partitions are led by 3 of 9 nodes; for a higher rate, declare a queue with 16 partitions")
+        );
+        assert!(of(4, 4, 9, 4).is_some_and(|text| text.ends_with("more than its 4 shards")));
+        assert!(of(16, 16, 20, 32).is_some_and(|text| text.ends_with("several queues")));
+        assert_eq!(of(16, 9, 9, 16), None);
+    }
+}
