@@ -40,7 +40,7 @@ use self::will_barrier::WillBarrier;
 use crate::host::barrier::{Mark, Question, Questions, Subject, waits_for_shard};
 use crate::host::frames::{SessionPart, ShardFrame};
 use crate::host::io::{Io, Mail};
-use crate::host::leader::schedule::is_settlement;
+use crate::host::leader::schedule::{defers_settlements, is_settlement};
 use crate::host::replicas::Replicas;
 use crate::limits::{COMMAND_BYTES_MAX, LIST_BYTES_MAX, STREAMS_MESSAGE_BYTES_MAX};
 
@@ -201,6 +201,7 @@ impl Origin {
     /// Whether commands to a shard may wait for the next frame on their link.
     pub(super) fn may_piggyback(&self, shard: ShardId, commands: &[(u64, Command)]) -> bool {
         commands.iter().all(|(_, command)| is_settlement(command))
+            && defers_settlements(self.io.deps.commit_delay)
             && self.io.deps.directory.cluster_version().has_lease_batches()
             && !self.streams.get(&shard).is_some_and(CommandStream::are_settlements_awaited)
     }

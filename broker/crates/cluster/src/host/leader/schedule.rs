@@ -43,7 +43,7 @@ impl Schedule {
 
     /// When a command is proposed at the latest. `cluster_ms` reads the cluster's clock.
     pub(crate) fn deadline(&mut self, command: &Command, now: Instant, cluster_ms: impl FnOnce() -> u64) -> Instant {
-        if is_settlement(command) {
+        if is_settlement(command) && defers_settlements(self.commit_delay) {
             now + SETTLEMENT_DELAY
         } else if is_acknowledgement(command) {
             now + ACK_BATCH_DELAY.max(self.commit_delay.unwrap_or_default())
@@ -92,7 +92,7 @@ impl RecentPublishers {
 }
 
 /// Whether a command only makes room for further leases of a message queue: it matters once a message waits for that room. If the leader
-/// dies first, the member's node sends it again; if both die, the messages come once more.
+/// dies first, the member's node sends it again; if that node dies, the messages come once more.
 pub(crate) fn is_settlement(command: &Command) -> bool {
     match command {
         Command::MessageQueues(QueueCommand::Member(_, MemberCommand::Settle(verdicts))) => {
@@ -102,6 +102,11 @@ pub(crate) fn is_settlement(command: &Command) -> bool {
         Command::Relayed(relayed) => relayed.iter().all(|relayed| matches!(relayed.to, Destination::LeaseHolder(_))),
         _ => false,
     }
+}
+
+/// Whether settlements may wait with this `replication.commit_delay_ms`.
+pub(crate) fn defers_settlements(commit_delay: Option<Duration>) -> bool {
+    commit_delay != Some(Duration::ZERO)
 }
 
 /// Nobody waits until this is stored: acknowledgements of subscribers. The leader has made room for their next messages already; if it

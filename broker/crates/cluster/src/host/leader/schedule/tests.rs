@@ -83,4 +83,6 @@ fn only_what_nobody_waits_for_waits_for_another_command() {
         let now = Instant::now();
         assert_eq!(Schedule::default().deadline(&command, now, || 0) - now, delay, "{command:?}");
     }
+    let now = Instant::now();
+    assert_eq!(Schedule::new(Some(Duration::ZERO)).deadline(&settle(Verdict::Done), now, || 0), now);
 }
