@@ -59,6 +59,8 @@ pub const QUEUE_REQUEST_WAIT: Duration = Duration::from_secs(8);
 pub const QUEUE_PARTITION_WAIT: Duration = Duration::from_secs(3);
 /// After so long, it reads or redrives no further messages, and says that more remain.
 pub const QUEUE_WORK_TIME: Duration = Duration::from_secs(2);
+/// How long it waits for the acknowledgements of messages in flight before it counts them as a loss. The cluster stores those lazily.
+pub(crate) const QUEUE_SETTLEMENT_WAIT: Duration = Duration::from_millis(750);
 /// Pause before it asks again a partition that is not ready, or has redriven nothing.
 pub const QUEUE_POLL_INTERVAL: Duration = Duration::from_millis(50);
 /// Bytes of the messages in its answer, not counting the last one.

@@ -107,7 +107,7 @@ async fn check_losses(access: &Access<'_>, known: &DeclaredQueue, new: &Declarat
     }
     // Nobody is advised to discard messages for a declaration that would be refused anyway.
     access.catalog.clone().declare(new.clone(), known.history, 0)?;
-    let partitions = access.statuses(known).await?;
+    let partitions = access.settled_statuses(known).await?;
     for name in removed.into_iter().map(|group| &group.name) {
         let backlog = group_backlog(&partitions, name).ok_or_else(|| Failure::not_ready(known))?;
         if backlog > 0 {
@@ -137,7 +137,7 @@ pub(super) async fn end(
     let (Path(name), Query(Discard { discard }), access) = (name?, parameters?, Access::open(&shared).await?);
     let queue = access.queue(&name)?;
     if !discard {
-        let held = messages(&access.statuses(queue).await?);
+        let held = messages(&access.settled_statuses(queue).await?);
         if held > 0 {
             let what = format!(
                 "queue {name} holds {held} messages; delete it when it is empty, or give them up with ?discard=true (ctl: --discard)"

@@ -13,14 +13,16 @@ use mqtt_shard::message_queue::{
 use mqtt_shard::space::QueueName;
 use mqtt_shard::{Outcome, Refusal};
 use tokio::sync::oneshot;
-use tokio::time::{Instant, timeout_at};
+use tokio::time::{Instant, sleep, timeout_at};
 
 use super::Failure;
 use super::description::describe;
 use super::position::Times;
 use super::spread::bottleneck;
 use crate::Shared;
-use crate::limits::{ADMIN_REQUEST_WAIT, QUEUE_PARTITION_WAIT, QUEUE_REQUEST_WAIT};
+use crate::limits::{
+    ADMIN_REQUEST_WAIT, QUEUE_PARTITION_WAIT, QUEUE_POLL_INTERVAL, QUEUE_REQUEST_WAIT, QUEUE_SETTLEMENT_WAIT,
+};
 
 /// The access of one request to the queues.
 pub(crate) struct Access<'s> {
@@ -107,6 +109,18 @@ impl<'s> Access<'s> {
     /// The status of every partition, by index.
     pub(crate) async fn statuses(&self, queue: &DeclaredQueue) -> Result<Vec<PartitionStatus>, Unanswered> {
         join_all(partitions(queue).map(|partition| self.status(partition))).await.into_iter().collect()
+    }
+
+    /// The same, once the acknowledgements that members have sent before this request are stored.
+    pub(super) async fn settled_statuses(&self, queue: &DeclaredQueue) -> Result<Vec<PartitionStatus>, Unanswered> {
+        loop {
+            let statuses = self.statuses(queue).await?;
+            let is_settled = statuses.iter().flat_map(|status| &status.groups).all(|group| group.in_flight == 0);
+            if is_settled || self.elapsed() >= QUEUE_SETTLEMENT_WAIT {
+                return Ok(statuses);
+            }
+            sleep(QUEUE_POLL_INTERVAL).await;
+        }
     }
 
     pub(super) async fn status(&self, partition: PartitionId) -> Result<PartitionStatus, Unanswered> {

@@ -13,7 +13,8 @@ pub(super) fn bottleneck(queue: &DeclaredQueue, status: &Status) -> Option<Strin
     let leader = |(_, shard)| status.leaders.get(&shard).map(|(leader, _)| *leader);
     let leaders = queue.partitions(status.shards).map(leader).collect::<Option<BTreeSet<_>>>()?;
     let nodes = status.members.iter().filter(|member| member.state == MemberState::Active).count();
-    let spread = Spread { partitions: queue.declaration.partitions, leaders: leaders.len(), nodes };
+    let shard_leaders = status.leaders.values().map(|(leader, _)| leader).collect::<BTreeSet<_>>().len();
+    let spread = Spread { partitions: queue.declaration.partitions, leaders: leaders.len(), shard_leaders, nodes };
     // Where every node has every shard, all do about the same work.
     (nodes > status.factor && !queue.declaration.dead_letters).then(|| spread.bottleneck(status.shards))?
 }
@@ -22,6 +23,8 @@ struct Spread {
     partitions: u16,
     /// The nodes that lead a partition.
     leaders: usize,
+    /// The nodes that lead any shard.
+    shard_leaders: usize,
     nodes: usize,
 }
 
@@ -33,7 +36,9 @@ impl Spread {
             false if shards < QUEUE_PARTITIONS_MAX => format!("the cluster needs more than its {shards} shards"),
             false => "divide the topics among several queues".to_owned(),
         };
-        (leaders < nodes)
+        // After a restart or a scale-up, some nodes have yet to get their share of the leaderships.
+        let is_balanced = self.shard_leaders >= (*nodes).min(shards.into());
+        (is_balanced && leaders < nodes)
             .then(|| format!("its partitions are led by {leaders} of {nodes} nodes; for a higher rate, {remedy}"))
     }
 }
@@ -44,7 +49,9 @@ mod tests {
 
     #[test]
     fn a_queue_that_leaves_nodes_unused_says_what_would_use_them() {
-        let of = |partitions, leaders, nodes, shards| Spread { partitions, leaders, nodes }.bottleneck(shards);
+        let of = |partitions, leaders, nodes: usize, shards: u16| {
+            Spread { partitions, leaders, shard_leaders: nodes.min(shards.into()), nodes }.bottleneck(shards)
+        };
         assert_eq!(
             of(4, 3, 9, 16).as_deref(),
             Some("its partitions are led by 3 of 9 nodes; for a higher rate, declare a queue with 16 partitions")
@@ -52,5 +59,10 @@ mod tests {
         assert!(of(4, 4, 9, 4).is_some_and(|text| text.ends_with("more than its 4 shards")));
         assert!(of(16, 16, 20, 32).is_some_and(|text| text.ends_with("several queues")));
         assert_eq!(of(16, 9, 9, 16), None);
+    }
+
+    #[test]
+    fn a_node_that_has_just_restarted_is_no_bottleneck() {
+        assert_eq!(Spread { partitions: 16, leaders: 4, shard_leaders: 4, nodes: 5 }.bottleneck(16), None);
     }
 }

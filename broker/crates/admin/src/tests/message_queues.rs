@@ -5,7 +5,7 @@ use serde_json::{Value, json};
 
 use super::ask;
 use super::queue_cluster::QueueCluster;
-use crate::limits::QUEUE_ANSWER_BYTES_MAX;
+use crate::limits::{QUEUE_ANSWER_BYTES_MAX, QUEUE_POLL_INTERVAL};
 
 const ORDERS: &str = r#"{"filters": ["orders/#"], "partitions": 3, "groups": [{"name": "billing"}, {"name": "mail"}]}"#;
 
@@ -126,6 +126,17 @@ async fn figures_are_merged_and_never_of_some_partitions_only() {
     cluster.queues().silent.insert(2);
     assert_eq!(figures().await, json!([[false, null, null, null, null, null], null]));
     cluster.refuses("GET /orders/backlog", "", 503, "partition 2 does not answer").await;
+}
+
+#[tokio::test]
+async fn a_group_can_be_removed_while_its_last_acknowledgements_are_being_stored() {
+    let cluster = with_orders().await;
+    cluster.queues().status("orders", 1).groups[0].in_flight = 2;
+    let stored = async {
+        tokio::time::sleep(3 * QUEUE_POLL_INTERVAL).await;
+        cluster.queues().status("orders", 1).groups[0].in_flight = 0;
+    };
+    tokio::join!(stored, cluster.ok("PUT", "/orders", r#"{"filters": ["orders/#"], "groups": [{"name": "mail"}]}"#));
 }
 
 #[tokio::test]
