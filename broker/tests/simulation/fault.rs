@@ -267,6 +267,8 @@ pub(crate) async fn inflict(world: &World, brokers: &Rc<Brokers>, fault: Fault) 
 }
 
 async fn storm(brokers: &Rc<Brokers>) {
+    // A broken link counts as down for a second after its repair, so the previous fault may yet have a node withdraw.
+    tokio::time::sleep(Duration::from_millis(1_500)).await;
     brokers.until_whole().await;
     let mut devices = JoinSet::new();
     for number in 0..STORM_CLIENTS {
