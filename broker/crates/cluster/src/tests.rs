@@ -10,6 +10,7 @@ use mqtt_model::cluster_version::ClusterVersion;
 use mqtt_model::identity::{ConnectionId, Incarnation, NodeId, NodeIncarnation};
 use mqtt_model::message::{Message, QoS};
 use mqtt_replication::Settings;
+use mqtt_replication::limits::BATCH_INTERVAL;
 use mqtt_runtime::testing::unheard_clock_for_test;
 use mqtt_shard::bus::{RouteOwner, ToCluster, ToWorker};
 use mqtt_shard::{Outcome, Refusal};
@@ -247,6 +248,11 @@ impl Cluster {
             cluster.nodes.values().all(|node| whole(node.status()))
         })
         .await;
+    }
+
+    /// Advances the paused clock until every committed entry is due on the replicas that the majority did not need.
+    async fn pass_batch_interval(&self) {
+        sleep(2 * BATCH_INTERVAL).await;
     }
 }
 

@@ -58,6 +58,7 @@ fn bans_are_unknown_without_a_majority_and_outlast_a_recovery() {
         cluster.start(&["a", "b", "c"]).await;
         cluster.until_whole().await;
         let ban = cluster.node("b").ban("eve").await.unwrap();
+        cluster.pass_batch_interval().await;
         cluster.kill("b").await;
         cluster.kill("c").await;
         assert_eq!(cluster.node("a").ask_bans(BanRequest::List).await, Err(BanFailure::Unavailable));

@@ -83,6 +83,7 @@ fn k11_one_survivor_of_three_goes_on_when_a_person_says_so_and_whoever_was_given
             cluster.node("a").recovery_plan().await.refusal
         );
         store(&cluster, "a", 1, &TOPICS).await;
+        cluster.pass_batch_interval().await;
         let dead = [cluster.kill("b").await, cluster.kill("c").await];
         let before = cluster.kill("a").await;
         cluster.restart(&before).await;
