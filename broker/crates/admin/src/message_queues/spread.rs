@@ -1,5 +1,5 @@
 //! Whether a message queue uses all nodes. A partition is applied by one thread on each of its replicas, and its leader does most, so
-//! nodes that lead none add little to the queue's rate.
+//! nodes that lead none add less to the queue's rate. More partitions mean smaller entries, so they only help with many messages in flight.
 
 use std::collections::BTreeSet;
 
@@ -38,8 +38,9 @@ impl Spread {
         };
         // After a restart or a scale-up, some nodes have yet to get their share of the leaderships.
         let is_balanced = self.shard_leaders >= (*nodes).min(shards.into());
-        (is_balanced && leaders < nodes)
-            .then(|| format!("its partitions are led by {leaders} of {nodes} nodes; for a higher rate, {remedy}"))
+        (is_balanced && leaders < nodes).then(|| {
+            format!("its partitions are led by {leaders} of {nodes} nodes; if several thousand messages wait for their PUBACK, {remedy}")
+        })
     }
 }
 
@@ -54,7 +55,9 @@ mod tests {
         };
         assert_eq!(
             of(4, 3, 9, 16).as_deref(),
-            Some("its partitions are led by 3 of 9 nodes; for a higher rate, declare a queue with 16 partitions")
+            Some(
+                "its partitions are led by 3 of 9 nodes; if several thousand messages wait for their PUBACK, declare a queue with 16 partitions"
+            )
         );
         assert!(of(4, 4, 9, 4).is_some_and(|text| text.ends_with("more than its 4 shards")));
         assert!(of(16, 16, 20, 32).is_some_and(|text| text.ends_with("several queues")));
