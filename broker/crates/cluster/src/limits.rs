@@ -124,7 +124,8 @@ pub(crate) const SETTLEMENT_DELAY: Duration = Duration::from_millis(200);
 /// While a message does wait, a leader tells the nodes so at most this often, and at least at each tick.
 pub(crate) const SETTLEMENT_NOTICE_INTERVAL: Duration = Duration::from_millis(250);
 /// While many publishers each send little, their messages are proposed at this interval, unless `replication.commit_delay_ms` is set.
-pub(crate) const FLEET_COMMIT_INTERVAL_MS: u64 = 4;
+/// The median PUBACK comes half of it later, which is to stay below 2 ms.
+pub(crate) const FLEET_COMMIT_INTERVAL_US: u64 = 3_500;
 /// A publisher sends little if it has not published in the current window of this length, nor in the one before it.
 pub(crate) const PUBLISHER_WINDOW: Duration = Duration::from_millis(25);
 /// So many publishers in such a window, in the shards that a node leads, are many.

@@ -6,13 +6,13 @@
 use std::collections::HashSet;
 use std::time::Duration;
 
-use mqtt_model::identity::stable_hash;
+use mqtt_model::identity::{KeyedHash, keyed_hash};
 use mqtt_shard::message_queue::{MemberCommand, QueueCommand, Verdict};
 use mqtt_shard::{Command, Destination};
 use tokio::time::Instant;
 
 use crate::limits::{
-    ACK_BATCH_DELAY, FLEET_COMMIT_INTERVAL_MS, FLEET_PUBLISHERS_MIN, PUBLISHER_WINDOW, RECENT_PUBLISHERS_MAX,
+    ACK_BATCH_DELAY, FLEET_COMMIT_INTERVAL_US, FLEET_PUBLISHERS_MIN, PUBLISHER_WINDOW, RECENT_PUBLISHERS_MAX,
     SETTLEMENT_DELAY,
 };
 
@@ -29,8 +29,8 @@ pub(crate) struct Schedule {
 /// The hashes of the client ids that have published in the current [`PUBLISHER_WINDOW`], and in the one before it.
 #[derive(Debug, Default)]
 struct RecentPublishers {
-    current: HashSet<u64>,
-    previous: HashSet<u64>,
+    current: HashSet<u64, KeyedHash>,
+    previous: HashSet<u64, KeyedHash>,
     window_end: Option<Instant>,
     /// The current window or the one before it had [`FLEET_PUBLISHERS_MIN`] publishers.
     is_fleet: bool,
@@ -51,9 +51,7 @@ impl Schedule {
             && publisher_hash(command).is_some_and(|publisher| self.publishers.is_one_of_many(publisher, now))
         {
             // All nodes commit at the same moments, so their entries also share the syncs of a common follower.
-            self.shared_deadline(now, || {
-                Duration::from_millis(FLEET_COMMIT_INTERVAL_MS - cluster_ms() % FLEET_COMMIT_INTERVAL_MS)
-            })
+            self.shared_deadline(now, || until_fleet_commit(cluster_ms()))
         } else {
             self.earliest(now)
         }
@@ -91,6 +89,12 @@ impl RecentPublishers {
     }
 }
 
+/// The time until the next multiple of [`FLEET_COMMIT_INTERVAL_US`], rounded up to the milliseconds of the clock and the timers.
+fn until_fleet_commit(cluster_ms: u64) -> Duration {
+    let elapsed_us = cluster_ms.wrapping_mul(1_000) % FLEET_COMMIT_INTERVAL_US;
+    Duration::from_millis((FLEET_COMMIT_INTERVAL_US - elapsed_us).div_ceil(1_000))
+}
+
 /// Whether a command only makes room for further leases of a message queue: it matters once a message waits for that room. If the leader
 /// dies first, the member's node sends it again; if that node dies, the messages come once more.
 pub(crate) fn is_settlement(command: &Command) -> bool {
@@ -120,9 +124,9 @@ fn is_acknowledgement(command: &Command) -> bool {
 fn publisher_hash(command: &Command) -> Option<u64> {
     match command {
         Command::Retain { message, .. } | Command::LeaseOut { message, .. } => {
-            Some(stable_hash(message.publisher.as_bytes()))
+            Some(keyed_hash(message.publisher.as_bytes()))
         }
-        _ => command.as_publish().map(|message| stable_hash(message.view().publisher.as_bytes())),
+        _ => command.as_publish().map(|message| keyed_hash(message.view().publisher.as_bytes())),
     }
 }
 

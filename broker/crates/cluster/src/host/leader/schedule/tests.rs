@@ -27,8 +27,8 @@ fn waits(commit_delay: Option<Duration>, pause_ms: u64, publisher: impl Fn(usize
 #[test]
 fn the_messages_of_many_publishers_share_the_commits_of_the_clusters_clock() {
     let waits = waits(None, 1, |number| number);
-    assert_eq!(waits[..12], [0, 0, 0, 1, 4, 3, 2, 1, 4, 3, 2, 1]);
-    assert!(waits[3..].iter().all(|wait| (1..=FLEET_COMMIT_INTERVAL_MS.into()).contains(wait)), "{waits:?}");
+    assert_eq!(waits[..12], [0, 0, 0, 1, 3, 2, 1, 4, 3, 2, 1, 3]);
+    assert!(waits[3..].iter().all(|wait| (1..=4).contains(wait)), "{waits:?}");
 }
 
 #[test]
