@@ -33,7 +33,7 @@ impl Spread {
         let (Spread { leaders, nodes, .. }, most) = (self, shards.min(QUEUE_PARTITIONS_MAX));
         let remedy = match self.partitions < most {
             true => format!("declare a queue with {most} partitions"),
-            false if shards < QUEUE_PARTITIONS_MAX => format!("the cluster needs more than its {shards} shards"),
+            false if shards < QUEUE_PARTITIONS_MAX => format!("move to a cluster with more than {shards} shards"),
             false => "divide the topics among several queues".to_owned(),
         };
         // After a restart or a scale-up, some nodes have yet to get their share of the leaderships.
@@ -59,7 +59,7 @@ mod tests {
                 "its partitions are led by 3 of 9 nodes; if several thousand messages wait for their PUBACK, declare a queue with 16 partitions"
             )
         );
-        assert!(of(4, 4, 9, 4).is_some_and(|text| text.ends_with("more than its 4 shards")));
+        assert!(of(4, 4, 9, 4).is_some_and(|text| text.ends_with("more than 4 shards")));
         assert!(of(16, 16, 20, 32).is_some_and(|text| text.ends_with("several queues")));
         assert_eq!(of(16, 9, 9, 16), None);
     }
