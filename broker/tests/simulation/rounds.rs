@@ -17,7 +17,7 @@ use crate::{identity, spoilt};
 const MESSAGES: usize = 1_000;
 
 /// A cluster with fast disks and links, and a queue of one partition whose group has this prefetch.
-async fn start(world: &Rc<World>, prefetch: u16) -> Rc<Brokers> {
+async fn start(world: &Rc<World>, prefetch: u16, queue: Declaration) -> Rc<Brokers> {
     let brokers = Brokers::prepare(world, spoilt::honest, false);
     brokers.snapshot_entries.set(1_000_000);
     HOSTS.iter().for_each(|host| brokers.boot(host));
@@ -26,7 +26,7 @@ async fn start(world: &Rc<World>, prefetch: u16) -> Rc<Brokers> {
     brokers.until_whole().await;
     let group = GroupDeclaration { prefetch, adaptive_prefetch: false, ..GroupDeclaration::named("workers") };
     let filters = vec!["jobs/#".into()];
-    brokers.declare(Declaration { filters, partitions: 1, groups: vec![group], ..Declaration::named("jobs") }).await;
+    brokers.declare(Declaration { filters, partitions: 1, groups: vec![group], ..queue }).await;
     brokers
 }
 
@@ -37,8 +37,8 @@ async fn connect(brokers: &Rc<Brokers>, number: usize) -> (Sender, Receiver) {
 }
 
 /// Starts a member that acknowledges at once, and returns the count of its messages.
-async fn join(brokers: &Rc<Brokers>) -> Rc<Cell<usize>> {
-    let ((mut sender, mut receiver), count) = (connect(brokers, MESSAGES).await, Rc::<Cell<usize>>::default());
+async fn join(brokers: &Rc<Brokers>, host: usize) -> Rc<Cell<usize>> {
+    let ((mut sender, mut receiver), count) = (connect(brokers, MESSAGES + host).await, Rc::<Cell<usize>>::default());
     sender.subscribe(1, QoS::AtLeastOnce, &["$share/workers/jobs/#"]).await.expect("asked");
     let counted = count.clone();
     spawn_local(async move {
@@ -77,8 +77,8 @@ async fn until_received(count: &Cell<usize>, timeout: Duration) {
 /// The syncs of all nodes for each message of 200 publishers into a queue.
 fn syncs_per_message(pause: Duration) -> f64 {
     let (syncs, _) = simulate(1, async |world| {
-        let brokers = start(&world, 256).await;
-        let (count, mut clients) = (join(&brokers).await, Vec::new());
+        let brokers = start(&world, 256, Declaration::named("jobs")).await;
+        let (count, mut clients) = (join(&brokers, 0).await, Vec::new());
         for number in 0..200 {
             clients.push(connect(&brokers, number).await);
         }
@@ -109,8 +109,25 @@ fn the_messages_of_a_fleet_share_their_syncs() {
 #[ignore = "e2e/test simulation"]
 fn a_member_with_a_prefetch_of_one_gets_a_backlog_without_delays() {
     let _ = simulate(1, async |world| {
-        let brokers = start(&world, 1).await;
+        let brokers = start(&world, 1, Declaration::named("jobs")).await;
         publish(&mut [connect(&brokers, 0).await], Duration::from_millis(1)).await;
-        until_received(&*join(&brokers).await, Duration::from_millis(10) * MESSAGES as u32).await;
+        until_received(&*join(&brokers, 0).await, Duration::from_millis(10) * MESSAGES as u32).await;
     });
+}
+
+#[test]
+#[ignore = "e2e/test simulation"]
+fn acknowledged_messages_do_not_fill_a_small_queue() {
+    for host in 0..HOSTS.len() {
+        for (messages_max, bytes_max) in [(Some(1), None), (None, Some(600))] {
+            let _ = simulate(1, async |world| {
+                let queue = Declaration { messages_max, bytes_max, ..Declaration::named("jobs") };
+                let brokers = start(&world, 256, queue).await;
+                let count = join(&brokers, host).await;
+                sleep(Duration::from_secs(1)).await;
+                publish(&mut [connect(&brokers, MESSAGES + host + 1).await], Duration::from_millis(30)).await;
+                until_received(&count, Duration::from_secs(1)).await;
+            });
+        }
+    }
 }

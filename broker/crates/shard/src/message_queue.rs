@@ -158,11 +158,15 @@ impl MessageQueues {
     }
 }
 
-/// Whether a group has members, and messages that none of them has got yet.
-pub fn has_unleased_messages(shard: &Shard) -> bool {
-    let has_some =
-        |partition: &Partition| partition.groups.values().any(|group| group.has_unleased(partition.log.end()));
-    shard.message_queues.partitions.values().any(has_some)
+/// Whether a partition needs the room that the acknowledgements of its members make: for their next messages, or for those of publishers.
+pub fn awaits_settlements(shard: &Shard) -> bool {
+    shard.message_queues.partitions.values().any(|partition| {
+        let needs_room = partition.needs_room();
+        partition
+            .groups
+            .values()
+            .any(|group| group.has_unleased(partition.log.end()) || (needs_room && group.in_flight() > 0))
+    })
 }
 
 /// Replaces routes. The new ones come first, so that a filter that stays has a route all the time.

@@ -21,6 +21,9 @@ use crate::queue_policy::Overflow;
 /// Messages that give way to one new message at most. A partition that is far beyond a lowered limit shrinks gradually.
 const DROPS_MAX: usize = 1024;
 
+/// Messages whose acknowledgements are not stored yet may take one part in so many of a partition's limits.
+const UNSETTLED_SHARE_DIVISOR: u64 = 64;
+
 /// Milliseconds between an acknowledgement and the next check of the history.
 const HISTORY_CHECK_MS: u64 = 1_000;
 
@@ -189,6 +192,13 @@ impl Partition {
     pub(super) fn limits(&self) -> (u64, u64) {
         let share = |limit| self.share_of(limit).unwrap_or(limits::UNLIMITED);
         (share(self.queue.declaration.messages_max), share(self.queue.declaration.bytes_max))
+    }
+
+    /// Whether it has enough messages that a late acknowledgement could make it refuse or drop one.
+    pub(super) fn needs_room(&self) -> bool {
+        let ((messages_max, bytes_max), has) = (self.limits(), self.held());
+        has.items as u64 > messages_max / UNSETTLED_SHARE_DIVISOR
+            || has.bytes as u64 > bytes_max / UNSETTLED_SHARE_DIVISOR
     }
 
     pub(super) fn share_of(&self, limit: Option<u64>) -> Option<u64> {

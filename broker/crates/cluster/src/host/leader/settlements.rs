@@ -1,7 +1,7 @@
 //! Whether messages of a shard's queues wait for [settlements](super::schedule::is_settlement). While none does, those wait for the next
 //! frame on their link, and then for the next entry.
 
-use mqtt_shard::message_queue::has_unleased_messages;
+use mqtt_shard::message_queue::awaits_settlements;
 use tokio::time::Instant;
 
 use super::Leader;
@@ -9,9 +9,9 @@ use crate::host::frames::ShardFrame;
 use crate::limits::SETTLEMENT_NOTICE_INTERVAL;
 
 impl Leader {
-    /// Hurries the settlements that have gathered here, and those of all nodes, if a message waits for a member with room or in an outbox.
+    /// Hurries the settlements that have gathered here, and those of all nodes, if a partition needs room or a lease waits in an outbox.
     pub(super) fn check_settlements(&mut self) {
-        if !self.group.with(|state| has_unleased_messages(state) || self.relays.has_unsent_leases(state)) {
+        if !self.group.with(|state| awaits_settlements(state) || self.relays.has_unsent_leases(state)) {
             return;
         }
         let now = Instant::now();
