@@ -102,7 +102,7 @@ fn a_rare_message_of_a_queue_costs_the_syncs_of_one_majority() {
 #[ignore = "e2e/test simulation"]
 fn the_messages_of_a_fleet_share_their_syncs() {
     let syncs = syncs_per_message(Duration::from_millis(1));
-    assert!((0.5..0.7).contains(&syncs), "{syncs} syncs for each message");
+    assert!((0.4..0.6).contains(&syncs), "{syncs} syncs for each message");
 }
 
 #[test]
