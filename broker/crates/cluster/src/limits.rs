@@ -118,13 +118,13 @@ pub const STREAM_COMMANDS_MAX: usize = 65_536;
 /// How long acknowledgements of subscribers wait to share a log entry with another command. An entry of their own would cost as much as a
 /// message.
 pub const ACK_BATCH_DELAY: Duration = Duration::from_millis(50);
-/// The same for those of the members of a message queue, while no message waits for a member. With the wait for a frame on their link,
+/// The same for those of the members of a message queue, while no partition needs the room. With the wait for a frame on their link,
 /// it is shorter than the time after which a node repeats its commands.
 pub(crate) const SETTLEMENT_DELAY: Duration = Duration::from_millis(200);
-/// While a message does wait, a leader tells the nodes so at most this often, and at least at each tick.
+/// While a partition does need it, a leader tells the nodes so at most this often, and at least at each tick.
 pub(crate) const SETTLEMENT_NOTICE_INTERVAL: Duration = Duration::from_millis(250);
 /// While many publishers each send little, their messages are proposed at this interval, unless `replication.commit_delay_ms` is set.
-/// The median PUBACK comes half of it later, which is to stay below 2 ms.
+/// It adds at most half of itself to the median PUBACK, and that must stay below 2 ms.
 pub(crate) const FLEET_COMMIT_INTERVAL_US: u64 = 3_500;
 /// A publisher sends little if it has not published in the current window of this length, nor in the one before it.
 pub(crate) const PUBLISHER_WINDOW: Duration = Duration::from_millis(25);

@@ -22,7 +22,7 @@ use crate::queue_policy::Overflow;
 const DROPS_MAX: usize = 1024;
 
 /// Messages whose acknowledgements are not stored yet may take one part in so many of a partition's limits.
-const UNSETTLED_SHARE_DIVISOR: u64 = 64;
+const UNSETTLED_PARTS: u64 = 64;
 
 /// Milliseconds between an acknowledgement and the next check of the history.
 const HISTORY_CHECK_MS: u64 = 1_000;
@@ -197,8 +197,7 @@ impl Partition {
     /// Whether it has enough messages that a late acknowledgement could make it refuse or drop one.
     pub(super) fn needs_room(&self) -> bool {
         let ((messages_max, bytes_max), has) = (self.limits(), self.held());
-        has.items as u64 > messages_max / UNSETTLED_SHARE_DIVISOR
-            || has.bytes as u64 > bytes_max / UNSETTLED_SHARE_DIVISOR
+        has.items as u64 > messages_max / UNSETTLED_PARTS || has.bytes as u64 > bytes_max / UNSETTLED_PARTS
     }
 
     pub(super) fn share_of(&self, limit: Option<u64>) -> Option<u64> {

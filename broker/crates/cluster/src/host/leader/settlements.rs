@@ -1,4 +1,4 @@
-//! Whether messages of a shard's queues wait for [settlements](super::schedule::is_settlement). While none does, those wait for the next
+//! Whether a shard's queues need the room that [settlements](super::schedule::is_settlement) make. While none does, those wait for the next
 //! frame on their link, and then for the next entry.
 
 use mqtt_shard::message_queue::awaits_settlements;
