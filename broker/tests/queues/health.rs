@@ -28,9 +28,11 @@ fn with_jobs() -> Scene {
     declare(&scene.broker, "dead", json!({ "dead_letters": true }));
     let group = json!({ "name": "g", "dead_letter_queue": "dead", "ack_timeout_seconds": 1, "deliveries_max": 1000 });
     declare(&scene.broker, "jobs", json!({ "filters": ["jobs/#"], "groups": [group] }));
-    scene
-        .broker
-        .until("a verdict", || scene.broker.answer(get_health()).unwrap().totals.message_queue_backlog == Some(0));
+    // A node counts as catching up until the first renewal of its lease after it has become ready.
+    scene.broker.until("a verdict without findings", || {
+        let health = scene.broker.answer(get_health()).unwrap();
+        health.totals.message_queue_backlog == Some(0) && health.findings.is_empty()
+    });
     scene
 }
 
