@@ -234,7 +234,8 @@ fn passes_through_one(place: &str, size: usize, times: usize, message_bytes: usi
     let queued = queue(address, "away", (size / 16).min(32 * MIB));
     pass_through(address, times * size, message_bytes);
     assert_no_write_failed(&broker);
-    assert!(space(&broker, "fill_percent") < 80, "{}", node(&broker));
+    // The last measurement may be from the flood, in which the log may take three quarters of the room.
+    broker.until("the store is half empty again", || space(&broker, "fill_percent") <= 50);
     drop(broker.kill());
     let (_broker, address) = start(place);
     drain(address, "away", queued);
