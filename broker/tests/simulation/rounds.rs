@@ -75,9 +75,9 @@ async fn until_received(count: &Cell<usize>, timeout: Duration) {
 }
 
 /// The syncs of all nodes for each message of 200 publishers into a queue.
-fn syncs_per_message(pause: Duration) -> f64 {
+fn syncs_per_message(queue: Declaration, pause: Duration) -> f64 {
     let (syncs, _) = simulate(1, async |world| {
-        let brokers = start(&world, 256, Declaration::named("jobs")).await;
+        let brokers = start(&world, 256, queue).await;
         let (count, mut clients) = (join(&brokers, 0).await, Vec::new());
         for number in 0..200 {
             clients.push(connect(&brokers, number).await);
@@ -94,14 +94,18 @@ fn syncs_per_message(pause: Duration) -> f64 {
 #[test]
 #[ignore = "e2e/test simulation"]
 fn a_rare_message_of_a_queue_costs_the_syncs_of_one_majority() {
-    let syncs = syncs_per_message(Duration::from_millis(20));
-    assert!((2.0..2.4).contains(&syncs), "{syncs} syncs for each message");
+    let with_history =
+        Declaration { messages_max: Some(10_000), keep_seconds: Some(3_600), ..Declaration::named("jobs") };
+    for queue in [Declaration::named("jobs"), with_history] {
+        let syncs = syncs_per_message(queue, Duration::from_millis(20));
+        assert!((2.0..2.4).contains(&syncs), "{syncs} syncs for each message");
+    }
 }
 
 #[test]
 #[ignore = "e2e/test simulation"]
 fn the_messages_of_a_fleet_share_their_syncs() {
-    let syncs = syncs_per_message(Duration::from_millis(1));
+    let syncs = syncs_per_message(Declaration::named("jobs"), Duration::from_millis(1));
     assert!((0.4..0.6).contains(&syncs), "{syncs} syncs for each message");
 }
 

@@ -161,11 +161,7 @@ impl MessageQueues {
 /// Whether a partition needs the room that the acknowledgements of its members make: for their next messages, or for those of publishers.
 pub fn awaits_settlements(shard: &Shard) -> bool {
     shard.message_queues.partitions.values().any(|partition| {
-        let needs_room = partition.needs_room();
-        partition
-            .groups
-            .values()
-            .any(|group| group.has_unleased(partition.log.end()) || (needs_room && group.in_flight() > 0))
+        partition.groups.values().any(|group| group.has_unleased(partition.log.end()) || partition.needs_room_of(group))
     })
 }
 

@@ -194,10 +194,11 @@ impl Partition {
         (share(self.queue.declaration.messages_max), share(self.queue.declaration.bytes_max))
     }
 
-    /// Whether it has enough messages that a late acknowledgement could make it refuse or drop one.
-    pub(super) fn needs_room(&self) -> bool {
-        let ((messages_max, bytes_max), has) = (self.limits(), self.held());
-        has.items as u64 > messages_max / UNSETTLED_PARTS || has.bytes as u64 > bytes_max / UNSETTLED_PARTS
+    /// Whether a group has so many messages in flight that late acknowledgements could make the partition refuse or drop others.
+    pub(super) fn needs_room_of(&self, group: &Group) -> bool {
+        let ((messages_max, bytes_max), has) = (self.limits(), group.begun());
+        group.in_flight() > 0
+            && (has.items as u64 > messages_max / UNSETTLED_PARTS || has.bytes as u64 > bytes_max / UNSETTLED_PARTS)
     }
 
     pub(super) fn share_of(&self, limit: Option<u64>) -> Option<u64> {
