@@ -21,6 +21,7 @@ use mqtt_cluster::node::network::NetworkStatus;
 use mqtt_cluster::node::users::UserStore;
 use mqtt_frontend::listener::Accepted;
 use mqtt_frontend::worker::{self, WorkerConfig};
+use mqtt_runtime::event_loop::ThreadTimes;
 use mqtt_shard::QueuePolicy;
 use mqtt_shard::message_queue::{Declaration, Query, QueryAnswer};
 use tokio::sync::{mpsc, oneshot, watch};
@@ -366,9 +367,9 @@ async fn run(place: Place, brokers: &Rc<Brokers>) -> anyhow::Result<()> {
         initial_version: mqtt_model::cluster_version::ClusterVersion::NEWEST,
         congestion: Box::new(|| Duration::from_millis(500)),
         // The thread seems saturated, so that busy shards pause between their entries.
-        runnable_time: {
+        thread_times: {
             let begun = tokio::time::Instant::now();
-            Box::new(move || Some(begun.elapsed()))
+            Box::new(move || Some(ThreadTimes { running: begun.elapsed(), waiting: Duration::ZERO }))
         },
         shards: brokers.shards.get(),
         factor: None,

@@ -153,7 +153,7 @@ impl Cluster {
             is_removed_user: Box::new(|_| false),
             initial_version: self.initial_version,
             congestion: Box::new(|| Duration::from_millis(500)),
-            runnable_time: Box::new(|| None),
+            thread_times: Box::new(|| None),
             shards: SHARDS,
             factor: self.factor,
             queues: Default::default(),

@@ -523,7 +523,7 @@ fn cluster_config(config: &Config, store: Store, shared: Shared) -> ClusterConfi
         is_removed_user: removed_users(config, auth.clone()),
         initial_version: peers.map_or(ClusterVersion::NEWEST, |peers| peers.initial_version),
         congestion: Box::new(move || Duration::from_millis(auth.limits().stall_ms)),
-        runnable_time: Box::new(event_loop::runnable_time),
+        thread_times: Box::new(event_loop::thread_times),
         shards: config.shards,
         factor: config.replication_factor,
         queues: config.queues.clone(),

@@ -31,9 +31,18 @@ pub fn spawn<F: Future<Output = ()>>(name: String, begin: impl FnOnce() -> F + S
     started.recv().map_err(io::Error::other)?
 }
 
-/// For how long the calling thread has run or waited for a processor; `None` if the kernel does not tell.
-pub fn runnable_time() -> Option<Duration> {
+/// How a thread has spent the time in which it was runnable, since it began.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct ThreadTimes {
+    /// On a processor.
+    pub running: Duration,
+    /// Waiting for one.
+    pub waiting: Duration,
+}
+
+/// The times of the calling thread; `None` if the kernel does not tell.
+pub fn thread_times() -> Option<ThreadTimes> {
     let text = std::fs::read_to_string("/proc/thread-self/schedstat").ok()?;
-    let nanoseconds = text.split_whitespace().take(2).map(|field| field.parse::<u64>().ok());
-    nanoseconds.sum::<Option<u64>>().map(Duration::from_nanos)
+    let mut fields = text.split_whitespace().map(|field| field.parse().ok().map(Duration::from_nanos));
+    Some(ThreadTimes { running: fields.next()??, waiting: fields.next()?? })
 }

@@ -6,6 +6,7 @@ use std::sync::atomic::AtomicU64;
 use std::time::Duration;
 
 use mqtt_cluster::node::api as inner;
+use mqtt_runtime::event_loop::ThreadTimes;
 use mqtt_runtime::spans::Spans;
 use tokio::sync::{mpsc, watch};
 
@@ -141,10 +142,12 @@ pub async fn run_with_pause_max(
 ) -> anyhow::Result<()> {
     let config = fields!(config => inner::ClusterConfig {
         name, zone, address, listen, peers, version, founding, founded, outlived, is_memory_scarce,
-        is_removed_user, congestion, runnable_time, initial_version, shards, factor, queues, repair_after,
+        is_removed_user, congestion, initial_version, shards, factor, queues, repair_after,
         take_over, settings, spans, seed;
         commit_delay: Some(config.commit_delay),
         pause_max,
+        // `runnable_time` gives only the sum of both times.
+        thread_times: Box::new(move || Some(ThreadTimes { running: (config.runnable_time)()?, waiting: Duration::ZERO })),
         quotas: channels.quotas,
         space: watch::Sender::default().subscribe(),
         acl: Box::new(|| None),

@@ -52,7 +52,7 @@ async fn the_heart_of_a_running_node_beats() {
         is_removed_user: Box::new(|_| false),
         initial_version: mqtt_model::cluster_version::ClusterVersion::NEWEST,
         congestion: Box::new(|| Duration::from_millis(500)),
-        runnable_time: Box::new(|| None),
+        thread_times: Box::new(|| None),
         founded: Box::new(|| {}),
         shards: 1,
         factor: None,

@@ -41,7 +41,7 @@ use mqtt_shard::{ClientEpoch, Command, Effect, Entry, Outcome, Refusal, SessionP
 use tokio::time::Instant;
 
 pub(super) use self::deliveries::Deliveries;
-use self::gathering::Gathering;
+use self::gathering::{Gathering, Load};
 use self::large_sessions::{LargeAnswer, LargeAnswers, is_large};
 use self::outbox_cursors::Relays;
 use self::pacing::Pacer;
@@ -282,12 +282,13 @@ impl Leader {
                 Ok(()) => shared.borrow_mut().commits.note(begun.elapsed()),
                 Err(error) => tracing::debug!(shard = shard.0, %error, "the entry was not committed"),
             }
-            let runnable = || io.deps.directory.runnable_time();
-            let pause = shared.borrow_mut().gathering.pause_after(commands, entry_bytes, Instant::now(), runnable);
-            if result.is_ok() && !pause.is_zero() {
-                tokio::time::sleep(pause).await;
-            }
-            me.with(|leader| if result.is_ok() { leader.proposals.applied() } else { leader.proposals.lost() });
+            let (now, times) = (Instant::now(), || io.deps.directory.thread_times());
+            let load = Load { commands, entry_bytes, publishers: shared.borrow().schedule.recent_publishers(now) };
+            let pause_end = now + shared.borrow_mut().gathering.pause_after(load, now, times);
+            me.with(|leader| match result {
+                Ok(()) => leader.proposals.applied(pause_end),
+                Err(_) => leader.proposals.lost(),
+            });
             io.end_of_turn.ask();
         });
     }

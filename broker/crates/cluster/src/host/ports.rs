@@ -19,6 +19,7 @@ use mqtt_model::shared_subscription::MessageLease;
 pub(crate) use mqtt_replication::LocalFuture;
 use mqtt_replication::{Settings, Transport};
 use mqtt_runtime::clock::Clock;
+use mqtt_runtime::event_loop::ThreadTimes;
 use mqtt_runtime::latency::Latencies;
 use mqtt_runtime::spans::Spans;
 use mqtt_shard::backup::{CaptureAnswer, CaptureRequest, Failure, RestoreBatch, Restored, ShardPosition};
@@ -111,8 +112,8 @@ pub(crate) trait Directory {
     /// For how long publishers wait for a subscriber that takes nothing.
     fn congestion(&self) -> Duration;
 
-    /// For how long this thread has run or waited for a processor, if that is known.
-    fn runnable_time(&self) -> Option<Duration>;
+    /// For how long this thread has run, and waited for a processor, if that is known.
+    fn thread_times(&self) -> Option<ThreadTimes>;
 
     /// How often the cluster was recovered from the loss of a majority.
     fn recoveries(&self) -> u32;

@@ -11,6 +11,7 @@ use mqtt_model::message::Message;
 use mqtt_model::read_rules::ReadRuleSource;
 use mqtt_model::shared_subscription::MessageLease;
 use mqtt_replication::{Transport, TransportError, Urgency};
+use mqtt_runtime::event_loop::ThreadTimes;
 use mqtt_shard::QueuePolicy;
 use mqtt_shard::bus::ToWorker;
 use mqtt_shard::message_queue::{Catalog, LeaseAddress};
@@ -108,8 +109,8 @@ impl Directory for ClusterNode {
         (self.config.congestion)()
     }
 
-    fn runnable_time(&self) -> Option<Duration> {
-        (self.config.runnable_time)()
+    fn thread_times(&self) -> Option<ThreadTimes> {
+        (self.config.thread_times)()
     }
 
     fn recoveries(&self) -> u32 {

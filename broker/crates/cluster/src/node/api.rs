@@ -13,6 +13,7 @@ use mqtt_model::message::Message;
 use mqtt_model::read_rules::ReadRuleSource;
 use mqtt_replication::{LocalFuture, Settings};
 use mqtt_runtime::clock::Clock;
+use mqtt_runtime::event_loop::ThreadTimes;
 use mqtt_runtime::spans::Spans;
 use mqtt_shard::backup::{BackupAnswer, BackupRequest, Failure, RestoreAnswer, RestoreRequest};
 use mqtt_shard::bus::{ToCluster, ToWorker};
@@ -81,8 +82,8 @@ pub struct ClusterConfig {
     pub is_removed_user: IsRemovedUser,
     /// For how long publishers wait for a subscriber that takes nothing: `limits.stall_ms`, which may be reloaded.
     pub congestion: Box<dyn Fn() -> Duration>,
-    /// For how long the calling thread has run or waited for a processor, if that is known.
-    pub runnable_time: Box<dyn Fn() -> Option<Duration>>,
+    /// For how long the calling thread has run, and waited for a processor, if that is known.
+    pub thread_times: Box<dyn Fn() -> Option<ThreadTimes>>,
     /// The cluster version, if this node bootstraps the cluster.
     pub initial_version: ClusterVersion,
     /// Number of shards, if this node bootstraps the cluster.

@@ -29,6 +29,8 @@ pub(crate) struct Proposals {
     pages: ProposedPages,
     /// The earliest deadline of those commands.
     deadline: Option<Instant>,
+    /// The end of the [pause](super::gathering) after the last entry.
+    pause_end: Option<Instant>,
     /// One of them is a [settlement](is_settlement) that no message waits for yet.
     has_settlements: bool,
     entries: Window<IN_FLIGHT_MAX>,
@@ -102,7 +104,8 @@ impl Proposals {
 
     /// When the next entry is due; `None` without commands, and while they wait for the entry in flight.
     pub(crate) fn deadline(&self) -> Option<Instant> {
-        self.deadline.filter(|_| self.entries.in_flight() == 0)
+        let deadline = self.deadline.filter(|_| self.entries.in_flight() == 0)?;
+        Some(self.pause_end.map_or(deadline, |end| end.max(deadline)))
     }
 
     /// The next entry to propose: at its deadline if no other is in flight, and at any time when it is full.
@@ -145,8 +148,9 @@ impl Proposals {
         }
     }
 
-    /// An entry was applied.
-    pub(crate) fn applied(&mut self) {
+    /// An entry was applied, and the next one gathers until `pause_end`.
+    pub(crate) fn applied(&mut self, pause_end: Instant) {
+        self.pause_end = Some(pause_end);
         self.entries.release(1);
     }
 
@@ -201,7 +205,7 @@ mod tests {
         let entry = proposals.next_entry(Instant::now(), 5).unwrap();
         assert_eq!(entry.commands.iter().map(|numbered| numbered.seq).collect::<Vec<_>>(), [1, 2, 3]);
         shard.apply_entry(entry, &mut Vec::new());
-        proposals.applied();
+        proposals.applied(Instant::now());
         assert_eq!(accept(&mut proposals, &shard, ticks([3])), Accepted::All);
         assert!(proposals.next_entry(Instant::now(), 6).is_some(), "what was applied is answered through the log");
         shard.apply_entry(
@@ -239,12 +243,27 @@ mod tests {
         }
         assert!(proposals.next_entry(now, 0).is_none() && proposals.deadline() == Some(soon));
         assert_eq!(proposals.next_entry(soon, 0).unwrap().commands.len(), 3);
-        proposals.applied();
+        proposals.applied(soon);
         assert_eq!(proposals.deadline(), None);
         let large = Message::new(MessageFields { payload: vec![0; ENTRY_BYTES_MAX].into(), ..Default::default() });
         proposals
             .accept(&shard, ORIGIN, vec![(4, Command::Publish(large.into()))], &mut Deliveries::default(), |_| late);
         assert!(proposals.next_entry(now, 0).is_some());
+    }
+
+    #[test]
+    fn a_pause_holds_back_every_entry_but_a_full_one() {
+        let (mut proposals, shard, now) = (Proposals::default(), Shard::default(), Instant::now());
+        let pause_end = now + Duration::from_secs(1);
+        let large = Message::new(MessageFields { payload: vec![0; ENTRY_BYTES_MAX].into(), ..Default::default() });
+        for seq in 1..=2 * IN_FLIGHT_MAX as u64 {
+            accept(&mut proposals, &shard, vec![(seq, Command::Publish(large.clone().into()))]);
+            assert!(proposals.next_entry(now, 0).is_some(), "entry {seq}");
+            proposals.applied(pause_end);
+        }
+        proposals.accept(&shard, ORIGIN, ticks([2 * IN_FLIGHT_MAX as u64 + 1]), &mut Deliveries::default(), |_| now);
+        assert!(proposals.next_entry(now, 0).is_none() && proposals.deadline() == Some(pause_end));
+        assert!(proposals.next_entry(pause_end, 0).is_some());
     }
 
     #[test]

@@ -65,6 +65,12 @@ impl Schedule {
         }
     }
 
+    /// The number of clients that have published in the last [`PUBLISHER_WINDOW`]; 0 if `replication.commit_delay_ms` is set.
+    pub(crate) fn recent_publishers(&self, now: Instant) -> usize {
+        let RecentPublishers { current, previous, window_end, .. } = &self.publishers;
+        window_end.filter(|end| now < *end + PUBLISHER_WINDOW).map_or(0, |_| current.len().max(previous.len()))
+    }
+
     fn shared_deadline(&mut self, now: Instant, delay: impl FnOnce() -> Duration) -> Instant {
         *self.next_commit.insert(self.next_commit.filter(|at| *at > now).unwrap_or_else(|| now + delay()))
     }

@@ -192,7 +192,7 @@ proptest! {
             prop_assert!(alone || frame.len() <= COMMANDS_FRAME_BYTES_MAX + FRAME_HEAD_BYTES, "{}", frame.len());
         }
         while let Some(entry) = leader.next_entry(Instant::now(), u64::MAX) {
-            leader.applied();
+            leader.applied(Instant::now());
             let bytes = postcard::to_stdvec(&entry).unwrap().len();
             prop_assert!(entry.commands.len() == 1 || bytes <= ENTRY_BYTES_MAX + FRAME_HEAD_BYTES, "{bytes}");
             entries.extend(entry.commands.into_iter().map(|numbered| numbered.command));

@@ -12,6 +12,7 @@ use mqtt_model::identity::{ConnectionId, GroupId, Incarnation, NodeId, NodeIncar
 use mqtt_model::message::{Message, MessageFields, QoS, Subscription, SubscriptionOptions};
 use mqtt_model::shared_subscription::{Kind, Member, MessageLease};
 use mqtt_replication::{Settings, Transport, TransportError, Urgency, seed};
+use mqtt_runtime::event_loop::ThreadTimes;
 use mqtt_runtime::testing::clock_for_test;
 use mqtt_shard::bus::{Fallback, LeaseEnd, Recipient, RouteOwner, SelectionRequest, Targets, ToCluster, ToWorker};
 use mqtt_shard::window::Window;
@@ -628,7 +629,7 @@ impl Directory for Wire {
         None
     }
 
-    fn runnable_time(&self) -> Option<Duration> {
+    fn thread_times(&self) -> Option<ThreadTimes> {
         None
     }
 

@@ -54,6 +54,13 @@ fn a_configured_delay_holds_for_every_load() {
 }
 
 #[test]
+fn a_publisher_counts_once_and_only_until_the_end_of_the_next_window() {
+    let (mut schedule, now) = (Schedule::new(None), Instant::now());
+    (0..100).for_each(|number| _ = schedule.deadline(&publish(number % 10), now, || 0));
+    assert_eq!([0, 1, 2].map(|windows| schedule.recent_publishers(now + PUBLISHER_WINDOW * windows)), [10, 10, 0]);
+}
+
+#[test]
 fn the_publishers_that_a_node_remembers_are_bounded() {
     let (mut publishers, now) = (RecentPublishers::default(), Instant::now());
     let delayed = (0..3 * RECENT_PUBLISHERS_MAX as u64).filter(|publisher| publishers.is_one_of_many(*publisher, now));
