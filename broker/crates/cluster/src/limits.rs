@@ -134,7 +134,7 @@ pub(crate) const FLEET_PUBLISHERS_MIN: usize = 4;
 pub(crate) const RECENT_PUBLISHERS_MAX: usize = 1024;
 /// While the cluster thread is saturated, a leader pauses after an entry with this many commands, to batch more in the next.
 pub const GATHERING_COMMANDS_MIN: usize = 8;
-/// With fewer publishers in a [`PUBLISHER_WINDOW`], an entry has most of their messages in flight, and a pause seldom makes it larger.
+/// Fewer publishers in a [`PUBLISHER_WINDOW`] mostly wait for their PUBACKs during a pause, so it seldom makes the next entry larger.
 pub(crate) const GATHERING_PUBLISHERS_MIN: usize = 64;
 /// The longest pause. A full entry does not wait for its end.
 pub const GATHERING_PAUSE_MAX: Duration = Duration::from_millis(20);

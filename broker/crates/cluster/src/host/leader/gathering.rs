@@ -34,7 +34,7 @@ pub(super) struct Gathering {
 }
 
 impl Gathering {
-    /// The pause after an entry. `times` reads those of the thread, if they are known.
+    /// The pause after an entry. `times` tells for how long the thread has run, and waited for a processor, if that is known.
     pub(super) fn pause_after(
         &mut self,
         load: Load,
@@ -92,10 +92,7 @@ mod tests {
     fn the_pause_grows_while_the_thread_is_saturated_and_ends_when_it_has_time() {
         let percents = [100, 80, 100, 100, 90, 100, 70, 30].map(|running| (running, 0));
         assert_eq!(pauses(&mut Gathering::default(), FEW, &percents), [0, 0, 2, 4, 4, 6, 4, 0]);
-        assert_eq!(
-            pauses(&mut Gathering::default(), FEW, &[(100, 0); 20]).pop(),
-            Some(GATHERING_PAUSE_MAX.as_millis())
-        );
+        assert_eq!(pauses(&mut Gathering::default(), FEW, &[(100, 0); 20]).pop(), Some(20));
     }
 
     #[test]
