@@ -14,8 +14,9 @@ const SEGMENT_PARTS: u64 = 64;
 const SEGMENT_BYTES_MIN: u64 = 64 << 10;
 /// The log may always have so many segments.
 const SEGMENTS_MIN: u64 = 4;
-/// A longer log only delays the next start, unless there is so much live data that snapshots cost more.
-const LOG_BYTES_MAX: u64 = 512 << 20;
+/// A start replays the log, which takes about twice as long as loading its result from snapshots. With more live data than this, the
+/// log may be as large as that data, so that snapshots write no more than the log does.
+const LOG_BYTES_MAX: u64 = 128 << 20;
 /// New data is refused when less is free than one part in so many of the store.
 const FREE_PARTS_MIN: u64 = 32;
 /// The cap of that threshold, for large stores.
@@ -150,7 +151,7 @@ impl Budget {
         let log_min = SEGMENTS_MIN * segment_bytes;
         let room = capacity.saturating_sub(needed + free_min).max(2 * log_min);
         let log_bytes = (room / 2).min((capacity / WORKING_PARTS).max(log_min));
-        let log_bytes = log_bytes.min(LOG_BYTES_MAX.max(2 * demand.live_bytes));
+        let log_bytes = log_bytes.min(LOG_BYTES_MAX.max(demand.live_bytes));
 
         let free_bytes = space.free_bytes.min(size_bytes.saturating_sub(space.own_bytes));
         let fill = if size_bytes == Space::UNLIMITED_BYTES {
@@ -290,8 +291,8 @@ mod tests {
 
     #[test]
     fn other_files_and_other_nodes_take_from_the_capacity() {
-        let crowded = Budget::of(space(100_000, 0, 99_000), None, live(10, 1), NO_QUEUES, false);
-        assert_eq!((crowded.fill.is_full, crowded.fill.percent, crowded.log_bytes), (false, 99, 250 * MIB));
+        let crowded = Budget::of(space(100_000, 0, 99_600), None, live(10, 1), NO_QUEUES, false);
+        assert_eq!((crowded.fill.is_full, crowded.fill.percent, crowded.log_bytes), (false, 99, 100 * MIB));
         assert!(
             Budget::of(space(1_024, 300, 720), None, live(0, 0), NO_QUEUES, false).fill.is_full,
             "until the log is shorter"
@@ -303,7 +304,7 @@ mod tests {
 
     #[test]
     fn a_configured_size_counts_where_it_is_smaller() {
-        let budget = Budget::of(space(100_000, 2_400, 50_000), Some(1_024 * MIB), live(0, 0), NO_QUEUES, false);
+        let budget = Budget::of(space(100_000, 2_400, 50_000), Some(1_024 * MIB), live(300, 0), NO_QUEUES, false);
         assert_eq!((budget.fill.size_bytes, budget.fill.free_bytes, budget.log_bytes), (1_024 * MIB, 0, 256 * MIB));
         assert!(!budget.fill.is_full && budget.writable_bytes > 1_024 * MIB, "it serves while it shortens its log");
         assert_eq!(
@@ -317,6 +318,12 @@ mod tests {
         let budget = Budget::of(Space::unlimited(7), None, live(1, 1), NO_QUEUES, false);
         assert_eq!(budget.fill, Fill { used_bytes: 7, live_bytes: MIB, ..Fill::default() });
         assert_eq!(budget.log_bytes, LOG_BYTES_MAX);
+    }
+
+    #[test]
+    fn a_start_replays_no_more_than_128_mib_or_the_size_of_the_live_data() {
+        let log_mib = |all| Budget::of(space(100_000, all, 0), None, live(all, 1), NO_QUEUES, false).log_bytes / MIB;
+        assert_eq!([1, 128, 200, 5_000].map(log_mib), [128, 128, 200, 5_000]);
     }
 
     #[test]
