@@ -31,6 +31,8 @@ MIB = 1 << 20
 STORE_BYTES = 96 * MIB
 SAMPLE_SECONDS = 2
 GROWTH_MAX = 1.1
+# Full caches make a node so large that a leak could hide in a tenth of it.
+MEMORY_GROWTH_MAX_MIB_PER_MINUTE = 0.5
 # For each load: how many rounds run at the same time, and how many each of those begins in a second.
 # A round waits for several syncs, so with fewer at a time, a slow disk would lower the rate and the caches would fill too late.
 LOADS = {
@@ -127,12 +129,13 @@ async def find_peaks(nodes, minutes):
     return peaks
 
 
-def judge(middle, last):
+def judge(middle, last, minutes):
     problems = []
     for (node, name), before in middle.items():
         line = f"{node}: {before:.1f} {name} in the middle third, and {last[node, name]:.1f} in the last"
         print(line)
-        if last[node, name] > GROWTH_MAX * before:
+        is_leak = name == "MiB of memory" and last[node, name] - before > MEMORY_GROWTH_MAX_MIB_PER_MINUTE * minutes
+        if is_leak or last[node, name] > GROWTH_MAX * before:
             problems.append(line)
     if problems:
         raise Failure("these peaks still grow:\n" + "\n".join(problems))
@@ -165,7 +168,7 @@ async def test(cluster, tasks):
     print("rounds:", dict(counts))
     await until(lambda: f"all of {len(ledger.acknowledged)} messages arrive; {ledger.missing()}", lambda: not ledger.missing())
     server.close()
-    judge(middle, last)
+    judge(middle, last, minutes)
 
 
 if __name__ == "__main__":
