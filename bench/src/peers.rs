@@ -52,7 +52,7 @@ pub const HIVEMQ_JVM_ARGUMENTS: [&str; 8] = [
 /// A broker that has to be built.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub enum Peer {
-    /// rmqtt, from crates.io
+    /// rmqtt, from crates.io; its build needs protoc and cmake
     Rmqttd,
     /// mochi-mqtt, a Go module
     Mochi,
