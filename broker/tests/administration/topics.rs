@@ -173,6 +173,25 @@ fn the_first_request_knows_every_topic_of_a_plant_and_the_busiest() {
 
 #[test]
 #[ignore = "e2e/test processes"]
+fn topics_with_a_single_message_are_forgotten_after_the_configured_time() {
+    let (folder, address) = (tempfile::tempdir().unwrap(), free_address());
+    let config = format!(
+        "node: {{ workers: 1 }}\nlimits: {{ single_use_topic_seconds: 1 }}\n\
+         listeners: [{{ url: \"mqtt://{address}\", allow_anonymous: true }}]"
+    );
+    let broker = Broker::start(folder, &config);
+    let mut client = connect(address, "service");
+    client.send(&at_qos_0("sensor", &[], "21").repeat(2));
+    client.send(&(0..1_500).flat_map(|number| at_qos_0(&format!("reply/{number}"), &[], "1")).collect::<Vec<_>>());
+    client.nothing();
+    let count = || get(&broker, "topics/counts")["total"]["topics"].clone();
+    assert_eq!(count(), 1_501);
+    broker.until("the oldest replies are forgotten", || count() == 1_000);
+    assert_eq!(levels(&broker, "", 10), ["reply/", "sensor=21"]);
+}
+
+#[test]
+#[ignore = "e2e/test processes"]
 fn retained_messages_are_counted_first_and_deleted_by_filter_without_telling_subscribers() {
     let (broker, address) = start();
     broker.until("the probe has published", || get(&broker, "retained?filter=$SYS/%23")["retained"][0].is_object());

@@ -1924,6 +1924,15 @@ spec:
                     description: 'Deprecated: use `receiveMaximum`.'
                     format: int64
                     type: integer
+                  singleUseTopicSeconds:
+                    description: |-
+                      Time for which the console and the admin API list a topic that has had only one message, such as that of a reply. It applies when
+                      a worker has over 1,000 topics. With 0, topics stay until the worker has 50,000. Defaults to 600.
+                    format: int64
+                    maximum: 31536000.0
+                    minimum: 0.0
+                    nullable: true
+                    type: integer
                   stallMs:
                     description: |-
                       Stall timeout. A receiver of QoS 1 and 2 that takes nothing for so long while its backlog is full is disconnected (0x97); half

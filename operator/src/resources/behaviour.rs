@@ -83,6 +83,9 @@ limits! {
     /// no probes. 0 turns the probes off. A change applies to new connections. Defaults to `keepAliveSecondsMax` if that is set, otherwise
     /// to 300.
     tcp_keepalive_seconds: 0..=32_767;
+    /// Time for which the console and the admin API list a topic that has had only one message, such as that of a reply. It applies when
+    /// a worker has over 1,000 topics. With 0, topics stay until the worker has 50,000. Defaults to 600.
+    single_use_topic_seconds: 0..=31_536_000;
     /// Connections of one worker. Further ones are closed at once. Defaults to 500000.
     connections_max: 1..=10_000_000;
     /// Time from accepting a connection to its CONNACK: PROXY header, WebSocket, CONNECT and AUTH together. Later than that, the

@@ -78,6 +78,9 @@ pub struct ClientLimits {
     /// Default: `limits.keep_alive_seconds_max` if that is set, otherwise 300.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub tcp_keepalive_seconds: Option<u16>,
+    /// Time for which the console and the admin API list a topic that has had only one message, such as that of a reply. It applies when
+    /// a worker has over 1,000 topics. With 0, topics stay until the worker has 50,000.
+    pub single_use_topic_seconds: u32,
     /// Slow QoS 1 and 2 publishers down for every subscriber that lags, even while other receivers of their messages keep up, and leave a
     /// member of a shared subscription its turns. One slow subscriber then holds up all others.
     // Clients of the admin API read the limits as a map of numbers.
@@ -110,6 +113,7 @@ impl Default for ClientLimits {
             peer_batches_max: 64,
             memory_bytes: 0,
             tcp_keepalive_seconds: None,
+            single_use_topic_seconds: 600,
             wait_for_slow_subscribers: false,
         }
     }

@@ -161,7 +161,7 @@ impl Core {
         }
         self.router.tick();
         self.observers.end_traces();
-        self.observers.topics.tick(self.memory.pressure());
+        self.observers.topics.tick(self.memory.pressure(), self.connections.limits.single_use_topic_seconds);
         self.check_spans();
         self.check_congestion();
         self.check_laggards();

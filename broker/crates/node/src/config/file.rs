@@ -624,6 +624,7 @@ limits! {
         peer_batches_max: usize, 1..=65_536;
         memory_bytes: u64, 0..=1_125_899_906_842_624_u64;
         tcp_keepalive_seconds: u16, 0..=32_767;
+        single_use_topic_seconds: u32, 0..=31_536_000;
     }
     switches {
         wait_for_slow_subscribers;

@@ -4,6 +4,7 @@
 //! offset of its packet; after the read, the last packet of each run is copied into the [`table`]. The first run of a read is always
 //! recorded, which is cheap beside the system call. The [`sampler`] bounds what the others cost.
 
+mod forgotten;
 pub(crate) mod questions;
 mod sampler;
 mod table;
@@ -93,9 +94,10 @@ impl TopicRecorder {
         }
     }
 
-    pub(crate) fn tick(&mut self, pressure: Pressure) {
+    pub(crate) fn tick(&mut self, pressure: Pressure, single_use_seconds: u32) {
         self.sampler.tick();
         self.table.tick(pressure > Pressure::None);
+        self.table.forget_single_use(single_use_seconds);
     }
 
     #[inline(never)]

@@ -12,6 +12,7 @@ use mqtt_model::protocol::{Packet, PropertyId, Version, decode, frame};
 use mqtt_runtime::clock::Clock;
 use tokio::time::Instant;
 
+use super::forgotten::ForgottenTopics;
 use super::questions::{SeenTopic, TopicRate};
 use crate::connection::{Content, Piece};
 use crate::limits::{
@@ -22,10 +23,8 @@ use crate::limits::{
 const RECORD_BYTES: usize = size_of::<Record>() + 80;
 /// Topics that are looked at to make room at one time.
 const FORGET_STEPS_MAX: usize = 1024;
-/// Beyond so many topics, those are forgotten that have had no second message within [`SINGLE_USE_WINDOWS`], like the topics of replies.
-const SINGLE_USE_TOPICS_KEPT: usize = 5_000;
-/// Ten minutes, in windows of the rates.
-const SINGLE_USE_WINDOWS: u32 = 120;
+/// Up to so many topics, those with a single message stay.
+const SINGLE_USE_TOPICS_KEPT: usize = 1_000;
 
 pub(super) struct TopicTable {
     records: HashMap<Arc<str>, Box<Record>>,
@@ -35,6 +34,7 @@ pub(super) struct TopicTable {
     bytes: usize,
     bytes_max: usize,
     has_forgotten: bool,
+    forgotten: ForgottenTopics,
     /// The number of the current window of the rates.
     window: u32,
     /// When the window before it began, and when it did.
@@ -48,7 +48,10 @@ pub(super) struct Record {
     window: u32,
     /// The counts of the window before that one, and of that one.
     counts: [Counts; 2],
+    /// It has had a message since a full table last looked at it.
     is_renewed: bool,
+    /// It has had more than one message.
+    is_repeated: bool,
 }
 
 #[derive(Clone, Copy, Default)]
@@ -93,6 +96,7 @@ impl TopicTable {
             bytes: 0,
             bytes_max: SEEN_TOPICS_BYTES_MAX,
             has_forgotten: false,
+            forgotten: ForgottenTopics::default(),
             window: 0,
             windows_since: [Instant::now(); 2],
         }
@@ -112,7 +116,7 @@ impl TopicTable {
         let window = self.window;
         let record = match self.records.get_mut(&**topic) {
             Some(record) => {
-                record.is_renewed = true;
+                (record.is_renewed, record.is_repeated) = (true, true);
                 record
             }
             None => self.add(topic, arrival),
@@ -120,6 +124,7 @@ impl TopicTable {
         if record.window != window {
             (record.counts, record.window) = (record.counts_in(window), window);
         }
+        record.is_repeated |= counts.messages > 1;
         record.counts[1].messages += counts.messages;
         record.counts[1].bytes += counts.bytes;
         record.arrival = arrival;
@@ -136,7 +141,21 @@ impl TopicTable {
         }
         self.bytes_max = if is_memory_scarce { SEEN_TOPICS_SCARCE_BYTES_MAX } else { SEEN_TOPICS_BYTES_MAX };
         self.forget(SEEN_TOPICS_MAX);
-        self.forget_single_use();
+    }
+
+    /// Forgets some topics that have had no second message for so many seconds, like those of replies. With 0 it forgets none.
+    pub(super) fn forget_single_use(&mut self, seconds: u32) {
+        let (window, windows) = (self.window, seconds.div_ceil(SEEN_RATE_WINDOW.as_secs() as u32));
+        let is_due = |(_, queued): &mut (Arc<str>, u32)| seconds > 0 && window.wrapping_sub(*queued) > windows;
+        for _ in 0..FORGET_STEPS_MAX.min(self.records.len().saturating_sub(SINGLE_USE_TOPICS_KEPT)) {
+            let Some((topic, _)) = self.queue.pop_front_if(is_due) else { return };
+            if self.records.get(&*topic).is_some_and(|record| record.is_repeated) {
+                self.queue.push_back((topic, window));
+            } else {
+                self.forgotten.insert(&topic);
+                self.remove(&topic);
+            }
+        }
     }
 
     /// Whether a topic was ever forgotten.
@@ -177,8 +196,8 @@ impl TopicTable {
         self.forget(SEEN_TOPICS_MAX - 1);
         self.queue.push_back((topic.clone(), self.window));
         self.bytes += RECORD_BYTES + topic.len();
-        let (window, counts) = (self.window, Default::default());
-        let record = Record { latest: Latest::None, arrival, window, counts, is_renewed: false };
+        let (window, counts, is_repeated) = (self.window, Default::default(), self.forgotten.contains(topic));
+        let record = Record { latest: Latest::None, arrival, window, counts, is_renewed: false, is_repeated };
         self.records.entry(topic.clone()).or_insert(Box::new(record))
     }
 
@@ -193,19 +212,6 @@ impl TopicTable {
             // The remaining steps must make room, however recent the topics are.
             if is_renewed && step < FORGET_STEPS_MAX / 2 {
                 self.queue.push_back((topic, self.window));
-            } else {
-                self.remove(&topic);
-            }
-        }
-    }
-
-    fn forget_single_use(&mut self) {
-        let window = self.window;
-        let is_due = |(_, queued): &mut (Arc<str>, u32)| window.wrapping_sub(*queued) >= SINGLE_USE_WINDOWS;
-        for _ in 0..FORGET_STEPS_MAX.min(self.records.len().saturating_sub(SINGLE_USE_TOPICS_KEPT)) {
-            let Some((topic, _)) = self.queue.pop_front_if(is_due) else { return };
-            if self.records.get(&*topic).is_some_and(|record| record.is_renewed) {
-                self.queue.push_back((topic, window));
             } else {
                 self.remove(&topic);
             }
@@ -344,22 +350,38 @@ mod tests {
         assert!(table.has_forgotten() && table.records().count() == SEEN_TOPICS_MAX);
     }
 
+    /// Lets minutes pass, and returns the number of topics.
+    async fn pass(table: &mut TopicTable, minutes: u32, single_use_seconds: u32) -> usize {
+        for _ in 0..minutes * 12 {
+            tokio::time::advance(SEEN_RATE_WINDOW).await;
+            table.tick(false);
+            table.forget_single_use(single_use_seconds);
+        }
+        table.records().count()
+    }
+
     #[tokio::test(start_paused = true)]
     async fn a_large_table_forgets_old_topics_that_have_had_only_one_message() {
         let mut table = TopicTable::new();
-        let pass = async |table: &mut TopicTable, windows: u32| {
-            for _ in 0..windows {
-                tokio::time::advance(SEEN_RATE_WINDOW).await;
-                table.tick(false);
-            }
-            table.records().count()
-        };
         publish(&mut table, "sensor", b"first");
         publish(&mut table, "sensor", b"last");
-        (0..2 * SINGLE_USE_TOPICS_KEPT).for_each(|number| publish(&mut table, &format!("reply/{number}"), b""));
-        assert_eq!(pass(&mut table, SINGLE_USE_WINDOWS - 1).await, 2 * SINGLE_USE_TOPICS_KEPT + 1);
-        assert_eq!(pass(&mut table, 3 * SINGLE_USE_WINDOWS).await, SINGLE_USE_TOPICS_KEPT);
-        assert_eq!(["sensor", "reply/0", "reply/9999"].map(|topic| table.get(topic).is_some()), [true, false, true]);
+        (0..3_000).for_each(|number| publish(&mut table, &format!("reply/{number}"), b""));
+        assert_eq!(pass(&mut table, 10, 600).await, 3_001);
+        assert_eq!(pass(&mut table, 20, 0).await, 3_001);
+        assert_eq!(pass(&mut table, 30, 600).await, SINGLE_USE_TOPICS_KEPT);
+        assert_eq!(["sensor", "reply/0", "reply/2999"].map(|topic| table.get(topic).is_some()), [true, false, true]);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_fleet_that_publishes_every_quarter_of_an_hour_stays_listed() {
+        let mut table = TopicTable::new();
+        let mut listed = Vec::new();
+        for _ in 0..8 {
+            (0..5_000).for_each(|number| publish(&mut table, &format!("meter/{number}"), b""));
+            listed.push(pass(&mut table, 15, 600).await);
+        }
+        // Topics that share a slot among the forgotten ones take turns.
+        assert!(listed[0] == SINGLE_USE_TOPICS_KEPT && listed[1] > 3_500 && listed[7] == 5_000, "{listed:?}");
     }
 
     #[test]
