@@ -63,6 +63,22 @@ fn an_orderly_stop_of_all_nodes_logs_no_error() {
 
 #[test]
 #[ignore = "e2e/test processes"]
+fn nodes_that_stop_at_once_do_not_report_their_closed_logs_as_a_fault() {
+    // Whether a peer writes after a log is closed is a race.
+    for _ in 0..4 {
+        let mut cluster = Cluster::start(3, "");
+        cluster.until_replicated();
+        let brokers = std::mem::take(&mut cluster.brokers);
+        brokers.iter().for_each(|broker| broker.signal(libc::SIGTERM));
+        for (status, folder) in brokers.into_iter().map(Broker::wait) {
+            let log = fs::read_to_string(folder.path().join("log")).unwrap();
+            assert!(status.success() && !log.contains("ERROR") && !log.contains("log is closed"), "{status}: {log}");
+        }
+    }
+}
+
+#[test]
+#[ignore = "e2e/test processes"]
 fn k10_zeros_at_the_end_of_the_log_are_damage_after_an_orderly_stop() {
     let scene = Scene::start();
     declare(&scene.broker, "jobs", json!({"filters": ["jobs/#"], "groups": [{"name": "workers"}]}));

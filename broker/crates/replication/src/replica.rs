@@ -13,7 +13,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use mqtt_model::faults::{self, Bug};
 use mqtt_model::identity::{GroupId, NodeId};
-use mqtt_storage::{ExclusiveGroup, GroupLog};
+use mqtt_storage::{ExclusiveGroup, GroupLog, is_closed};
 use openraft::Raft;
 use openraft::async_runtime::WatchReceiver as _;
 use tokio::sync::{Mutex, watch};
@@ -261,6 +261,10 @@ async fn supervise<S: StateMachine>(replica: Weak<Replica<S>>) {
         drop(raft);
         loop {
             let Some(replica) = replica.upgrade().filter(|replica| !replica.stopped.get()) else { return };
+            // The node stops in order, and a peer has sent one more entry.
+            if is_closed(&replica.parts.log) {
+                return;
+            }
             tracing::warn!(group = %replica.parts.id, %reason, "replica stopped");
             // The stopped replica must no longer touch the log when it is opened again.
             let _ = replica.raft().shutdown().await;

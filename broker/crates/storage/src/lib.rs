@@ -51,7 +51,7 @@ pub use disk::{Crash, Faults, SimulatedDisk};
 pub use disk::{Disk, FileDisk, MemoryDisk, Space};
 pub use format::{Sample, newer_format};
 pub use log::{
-    Damage, ExclusiveGroup, GroupLog, Health, Limits, Log, Options, PurgeHold, Recovered, Torn, Usage,
+    Damage, ExclusiveGroup, GroupLog, Health, Limits, Log, Options, PurgeHold, Recovered, Torn, Usage, is_closed,
     nominal_queue_room, pad_small_writes, queue_room_beside, remove_snapshot, save_later, was_closed,
 };
 pub use place::{Place, Store};

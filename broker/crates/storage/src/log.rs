@@ -374,6 +374,11 @@ pub fn was_closed(log: &Log) -> bool {
     log.hold.was_closed
 }
 
+/// Whether this process has [closed](Log::close) the log.
+pub fn is_closed(log: &GroupLog) -> bool {
+    log.shared().state.borrow().closed
+}
+
 /// Like [`GroupLog::save`], but the value causes no write or sync of its own. It goes with the next one, so a crash may lose it.
 pub fn save_later(log: &GroupLog, key: u8, value: Bytes) {
     let deferred = &mut log.shared().state.borrow_mut().deferred;
