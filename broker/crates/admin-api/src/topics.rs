@@ -13,7 +13,7 @@ schemas! {
 operations! {
     /// One level of the topic tree, with the latest message and the rate of each topic.
     ///
-    /// Has the topics with a retained message, and those that were published to without RETAIN since their nodes started. A page may be
+    /// Has the topics with a retained message, and those that were published to without RETAIN and that the nodes still remember. A page may be
     /// shorter than `limit` although another follows.
     list_topics: GET "/topics" {
         query: TreeQuery,

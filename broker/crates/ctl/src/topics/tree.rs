@@ -45,7 +45,10 @@ pub(super) fn show(asked: &CtlArguments, broker: &AdminClient, wanted: &TopicsAr
         note!("there are more than {}; give a prefix, or a higher --limit", wanted.limit);
     }
     if !complete && missing.is_empty() {
-        note!("topics without a retained message may be lacking: there were more than the brokers keep");
+        note!(
+            "topics without a retained message may be missing: there were more than the brokers keep, \
+             or they were used only once (`limits.single_use_topic_seconds`)"
+        );
     }
     Ok(answer(asked, &tree, || match root.strip_suffix('/').map(printable) {
         Some(parent) if topics.is_empty() => {

@@ -4,8 +4,8 @@
 //! offset of its packet; after the read, the last packet of each run is copied into the [`table`]. The first run of a read is always
 //! recorded, which is cheap beside the system call. The [`sampler`] bounds what the others cost.
 
-mod forgotten;
 pub(crate) mod questions;
+mod recurrence;
 mod sampler;
 mod table;
 

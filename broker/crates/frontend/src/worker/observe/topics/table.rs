@@ -12,8 +12,8 @@ use mqtt_model::protocol::{Packet, PropertyId, Version, decode, frame};
 use mqtt_runtime::clock::Clock;
 use tokio::time::Instant;
 
-use super::forgotten::ForgottenTopics;
 use super::questions::{SeenTopic, TopicRate};
+use super::recurrence::Recurrence;
 use crate::connection::{Content, Piece};
 use crate::limits::{
     SEEN_PAYLOAD_BYTES_MAX, SEEN_RATE_WINDOW, SEEN_TOPICS_BYTES_MAX, SEEN_TOPICS_MAX, SEEN_TOPICS_SCARCE_BYTES_MAX,
@@ -34,7 +34,7 @@ pub(super) struct TopicTable {
     bytes: usize,
     bytes_max: usize,
     has_forgotten: bool,
-    forgotten: ForgottenTopics,
+    recurrence: Recurrence,
     /// The number of the current window of the rates.
     window: u32,
     /// When the window before it began, and when it did.
@@ -50,8 +50,6 @@ pub(super) struct Record {
     counts: [Counts; 2],
     /// It has had a message since a full table last looked at it.
     is_renewed: bool,
-    /// It has had more than one message.
-    is_repeated: bool,
 }
 
 #[derive(Clone, Copy, Default)]
@@ -96,7 +94,7 @@ impl TopicTable {
             bytes: 0,
             bytes_max: SEEN_TOPICS_BYTES_MAX,
             has_forgotten: false,
-            forgotten: ForgottenTopics::default(),
+            recurrence: Recurrence::new(),
             window: 0,
             windows_since: [Instant::now(); 2],
         }
@@ -116,15 +114,16 @@ impl TopicTable {
         let window = self.window;
         let record = match self.records.get_mut(&**topic) {
             Some(record) => {
-                (record.is_renewed, record.is_repeated) = (true, true);
+                if !std::mem::replace(&mut record.is_renewed, true) {
+                    self.recurrence.note_second_message(topic);
+                }
                 record
             }
-            None => self.add(topic, arrival),
+            None => self.add(topic, counts, arrival),
         };
         if record.window != window {
             (record.counts, record.window) = (record.counts_in(window), window);
         }
-        record.is_repeated |= counts.messages > 1;
         record.counts[1].messages += counts.messages;
         record.counts[1].bytes += counts.bytes;
         record.arrival = arrival;
@@ -143,16 +142,16 @@ impl TopicTable {
         self.forget(SEEN_TOPICS_MAX);
     }
 
-    /// Forgets some topics that have had no second message for so many seconds, like those of replies. With 0 it forgets none.
+    /// Forgets some topics that do not recur, like those of replies, once they are so many seconds old. With 0 it forgets none.
     pub(super) fn forget_single_use(&mut self, seconds: u32) {
         let (window, windows) = (self.window, seconds.div_ceil(SEEN_RATE_WINDOW.as_secs() as u32));
         let is_due = |(_, queued): &mut (Arc<str>, u32)| seconds > 0 && window.wrapping_sub(*queued) > windows;
         for _ in 0..FORGET_STEPS_MAX.min(self.records.len().saturating_sub(SINGLE_USE_TOPICS_KEPT)) {
             let Some((topic, _)) = self.queue.pop_front_if(is_due) else { return };
-            if self.records.get(&*topic).is_some_and(|record| record.is_repeated) {
+            if self.recurrence.is_recurring(&topic) {
                 self.queue.push_back((topic, window));
             } else {
-                self.forgotten.insert(&topic);
+                self.recurrence.note_forgotten(&topic);
                 self.remove(&topic);
             }
         }
@@ -192,12 +191,15 @@ impl TopicTable {
     }
 
     #[inline(never)]
-    fn add(&mut self, topic: &Arc<str>, arrival: Arrival) -> &mut Box<Record> {
+    fn add(&mut self, topic: &Arc<str>, first: Counts, arrival: Arrival) -> &mut Box<Record> {
+        if first.messages > 1 || self.recurrence.was_forgotten(topic) {
+            self.recurrence.note_second_message(topic);
+        }
         self.forget(SEEN_TOPICS_MAX - 1);
         self.queue.push_back((topic.clone(), self.window));
         self.bytes += RECORD_BYTES + topic.len();
-        let (window, counts, is_repeated) = (self.window, Default::default(), self.forgotten.contains(topic));
-        let record = Record { latest: Latest::None, arrival, window, counts, is_renewed: false, is_repeated };
+        let (window, counts) = (self.window, Default::default());
+        let record = Record { latest: Latest::None, arrival, window, counts, is_renewed: false };
         self.records.entry(topic.clone()).or_insert(Box::new(record))
     }
 
@@ -363,25 +365,26 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn a_large_table_forgets_old_topics_that_have_had_only_one_message() {
         let mut table = TopicTable::new();
-        publish(&mut table, "sensor", b"first");
-        publish(&mut table, "sensor", b"last");
+        for topic in ["plant/sensor", "plant/sensor", "plant/valve"] {
+            publish(&mut table, topic, b"");
+        }
         (0..3_000).for_each(|number| publish(&mut table, &format!("reply/{number}"), b""));
-        assert_eq!(pass(&mut table, 10, 600).await, 3_001);
-        assert_eq!(pass(&mut table, 20, 0).await, 3_001);
+        assert_eq!(pass(&mut table, 10, 600).await, 3_002);
+        assert_eq!(pass(&mut table, 20, 0).await, 3_002);
         assert_eq!(pass(&mut table, 30, 600).await, SINGLE_USE_TOPICS_KEPT);
-        assert_eq!(["sensor", "reply/0", "reply/2999"].map(|topic| table.get(topic).is_some()), [true, false, true]);
+        let is_kept = ["plant/sensor", "plant/valve", "reply/0", "reply/2999"].map(|topic| table.get(topic).is_some());
+        assert_eq!(is_kept, [true, true, false, true]);
     }
 
     #[tokio::test(start_paused = true)]
     async fn a_fleet_that_publishes_every_quarter_of_an_hour_stays_listed() {
         let mut table = TopicTable::new();
         let mut listed = Vec::new();
-        for _ in 0..8 {
+        for _ in 0..3 {
             (0..5_000).for_each(|number| publish(&mut table, &format!("meter/{number}"), b""));
             listed.push(pass(&mut table, 15, 600).await);
         }
-        // Topics that share a slot among the forgotten ones take turns.
-        assert!(listed[0] == SINGLE_USE_TOPICS_KEPT && listed[1] > 3_500 && listed[7] == 5_000, "{listed:?}");
+        assert_eq!(listed, [SINGLE_USE_TOPICS_KEPT, 5_000, 5_000]);
     }
 
     #[test]
