@@ -116,9 +116,10 @@ impl<T> LevelMap<T> {
                 if scanned_bytes < SCAN_BYTES {
                     continue;
                 }
-                scanned_bytes = 0;
                 let next = Topic(next_candidate(filter, topic)?.into());
-                rest = self.topics.range(self.blocks.skip(&next, &wanted)?..);
+                let (from, may_match) = self.blocks.skip(&next, &wanted)?;
+                rest = self.topics.range(from..);
+                scanned_bytes = if may_match { 0 } else { SCAN_BYTES };
             }
             steps += 1 + topic.len() / STEP_BYTES;
         }

@@ -64,13 +64,14 @@ impl Blocks {
         }
     }
 
-    /// Where a search at `from` continues; `None` if no topic from there on has the wanted bits.
-    pub(super) fn skip<'t>(&'t self, from: &'t Topic, wanted: &Bits) -> Option<&'t Topic> {
+    /// Where a search at `from` continues, and whether the block there has the wanted bits; `None` if no block from there on has them.
+    pub(super) fn skip<'t>(&'t self, from: &'t Topic, wanted: &Bits) -> Option<(&'t Topic, bool)> {
         if self.0.range(..=from).next_back()?.1.has(wanted) {
-            return Some(from);
+            return Some((from, true));
         }
-        let mut later = self.0.range((Bound::Excluded(from), Bound::Unbounded)).enumerate();
-        later.find_map(|(skipped, (start, block))| (skipped == SKIPPED_MAX || block.has(wanted)).then_some(start))
+        let later = self.0.range((Bound::Excluded(from), Bound::Unbounded));
+        let mut later = later.map(|(start, block)| (start, block.has(wanted))).enumerate();
+        later.find(|(skipped, (_, has_bits))| *has_bits || *skipped == SKIPPED_MAX).map(|(_, stop)| stop)
     }
 
     /// Makes blocks of equal size for so many topics from `start` on.
