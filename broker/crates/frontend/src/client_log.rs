@@ -18,7 +18,6 @@ use std::hash::{BuildHasher as _, RandomState};
 use std::net::IpAddr;
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock};
 
-use mqtt_model::identity::ClientId;
 use mqtt_model::protocol::{ReasonCode, Version};
 use mqtt_runtime::log_rate::LogRate;
 use mqtt_runtime::mutex::lock;
@@ -31,9 +30,9 @@ pub use self::attempts::Tally;
 pub(crate) use self::attempts::{Cause, LOGIN_SERVER_SILENT};
 use self::denied_users::DeniedUsers;
 pub(crate) use self::denied_users::{Publishes, PublishesByUser};
-pub(crate) use self::disconnects::Disconnect;
 use self::disconnects::Disconnects;
 pub use self::disconnects::LastDisconnect;
+pub(crate) use self::disconnects::{CONNECTION_LOST, Disconnect};
 #[doc(hidden)]
 pub use self::emqx_topics::EmqxPrefix;
 use self::emqx_topics::EmqxTopics;
@@ -300,7 +299,7 @@ impl ClientLog {
     }
 
     /// Remembers how a client's connection has ended.
-    pub(crate) fn record_disconnect(&self, client_id: &ClientId, end: Disconnect) {
+    pub(crate) fn record_disconnect(&self, client_id: &str, end: Disconnect) {
         let forgotten = lock(&self.disconnects).put(client_id, end);
         // Other workers do not wait while it is freed.
         drop(forgotten);

@@ -1,7 +1,7 @@
 use std::net::{Ipv4Addr, SocketAddr};
 use std::time::Duration;
 
-use mqtt_model::protocol::ReasonCode;
+use mqtt_model::protocol::{Explained, ReasonCode, ReasonString};
 
 use super::*;
 use crate::limits::{DISCONNECTS_BYTES_MAX, REFUSALS_MAX, REFUSALS_PER_ADDRESS_MAX, REFUSALS_PER_CLIENT_MAX};
@@ -108,12 +108,45 @@ fn each_reason_is_counted_apart_and_many_denied_topics_push_out_no_other() {
     assert_eq!(oldest, [("neighbour", refused, 1), ("a", denied, 1), ("a", refused, 2)]);
 }
 
+fn disconnect(happened: Happened, why: Explained, user: Option<&str>) -> Disconnect {
+    Disconnect { at_ms: 1, happened, why, address: None, user: user.map(Arc::from) }
+}
+
+#[test]
+fn the_last_disconnect_has_its_reason_and_its_user() {
+    let lost = ReasonCode::UNSPECIFIED_ERROR.with_reason(CONNECTION_LOST);
+    let too_large = ReasonCode::PACKET_TOO_LARGE.with_reason(ReasonString::with("the limit is {} bytes", 100_u8));
+    for (happened, why, user, words) in [
+        (Happened::Left, ReasonCode::SUCCESS.into(), None, "the client has sent DISCONNECT"),
+        (Happened::Left, lost, Some("meter-7"), "the connection has ended without a DISCONNECT"),
+        (Happened::Disconnected, too_large, Some("ann"), "Packet too large: the limit is 100 bytes"),
+    ] {
+        let log = ClientLog::default();
+        log.record_disconnect("meter-7", disconnect(happened, why, user));
+        let last = log.last_disconnect("meter-7").unwrap();
+        assert_eq!((last.event, last.reason_code, &*last.why), (happened, why.reason.0, words));
+        assert_eq!(last.user.as_deref(), user);
+        assert!(log.last_disconnect("meter-8").is_none());
+    }
+}
+
+#[test]
+fn the_last_13_000_disconnects_are_remembered_however_long_their_client_ids_are() {
+    let (log, device) = (ClientLog::default(), |number: usize| format!("{number:0200}"));
+    for number in 0..40_000_usize {
+        let end = disconnect(Happened::Left, ReasonCode::SUCCESS.into(), Some(&device(number)));
+        log.record_disconnect(&device(number), end);
+        assert!(log.last_disconnect(&device(number.saturating_sub(13_000))).is_some(), "after {number}");
+    }
+    assert!(log.last_disconnect(&device(0)).is_none());
+}
+
 #[test]
 fn k13_the_last_disconnect_survives_a_reconnect_storm_and_memory_is_bounded() {
     let log = ClientLog::default();
     let end = |client_id: &str, reason: ReasonCode| {
-        let end = Disconnect { at_ms: 1, happened: Happened::Left, why: reason.into(), address: None, user: None };
-        log.record_disconnect(&client_id.into(), end);
+        let user = format!("user-{client_id}");
+        log.record_disconnect(client_id, disconnect(Happened::Left, reason.into(), Some(&user)));
     };
     let last = |client_id: &str| log.last_disconnect(client_id).map(|end| ReasonCode(end.reason_code));
     end("device", ReasonCode::SUCCESS);

@@ -9,7 +9,7 @@ use mqtt_model::protocol::{Connect, Explained, ReasonCode, Version};
 use mqtt_shard::ban::Ban;
 
 use super::Observers;
-use crate::client_log::{ClientEvent, Disconnect, Happened};
+use crate::client_log::{CONNECTION_LOST, ClientEvent, Disconnect, Happened};
 use crate::connection::{Connection, ConnectionKey};
 use crate::limits::CLIENT_DENIED_INTERVAL_MS;
 use crate::listener::ListenerState;
@@ -130,10 +130,7 @@ impl Core {
             (Some(why), _) => (Happened::Disconnected, why),
             (None, Ending::Normal(_)) => (Happened::Left, ReasonCode::SUCCESS.into()),
             (None, Ending::DisconnectWithWill(_)) => (Happened::Left, ReasonCode::DISCONNECT_WITH_WILL.into()),
-            (None, _) => {
-                let words = "the connection has ended without a DISCONNECT";
-                (Happened::Left, ReasonCode::UNSPECIFIED_ERROR.with_reason(words))
-            }
+            (None, _) => (Happened::Left, ReasonCode::UNSPECIFIED_ERROR.with_reason(CONNECTION_LOST)),
         };
         self.log(slot, happened, (&session.params).into(), why, "");
         // Each request of the admin API has a new client id, and would push out a real client.
