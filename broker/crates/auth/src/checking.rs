@@ -6,6 +6,7 @@
 //! then accepted.
 
 mod memory;
+mod recent;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::net::{IpAddr, Ipv6Addr};
@@ -19,6 +20,7 @@ use tokio::sync::oneshot;
 use tokio::time::Instant;
 
 use self::memory::{Memory, Outcome};
+use self::recent::Recent;
 use super::passwords::{Passwords, Previous, Proofs};
 use super::scram::array;
 use super::verified::{Page, VerifiedPasswords};
@@ -512,38 +514,29 @@ impl Queue {
     }
 }
 
-/// Recent wrong passwords. Stored in two halves: when the newer one is full, the older one is forgotten, which needs no
-/// search.
-#[derive(Default)]
-struct Failures {
-    newer: BTreeMap<ClientKey, Failed>,
-    older: BTreeMap<ClientKey, Failed>,
-}
+/// The number of recent wrong passwords of each client.
+struct Failures(Recent<ClientKey, u32>);
 
-#[derive(Clone, Copy)]
-struct Failed {
-    times: u32,
-    last: Instant,
+impl Default for Failures {
+    fn default() -> Failures {
+        Failures(Recent::new(CHECK_FAILURES_REMEMBERED, CHECK_FAILURES_KNOWN_MAX))
+    }
 }
 
 impl Failures {
-    fn of(&self, client: &ClientKey, now: Instant) -> Option<Failed> {
-        let known = self.newer.get(client).or_else(|| self.older.get(client)).copied();
-        known.filter(|failed| now < failed.last + CHECK_FAILURES_REMEMBERED)
+    fn count(&self, client: &ClientKey, now: Instant) -> u32 {
+        self.0.get(client, now).map_or(0, |(times, _)| times)
     }
 
     fn add(&mut self, client: ClientKey, now: Instant) {
-        let times = self.of(&client, now).map_or(0, |failed| failed.times) + 1;
-        if self.newer.len() >= CHECK_FAILURES_KNOWN_MAX && !self.newer.contains_key(&client) {
-            self.older = std::mem::take(&mut self.newer);
-        }
-        self.newer.insert(client, Failed { times, last: now });
+        let times = self.count(&client, now) + 1;
+        self.0.insert(client, times, now);
     }
 
     /// When the next attempt may be checked.
     fn may_try_at(&self, client: &ClientKey, now: Instant) -> Instant {
-        match self.of(client, now) {
-            Some(Failed { times, last }) if times > CHECK_FAILURES_FREE => {
+        match self.0.get(client, now) {
+            Some((times, last)) if times > CHECK_FAILURES_FREE => {
                 let doublings = (times - CHECK_FAILURES_FREE - 1).min(16);
                 last + (CHECK_DELAY_MIN * (1 << doublings)).min(CHECK_DELAY_MAX)
             }
@@ -751,7 +744,7 @@ mod tests {
         let checker = PasswordChecker::idle();
         checker.note_failure(None, &format!("x{}", "ä".repeat(30_000)), Instant::now());
         let queue = lock(&checker.shared.queue);
-        assert_eq!(queue.failures.newer.keys().map(|(_, user)| user.len()).sum::<usize>(), CHECK_NAME_BYTES_MAX - 1);
+        assert_eq!(queue.failures.0.keys().map(|(_, user)| user.len()).sum::<usize>(), CHECK_NAME_BYTES_MAX - 1);
     }
 
     #[test]

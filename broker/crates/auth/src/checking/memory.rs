@@ -3,7 +3,7 @@
 //! To be recognized at once tells a guesser that a password is right. So after several other passwords for a user from an address, only
 //! one that was right from the same address is; the others take their turn in the queue.
 
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::collections::BTreeSet;
 use std::net::IpAddr;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Condvar, Mutex, PoisonError};
@@ -12,6 +12,7 @@ use aws_lc_rs::hmac;
 use mqtt_runtime::mutex::lock;
 use tokio::time::Instant;
 
+use super::recent::Recent;
 use super::{Check, ClientKey, Failures, Tag, keyed_tag, random_key};
 use crate::limits::{CHECK_FAILURES_FREE, CHECKED_REMEMBERED, CHECKED_REMEMBERED_MAX};
 use crate::passwords::{Previous, Proofs, Verifier};
@@ -31,26 +32,38 @@ pub(super) struct Memory {
 #[derive(Default)]
 struct Attempts {
     /// Correct passwords, with the addresses that have sent them.
-    right_from: Recent<(Option<IpAddr>, Tag)>,
+    right_from: Remembered<(Option<IpAddr>, Tag)>,
     /// Passwords that were not recognized, whether or not they were checked afterwards.
     guesses: Failures,
     /// Those that were compared. A device that sends one again is not guessing.
-    compared: Recent<Tag>,
+    compared: Remembered<Tag>,
 }
 
 #[derive(Default)]
 struct Hashing {
     running: BTreeSet<Tag>,
-    wrong: Recent<Tag>,
+    wrong: Remembered<Tag>,
     /// Passwords that match a hash outside of the password file, which bounds the proofs.
-    right: Recent<Tag>,
+    right: Remembered<Tag>,
 }
 
 /// A set that keeps its members for [`CHECKED_REMEMBERED`].
-#[derive(Default)]
-struct Recent<K> {
-    until: BTreeMap<K, Instant>,
-    order: VecDeque<K>,
+struct Remembered<K>(Recent<K, ()>);
+
+impl<K: Ord> Default for Remembered<K> {
+    fn default() -> Self {
+        Remembered(Recent::new(CHECKED_REMEMBERED, CHECKED_REMEMBERED_MAX))
+    }
+}
+
+impl<K: Ord> Remembered<K> {
+    fn contains(&self, key: &K, now: Instant) -> bool {
+        self.0.get(key, now).is_some()
+    }
+
+    fn add(&mut self, key: K, now: Instant) {
+        self.0.insert(key, (), now);
+    }
 }
 
 /// The result of [`Memory::verify`].
@@ -117,7 +130,7 @@ impl Memory {
         if attempts.right_from.contains(&(client.0, check.tag), now) {
             return true;
         }
-        let is_guessing = attempts.guesses.of(&client, now).is_some_and(|failed| failed.times > CHECK_FAILURES_FREE);
+        let is_guessing = attempts.guesses.count(&client, now) > CHECK_FAILURES_FREE;
         drop(attempts);
         if !is_guessing && (self.proves(check) || check.proofs.verify_fast(&check.password)) {
             self.note_right(client.0, check.tag, now);
@@ -174,22 +187,5 @@ impl Memory {
         }
         self.hashed.notify_all();
         outcome
-    }
-}
-
-impl<K: Copy + Ord> Recent<K> {
-    fn contains(&self, key: &K, now: Instant) -> bool {
-        self.until.get(key).is_some_and(|until| now < *until)
-    }
-
-    fn add(&mut self, key: K, now: Instant) {
-        if self.until.insert(key, now + CHECKED_REMEMBERED).is_none() {
-            self.order.push_back(key);
-        }
-        if self.order.len() > CHECKED_REMEMBERED_MAX
-            && let Some(oldest) = self.order.pop_front()
-        {
-            self.until.remove(&oldest);
-        }
     }
 }
