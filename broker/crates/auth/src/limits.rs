@@ -78,8 +78,8 @@ pub struct ClientLimits {
     /// Default: `limits.keep_alive_seconds_max` if that is set, otherwise 300.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub tcp_keepalive_seconds: Option<u16>,
-    /// Time for which the console and the admin API list a topic that has had only one message, such as that of a reply. It applies when
-    /// a worker has over 1,000 topics. With 0, topics stay until the worker has 50,000.
+    /// Time for which the console and the admin API list a single-use topic, such as `replies/7f3a`: no topic with its first level has had
+    /// a second message. It applies when a worker has over 1,000 topics. With 0, topics stay until the worker has 50,000.
     pub single_use_topic_seconds: u32,
     /// Slow QoS 1 and 2 publishers down for every subscriber that lags, even while other receivers of their messages keep up, and leave a
     /// member of a shared subscription its turns. One slow subscriber then holds up all others.
@@ -165,7 +165,7 @@ pub const CHECK_FAILURES_REMEMBERED: Duration = Duration::from_secs(60);
 pub const CHECK_FAILURES_KNOWN_MAX: usize = 32_768;
 /// How long a wrong password is refused without a new hash, and a correct one is accepted at once from an address that also guesses.
 pub const CHECKED_REMEMBERED: Duration = Duration::from_secs(600);
-/// Passwords of each kind that are remembered for this. At the limit, the oldest is forgotten.
+/// Passwords of each kind that are remembered for this. At the limit, those that came before them are forgotten.
 pub const CHECKED_REMEMBERED_MAX: usize = 65_536;
 /// Iterations of PBKDF2 up to which a worker checks a password itself. Generated passwords have so many.
 pub(crate) const FAST_ITERATIONS_MAX: NonZeroU32 = NonZeroU32::new(101).unwrap();
