@@ -380,11 +380,14 @@ mod tests {
     async fn a_fleet_that_publishes_every_quarter_of_an_hour_stays_listed() {
         let mut table = TopicTable::new();
         let mut listed = Vec::new();
-        for _ in 0..3 {
+        for round in 0..3 {
             (0..5_000).for_each(|number| publish(&mut table, &format!("meter/{number}"), b""));
-            listed.push(pass(&mut table, 15, 600).await);
+            // These take the places that are always kept, so the second round finds no meter in the table.
+            (0..SINGLE_USE_TOPICS_KEPT).for_each(|number| publish(&mut table, &format!("reply/{round}/{number}"), b""));
+            pass(&mut table, 15, 600).await;
+            listed.push(table.records().filter(|(topic, _)| topic.starts_with("meter/")).count());
         }
-        assert_eq!(listed, [SINGLE_USE_TOPICS_KEPT, 5_000, 5_000]);
+        assert_eq!(listed, [0, 5_000, 5_000]);
     }
 
     #[test]
