@@ -1926,8 +1926,8 @@ spec:
                     type: integer
                   singleUseTopicSeconds:
                     description: |-
-                      Time for which the console and the admin API list a topic that has had only one message, such as that of a reply. It applies when
-                      a worker has over 1,000 topics. With 0, topics stay until the worker has 50,000. Defaults to 600.
+                      Time for which the console and the admin API list a single-use topic, such as `replies/7f3a`: no topic with its first level has had
+                      a second message. It applies when a worker has over 1,000 topics. With 0, topics stay until the worker has 50,000. Defaults to 600.
                     format: int64
                     maximum: 31536000.0
                     minimum: 0.0

@@ -83,8 +83,8 @@ limits! {
     /// no probes. 0 turns the probes off. A change applies to new connections. Defaults to `keepAliveSecondsMax` if that is set, otherwise
     /// to 300.
     tcp_keepalive_seconds: 0..=32_767;
-    /// Time for which the console and the admin API list a topic that has had only one message, such as that of a reply. It applies when
-    /// a worker has over 1,000 topics. With 0, topics stay until the worker has 50,000. Defaults to 600.
+    /// Time for which the console and the admin API list a single-use topic, such as `replies/7f3a`: no topic with its first level has had
+    /// a second message. It applies when a worker has over 1,000 topics. With 0, topics stay until the worker has 50,000. Defaults to 600.
     single_use_topic_seconds: 0..=31_536_000;
     /// Connections of one worker. Further ones are closed at once. Defaults to 500000.
     connections_max: 1..=10_000_000;
