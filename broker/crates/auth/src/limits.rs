@@ -165,7 +165,7 @@ pub const CHECK_FAILURES_REMEMBERED: Duration = Duration::from_secs(60);
 pub const CHECK_FAILURES_KNOWN_MAX: usize = 32_768;
 /// How long a wrong password is refused without a new hash, and a correct one is accepted at once from an address that also guesses.
 pub const CHECKED_REMEMBERED: Duration = Duration::from_secs(600);
-/// Passwords of each kind that are remembered for this. At the limit, those that came before them are forgotten.
+/// The newest so many passwords of each kind are remembered for that time. Up to as many older ones may still be in memory.
 pub const CHECKED_REMEMBERED_MAX: usize = 65_536;
 /// Iterations of PBKDF2 up to which a worker checks a password itself. Generated passwords have so many.
 pub(crate) const FAST_ITERATIONS_MAX: NonZeroU32 = NonZeroU32::new(101).unwrap();

@@ -1,7 +1,7 @@
 //! How the last connection of each client has ended.
 //!
-//! Most client ids never return, so a record is small: it has a hash in place of the client id, and no text that can be derived. When the
-//! newer of two generations is full, the older is forgotten whole.
+//! To keep a record small, its key is a hash of the client id, and it stores no text that can be derived. When the newer of two
+//! generations is full, the older is forgotten whole.
 
 use std::collections::HashMap;
 use std::hash::{BuildHasher as _, RandomState};
@@ -14,7 +14,7 @@ use super::Happened;
 use crate::limits::DISCONNECTS_BYTES_MAX;
 use crate::transport::ClientAddress;
 
-/// Why a client has left that has sent no DISCONNECT.
+/// The explanation for a client that has left without a DISCONNECT.
 pub(crate) const CONNECTION_LOST: &str = "the connection has ended without a DISCONNECT";
 
 /// The end of a connection.
