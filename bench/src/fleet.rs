@@ -1,7 +1,8 @@
 //! Measures what fleets do: many connections that each send little.
 //!
 //! Each scenario runs round by round. In a round, every contender has a turn with a new cluster, whose nodes share one core; the load
-//! has the other. A turn gives one or more samples, and the tables show their medians.
+//! has the other. A turn gives one or more samples, and the tables show their medians. With `--alternate`, the clusters
+//! of a round run side by side, and the turn passes after each sample.
 
 mod access;
 mod contender;
@@ -21,16 +22,17 @@ mod traffic;
 
 use std::fs;
 use std::path::Path;
+use std::thread;
 use std::time::Instant;
 
 use anyhow::{Context as _, Result, ensure};
+use tokio::sync::Mutex;
 
 use crate::broker::{self, Unsupported};
 use crate::side_by_side::LOAD_CORE;
 
 use contender::Contender;
 pub use options::Options;
-use sample::Sample;
 use scenario::Scenario;
 use table::{Entry, Table};
 
@@ -69,29 +71,61 @@ fn compare(scenario: Scenario, delay_ms: u16, contenders: &[Contender], options:
         }
     }
     for round in 1..=options.rounds {
-        for entry in table.entries.iter_mut().filter(|entry| entry.skipped.is_none() && entry.failed.is_none()) {
-            let turn = format!("{}, round {round}: {}", table.name, entry.contender.name);
-            let mut record = |sample: Sample| {
-                eprintln!("{turn}: {sample}");
-                entry.samples.push(sample);
-            };
-            let begun = Instant::now();
-            let result = entry.contender.start(scenario, delay_ms, options).and_then(|cluster| {
-                eprintln!("{turn}: started in {:.1?}", begun.elapsed());
-                let measured = scenario.measure(&cluster, options, &mut record);
-                measured.with_context(|| format!("the log ends with {:?}", cluster.running.last_words()))
-            });
-            let Err(error) = result else { continue };
-            if let Some(why) = error.downcast_ref::<Unsupported>().filter(|_| entry.contender.is_baseline) {
-                eprintln!("{turn}: SKIPPED: {why}");
-                entry.skipped = Some(why.to_string());
-            } else {
-                eprintln!("{turn}: FAILED: {error:#}");
-                entry.failed = Some(format!("{error:#}"));
+        let label = format!("{}, round {round}", table.name);
+        let round = &Round { label, scenario, delay_ms, options, cores: Mutex::new(()) };
+        let entries = table.entries.iter_mut().filter(|entry| entry.skipped.is_none() && entry.failed.is_none());
+        thread::scope(|scope| {
+            for entry in entries {
+                match options.alternate {
+                    Some(_) => drop(scope.spawn(move || round.measure(entry))),
+                    None => round.measure(entry),
+                }
             }
-        }
+        });
     }
     table
+}
+
+/// One round of a scenario.
+struct Round<'a> {
+    label: String,
+    scenario: Scenario,
+    delay_ms: u16,
+    options: &'a Options,
+    /// Held by the contender that starts, is measured or stops. This mutex is fair, so the contenders keep their order.
+    cores: Mutex<()>,
+}
+
+impl Round<'_> {
+    /// Starts a cluster and measures it. After each sample, the contenders that wait for the cores go first.
+    fn measure(&self, entry: &mut Entry) {
+        let turn = format!("{}: {}", self.label, entry.contender.name);
+        let mut cores = Some(self.cores.blocking_lock());
+        let mut pass_turn = || {
+            drop(cores.take());
+            cores = Some(self.cores.blocking_lock());
+        };
+        let begun = Instant::now();
+        let result = entry.contender.start(self.scenario, self.delay_ms, self.options).and_then(|cluster| {
+            eprintln!("{turn}: started in {:.1?}", begun.elapsed());
+            // All clusters start before the first sample, so each sample has the same idle neighbours.
+            pass_turn();
+            let measured = self.scenario.measure(&cluster, self.options, &mut |sample| {
+                eprintln!("{turn}: {sample}");
+                entry.samples.push(sample);
+                pass_turn();
+            });
+            measured.with_context(|| format!("the log ends with {:?}", cluster.running.last_words()))
+        });
+        let Err(error) = result else { return };
+        if let Some(why) = error.downcast_ref::<Unsupported>().filter(|_| entry.contender.is_baseline) {
+            eprintln!("{turn}: SKIPPED: {why}");
+            entry.skipped = Some(why.to_string());
+        } else {
+            eprintln!("{turn}: FAILED: {error:#}");
+            entry.failed = Some(format!("{error:#}"));
+        }
+    }
 }
 
 fn write(folder: &Path, report: &str, tables: &[Table]) -> Result<()> {

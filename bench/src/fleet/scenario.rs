@@ -4,6 +4,7 @@
 //! says otherwise.
 
 use std::cell::RefCell;
+use std::iter::repeat_n;
 use std::time::Duration;
 
 use anyhow::{Context as _, Result, bail};
@@ -124,14 +125,16 @@ impl Scenario {
     /// One turn of a broker. Its loads follow each other on the same cluster.
     pub(super) fn measure(self, cluster: &Cluster, options: &Options, record: &mut dyn FnMut(Sample)) -> Result<()> {
         let (devices, shared) = (options.devices, format!("$share/back-end/{FILTER}"));
+        let times = usize::from(options.alternate.unwrap_or(1));
         let layout = match self {
             Scenario::Retained => return retained::measure(cluster, devices, record),
             Scenario::SparseWildcards => return retained::measure_sparse(cluster, options).map(record),
             Scenario::Storm => return storm::measure(cluster, options, record),
             Scenario::SuiteConnections => {
-                return storm::ramp(cluster, devices * SUITE_CONNECTIONS, options).map(record);
+                let devices = devices * SUITE_CONNECTIONS;
+                return (0..times).try_for_each(|_| storm::ramp(cluster, devices, options).map(&mut *record));
             }
-            Scenario::Hop => return hop(cluster, options, record),
+            Scenario::Hop => return (0..times).try_for_each(|_| hop(cluster, options, record)),
             Scenario::FanIn => Layout::fan_in(devices, 1, FILTER),
             Scenario::FanInShared => Layout::fan_in(devices, options.members, &shared),
             Scenario::FanInQueue => {
@@ -150,7 +153,7 @@ impl Scenario {
         };
         let mut traffic = Traffic::connect(&cluster.running.nodes, &layout, options.deadline)?;
         cluster.apply_quotas()?;
-        for offer in offers {
+        for offer in offers.into_iter().flat_map(|offer| repeat_n(offer, times)) {
             record(traffic.measure(cluster, offer, options.warm_up, options.seconds)?);
         }
         Ok(())

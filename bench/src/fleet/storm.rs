@@ -34,23 +34,24 @@ struct Connected {
 /// The first storm makes the sessions, and the second finds them. It includes the end of the first one's connections.
 pub(super) fn measure(cluster: &Cluster, options: &Options, record: &mut dyn FnMut(Sample)) -> Result<()> {
     let access = cluster.access.as_ref().context("a storm needs passwords")?;
-    runtime()?.block_on(async {
-        let mut connected = Vec::new();
-        for load in ["first connect", "reconnect"] {
-            let before = Reading::of(cluster)?;
-            connected.clear();
-            connected = connect_all(cluster, options.storm_devices, Duration::ZERO, options.deadline).await?;
-            record(sample(load.into(), before, cluster, &connected)?);
-        }
-        let wrong = wire::login("stranger", &access.credentials(0).0, "wrong");
-        let answer = timeout(ATTEMPT_MAX, attempt(cluster.running.nodes[0], Some(access), &wrong)).await;
-        ensure!(!matches!(answer, Ok(Ok(_))), "the broker accepts a wrong password, so it has checked none");
-        Ok(())
-    })
+    let (runtime, mut connected) = (runtime()?, Vec::new());
+    for load in ["first connect", "reconnect"] {
+        let before = Reading::of(cluster)?;
+        connected.clear();
+        connected = runtime.block_on(connect_all(cluster, options.storm_devices, Duration::ZERO, options.deadline))?;
+        record(sample(load.into(), before, cluster, &connected)?);
+    }
+    let wrong = wire::login("stranger", &access.credentials(0).0, "wrong");
+    let login = attempt(cluster.running.nodes[0], Some(access), &wrong);
+    let answer = runtime.block_on(async { timeout(ATTEMPT_MAX, login).await });
+    ensure!(!matches!(answer, Ok(Ok(_))), "the broker accepts a wrong password, so it has checked none");
+    Ok(())
 }
 
 /// Connects `devices` at the rate of `options`.
 pub(super) fn ramp(cluster: &Cluster, devices: u32, options: &Options) -> Result<Sample> {
+    // The connections of the previous sample may still be ending.
+    std::thread::sleep(options.warm_up);
     runtime()?.block_on(async {
         let (before, interval) = (Reading::of(cluster)?, Duration::from_secs(1) / options.connect_rate);
         let connected = connect_all(cluster, devices, interval, options.deadline).await?;

@@ -9,10 +9,20 @@ use super::contender::Contender;
 use super::options::Options;
 use super::sample::{Column, Sample, number};
 use super::scenario::Scenario;
+use crate::figure::middle;
 
 /// The figures that are compared with the baseline; of each, less is better.
-const COMPARED: [Column; 6] =
-    [Column::Time, Column::Cpu, Column::PubackMedian, Column::DeliveryMedian, Column::DiskBytes, Column::DiskWrites];
+const COMPARED: [Column; 9] = [
+    Column::Time,
+    Column::Cpu,
+    Column::PubackMedian,
+    Column::DeliveryMedian,
+    Column::DiskBytes,
+    Column::DiskWrites,
+    Column::PubackP99,
+    Column::DeliveryP99,
+    Column::Memory,
+];
 
 /// A scenario on one kind of disk.
 pub(super) struct Table {
@@ -38,7 +48,8 @@ pub(super) fn legend(options: &Options) -> String {
          load has the other. CPU time, context switches and syncs are those of all nodes, for each delivered message or each \
          connection; memory is the anonymous memory of all nodes. The disk's figures are one node's share of what the device wrote, \
          and the traffic includes IP and TCP. Waits begin when a message was due. \"Baseline ÷\" is the \
-         figure of the first baseline with as many nodes, divided by that of the row: above 1, the row is better.\n",
+         figure of the first baseline with as many nodes, divided by that of the row: above 1, the row is better. Ratios are taken \
+         sample by sample, and their median counts.\n",
         options.rounds, options.seconds, options.warm_up
     )
 }
@@ -109,31 +120,38 @@ impl Table {
     /// The cells of a row, each with its heading.
     fn row(&self, entry: &Entry, load: &str, columns: &BTreeSet<Column>) -> Option<Vec<(String, Option<String>)>> {
         let (own, sample) = (&entry.contender, entry.median(load)?);
-        let ratio = |above: Option<&Sample>, below: Option<&Sample>, column| {
-            Some(format!("{:.2}", above?.get(column)? / below?.get(column).filter(|value| *value > 0.0)?))
-        };
+        let rounds = entry.rounds(load);
         let mut cells = vec![("load".into(), Some(load.into())), ("broker".into(), Some(own.name.clone()))];
         cells.extend(columns.iter().map(|column| (column.heading().into(), sample.get(*column).map(number))));
         let baseline = self.other(own, load, |other| other.is_baseline && (other.nodes == own.nodes || own.nodes == 1));
         for column in COMPARED {
-            cells.push((format!("baseline ÷ {}", column.heading()), ratio(baseline.as_ref(), Some(&sample), column)));
+            cells.push((format!("baseline ÷ {}", column.heading()), ratio(&baseline, &rounds, column)));
         }
         let is_same_build = |other: &Contender| other.program == own.program && other.is_baseline == own.is_baseline;
         let first_size = self.other(own, load, is_same_build);
-        cells.push(("CPU ÷ that of the first --nodes".into(), ratio(Some(&sample), first_size.as_ref(), Column::Cpu)));
+        cells.push(("CPU ÷ that of the first --nodes".into(), ratio(&rounds, &first_size, Column::Cpu)));
         let first_load = self.loads().first().copied().filter(|first| self.scenario == Scenario::Hop && *first != load);
-        let near = first_load.and_then(|first| entry.median(first));
-        cells.push(("CPU ÷ that on the same node".into(), ratio(Some(&sample), near.as_ref(), Column::Cpu)));
+        let near = first_load.map(|first| entry.rounds(first)).unwrap_or_default();
+        cells.push(("CPU ÷ that on the same node".into(), ratio(&rounds, &near, Column::Cpu)));
         cells.push(("CPU µs in the rounds".into(), entry.spread(load)));
         cells.push(("CPU µs (switches) by thread".into(), Some(sample.by_thread()).filter(|text| !text.is_empty())));
         Some(cells)
     }
 
-    /// The median of the first contender that `is_wanted`, unless that is `own`.
-    fn other(&self, own: &Contender, load: &str, is_wanted: impl Fn(&Contender) -> bool) -> Option<Sample> {
+    /// The samples of the first contender that `is_wanted`; none if that is `own`, or has failed.
+    fn other(&self, own: &Contender, load: &str, is_wanted: impl Fn(&Contender) -> bool) -> Vec<&Sample> {
         let first = self.entries.iter().find(|entry| is_wanted(&entry.contender));
-        first.filter(|entry| entry.contender != *own)?.median(load)
+        let first = first.filter(|entry| entry.contender != *own && entry.failed.is_none());
+        first.map(|entry| entry.rounds(load)).unwrap_or_default()
     }
+}
+
+/// The median of the ratios of samples in the same place. Those are close in time, so a change of the machine's speed cancels out.
+fn ratio(above: &[&Sample], below: &[&Sample], column: Column) -> Option<String> {
+    let of_pair = |(above, below): (&&Sample, &&Sample)| {
+        Some(above.get(column)? / below.get(column).filter(|value| *value > 0.0)?)
+    };
+    middle(above.iter().zip(below).filter_map(of_pair)).map(|ratio| format!("{ratio:.2}"))
 }
 
 /// A table without the columns that are empty in all rows.
@@ -166,7 +184,7 @@ mod tests {
     }
 
     #[test]
-    fn medians_are_compared_and_one_failed_round_leaves_no_figure() {
+    fn rounds_are_compared_in_pairs_and_one_failed_round_leaves_no_figure() {
         let entries = vec![
             entry("old", true, &[900.0, 600.0, 500.0]),
             entry("new", false, &[200.0, 700.0, 300.0]),
@@ -175,7 +193,7 @@ mod tests {
         let table = Table { name: "fan-in".into(), title: String::new(), entries, scenario: Scenario::FanIn };
         let text = table.markdown();
         assert!(
-            text.contains("| some | old | 600 |  | 500 to 900 |\n| some | new | 300 | 2.00 | 200 to 700 |\n"),
+            text.contains("| some | old | 600 |  | 500 to 900 |\n| some | new | 300 | 1.67 | 200 to 700 |\n"),
             "{text}"
         );
         assert!(!text.contains("| lossy") && text.contains("**lossy: FAILED**: LOST"), "{text}");

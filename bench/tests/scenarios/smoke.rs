@@ -154,6 +154,18 @@ fn a_small_fleet_is_measured_on_a_slow_disk_and_loses_nothing() {
 
 #[test]
 #[ignore = "e2e/soak benchmark"]
+fn alternating_brokers_take_turns_after_each_sample() {
+    let Run { stderr, .. } = measure(
+        "fleet --only fan-in --devices 6 --rates 20 --commit-delay-ms 0,1 --alternate 3 --rounds 1 --warm-up 0 --seconds 0.5",
+    );
+    let brokers: Vec<_> = stderr.lines().filter_map(|line| Some(line.split_once(": 20 a second;")?.0)).collect();
+    assert_eq!(brokers.len(), 6, "{stderr}");
+    assert!(stderr.rfind("started in") < stderr.find("20 a second"), "{stderr}");
+    assert!(brokers.windows(2).all(|pair| pair[0] != pair[1]), "{stderr}");
+}
+
+#[test]
+#[ignore = "e2e/soak benchmark"]
 fn a_small_storm_with_tls_and_passwords_is_followed_through_each_fault() {
     let Run { stdout, folder, .. } = measure(
         "storm --devices 12 --devices-per-process 5 --bystanders 3 --tls --passwords --presence --rounds 1 \
