@@ -55,7 +55,8 @@ pub struct Options {
     #[arg(long, value_parser = value_parser!(u16).range(1..), default_value_t = 5)]
     pub(super) rounds: u16,
     /// Keep all clusters of a round running, and let them take turns so many times for each load; storms and retained reads run once
-    #[arg(long, value_name = "TIMES", value_parser = value_parser!(u16).range(1..))]
+    // Two clusters would need the same cgroups.
+    #[arg(long, value_name = "TIMES", value_parser = value_parser!(u16).range(1..), conflicts_with = "cpu_percent")]
     pub(super) alternate: Option<u16>,
     /// Measured seconds for each rate, broker and round
     #[arg(long, value_parser = seconds, default_value = "4")]
