@@ -1,4 +1,4 @@
-//! Requests to the admin server of a node. The library and the program each compile this module, so that it is not exported.
+//! Requests to the admin server of a node.
 
 use std::io::{Read as _, Write as _};
 use std::net::{SocketAddr, TcpStream};
@@ -6,18 +6,19 @@ use std::time::Duration;
 
 use anyhow::Result;
 
-/// All brokers listen on the port for MQTT, and on those that are 1000 (HTTP) and 2000 (the other nodes) higher.
-pub(crate) const HTTP: u16 = 1000;
-pub(crate) const PEERS: u16 = 2000;
+/// How far the port of the admin server lies above that for MQTT.
+pub const HTTP: u16 = 1000;
+/// The same for the port of the other nodes.
+pub const PEERS: u16 = 2000;
 const HTTP_MAX: Duration = Duration::from_secs(10);
 
 /// The address of the admin server of a node.
-pub(crate) fn admin(node: SocketAddr) -> SocketAddr {
+pub fn admin(node: SocketAddr) -> SocketAddr {
     SocketAddr::new(node.ip(), node.port() + HTTP)
 }
 
 /// The whole answer of a node's admin server to a method and a path.
-pub(crate) fn ask(node: SocketAddr, request: &str, body: &str) -> Result<String> {
+pub fn ask(node: SocketAddr, request: &str, body: &str) -> Result<String> {
     let admin = admin(node);
     let mut stream = TcpStream::connect(admin)?;
     stream.set_read_timeout(Some(HTTP_MAX))?;
@@ -29,12 +30,12 @@ pub(crate) fn ask(node: SocketAddr, request: &str, body: &str) -> Result<String>
 }
 
 /// Whether a node says that the cluster would survive the end of any one.
-pub(crate) fn is_whole(said: &str) -> bool {
+pub fn is_whole(said: &str) -> bool {
     said.contains("\"failover_ready\":true")
 }
 
 /// The values of all fields with this name.
-pub(crate) fn numbers(said: &str, field: &str) -> Vec<u16> {
+pub fn numbers(said: &str, field: &str) -> Vec<u16> {
     said.split(&format!("\"{field}\":"))
         .skip(1)
         .filter_map(|rest| rest.split([',', '}']).next()?.parse().ok())

@@ -4,7 +4,6 @@
 //! one node is killed and another gets a new disk. The third is never disturbed: its writes are counted, and the back end connects to it.
 
 pub(crate) mod back_end;
-#[doc(hidden)]
 pub mod drain;
 pub(crate) mod fleet;
 mod outcome;

@@ -1,5 +1,5 @@
 //! Instructions that the broker executes for a message, counted by callgrind. Unlike a time, the number hardly changes when the machine is
-//! busy, so a test can hold it. The library and the program each compile this module, so that the ways are not exported.
+//! busy, so a test can hold it.
 
 mod record;
 
@@ -28,19 +28,22 @@ const COUNTED: u32 = 4_000;
 const PATIENCE: Duration = Duration::from_secs(60);
 
 /// One way of a message through the broker.
-pub(crate) struct Way {
-    pub(crate) name: &'static str,
+pub struct Way {
+    /// Its name in the record.
+    pub name: &'static str,
     qos: u8,
-    pub(crate) subscribers: u16,
+    /// How many clients get each message.
+    pub subscribers: u16,
     /// The subscribers' sessions outlive their connections: messages pass the replicated log.
-    pub(crate) persistent: bool,
+    pub persistent: bool,
     /// Number of threads that handle the message. All others are not counted: they do by time what they do.
     threads: usize,
     /// A count may be so many times the recorded one.
     growth_max: f64,
 }
 
-pub(crate) const WAYS: [Way; 5] = [
+/// The ways that are counted.
+pub const WAYS: [Way; 5] = [
     Way { name: "qos0", qos: 0, subscribers: 1, persistent: false, threads: 1, growth_max: 1.03 },
     Way { name: "qos0-to-20", qos: 0, subscribers: 20, persistent: false, threads: 1, growth_max: 1.03 },
     Way { name: "qos1", qos: 1, subscribers: 1, persistent: false, threads: 1, growth_max: 1.03 },
@@ -63,7 +66,7 @@ pub fn judge(counted: &Counts, recorded: &Counts) -> Vec<String> {
 
 impl Way {
     /// `config` is the text of a configuration file.
-    pub(crate) fn count(&self, program: &Path, config: Option<&str>) -> Result<u64> {
+    pub fn count(&self, program: &Path, config: Option<&str>) -> Result<u64> {
         let broker = Counted::start(program, config)?;
         let subscribers: Vec<_> = (0..self.subscribers)
             .map(|n| Client {

@@ -13,13 +13,11 @@
 
 #![cfg(target_os = "linux")]
 
-mod admin_api;
+pub mod admin_api;
 pub mod backlog;
 pub mod backup;
 pub mod bars;
-#[doc(hidden)]
 pub mod bridges;
-#[doc(hidden)]
 pub mod broadcast;
 pub mod broker;
 pub mod client;
@@ -32,7 +30,7 @@ pub mod idle;
 pub mod instructions;
 pub mod latency;
 pub mod load;
-mod loopback;
+pub mod loopback;
 pub mod peers;
 pub mod plot;
 mod publisher;
@@ -42,7 +40,6 @@ pub mod running;
 pub mod scale;
 pub mod scenario;
 pub mod side_by_side;
-#[doc(hidden)]
 pub mod storm;
 mod tls;
 pub mod trie;

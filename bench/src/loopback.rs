@@ -1,4 +1,4 @@
-//! A loopback address for each client. The library and the program each compile this module, so that it is not exported.
+//! A loopback address for each client.
 
 use std::io;
 use std::net::Ipv4Addr;
@@ -8,7 +8,7 @@ use tokio::net::TcpSocket;
 
 const FIRST_ADDRESS: Ipv4Addr = Ipv4Addr::new(127, 1, 0, 1);
 
-pub(crate) fn socket_of(client: u32) -> io::Result<TcpSocket> {
+pub fn socket_of(client: u32) -> io::Result<TcpSocket> {
     let socket = TcpSocket::new_v4()?;
     // `connect` avoids every port that a `bind` has chosen, at any address. A fleet would leave none for the links between nodes.
     let (option, on): (_, libc::c_int) = (libc::IP_BIND_ADDRESS_NO_PORT, 1);

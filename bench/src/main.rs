@@ -1,19 +1,12 @@
 //! `mqtt-bench`: see `mqtt-bench --help`. It pins cores and reads `/proc`, so it needs Linux.
 
 #[cfg(target_os = "linux")]
-mod admin_api;
-#[cfg(target_os = "linux")]
 mod commands;
 #[cfg(target_os = "linux")]
 mod devices;
-#[cfg(target_os = "linux")]
-#[expect(unreachable_pub, reason = "the library exports a part of this module")]
-mod instructions;
-#[cfg(target_os = "linux")]
-mod loopback;
 
 #[cfg(target_os = "linux")]
-use mqtt_bench::{client, wire};
+use mqtt_bench::{admin_api, client, instructions, loopback, wire};
 
 fn main() -> anyhow::Result<()> {
     #[cfg(target_os = "linux")]

@@ -5,7 +5,6 @@
 //! counts: a suspended or disconnected broker delays nothing. Deliberately absent: retries, which are up to the next
 //! reconcile.
 
-pub(crate) mod convert;
 mod node;
 mod queues;
 mod survives;
@@ -14,35 +13,27 @@ use std::{
     collections::{BTreeMap, BTreeSet},
     fmt, io,
     net::{IpAddr, SocketAddr},
-    sync::Arc,
     time::Duration,
 };
 
-use futures_util::{StreamExt, TryFutureExt, future::BoxFuture, stream::FuturesUnordered};
+use futures_util::{StreamExt, stream::FuturesUnordered};
 use http::StatusCode;
 use mqtt_admin_api::{
-    Client, Connection, Error, Paging, Refusal, Request, cluster,
+    Client, Dial, Error, Paging, Refusal, Request, cluster,
     message_queues::{self, Discard, MessageQueue, OfGroup},
     settings::{self, QueuesWanted},
     subscriptions,
 };
 use mqtt_model::cluster_version::ClusterVersion;
 use serde::de::DeserializeOwned;
-use tokio::io::{AsyncRead, AsyncWrite};
 
-pub use self::{
-    node::{Engine, Node, Overflow, Reload, Space, Storage, StorageState},
-    queues::{ClassLimits, QueueLimits, ShardLimits},
+pub(crate) use self::{
+    node::{Engine, Node, Space},
+    queues::QueueLimits,
     survives::Survives,
 };
-#[cfg(not(test))]
-pub use crate::released::broker_client::{
-    Declaration, GroupDeclaration, GroupFigures, HeldQueue, KeepDeclaration,
-    cluster::{Cluster, Member, MemberState, Shards},
-};
-
-/// The cluster version from which queues may be as large as the disk, and message queues exist.
-pub const LONG_QUEUES_VERSION: u32 = 4;
+#[cfg(test)]
+pub(crate) use node::Storage;
 
 /// How long one request to one broker may take.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(2);
@@ -103,7 +94,6 @@ impl BrokerError {
     }
 }
 
-#[doc(hidden)]
 impl From<Error> for BrokerError {
     fn from(error: Error) -> Self {
         match error {
@@ -116,20 +106,12 @@ impl From<Error> for BrokerError {
     }
 }
 
-/// A connection to a broker.
-pub trait Wire: AsyncRead + AsyncWrite + Send + Unpin {}
-
-impl<T: AsyncRead + AsyncWrite + Send + Unpin> Wire for T {}
-
-/// Opens a connection to an address.
-pub type Dial = Arc<dyn Fn(SocketAddr) -> BoxFuture<'static, io::Result<Box<dyn Wire>>> + Send + Sync>;
-
 /// The client of the admin API.
 #[derive(Clone)]
 pub struct BrokerClient {
     port: u16,
     /// TCP, if there is none.
-    dial: Option<mqtt_admin_api::Dial>,
+    dial: Option<Dial>,
     timeout: Duration,
 }
 
@@ -146,9 +128,8 @@ impl BrokerClient {
     }
 
     /// A client that opens connections in another way than TCP.
-    pub fn dialling(port: u16, dial: Dial) -> Self {
-        let dial: mqtt_admin_api::Dial =
-            Arc::new(move |address| Box::pin(dial(address).map_ok(|wire| Box::new(wire) as Box<dyn Connection>)));
+    #[cfg(test)]
+    pub(crate) fn dialling(port: u16, dial: Dial) -> Self {
         Self { dial: Some(dial), ..Self::new(port) }
     }
 
@@ -262,8 +243,8 @@ impl BrokerClient {
     }
 
     /// The result of a broker's last reload.
-    pub async fn last_reload(&self, broker: IpAddr, token: &str) -> Result<Reload, BrokerError> {
-        self.ask(broker, token, &settings::get_last_reload()).await.map(Reload::from)
+    pub async fn last_reload(&self, broker: IpAddr, token: &str) -> Result<settings::Report, BrokerError> {
+        self.ask(broker, token, &settings::get_last_reload()).await
     }
 
     /// The state of a single broker.
@@ -379,7 +360,5 @@ mod tests {
     #[test]
     fn an_unknown_cluster_version_counts_as_the_nearest() {
         assert_eq!([0, u32::MAX].map(cluster_version), [ClusterVersion::OLDEST, ClusterVersion::NEWEST]);
-        let has_long_queues = |number| cluster_version(number).has_long_queues();
-        assert!(has_long_queues(LONG_QUEUES_VERSION) && !has_long_queues(LONG_QUEUES_VERSION - 1));
     }
 }

@@ -1,8 +1,8 @@
 //! What the resources share of Kubernetes. Deliberately absent: any decision about a broker, a user, a queue or a backup.
 
 // Leader election among several operators.
-pub(crate) mod leader;
-pub(crate) mod lease;
+pub mod leader;
+pub mod lease;
 
 // Watching kinds that may not be installed.
 pub(crate) mod kind;
@@ -18,7 +18,7 @@ pub(crate) mod readiness;
 pub(crate) mod status;
 
 // Values in objects and in the cluster's DNS.
-pub(crate) mod cluster_domain;
+pub mod cluster_domain;
 pub(crate) mod content_hash;
 pub(crate) mod quantity;
 

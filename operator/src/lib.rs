@@ -3,6 +3,8 @@
 //! `resources` defines the resources, and `controller` watches them. `broker`, `users`, `queues`, `bridges` and `backups` each look after
 //! one kind of resource, and `confinement` and `kubernetes` have what they share.
 //!
+//! This library is internal: it exports what the program needs, and changes freely.
+//!
 //! Deliberately absent: the broker crate. The operator uses only the brokers' admin API (`mqtt_admin_api`), so that both can be upgraded
 //! independently.
 
@@ -25,20 +27,15 @@ mod bridges;
 mod backups;
 
 pub mod broker_client;
-mod exports;
 mod kubernetes;
 mod mutex;
 mod recent;
 mod references;
 
-// The unit tests are compiled without it, so no other module can come to depend on it.
-#[cfg(not(test))]
-mod released;
-
-// Released paths. Code within the crate names a module where it is defined.
-pub use exports::{api, certificate, cluster_domain, leader, lease, names, pod_monitor, stored, validate};
-#[doc(hidden)]
+pub use broker::names::ADMIN_PORT;
+pub use kubernetes::{cluster_domain, leader, lease};
 pub use queues::release_queues;
+pub use resources::{crds, listener_policy};
 
 #[cfg(test)]
 mod fixtures;

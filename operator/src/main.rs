@@ -10,12 +10,12 @@ use clap::{Parser, Subcommand};
 use jiff::Timestamp;
 use kube::{Client, Config};
 use mqtt_operator::{
+    ADMIN_PORT,
     broker_client::BrokerClient,
     cluster_domain,
     controller::{self, Dependencies, Scope},
     leader,
     lease::Candidate,
-    names::ADMIN_PORT,
     settings::{ListenOn, Settings},
     telemetry::{self, LogFormat, Metrics},
 };
@@ -108,8 +108,7 @@ enum Command {
 async fn main() -> anyhow::Result<()> {
     let arguments = Arguments::parse();
     if let Some(Command::Crd { plural }) = arguments.command {
-        let crds =
-            mqtt_operator::api::crds()?.into_iter().filter(|(name, _)| plural.as_ref().is_none_or(|one| one == name));
+        let crds = mqtt_operator::crds()?.into_iter().filter(|(name, _)| plural.as_ref().is_none_or(|one| one == name));
         print!("{}", crds.map(|(_, text)| text).collect::<Vec<_>>().join("---\n"));
         return Ok(());
     }

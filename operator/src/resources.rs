@@ -1,5 +1,4 @@
-//! The `MqttBroker` and the other resources, with every default and every rule in their schemas. The types are not exported, so they
-//! may gain fields and variants.
+//! The `MqttBroker` and the other resources, with every default and every rule in their schemas.
 //!
 //! The rules are CEL, so the API server explains why it refuses a resource, and no webhook is needed. Deliberately
 //! absent: everything that the operator finds out itself (`status`).
@@ -41,17 +40,7 @@ pub(crate) use self::{
     pod_template::*, provisioning::Provisioning, queue::*, rebalance::*, secret_key::*, spread::*, status::*,
     storage::*, upgrade::*, user::*,
 };
-
-// These have public paths.
-pub use backup::{CONSENT_LABEL, FILE_ANNOTATION, SCHEDULE_LABEL};
-pub use behaviour::UNLIMITED;
-pub use config::RESERVED_CONFIG_KEYS;
 pub use definitions::{crds, listener_policy};
-pub use listeners::{LISTENER_NAME_MAX, LISTENERS_MAX, RESERVED_LISTENER_NAMES};
-pub use queue::OWNER_ANNOTATION;
-pub use secret_key::{CA_KEY, JWKS_KEY, TOKEN_KEY};
-pub use status::condition;
-pub use storage::URL_KEY;
 
 use std::collections::BTreeMap;
 

@@ -4,7 +4,7 @@ use std::net::SocketAddr;
 use std::time::Duration;
 
 use anyhow::{Result, ensure};
-use mqtt_broker::protocol::Version;
+use mqtt_model::protocol::Version;
 use mqtt_test_support::http::Request;
 
 use crate::faults::client::{self, Identity};

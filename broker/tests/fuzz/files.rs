@@ -5,13 +5,13 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use mqtt_auth::{Acl, Client, Passwords};
-use mqtt_broker::identity::{ConnectionId, GroupId, Incarnation, NodeId, NodeIncarnation, Principal};
-use mqtt_broker::message::{Message, MessageFields, QoS, Subscription, SubscriptionOptions};
-use mqtt_broker::storage::disk::FileName;
-use mqtt_broker::storage::{Faults, Limits, Log, Options, Recovered, SimulatedDisk};
+use mqtt_model::identity::{ConnectionId, GroupId, Incarnation, NodeId, NodeIncarnation, Principal};
+use mqtt_model::message::{Message, MessageFields, QoS, Subscription, SubscriptionOptions};
 use mqtt_node::cli::Run;
 use mqtt_node::config::Config;
 use mqtt_shard::{Ack, Close, CloseCause, Command, Entry, Numbered, Open, Owner, Shard, Will};
+use mqtt_storage::disk::FileName;
+use mqtt_storage::{Faults, Limits, Log, Options, Recovered, SimulatedDisk};
 
 use crate::mutation::fuzz;
 

@@ -1,10 +1,10 @@
 //! Packets, their properties, and topics.
 
-use mqtt_broker::protocol::{
+use mqtt_model::protocol::{
     Packet, PropertiesBuilder, PropertyId, PropertyValue, Version, decode, frame, glimpse, parse_filter,
     valid_topic_name,
 };
-use mqtt_broker::trie::Trie;
+use mqtt_model::trie::Trie;
 
 use crate::mutation::fuzz;
 

@@ -6,10 +6,10 @@ use std::task::{Context, Poll};
 use std::{io, pin::Pin};
 
 use bytes::Bytes;
-use mqtt_broker::replication::StateMachine as _;
 use mqtt_cluster::links::frames::Frame;
 use mqtt_cluster::links::link::{LinkUser, Outbound, carry};
 use mqtt_cluster::links::net;
+use mqtt_replication::StateMachine as _;
 use mqtt_shard::Shard;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 

@@ -8,8 +8,8 @@ use std::task::{Context, Poll, Wake, Waker};
 use std::time::Duration;
 
 use mqtt_auth::{Exchange, ScramVerifier};
-use mqtt_broker::transport::{Stream, WebSocket};
 use mqtt_frontend::listener::{Accepted, HandshakeError, ListenerState, StepScheduler, proxy, upgrade};
+use mqtt_frontend::transport::{Stream, WebSocket};
 use mqtt_node::cli::Run;
 use mqtt_node::config::Config;
 use mqtt_test_support::authority::Authority;

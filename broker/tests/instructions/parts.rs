@@ -4,16 +4,16 @@ use std::cell::Cell;
 use std::rc::Rc;
 
 use bytes::Bytes;
-use mqtt_broker::identity::{ConnectionId, GroupId, Incarnation, NodeId, NodeIncarnation};
-use mqtt_broker::message::{Message, MessageFields, QoS, Subscription, SubscriptionOptions};
-use mqtt_broker::protocol::{Packet, Properties, Publish, Version, decode};
-use mqtt_broker::replication::StateMachine as _;
-use mqtt_broker::storage::{Limits, Log, MemoryDisk, Options};
-use mqtt_broker::trie::Trie;
 use mqtt_cluster::links::frames::Frame;
 use mqtt_cluster::links::link::{Lane, LinkUser, Outbound, carry};
 use mqtt_cluster::links::net::memory::MemoryNet;
+use mqtt_model::identity::{ConnectionId, GroupId, Incarnation, NodeId, NodeIncarnation};
+use mqtt_model::message::{Message, MessageFields, QoS, Subscription, SubscriptionOptions};
+use mqtt_model::protocol::{Packet, Properties, Publish, Version, decode};
+use mqtt_model::trie::Trie;
+use mqtt_replication::StateMachine as _;
 use mqtt_shard::{Ack, Command, Effect, Entry, Numbered, Open, Outcome, Shard};
+use mqtt_storage::{Limits, Log, MemoryDisk, Options};
 use tokio::runtime::{Builder, Runtime};
 use tokio::task::LocalSet;
 

@@ -10,8 +10,8 @@ use std::time::Duration;
 
 use anyhow::{Context, Result, bail, ensure};
 use mqtt_admin_api::node::StorageState;
-use mqtt_broker::message::QoS;
-use mqtt_broker::protocol::{ReasonCode, Version};
+use mqtt_model::message::QoS;
+use mqtt_model::protocol::{ReasonCode, Version};
 use tokio::time::{Instant, sleep, timeout};
 
 use crate::ledger::client::{Dial, Event, Identity, Receiver, Sender, connect};

@@ -4,8 +4,8 @@ use std::net::SocketAddr;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, bail, ensure};
-use mqtt_broker::message::QoS;
-use mqtt_broker::protocol::{ReasonCode, Version};
+use mqtt_model::message::QoS;
+use mqtt_model::protocol::{ReasonCode, Version};
 use mqtt_test_support::timing::bound;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;

@@ -7,7 +7,7 @@
 use std::time::{Duration, Instant};
 
 use anyhow::{Result, ensure};
-use mqtt_broker::protocol::Version;
+use mqtt_model::protocol::Version;
 use mqtt_test_support::timing::bound;
 use tokio::task::JoinHandle;
 use tokio::time::sleep;

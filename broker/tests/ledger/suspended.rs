@@ -3,8 +3,8 @@
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
-use mqtt_broker::message::QoS;
-use mqtt_broker::protocol::Version;
+use mqtt_model::message::QoS;
+use mqtt_model::protocol::Version;
 use mqtt_test_support::ledger::pauses::{Fleet, PAUSE};
 use mqtt_test_support::timing::bound;
 use tokio::time::timeout;

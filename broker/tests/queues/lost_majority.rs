@@ -1,6 +1,6 @@
 //! Three of five nodes restart together while the other two, and with them the majority of a shard, are dead.
 
-use mqtt_broker::identity::ShardId;
+use mqtt_model::identity::ShardId;
 use mqtt_test_support::client::dial;
 use mqtt_test_support::cluster::Cluster;
 

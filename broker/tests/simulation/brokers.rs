@@ -9,9 +9,6 @@ use std::time::Duration;
 
 use mqtt_auth::sources::{AccessSettings, Entry, SourceSettings, Sources};
 use mqtt_auth::{AuthHandle, PasswordChecker, Policy};
-use mqtt_broker::identity::{Incarnation, NodeId, NodeIncarnation};
-use mqtt_broker::replication::Settings;
-use mqtt_broker::storage::{Crash, Disk, Log, Options, SizeLimit};
 use mqtt_cluster::control::state::RUN_BITS;
 use mqtt_cluster::control::status::Status;
 use mqtt_cluster::node::api::{
@@ -21,9 +18,12 @@ use mqtt_cluster::node::network::NetworkStatus;
 use mqtt_cluster::node::users::UserStore;
 use mqtt_frontend::listener::Accepted;
 use mqtt_frontend::worker::{self, WorkerConfig};
+use mqtt_model::identity::{Incarnation, NodeId, NodeIncarnation};
+use mqtt_replication::Settings;
 use mqtt_runtime::event_loop::ThreadTimes;
 use mqtt_shard::QueuePolicy;
 use mqtt_shard::message_queue::{Declaration, Query, QueryAnswer};
+use mqtt_storage::{Crash, Disk, Log, Options, SizeLimit};
 use tokio::sync::{mpsc, oneshot, watch};
 use tokio::task::spawn_local;
 use tokio::time::{Instant, sleep};

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use mqtt_broker::message::QoS;
+use mqtt_model::message::QoS;
 use tokio::time::{sleep, timeout};
 
 use crate::brokers::{self, Brokers};

@@ -3,8 +3,8 @@
 use std::rc::Rc;
 use std::time::Duration;
 
-use mqtt_broker::storage::Crash;
 use mqtt_cluster::links::net::memory::Shape;
+use mqtt_storage::Crash;
 use mqtt_test_support::ledger::pauses::Device;
 use tokio::task::JoinSet;
 

@@ -6,11 +6,11 @@ use std::time::Duration;
 
 use anyhow::{Result, ensure};
 use futures_util::future::try_join_all;
-use mqtt_broker::message::QoS;
-use mqtt_broker::storage::Crash;
 use mqtt_cluster::node::api::ClusterRequest;
+use mqtt_model::message::QoS;
 use mqtt_shard::bus::ToWorker;
 use mqtt_shard::limits::{ANSWER_WITHIN, ROUTE_CHANGES_MAX};
+use mqtt_storage::Crash;
 use mqtt_test_support::ledger::pauses::Device;
 use tokio::sync::mpsc::{UnboundedSender, unbounded_channel};
 use tokio::task::spawn_local;

@@ -7,13 +7,13 @@ use std::rc::{Rc, Weak};
 use std::time::Duration;
 
 use bytes::Bytes;
-use mqtt_broker::identity::{GroupId, Incarnation, NodeId, NodeIncarnation};
-use mqtt_broker::replication::{Group, Image, LocalFuture, Settings, StateMachine, Transport, TransportError, Urgency};
-use mqtt_broker::storage::{Crash, Limits, Log, Options};
 use mqtt_cluster::links::dialer::{CallError, LinkEvents, Links};
 use mqtt_cluster::links::frames::{Frame, Hello, PROTOCOL, PROTOCOL_MIN, Peer};
 use mqtt_cluster::links::link::Lane;
 use mqtt_cluster::links::tasks::Tasks;
+use mqtt_model::identity::{GroupId, Incarnation, NodeId, NodeIncarnation};
+use mqtt_replication::{Group, Image, LocalFuture, Settings, StateMachine, Transport, TransportError, Urgency};
+use mqtt_storage::{Crash, Limits, Log, Options};
 use rand::SeedableRng;
 use rand::rngs::SmallRng;
 use tokio::task::spawn_local;

@@ -6,11 +6,12 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use anyhow::Result;
-use mqtt_broker::limits::{FILTER_BYTES_MAX, LIST_BYTES_MAX};
-use mqtt_broker::message::{QoS, SubscriptionOptions};
-use mqtt_broker::protocol::{
+use mqtt_cluster::limits::LIST_BYTES_MAX;
+use mqtt_model::message::{QoS, SubscriptionOptions};
+use mqtt_model::protocol::{
     Connect, Packet, Properties, PropertiesBuilder, PropertyId, Publish, Subscribe, SubscribeFilters, Version, WillView,
 };
+use mqtt_shard::limits::FILTER_BYTES_MAX;
 use rand::Rng;
 use rand::rngs::StdRng;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};

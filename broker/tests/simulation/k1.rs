@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use mqtt_broker::message::QoS;
-use mqtt_broker::storage::Crash;
+use mqtt_model::message::QoS;
+use mqtt_storage::Crash;
 use rand::SeedableRng;
 use rand::rngs::StdRng;
 use tokio::time::sleep;

@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use mqtt_broker::storage::Crash;
-use mqtt_broker::storage::disk::FileName;
+use mqtt_storage::Crash;
+use mqtt_storage::disk::FileName;
 use tokio::time::sleep;
 
 use crate::brokers::{self, Brokers};

@@ -1,6 +1,6 @@
 //! K11: one cluster, founded once, whatever volumes come back and whoever is late.
 
-use mqtt_broker::storage::Crash;
+use mqtt_storage::Crash;
 
 use crate::brokers::{Brokers, HOSTS};
 use crate::seeds::seeds;

@@ -3,9 +3,9 @@
 use std::rc::Rc;
 use std::time::Duration;
 
-use mqtt_broker::storage::Crash;
-use mqtt_broker::storage::disk::FileName;
 use mqtt_shard::message_queue::{Declaration, GroupDeclaration};
+use mqtt_storage::Crash;
+use mqtt_storage::disk::FileName;
 
 use crate::brokers::{Brokers, HOSTS};
 use crate::fault::{Fault, inflict};

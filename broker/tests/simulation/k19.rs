@@ -6,7 +6,7 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use anyhow::{Result, bail};
-use mqtt_broker::message::QoS;
+use mqtt_model::message::QoS;
 use mqtt_model::presence::Settings;
 use mqtt_shard::presence::{Payload, State};
 use tokio::task::spawn_local;

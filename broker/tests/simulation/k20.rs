@@ -12,8 +12,8 @@ use anyhow::Result;
 use aws_lc_rs::digest::{SHA256, digest};
 use base64::prelude::{BASE64_STANDARD, Engine as _};
 use futures_util::future::join_all;
-use mqtt_broker::message::QoS;
-use mqtt_broker::protocol::ReasonCode;
+use mqtt_model::message::QoS;
+use mqtt_model::protocol::ReasonCode;
 use mqtt_shard::users::{
     Change, Condition, Key, Outcome, PasswordHash, Record, Role, RoleBinding, Rule, RuleAction, User,
 };

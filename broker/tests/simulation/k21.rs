@@ -10,8 +10,8 @@ use std::collections::BTreeMap;
 use std::ops::Range;
 use std::time::Duration;
 
-use mqtt_broker::message::QoS;
-use mqtt_broker::protocol::Version;
+use mqtt_model::message::QoS;
+use mqtt_model::protocol::Version;
 use mqtt_shard::Overflow;
 use mqtt_shard::message_queue::{Declaration, GroupDeclaration};
 

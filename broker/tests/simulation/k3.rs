@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use mqtt_broker::message::QoS;
-use mqtt_broker::protocol::ReasonCode;
+use mqtt_model::message::QoS;
+use mqtt_model::protocol::ReasonCode;
 use tokio::time::{Instant, sleep};
 
 use crate::brokers::{self, Brokers};

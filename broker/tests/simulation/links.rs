@@ -7,12 +7,12 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use anyhow::{Result, ensure};
-use mqtt_broker::identity::NodeId;
-use mqtt_broker::message::QoS;
-use mqtt_broker::storage::Crash;
 use mqtt_cluster::control::fitness::Defect;
 use mqtt_cluster::control::state::MemberState;
 use mqtt_cluster::links::net::memory::Shape;
+use mqtt_model::identity::NodeId;
+use mqtt_model::message::QoS;
+use mqtt_storage::Crash;
 use mqtt_test_support::ledger::pauses::Device;
 use tokio::time::{Instant, sleep};
 

@@ -39,7 +39,7 @@ use std::time::Duration;
 
 use client::Identity;
 use history::History;
-use mqtt_broker::protocol::Version;
+use mqtt_model::protocol::Version;
 use mqtt_test_support::changes;
 use mqtt_test_support::ledger::{client, history, load, retained, sharing, wills};
 

@@ -4,7 +4,7 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use anyhow::{Result, ensure};
-use mqtt_broker::message::QoS;
+use mqtt_model::message::QoS;
 use mqtt_test_support::ledger::pauses::{Device, Fleet, PAUSE};
 use tokio::time::{Instant, sleep, sleep_until};
 

@@ -4,8 +4,8 @@ use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::rc::Rc;
 
-use mqtt_broker::identity::{GroupId, NodeId};
-use mqtt_broker::replication::{Observation, observe};
+use mqtt_model::identity::{GroupId, NodeId};
+use mqtt_replication::{Observation, observe};
 
 /// What the replicas of one world have reported.
 #[derive(Clone, Default)]

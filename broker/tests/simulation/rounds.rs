@@ -4,7 +4,7 @@ use std::cell::Cell;
 use std::rc::Rc;
 use std::time::Duration;
 
-use mqtt_broker::message::QoS;
+use mqtt_model::message::QoS;
 use mqtt_shard::message_queue::{Declaration, GroupDeclaration};
 use tokio::task::spawn_local;
 use tokio::time::{Instant, sleep};

@@ -6,8 +6,8 @@ use std::pin::Pin;
 use std::rc::Rc;
 
 use bytes::Bytes;
-use mqtt_broker::storage::Disk;
-use mqtt_broker::storage::disk::{Durability, Extent, FileName, Pending, WriteError};
+use mqtt_storage::Disk;
+use mqtt_storage::disk::{Durability, Extent, FileName, Pending, WriteError};
 
 /// Never syncs data.
 struct Lying(Rc<dyn Disk>);

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use std::rc::Rc;
 use std::time::Duration;
 
-use mqtt_broker::message::QoS;
+use mqtt_model::message::QoS;
 use tokio::task::spawn_local;
 use tokio::time::{Instant, sleep, timeout_at};
 

@@ -13,12 +13,12 @@ use std::sync::{Arc, Once};
 use std::task::{Poll, Waker};
 use std::time::Duration;
 
-use mqtt_broker::replication;
-use mqtt_broker::storage::disk::FileName;
-use mqtt_broker::storage::{Crash, Faults, SimulatedDisk};
 use mqtt_cluster::links::net::Net;
 use mqtt_cluster::links::net::memory::MemoryNet;
 use mqtt_cluster::links::net::memory::Shape;
+use mqtt_replication as replication;
+use mqtt_storage::disk::FileName;
+use mqtt_storage::{Crash, Faults, SimulatedDisk};
 use rand::rngs::StdRng;
 use rand::{Rng, SeedableRng};
 use tokio::runtime::Runtime;
@@ -90,7 +90,7 @@ pub(crate) struct Clocks {
 
 impl Clocks {
     /// For a process on the host.
-    pub(crate) fn clock(&self) -> mqtt_broker::clock::Clock {
+    pub(crate) fn clock(&self) -> mqtt_runtime::clock::Clock {
         let shows = |from_ms: u64, ahead_ms: &Arc<AtomicI64>| {
             let (start, ahead_ms) = (self.start, ahead_ms.clone());
             Box::new(move || {
@@ -98,7 +98,7 @@ impl Clocks {
                 world_ms.saturating_add_signed(ahead_ms.load(Ordering::Relaxed))
             })
         };
-        mqtt_broker::clock::Clock::of(shows(10_000_000, &self.steady_ahead_ms), shows(EPOCH_MS, &self.wall_ahead_ms))
+        mqtt_runtime::clock::Clock::of(shows(10_000_000, &self.steady_ahead_ms), shows(EPOCH_MS, &self.wall_ahead_ms))
     }
 }
 

@@ -4,7 +4,7 @@ use std::net::SocketAddr;
 use std::rc::Rc;
 use std::time::{Duration, Instant};
 
-use mqtt_broker::limits::DATABASE_ANSWER_PATIENCE;
+use mqtt_storage::limits::DATABASE_REQUEST_TIMEOUT;
 use mqtt_test_support::broker::{Broker, PATIENCE, free_address};
 use mqtt_test_support::client::Client;
 use mqtt_test_support::ledger::client::{Dial, Wire};
@@ -115,7 +115,7 @@ fn k3_while_the_database_does_not_answer_clients_are_refused_in_time_and_later_s
     publisher.publish(1, "a", "meanwhile");
     publisher.ended(0x9c);
     // Three seconds, and what a busy machine needs: less than the time after which the broker gives the connection up.
-    assert!(begun.elapsed() < DATABASE_ANSWER_PATIENCE, "K3: refused after {:?}", begun.elapsed());
+    assert!(begun.elapsed() < DATABASE_REQUEST_TIMEOUT, "K3: refused after {:?}", begun.elapsed());
     broker
         .until("it says that it waits for the database", || broker.ask("GET /api/v1/node").contains("does not answer"));
     proxy.hold(false);

@@ -3,8 +3,8 @@
 use std::process::{Command, Stdio};
 use std::time::{Duration, Instant};
 
-use mqtt_broker::identity::GroupId;
-use mqtt_broker::storage::{Health, Log, Store};
+use mqtt_model::identity::GroupId;
+use mqtt_storage::{Health, Log, Store};
 use mqtt_test_support::broker::{PATIENCE, free_address};
 use mqtt_test_support::process::KilledOnDrop;
 use mqtt_test_support::servers::{Postgres, Redis, Server, programs, until_it_answers};

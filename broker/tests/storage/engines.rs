@@ -4,9 +4,9 @@ use std::path::Path;
 use std::time::Duration;
 
 use bytes::Bytes;
-use mqtt_broker::identity::{GroupId, NodeId, NodeIncarnation};
-use mqtt_broker::storage::{GroupLog, Health, Log, Options, Place, Recovered, Store};
+use mqtt_model::identity::{GroupId, NodeId, NodeIncarnation};
 use mqtt_node::config::Config;
+use mqtt_storage::{GroupLog, Health, Log, Options, Place, Recovered, Store};
 use mqtt_test_support::servers::{Postgres, Redis, Server};
 use tokio::sync::oneshot;
 

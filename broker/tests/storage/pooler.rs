@@ -1,6 +1,6 @@
 //! PostgreSQL behind PgBouncer, whose sessions the broker shares with other applications.
 
-use mqtt_broker::identity::GroupId;
+use mqtt_model::identity::GroupId;
 use mqtt_test_support::pooler::Pooler;
 use mqtt_test_support::servers::{Postgres, Server as _, psql};
 

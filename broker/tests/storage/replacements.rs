@@ -4,8 +4,8 @@ use std::net::SocketAddr;
 use std::time::Instant;
 
 use futures_util::future::join_all;
-use mqtt_broker::identity::{GroupId, Incarnation, NodeIncarnation};
-use mqtt_broker::storage::Store;
+use mqtt_model::identity::{GroupId, Incarnation, NodeIncarnation};
+use mqtt_storage::Store;
 use mqtt_test_support::pooler::Pooler;
 use mqtt_test_support::servers::{Postgres, Redis, Server};
 use mqtt_test_support::timing::bound;

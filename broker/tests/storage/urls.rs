@@ -4,7 +4,7 @@ use std::net::TcpListener;
 use std::path::Path;
 use std::process::Command;
 
-use mqtt_broker::identity::GroupId;
+use mqtt_model::identity::GroupId;
 use mqtt_test_support::broker::{Broker, free_address};
 use mqtt_test_support::servers::{Postgres, Redis, Server};
 

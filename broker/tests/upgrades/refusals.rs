@@ -5,8 +5,8 @@ use std::net::TcpStream;
 use std::path::Path;
 use std::sync::Arc;
 
-use mqtt_broker::identity::NodeId;
-use mqtt_broker::storage::{Log, Options, Place, Store};
+use mqtt_model::identity::NodeId;
+use mqtt_storage::{Log, Options, Place, Store};
 use mqtt_test_support::broker::{PATIENCE, program};
 use mqtt_test_support::servers::{Postgres, Redis, Server};
 use rustls::pki_types::pem::PemObject as _;
@@ -108,7 +108,7 @@ fn store_a_newer_vote(place: &Place) {
         let store = Store::open(place, "node", NodeId(7)).await.unwrap();
         let options = Options { identity: store.origin.node.0, limits: store.limits() };
         let (log, _) = Log::open(store.disk().unwrap(), options).await.unwrap();
-        log.group(mqtt_broker::identity::GroupId::CONTROL).save(1, vec![99, 1, 2].into()).await.unwrap();
+        log.group(mqtt_model::identity::GroupId::CONTROL).save(1, vec![99, 1, 2].into()).await.unwrap();
         log.close().await.unwrap();
     });
 }
@@ -126,7 +126,7 @@ fn a_log_of_a_newer_format_is_left_untouched() {
 fn a_newer_schema_or_log_in_postgres_is_left_untouched() {
     let server = Postgres::start();
     let alone = Alone::new(&format!("storage: {{ url: \"{}\" }}", server.own_url()));
-    let place = mqtt_broker::storage::PostgresPlace::new(&server.own_url(), "mqtt_broker".into(), None, false).unwrap();
+    let place = mqtt_storage::PostgresPlace::new(&server.own_url(), "mqtt_broker".into(), None, false).unwrap();
     store_a_newer_vote(&Place::Postgres(Box::new(place)));
     let rows = |table: &str| {
         server.ask(&format!("SELECT md5(string_agg(t::text, '' ORDER BY t::text)) FROM mqtt_broker.{table} t"))

@@ -5,11 +5,11 @@ use std::net::SocketAddr;
 use std::rc::Rc;
 
 use aws_lc_rs::digest::{SHA256, digest};
-use mqtt_broker::identity::NodeId;
-use mqtt_broker::replication::{StateMachine, foresee};
-use mqtt_broker::storage::{Disk, GroupLog, Log, Options, Place, Store};
 use mqtt_cluster::control::state::Control;
+use mqtt_model::identity::NodeId;
+use mqtt_replication::{StateMachine, foresee};
 use mqtt_shard::Shard;
+use mqtt_storage::{Disk, GroupLog, Log, Options, Place, Store};
 use mqtt_test_support::broker::{Broker, program};
 use mqtt_test_support::client::Client;
 use mqtt_test_support::golden::hexadecimal;

@@ -2,12 +2,12 @@
 
 use std::sync::Arc;
 
-use mqtt_broker::identity::{ConnectionId, Incarnation, NodeId, NodeIncarnation, Principal, ShardId};
-use mqtt_broker::message::{Message, MessageFields, QoS, Subscription, SubscriptionOptions};
-use mqtt_broker::replication::StateMachine as _;
 use mqtt_model::cluster_version::ClusterVersion;
+use mqtt_model::identity::{ConnectionId, Incarnation, NodeId, NodeIncarnation, Principal, ShardId};
+use mqtt_model::message::{Message, MessageFields, QoS, Subscription, SubscriptionOptions};
 use mqtt_model::read_rules::{ReadRules, Restriction, RuleList};
 use mqtt_pages::Resume;
+use mqtt_replication::StateMachine as _;
 use mqtt_shard::message_queue::pages::{Reader, ReaderCommand, Terms};
 use mqtt_shard::message_queue::{
     Catalog, Change, Declaration, GroupDeclaration, MemberCommand, Membership, PartitionAddress, PartitionId,

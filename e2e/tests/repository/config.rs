@@ -1,7 +1,7 @@
 //! Loads the ConfigMap that the operator writes with the broker's own parser, since the two share no code.
 
-use mqtt_broker::{cli::Run, config::Config};
 use mqtt_e2e::installation::root;
+use mqtt_node::{cli::Run, config::Config};
 use serde::Deserialize as _;
 use serde_json::Value;
 

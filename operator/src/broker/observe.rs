@@ -28,6 +28,8 @@ use kube::{
     runtime::reflector::{ObjectRef, Store},
 };
 use mqtt_admin_api::cluster::Cluster;
+use mqtt_admin_api::node::StorageState;
+use mqtt_admin_api::settings::Report;
 use serde::de::DeserializeOwned;
 
 use crate::{
@@ -38,7 +40,7 @@ use crate::{
         resize::Resize,
         validate::ValidBroker,
     },
-    broker_client::{BrokerClient, BrokerError, Node, Reload, StorageState},
+    broker_client::{BrokerClient, BrokerError, Node},
     kubernetes::{certificate::Certificate, kind::Kind, pod_monitor::PodMonitor, watched::Watched},
     resources::{Listener, MqttBridge, MqttBroker, MqttQueue, MqttUser, URL_KEY},
     users::{ServerCertificate, TokenIssuer},
@@ -141,7 +143,7 @@ pub(crate) struct Observed {
     /// Problems with Secrets that the resource names; see [`look_for_named_secrets`].
     pub missing_secrets: Vec<String>,
     /// The result of the last reload of each ready broker, by pod name. Old versions do not report it.
-    pub reloads: BTreeMap<String, Reload>,
+    pub reloads: BTreeMap<String, Report>,
     /// The state of each running broker, by pod name. Old versions do not report it.
     pub nodes: BTreeMap<String, Node>,
     /// Why each of the other running brokers could not be asked for it, by pod name.

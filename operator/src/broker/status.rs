@@ -20,6 +20,7 @@ use jiff::Timestamp;
 use k8s_openapi::{api::core::v1::Service, apimachinery::pkg::apis::meta::v1::Time};
 use kube::{Api, Client, ResourceExt};
 use mqtt_admin_api::cluster::MemberState;
+use mqtt_admin_api::node::StorageState;
 
 use crate::{
     broker::{
@@ -33,7 +34,7 @@ use crate::{
         stored::Stored,
         validate::Invalid,
     },
-    broker_client::{Engine, StorageState},
+    broker_client::Engine,
     kubernetes::{self, event::Event},
     references,
     resources::{Binding, ListenerStatus, MqttBroker, MqttBrokerStatus},

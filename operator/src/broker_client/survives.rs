@@ -2,14 +2,8 @@
 
 use std::fmt;
 
-use mqtt_admin_api::cluster;
-use serde::Deserialize;
-
-use super::convert::conversions;
-
 /// What may fail at once without a shard losing its majority.
-#[derive(Clone, Copy, Debug, Default, Deserialize, PartialEq, Eq)]
-#[serde(from = "cluster::Survives")]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Survives {
     /// So many brokers; in the status of a resource, so many nodes of Kubernetes.
     pub nodes: u32,
@@ -26,10 +20,6 @@ impl fmt::Display for Survives {
             Some(zones) => write!(f, ", {}", counted(zones, "zone")),
         }
     }
-}
-
-conversions! {
-    Survives from cluster::Survives as answer { nodes, zones; }
 }
 
 #[cfg(test)]

@@ -36,7 +36,6 @@ pub(crate) struct CertificateSpec {
 }
 
 /// What cert-manager says of a certificate.
-#[doc(hidden)]
 #[derive(Serialize, Deserialize, Clone, Debug, Default, PartialEq)]
 #[serde(default, rename_all = "camelCase")]
 pub struct CertificateStatus {

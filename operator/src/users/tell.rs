@@ -6,11 +6,11 @@ use futures_util::{StreamExt, stream};
 use jiff::{SignedDuration, Timestamp};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{Condition, Time};
 use kube::ResourceExt;
+use mqtt_admin_api::settings::Report;
 
 use super::{Account, CONCURRENCY, Refusal, Verdicts, WRITES_MAX, certificates, room::TOO_MANY_USERS};
 use crate::{
     broker::{names::Names, observe::Observed, status::whole_seconds},
-    broker_client::Reload,
     confinement::NARROWED,
     controller::Context,
     references,
@@ -147,7 +147,7 @@ fn waiting(observed: &Observed, users_sha256: &str) -> Option<Refusal> {
         return Some(Refusal { reason: "Spreading", message: format!("{pod} does not say whether it knows the user") });
     }
     // Brokers of an older version don't say what they have read.
-    let behind = |reload: &&Reload| reload.users_sha256.as_ref().is_some_and(|read| read != users_sha256);
+    let behind = |reload: &&Report| reload.users_sha256.as_ref().is_some_and(|read| read != users_sha256);
     let behind = observed.reloads.values().filter(behind).count();
     (behind > 0).then(|| Refusal {
         reason: "Spreading",

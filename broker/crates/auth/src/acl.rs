@@ -123,7 +123,6 @@ impl Acl {
     }
 
     /// The same list with these rules for the users that it does not name.
-    #[doc(hidden)]
     pub fn with_devices(self, devices: DeviceRules) -> Acl {
         Acl { devices, ..self }
     }
@@ -153,25 +152,12 @@ impl Acl {
         self.decide(client, TopicRequest::subscribe(subscription, QoS::AtMostOnce)).grant
     }
 
-    /// Whether a client may read some of the topics that a filter matches.
-    pub fn may_receive_part(&self, client: Client<'_>, filter: &str) -> bool {
-        self.decide(client, TopicRequest::subscribe(filter, QoS::AtMostOnce)).has_readable_part()
-    }
-
-    /// The filter of the rule that denies a topic or a subscription, if one does.
-    pub fn denied_by<'a>(&'a self, client: Client<'a>, asked: &str, subscribes: bool) -> Option<&'a str> {
-        let action = if subscribes { Action::Subscribe } else { Action::Publish };
-        let request = TopicRequest::subscribe(asked, QoS::AtMostOnce).to(action);
-        self.rules_of(client, None).deciding(request).filter(|rule| !rule.allows).map(Rule::filter)
-    }
-
     /// The limits of a user, if it has any.
     pub fn limits_of(&self, user: &str) -> Option<UserLimits> {
         self.limits.get(user).copied()
     }
 
     /// The confinement of a user, if it has one.
-    #[doc(hidden)]
     pub fn confinement_of(&self, user: Option<&str>) -> Option<&Confinement> {
         self.confinements.of(user?)
     }

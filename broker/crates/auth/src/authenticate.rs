@@ -152,7 +152,6 @@ impl AuthHandle {
     ///
     /// # Errors
     /// If the message is invalid or the proof is wrong.
-    #[doc(hidden)]
     pub fn finish(&self, exchange: &Exchange, last: &[u8]) -> Result<String, ScramError> {
         let (last, previous) = exchange.judge(last)?;
         if let Some(previous) = previous {

@@ -267,25 +267,21 @@ impl PasswordChecker {
     }
 
     /// The proofs of the passwords that this node or another has verified.
-    #[doc(hidden)]
     pub fn verified(&self) -> &VerifiedPasswords {
         &self.shared.memory.verified
     }
 
     /// Takes proofs from another node.
-    #[doc(hidden)]
     pub fn learn(&self, page: Page, passwords: &Passwords) {
         self.shared.accept_proven(&self.verified().learn(page, passwords));
     }
 
     /// How many passwords were checked with a slow hash.
-    #[doc(hidden)]
     pub fn slow_hashes(&self) -> u64 {
         self.shared.memory.slow_hashes()
     }
 
     /// How many logins had a user's previous password.
-    #[doc(hidden)]
     pub fn previous_logins(&self) -> u64 {
         self.shared.memory.previous_logins()
     }
@@ -296,7 +292,6 @@ impl PasswordChecker {
     }
 
     /// How many clients wait for a check. Those that are delayed for wrong passwords do not count.
-    #[doc(hidden)]
     pub fn waiting(&self) -> u64 {
         let queue = lock(&self.shared.queue);
         queue.per_address.total().items.saturating_sub(queue.delayed.len()) as u64

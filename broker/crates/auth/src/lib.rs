@@ -18,7 +18,6 @@ mod rules;
 mod scram;
 pub mod sources;
 mod tokens;
-#[doc(hidden)]
 pub mod verified;
 
 use std::fmt;
@@ -26,23 +25,20 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
-pub use acl::{Acl, AclError, AclMode, Client, Grant};
-#[doc(hidden)]
-pub use acl::{Confinement, DeviceRules, is_open_acl, open_acl};
+pub use acl::{Acl, AclError, AclMode, Client, Confinement, DeviceRules, Grant, is_open_acl, open_acl};
 pub use authenticate::{AuthResult, Claim, busy, exchange};
 pub use checking::{Checked, PasswordChecker, Verdict};
 pub use decision::{Decider, Decision, Ruling};
-#[doc(hidden)]
-pub use lines::line_count;
-pub use lines::{Warning, entries};
+pub use lines::{Warning, entries, line_count};
 pub use login::{Granted, Login, LoginFailure, Proof, Review};
 use mqtt_model::identity::Principal;
 use mqtt_model::message::QoS;
 use mqtt_model::shared_subscription::Strategy;
 use mqtt_runtime::rate::LimitedUsers;
-pub use passwords::{PasswordError, Passwords, Proofs, Verifier, hash_password, without_user};
-#[doc(hidden)]
-pub use passwords::{WrittenPassword, check_user_name, generate_password, without_previous, without_users};
+pub use passwords::{
+    PasswordError, Passwords, Proofs, Verifier, WrittenPassword, check_user_name, generate_password, hash_password,
+    without_previous, without_users,
+};
 pub use rights::{AbsentClient, Reading, Rights};
 pub use rules::{Action, Rules, TopicRequest};
 pub use scram::{Exchange, METHOD as SCRAM_METHOD, ScramError, ScramVerifier};
@@ -76,7 +72,6 @@ pub struct Policy {
     /// When a consumer counts as stalled.
     pub consumer_stall: ConsumerStall,
     /// The largest packet of another broker's bridge, if that is more than [`ClientLimits::packet_bytes_max`].
-    #[doc(hidden)]
     pub edge_packet_bytes_max: u32,
     /// How to choose a member of a shared subscription.
     pub strategy: Strategy,
@@ -87,10 +82,8 @@ pub struct Policy {
     /// Retained messages and wills are delivered without a new check of their publisher's rights.
     pub allow_revoked_publishers: bool,
     /// A client gets a message once for each Subscription Identifier, instead of once with all of them.
-    #[doc(hidden)]
     pub copy_per_subscription_identifier: bool,
     /// Which clients have presence; `None`: none.
-    #[doc(hidden)]
     pub presence: Option<mqtt_model::presence::Settings>,
 }
 
@@ -130,7 +123,6 @@ impl Policy {
     }
 
     /// The largest packet that a client may send after CONNECT.
-    #[doc(hidden)]
     #[inline]
     pub fn packet_bytes_max(&self, is_edge: bool) -> u32 {
         self.limits.packet_bytes_max.max(if is_edge { self.edge_packet_bytes_max } else { 0 })
@@ -142,15 +134,8 @@ impl Policy {
     }
 
     /// The confinement of a user, if it has one.
-    #[doc(hidden)]
     pub fn confinement_of(&self, user: Option<&str>) -> Option<&Confinement> {
         self.acl.as_ref()?.confinement_of(user)
-    }
-
-    /// Why a client may not publish to a topic or subscribe to a filter, for administrators.
-    pub fn why_denied(&self, client: Client<'_>, asked: &str, subscribes: bool) -> String {
-        let action = if subscribes { Action::Subscribe } else { Action::Publish };
-        self.decide_by_acl(client, TopicRequest::subscribe(asked, QoS::AtMostOnce).to(action)).denial().to_string()
     }
 
     /// The decision about a client whose rights [need no state](Policy::needs_rights).
@@ -226,7 +211,6 @@ fn refuse_reserved(client_id: &str, request: TopicRequest<'_>) -> Option<Decisio
 
 /// Whether a topic is `$SYS/broker/connection/CLIENT_ID/state` of this client. Mosquitto's bridges publish there whether they are
 /// connected, as their will too, and do not connect if they may not.
-#[doc(hidden)]
 pub fn is_bridge_state(client_id: &str, topic: &str) -> bool {
     let named = topic.strip_prefix("$SYS/broker/connection/").and_then(|rest| rest.strip_suffix("/state"));
     named == Some(client_id)

@@ -41,7 +41,6 @@ pub(super) fn lines(text: &str) -> impl Iterator<Item = &str> {
 }
 
 /// The number of lines, as errors and warnings count them.
-#[doc(hidden)]
 pub fn line_count(text: &str) -> usize {
     lines(text).count()
 }

@@ -166,7 +166,6 @@ pub enum Verifier {
     /// The SCRAM verifier of a user without a password hash.
     Scram(ScramVerifier),
     /// bcrypt, or a hash of EMQX.
-    #[doc(hidden)]
     Imported(ImportedHash),
 }
 
@@ -230,7 +229,6 @@ impl Passwords {
     }
 
     /// This file's users, and for all other names those of `devices`.
-    #[doc(hidden)]
     pub fn with_devices(&self, devices: Option<Arc<Passwords>>) -> Passwords {
         let mut passwords = Passwords { devices, ..self.clone() };
         passwords.make_decoys();
@@ -238,7 +236,6 @@ impl Passwords {
     }
 
     /// The file that [`Passwords::with_devices`] has added.
-    #[doc(hidden)]
     pub fn devices(&self) -> Option<&Arc<Passwords>> {
         self.devices.as_ref()
     }
@@ -485,12 +482,6 @@ pub(crate) fn why_unreadable(hash: &str) -> &'static str {
     }
 }
 
-/// The text of a password file without the lines of a user, and whether it had any.
-pub fn without_user(text: &str, user: &str) -> (String, bool) {
-    let (rest, removed) = without_users(text, &BTreeSet::from([user]));
-    (rest, removed > 0)
-}
-
 /// The text of a password file without the lines of these users, and how many of them it had.
 pub fn without_users(text: &str, users: &BTreeSet<&str>) -> (String, usize) {
     let (mut rest, mut removed) = (String::new(), BTreeSet::new());
@@ -665,9 +656,9 @@ mod tests {
             let passwords = Passwords::parse(&text).unwrap();
             assert!(passwords.proofs_of("ann").verify(b"secret") && !passwords.contains("bob"), "{text:?}");
             assert_eq!(passwords.warnings().len(), warnings, "{text:?}");
-            let (rest, had_user) = without_user(&text, "ann");
+            let (rest, removed) = without_users(&text, &BTreeSet::from(["ann"]));
             let rest = Passwords::parse(&rest).unwrap();
-            assert!(had_user && !rest.contains("ann") && rest.contains("cat"), "{text:?}");
+            assert!(removed == 1 && !rest.contains("ann") && rest.contains("cat"), "{text:?}");
         }
     }
 

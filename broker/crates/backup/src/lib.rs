@@ -24,7 +24,6 @@ pub use encryption::{Keys, Opened};
 pub use file::{Counts, Header, Reader, Summary, Writer, pack, scan, verify};
 pub use lines::checked;
 pub use probe::{FileState, PROBE_BYTES, Probe};
-#[doc(hidden)]
 pub use request::decode_request;
 pub use restore::{Limits, insist, restore};
 pub use spool::Spool;

@@ -42,7 +42,6 @@ pub const COMMAND_BYTES_MAX: usize = 32 << 20;
 pub const FRAME_BYTES_MAX: usize = 64 << 20;
 
 /// The longest pause of a node that costs no connection, unless `replication.pause_max_ms` allows more.
-#[doc(hidden)]
 pub const PAUSE_MAX_DEFAULT: Duration = Duration::from_secs(2);
 /// Connections of a suspended member that may lose their client ids. Beyond the limit its clients have given it up, and it is evicted.
 pub(crate) const REVOKED_CONNECTIONS_MAX: usize = 16_384;

@@ -1,7 +1,4 @@
 //! The flags and subcommands of `ctl` and `recover`, as they were typed.
-//!
-//! `mqtt_broker::cli` exports [`Output`], [`TopOrder`] and the `#[non_exhaustive]` structs as they are, so a new field of such a struct is
-//! `pub(crate)`. Of the other types it has copies.
 
 mod auth;
 mod backup;

@@ -33,12 +33,10 @@ pub(crate) use self::denied_users::{Publishes, PublishesByUser};
 use self::disconnects::Disconnects;
 pub use self::disconnects::LastDisconnect;
 pub(crate) use self::disconnects::{CONNECTION_LOST, Disconnect};
-#[doc(hidden)]
 pub use self::emqx_topics::EmqxPrefix;
 use self::emqx_topics::EmqxTopics;
 pub use self::refusals::Refusal;
 use self::refusals::Refusals;
-#[doc(hidden)]
 pub use self::slow_subscribers::SlowSubscriber;
 use self::slow_subscribers::SlowSubscribers;
 pub use self::stalled_clients::StalledClients;
@@ -288,7 +286,6 @@ impl ClientLog {
     }
 
     /// What has become of the recent attempts to connect to the listener with this URL.
-    #[doc(hidden)]
     pub fn tally(&self, listener: &str) -> Tally {
         self.state().attempts.tally(listener, Instant::now())
     }
@@ -317,7 +314,6 @@ impl ClientLog {
     }
 
     /// The last client that has used this prefix, if that was lately.
-    #[doc(hidden)]
     pub fn emqx_client(&self, prefix: EmqxPrefix) -> Option<String> {
         lock(&self.emqx_topics).recent_client(prefix, Instant::now())
     }
@@ -328,7 +324,6 @@ impl ClientLog {
     }
 
     /// The last such subscriber, if that was lately.
-    #[doc(hidden)]
     pub fn slow_subscriber(&self) -> Option<SlowSubscriber> {
         lock(&self.slow_subscribers).recent(Instant::now())
     }

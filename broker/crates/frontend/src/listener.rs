@@ -33,9 +33,6 @@ pub use steps::StepScheduler;
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::mpsc;
 use tokio::time::{Instant, sleep, sleep_until};
-// The name in earlier releases.
-#[doc(hidden)]
-pub use steps::StepScheduler as TurnTaking;
 
 use crate::client_log::{Cause, ClientLog};
 use crate::limits::LISTEN_BACKLOG;
@@ -134,7 +131,6 @@ impl Certificates {
     }
 
     /// The dates of the chains, of the authorities of clients and of the revocation lists.
-    #[doc(hidden)]
     pub fn validities(&self) -> Vec<Validity> {
         self.loaded.load().validities.clone()
     }

@@ -67,7 +67,6 @@ pub use self::observe::decisions::{ClientDecision, DecisionsRequest};
 pub use self::observe::reading::{JudgedSubscription, ReadingRequest};
 pub use self::observe::topics::questions::{SeenLevel, SeenTopic, TopicOrder, TopicRate, TopicsRequest};
 use self::peers::Peers;
-#[doc(hidden)]
 pub use self::publish::control::{ControlQueue, ControlRequest};
 pub use self::rebalance::{Candidate, CandidatesWanted, RebalanceRequest};
 use self::slow_handshakes::SlowHandshakes;

@@ -1,5 +1,4 @@
-//! The arguments of `mqtt-broker ctl import`. `mqtt_broker::cli` exports the `#[non_exhaustive]` structs as they are, so a new field
-//! of such a struct is `pub(crate)`.
+//! The arguments of `mqtt-broker ctl import`.
 
 mod emqx;
 
@@ -23,7 +22,6 @@ pub struct ImportArguments {
 
 /// A running broker, and what to copy of it.
 #[derive(Clone, Debug, Args)]
-#[non_exhaustive]
 pub struct ImportSource {
     /// Address of the other broker; mqtts:// for TLS
     #[arg(required = true, value_name = "mqtt://HOST:PORT")]
@@ -74,7 +72,6 @@ pub enum ImportFiles {
 
 /// The arguments of `mqtt-broker ctl import mosquitto`.
 #[derive(Clone, Debug, Args)]
-#[non_exhaustive]
 pub struct MosquittoFiles {
     /// The `password_file` of mosquitto.conf
     #[arg(long, value_name = "FILE")]
@@ -95,8 +92,6 @@ pub struct MosquittoFiles {
 
 /// The arguments of `mqtt-broker ctl import mosquitto-conf`.
 #[derive(Clone, Debug, Args)]
-#[doc(hidden)]
-#[non_exhaustive]
 pub struct MosquittoConf {
     /// The mosquitto.conf
     pub file: PathBuf,
@@ -113,8 +108,6 @@ pub struct MosquittoConf {
 
 /// The `MqttBroker` that imported resources are for.
 #[derive(Clone, Debug, Args)]
-#[doc(hidden)]
-#[non_exhaustive]
 pub struct ImportTarget {
     /// Name of the MqttBroker
     #[arg(long, value_name = "NAME", default_value = "mqtt", value_parser = label)]

@@ -3,7 +3,6 @@
 //! Deliberately absent: I/O, clocks, threads.
 
 pub mod cluster_version;
-#[doc(hidden)]
 pub mod decoding;
 pub mod encoding;
 pub mod faults;

@@ -1,4 +1,4 @@
-//! Limits that several crates obey. `mqtt_broker::limits` has those of all crates.
+//! Limits that several crates obey.
 
 use std::time::Duration;
 

@@ -27,7 +27,6 @@ mod warnings;
 use std::path::{Path, PathBuf};
 
 pub use auth_sources::AuthSources;
-#[doc(hidden)]
 pub use devices::Devices;
 pub use error::ConfigError;
 use mqtt_auth::limits::ConsumerStall;
@@ -122,7 +121,6 @@ pub struct Config {
     /// How access rules are interpreted.
     pub acl_mode: AclMode,
     /// The rules and passwords of devices.
-    #[doc(hidden)]
     pub devices: Option<Devices>,
     /// Which client ids a user may have.
     pub client_id: ClientIdRule,
@@ -145,7 +143,6 @@ pub struct Config {
     /// Retained messages and wills are delivered without a new check of their publisher's rights.
     pub allow_revoked_publishers: bool,
     /// A client gets a message once for each Subscription Identifier, instead of once with all of them.
-    #[doc(hidden)]
     pub copy_per_subscription_identifier: bool,
     /// How often the probe goes through all shards, in seconds; `None`: never.
     pub probe_interval_seconds: Option<u64>,
@@ -168,7 +165,6 @@ pub struct Config {
     /// `sessions.drop_for_other_receivers`, which only causes a warning.
     pub drop_for_other_receivers: Option<bool>,
     /// Limits on what teams store.
-    #[doc(hidden)]
     pub quotas: Quotas,
     /// Seconds for which a replica may be missing before its shard gets another one.
     pub repair_after_seconds: u16,
@@ -183,15 +179,12 @@ pub struct Config {
     /// `limits.packet_bytes_max` as written, if it had to be lowered.
     pub excessive_packet_bytes_max: Option<u64>,
     /// The largest packet of another broker's bridge.
-    #[doc(hidden)]
     pub edge_packet_bytes_max: u32,
     /// How to choose a member of a shared subscription.
     pub shared_subscriptions: Strategy,
     /// Seconds after which the session of an absent client ends; 0: only its own expiry counts.
-    #[doc(hidden)]
     pub absence_seconds_max: u32,
     /// Which clients have presence; `None`: none.
-    #[doc(hidden)]
     pub presence: Option<mqtt_model::presence::Settings>,
 }
 

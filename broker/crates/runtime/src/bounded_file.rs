@@ -41,7 +41,6 @@ pub(crate) fn text(bytes: Vec<u8>) -> io::Result<String> {
 ///
 /// # Errors
 /// If the folder cannot be read, or has more than `files_max` files.
-#[doc(hidden)]
 pub fn parts(path: &Path, files_max: usize) -> io::Result<Vec<PathBuf>> {
     if !path.is_dir() {
         return Ok(vec![path.to_owned()]);

@@ -87,7 +87,6 @@ impl Clock {
 
     /// The same at a steady time. A caller that goes on to [`Clock::follow`] must not read the steady clock twice: the time between
     /// the readings would be added to the cluster's.
-    #[doc(hidden)]
     pub fn estimated_cluster_at_ms(&self, steady_ms: u64) -> Option<u64> {
         let known = self.0.limit_ms.load(Ordering::Acquire) > 0;
         known.then(|| steady_ms.saturating_add_signed(self.0.offset_ms.load(Ordering::Acquire)))

@@ -18,7 +18,6 @@ pub use protocol::{
 };
 pub use record::{PartitionRecord, QueuedRecord, Record, RestrictionRecord, SessionRecord, StoredRecord};
 pub use restore::{Obstacle, RestoreBatch, Restored};
-#[doc(hidden)]
 pub use {
     export::Export,
     record::{BroadcastRecord, ProgressRecord, Receiver},

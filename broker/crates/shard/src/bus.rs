@@ -335,24 +335,19 @@ pub enum ToCluster {
         connections: u32,
     },
     /// Asks how many messages of a persistent session go before its leases. Answered by [`ToWorker::CountedOlder`].
-    #[doc(hidden)]
     CountOlder { connection: ConnectionId, client_id: ClientId },
     /// A request of the reader of pages with this number. Answered by [`ToWorker::Reader`].
-    #[doc(hidden)]
     Reader { connection: ConnectionId, number: u64, request: Box<ReaderRequest> },
     /// A command about a connection with presence. A CONNECT is answered by [`ToWorker::Opened`].
-    #[doc(hidden)]
     Presence(Box<PresenceCommand>),
     /// The same for a connection that has client events.
     PresenceWithEvents(Box<WithEvents>),
     /// The answer to [`ToWorker::FindReceivers`], in its order and as in [`ToCluster::Originated`]. Empty while this node does not serve.
-    #[doc(hidden)]
     FoundReceivers { token: u64, receivers: Vec<(Targets, Recipients)> },
 }
 
 impl ToCluster {
     /// The CONNECT of a message, with or without presence.
-    #[doc(hidden)]
     pub fn as_open(&self) -> Option<&Open> {
         match self {
             ToCluster::Open(open) => Some(open),
@@ -363,7 +358,6 @@ impl ToCluster {
     }
 
     /// The end of a connection that a message reports, with or without presence.
-    #[doc(hidden)]
     pub fn as_close(&self) -> Option<&Close> {
         match self {
             ToCluster::Close(close) => Some(close),
@@ -395,10 +389,8 @@ pub enum ToWorker {
     /// room for the message.
     AwaitReaders { connection: ConnectionId, token: u64 },
     /// Before [`ToWorker::Opened`]: the connection's first PUBLISH waits for [`ToWorker::WillsArrived`].
-    #[doc(hidden)]
     AwaitWills { connection: ConnectionId },
     /// No earlier will on the topic of the connection's own can follow its messages any more.
-    #[doc(hidden)]
     WillsArrived { connection: ConnectionId },
     /// The answer to [`ToCluster::EndExchange`]: [`Outcome::Done`], `NotFound`, `Stale` or `Refused`.
     ExchangeEnded { connection: ConnectionId, packet_id: u16, outcome: Outcome },
@@ -530,22 +522,16 @@ pub enum ToWorker {
     /// before 5.0: close).
     Drain { rate: u32 },
     /// The answer to [`ToCluster::CountOlder`]; without a count if the shard could not be asked.
-    #[doc(hidden)]
     CountedOlder { connection: ConnectionId, count: Option<u32> },
     /// The cluster suspended this node, and these connections have lost their client ids meanwhile. Counts as a fence of the clock, as
     /// [`ToWorker::Fenced`] does.
-    #[doc(hidden)]
     Revoked(Vec<(ConnectionId, Evicted)>),
     /// For how long clients stay connected while this node may not serve (K3).
-    #[doc(hidden)]
     CutOffAfter { ms: u64 },
     /// The answer to [`ToCluster::Reader`].
-    #[doc(hidden)]
     Reader { connection: ConnectionId, number: u64, answer: Box<ReaderAnswer> },
     /// The cluster version: before the node serves, and after each change.
-    #[doc(hidden)]
     ClusterVersion(ClusterVersion),
     /// Asks for the receivers of the broker's own messages. Answered by [`ToCluster::FoundReceivers`].
-    #[doc(hidden)]
     FindReceivers { token: u64, messages: Vec<Message> },
 }

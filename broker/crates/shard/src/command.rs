@@ -229,7 +229,6 @@ pub enum Command {
         removal: Removal,
     },
     /// Deletes a session whose client is away. Answered with [`Outcome::NotFound`] if the client has connected since. From version 5 on.
-    #[doc(hidden)]
     DeleteAbsent {
         /// The client id.
         client_id: ClientId,
@@ -237,11 +236,9 @@ pub enum Command {
         epoch: u64,
     },
     /// Limits the queues, or takes space back. From version 5 on.
-    #[doc(hidden)]
     Space(SpaceCommand),
     /// [`Command::Enqueue`] with the messages of an earlier one, which the leader writes in its place. If the shard has forgotten them,
     /// it answers as if the queue were too full. From version 5 on.
-    #[doc(hidden)]
     EnqueueAgain {
         client_id: ClientId,
         epoch: u64,
@@ -251,7 +248,6 @@ pub enum Command {
         next: Option<RetainedPosition>,
     },
     /// A command for the presence of clients. From version 5 on.
-    #[doc(hidden)]
     Presence(Box<PresenceCommand>),
     /// Sets the rules that keep unreadable messages out of the queue of a session, until its next CONNECT. Of versions 6 and 7.
     SetReadRules {
@@ -340,7 +336,6 @@ impl Command {
     }
 
     /// The CONNECT of a command, with or without presence.
-    #[doc(hidden)]
     pub fn as_open(&self) -> Option<&Open> {
         match self {
             Command::Open(open) => Some(open),
@@ -362,7 +357,6 @@ impl Command {
     }
 
     /// The end of a connection that a command reports, with or without presence.
-    #[doc(hidden)]
     pub fn as_close(&self) -> Option<&Close> {
         match self {
             Command::Close(close) => Some(close),
@@ -384,7 +378,6 @@ pub enum Sender {
     Over(u64),
     /// A connection that was lost with its node. Its will does not replace what another client has retained since, either. From
     /// version 5 on.
-    #[doc(hidden)]
     Lost { epoch: u64, at_ms: u64 },
 }
 
@@ -695,7 +688,6 @@ pub enum Outcome {
     /// So many messages were dropped from a queue.
     Dropped(u64),
     /// Whether a reader of pages has its group. From cluster version 5 on.
-    #[doc(hidden)]
     Reading(crate::message_queue::pages::Opened),
 }
 

@@ -18,14 +18,12 @@ mod matching;
 pub mod message_queue;
 mod outbox;
 pub mod policy_record;
-#[doc(hidden)]
 pub mod presence;
 mod publish;
 mod queue;
 mod queue_policy;
 mod receivers;
 mod recovery;
-#[doc(hidden)]
 pub mod refusal_cause;
 mod refusals;
 mod restrictions;
@@ -34,7 +32,6 @@ mod session;
 mod shares;
 mod small_map;
 mod snapshot;
-#[doc(hidden)]
 pub mod space;
 mod state_machine;
 mod steps;
@@ -72,13 +69,10 @@ pub use restrictions::{
 pub use retained::Page;
 pub use retained::inspection::{PROBE_TOPIC, RetainedLevel};
 pub use retained::newer_topics::NewerTopics;
-#[doc(hidden)]
 pub use retained::recent_pages::ProposedPages;
-#[doc(hidden)]
 pub use session::absence::{AbsentSessions, AbsentWanted};
 pub use session::ranking::{ListedSession, SessionOrder, SessionRanking, SessionsWanted};
 pub use session::shared_subscriptions::Unassigned;
-#[doc(hidden)]
 pub use session::will_index::{WillPlace, WillTopic};
 pub use session::{Attached, SessionPlace};
 pub use snapshot::STEPWISE;

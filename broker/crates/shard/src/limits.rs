@@ -281,7 +281,6 @@ pub const GROUP_NAME_BYTES_MAX: usize = 64;
 pub const ACK_TIMEOUT_SECONDS_MAX: u64 = 86_400;
 
 /// Leases from each partition that a member of a group without `prefetch` gets until its worker knows its pace.
-#[doc(hidden)]
 pub const GROUP_CREDIT_FIRST: u16 = 4;
 
 /// Greatest prefetch of a group.

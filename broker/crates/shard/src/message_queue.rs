@@ -20,7 +20,6 @@ mod message_status;
 mod metadata;
 mod number_map;
 mod offsets;
-#[doc(hidden)]
 pub mod pages;
 mod parked;
 mod partition;
@@ -55,13 +54,11 @@ use crate::space::Assurance;
 use crate::space::reserve::may_use_reserve;
 use crate::state_machine::Shard;
 
-#[doc(hidden)]
 pub use address::LeaseKind;
 pub use address::{LeaseAddress, MessageId, PartitionAddress, PartitionId, QueueId, QueueRoute};
 pub use catalog::{Catalog, CatalogError, DeclaredQueue};
 pub use command::{Change, MemberCommand, Membership, QueueCommand, Start, Verdict};
 pub use declaration::{Declaration, GroupDeclaration, Order, is_for_bridge};
-#[doc(hidden)]
 pub use metadata::Origin;
 pub(crate) use metadata::{append_reason, reason_in};
 pub use queries::PageRead;

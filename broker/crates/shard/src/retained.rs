@@ -233,7 +233,6 @@ impl Retained {
 
 impl Shard {
     /// False if a short search shows that no retained message matches `filter`.
-    #[doc(hidden)]
     pub fn may_have_retained(&self, filter: &str) -> bool {
         let steps_max = limits::RETAINED_SURVEY_STEPS_MAX;
         self.retained.messages.search(filter, None, steps_max, |_| ControlFlow::Break(())).is_some()

@@ -140,7 +140,6 @@ impl Space {
 
 impl Shard {
     /// The limits that were set last.
-    #[doc(hidden)]
     pub fn space_limits(&self) -> Option<&Limits> {
         self.space.limits.as_ref()
     }

@@ -58,7 +58,6 @@ pub(super) struct QueueBytes {
 }
 
 /// How urgently a store needs the space of consumed segments.
-#[doc(hidden)]
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Pressure {
     /// They may wait for the next snapshot.

@@ -116,7 +116,6 @@ pub trait Disk {
     }
 
     /// This node's share of the bytes that are deleted and cannot be reused yet, which [`Disk::space`] leaves out.
-    #[doc(hidden)]
     fn dead_bytes(&self, _sharing_nodes: u64) -> u64 {
         0
     }

@@ -41,7 +41,6 @@ mod writer;
 mod tests;
 
 pub use account::Reservation;
-#[doc(hidden)]
 pub use budget::Pressure;
 pub use budget::{Budget, Demand, Fill, QueueRoom};
 pub use disk::database::postgres::PostgresPlace;

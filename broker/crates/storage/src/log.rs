@@ -333,7 +333,6 @@ impl Log {
     }
 
     /// The dead rows of a database among the used bytes of [`Log::fill`].
-    #[doc(hidden)]
     pub fn dead_bytes(&self) -> u64 {
         self.hold.shared.account.dead_bytes()
     }

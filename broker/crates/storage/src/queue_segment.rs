@@ -97,7 +97,6 @@ impl SegmentFiles {
     }
 
     /// How urgently the store needed the space of consumed segments at the last measurement.
-    #[doc(hidden)]
     pub fn pressure(&self) -> Pressure {
         self.shared().account.budget().map_or(Pressure::Low, |budget| budget.pressure())
     }

@@ -6,10 +6,10 @@ use std::time::Duration;
 
 use futures_util::future::join_all;
 use mqtt_backup::Limits;
-use mqtt_broker::message::QoS;
-use mqtt_broker::storage::Crash;
 use mqtt_cluster::node::api::ClusterRequest;
+use mqtt_model::message::QoS;
 use mqtt_shard::backup::{Failure, RestoreRequest};
+use mqtt_storage::Crash;
 use tokio::time::{sleep, timeout};
 
 use super::backup::{Backup, Content};

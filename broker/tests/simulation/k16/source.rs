@@ -6,8 +6,8 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use anyhow::{Result, ensure};
-use mqtt_broker::message::QoS;
 use mqtt_cluster::node::api::ClusterRequest;
+use mqtt_model::message::QoS;
 use mqtt_shard::backup::Failure;
 use mqtt_shard::message_queue::{Declaration, GroupDeclaration};
 use tokio::task::spawn_local;

@@ -4,12 +4,12 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use mqtt_backup::Limits;
-use mqtt_broker::message::QoS;
-use mqtt_broker::protocol::ReasonCode;
-use mqtt_broker::storage::Crash;
 use mqtt_cluster::node::api::ClusterRequest;
+use mqtt_model::message::QoS;
+use mqtt_model::protocol::ReasonCode;
 use mqtt_shard::users::RuleAction::{All, Receive};
 use mqtt_shard::users::{Change, Key, Kind, Outcome, PreviousPassword, Search, User};
+use mqtt_storage::Crash;
 use tokio::time::timeout;
 
 use super::{PASSWORD, boot, hash, put, role, user};

@@ -6,8 +6,8 @@ use std::ops::Range;
 use std::time::Duration;
 
 use mqtt_backup::Limits;
-use mqtt_broker::message::QoS;
 use mqtt_cluster::node::api::ClusterRequest;
+use mqtt_model::message::QoS;
 use tokio::time::timeout;
 
 use super::READERS;

@@ -6,7 +6,7 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use anyhow::{Result, ensure};
-use mqtt_broker::message::QoS;
+use mqtt_model::message::QoS;
 use mqtt_test_support::ledger::pauses::Device;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep};

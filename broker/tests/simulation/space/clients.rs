@@ -4,8 +4,8 @@ use std::collections::BTreeSet;
 use std::sync::LazyLock;
 use std::time::Duration;
 
-use mqtt_broker::message::QoS;
-use mqtt_broker::protocol::{ReasonCode, Version};
+use mqtt_model::message::QoS;
+use mqtt_model::protocol::{ReasonCode, Version};
 use rand::rngs::StdRng;
 use rand::{RngCore as _, SeedableRng as _};
 use tokio::time::{Instant, sleep, timeout};

@@ -5,12 +5,12 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use mqtt_backup::{Limits, Summary};
-use mqtt_broker::storage::{Crash, Disk as _};
 use mqtt_cluster::node::api::{ClusterRequest, DropFloor, QueueRequest, SessionRequest};
 use mqtt_model::presence;
 use mqtt_shard::SessionsWanted;
 use mqtt_shard::backup::Failure;
 use mqtt_shard::message_queue::{Query, QueryAnswer};
+use mqtt_storage::{Crash, Disk as _};
 use tokio::time::{Instant, sleep, timeout};
 
 use super::Shape;

@@ -26,10 +26,14 @@ pub struct Broker {
 }
 
 /// The program to test: the one in `BROKER`, such as a release build, or the one that was built with the running test, which
-/// Cargo puts one folder above the test programs.
+/// Cargo puts into a folder above the test programs.
 pub fn program() -> PathBuf {
-    std::env::var_os("BROKER")
-        .map_or_else(|| std::env::current_exe().unwrap().parent().unwrap().with_file_name("mqtt-broker"), PathBuf::from)
+    if let Some(named) = std::env::var_os("BROKER") {
+        return named.into();
+    }
+    let test = std::env::current_exe().unwrap();
+    let built = test.ancestors().map(|folder| folder.join("mqtt-broker")).find(|path| path.is_file());
+    built.expect("mqtt-broker is not built: run `cargo test` for the whole workspace, or name a program in BROKER")
 }
 
 /// Sets a user's password with `mqtt-broker passwd` and these flags.

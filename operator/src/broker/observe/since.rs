@@ -4,11 +4,11 @@
 use jiff::{SignedDuration, Timestamp};
 use kube::ResourceExt;
 use mqtt_admin_api::cluster::MemberState;
+use mqtt_admin_api::node::StorageState;
 
 use super::Observed;
 use crate::{
     broker::{config_files, plan::serving::SOURCE_PROBE_TIME},
-    broker_client::StorageState,
     recent::RecentMap,
 };
 

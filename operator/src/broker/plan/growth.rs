@@ -6,11 +6,12 @@
 
 use k8s_openapi::api::core::v1::PersistentVolumeClaim;
 use kube::ResourceExt;
+use mqtt_admin_api::node::StorageState;
 
 use super::storage::{self, asked, bytes, granted};
 use crate::{
     broker::{names::Names, observe::Observed, resize, status::FILL_WARNING_PERCENT},
-    broker_client::{Node, StorageState},
+    broker_client::Node,
     resources::MqttBrokerSpec,
 };
 

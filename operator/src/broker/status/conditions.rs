@@ -6,6 +6,7 @@ use jiff::{SignedDuration, Timestamp};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{Condition, ObjectMeta, Time};
 use kube::ResourceExt;
 use mqtt_admin_api::cluster::{Cluster, MemberState};
+use mqtt_admin_api::settings::Report;
 
 use super::{
     Outcome,
@@ -23,7 +24,7 @@ use crate::{
         resize::{self, Resize},
         validate::is_paused,
     },
-    broker_client::{Node, Reload},
+    broker_client::Node,
     kubernetes::event::Event,
     resources::{Listener, MqttBroker, MqttBrokerStatus, PAUSED_ANNOTATION, REPLICAS_MAX, ServiceType, condition},
 };
@@ -549,7 +550,7 @@ fn config_applied(
         .count();
     let wanted = wanted_brokers(broker);
     // Brokers that cannot report their configuration are not waited for.
-    let behind = |reload: &&Reload| reload.config_sha256.as_ref().is_some_and(|read| read != config_sha256);
+    let behind = |reload: &&Report| reload.config_sha256.as_ref().is_some_and(|read| read != config_sha256);
     let behind = observed.reloads.values().filter(behind).count();
     if let Some(why) = plan.refused_downgrade.as_ref().filter(|_| names_image(&broker.spec)) {
         return ConditionState::no(DOWNGRADE_REFUSED, why);

@@ -9,6 +9,7 @@ use k8s_openapi::{
     apimachinery::pkg::apis::meta::v1::Time,
 };
 use kube::ResourceExt;
+use mqtt_admin_api::node::StorageState;
 
 use crate::{
     broker::{
@@ -16,7 +17,7 @@ use crate::{
         observe::{Observed, is_ready, pull_error, waits_for_containers},
         pod_life::HARMLESS_WAITS,
     },
-    broker_client::{Engine, Node, StorageState},
+    broker_client::{Engine, Node},
     resources::MqttBroker,
 };
 

@@ -160,9 +160,11 @@ pub(crate) fn overflow(observed: &Observed) -> Option<Event> {
 
 #[cfg(test)]
 mod tests {
+    use mqtt_admin_api::node::Overflow;
+
     use super::*;
     use crate::{
-        broker_client::{Node, Overflow},
+        broker_client::Node,
         fixtures::{Draft, pod},
     };
 

@@ -7,6 +7,8 @@ mod waiting;
 use std::sync::Arc;
 
 use mqtt_admin_api::cluster::{Cluster, Survives};
+use mqtt_admin_api::node::StorageState;
+use mqtt_admin_api::settings::Report;
 use serde_json::json;
 
 use super::*;
@@ -15,7 +17,7 @@ use crate::{
         observe::Memory,
         plan::{VOLUMES_LOST, Waiting},
     },
-    broker_client::{Node, Reload, Storage, StorageState},
+    broker_client::{Node, Storage},
     fixtures::{Draft, broker, healthy_cluster, nothing, now, pod, settings},
     resources::condition,
 };
@@ -109,7 +111,7 @@ impl Situation {
     fn reloads(mut self, read: [&str; 3], failed: &[&str]) -> Self {
         let reloads = (0..).zip(read).map(|(ordinal, read)| {
             let failed = failed.iter().map(|what| (*what).to_owned()).collect();
-            (format!("mqtt-{ordinal}"), Reload { config_sha256: Some(read.to_owned()), users_sha256: None, failed })
+            (format!("mqtt-{ordinal}"), Report { config_sha256: Some(read.to_owned()), failed, ..Report::default() })
         });
         self.observed.reloads = reloads.collect();
         self

@@ -1,6 +1,7 @@
 //! Where the volumes are not what the resource says, although the operator has nothing left to do about it.
 
 use kube::ResourceExt;
+use mqtt_admin_api::node::StorageState;
 
 use super::diagnosis::Diagnosis;
 use crate::{
@@ -12,7 +13,6 @@ use crate::{
             storage::{self, bytes},
         },
     },
-    broker_client::StorageState,
     resources::MqttBroker,
 };
 

@@ -25,7 +25,6 @@ pub(super) struct Confinements {
 }
 
 /// The prefixes to which some users are confined. Where there is none, they may use nothing.
-#[doc(hidden)]
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Confinement {
     name: Box<str>,
@@ -121,9 +120,10 @@ fn begins_with_one(name: &str, prefixes: &[Box<str>]) -> bool {
 mod tests {
     use std::sync::Arc;
 
+    use mqtt_model::message::QoS;
     use proptest::prelude::*;
 
-    use crate::{Acl, Client, Grant, Granted, Policy};
+    use crate::{Acl, Action, Client, Grant, Granted, Policy, TopicRequest};
 
     const FILE: &str = "
 confinement a
@@ -203,8 +203,11 @@ pattern write a/devices/%u
         assert!(acl.denies(client("a.token"), "b/x") && !acl.denies(client("a.token"), "a/x"));
         let policy = Policy { acl: Some(Arc::new(acl)), ..Policy::default() };
         assert!(!policy.may_keep(client("a.greedy"), "b/x") && policy.may_keep(client("a.greedy"), "a/x"));
-        for (asked, subscribes) in [("b/x", false), ("#", true), ("$share/audit/a/#", true)] {
-            let why = policy.why_denied(client("a.greedy"), asked, subscribes);
+        for (asked, action) in
+            [("b/x", Action::Publish), ("#", Action::Subscribe), ("$share/audit/a/#", Action::Subscribe)]
+        {
+            let request = TopicRequest::subscribe(asked, QoS::AtMostOnce).to(action);
+            let why = policy.decide_by_acl(client("a.greedy"), request).denial().to_string();
             assert_eq!(why, "denied: outside of the confinement a", "{asked}");
         }
     }

@@ -4,7 +4,6 @@
 use crate::rules::Rules;
 
 /// The rules of devices, and the names that devices have.
-#[doc(hidden)]
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct DeviceRules {
     user_prefixes: Vec<String>,

@@ -66,7 +66,6 @@ fn seconds_now() -> u64 {
 }
 
 /// The password of a user as a file spells it, for a rotation.
-#[doc(hidden)]
 #[derive(Default)]
 pub struct WrittenPassword<'a> {
     /// What the last line with a hash has behind the user name.
@@ -107,7 +106,6 @@ impl<'a> WrittenPassword<'a> {
 }
 
 /// The text of a password file without the previous passwords of the users that are `chosen`, and how many it had.
-#[doc(hidden)]
 pub fn without_previous(text: &str, is_chosen: impl Fn(&str) -> bool) -> (String, usize) {
     let (mut rest, mut removed) = (String::new(), 0);
     for line in lines(text) {

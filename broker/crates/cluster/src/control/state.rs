@@ -72,7 +72,6 @@ pub struct Control {
     pub bans: Bans,
     /// The suspended members. A snapshot has them after the bans, if there are any.
     #[serde(skip)]
-    #[doc(hidden)]
     pub suspensions: BTreeMap<NodeIncarnation, Suspension>,
     /// The shards whose routes are locked, and since which version. A snapshot has them after the suspensions, if there are any.
     #[serde(skip)]
@@ -238,7 +237,6 @@ pub enum ControlCommand {
         now_ms: u64,
     },
     /// Change the suspension of a member. From cluster version 5 on.
-    #[doc(hidden)]
     Suspension(NodeIncarnation, SuspensionStep),
     /// Lock or unlock the routes of shards. From cluster version 7 on.
     RouteLocks(RouteLockStep),

@@ -208,13 +208,10 @@ pub struct Status {
     /// How full this node's store is.
     pub fill: Fill,
     /// How far the queues of that store are from their limit; `None` where the rule for space does not apply.
-    #[doc(hidden)]
     pub outlook: Option<Outlook>,
     /// The usage of the quotas in the whole cluster.
-    #[doc(hidden)]
     pub quotas: Vec<QuotaOutlook>,
     /// What fills that store most.
-    #[doc(hidden)]
     pub fill_cause: FillCause,
     /// Messages lost to full queues.
     pub overflows: Overflows,
@@ -225,7 +222,6 @@ pub struct Status {
 }
 
 /// What brings a store nearest to dropping or refusing messages.
-#[doc(hidden)]
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum FillCause {

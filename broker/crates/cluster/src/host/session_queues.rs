@@ -29,10 +29,8 @@ pub enum SessionRequest {
     /// Drops messages from a session's queue. Fails with the cluster version if that is too old.
     Remove(ClientId, Removal, oneshot::Sender<Result<Outcome, ClusterVersion>>),
     /// The shards that this node has searched as their confirmed leader, and their absent sessions.
-    #[doc(hidden)]
     FindAbsent(AbsentWanted, oneshot::Sender<(Vec<ShardId>, AbsentSessions)>),
     /// Deletes sessions that such a search has found, unless their clients have returned. The answer is how many it has deleted.
-    #[doc(hidden)]
     DeleteAbsent(Vec<ClientEpoch>, oneshot::Sender<usize>),
     /// A request about suspended subscriptions.
     Suspensions(SuspensionRequest),

@@ -250,12 +250,6 @@ impl Links {
         }
     }
 
-    /// The name of [`Links::begin_incarnation`] in earlier releases.
-    #[doc(hidden)]
-    pub fn begin_run(&self, incarnation: Incarnation) {
-        self.begin_incarnation(incarnation);
-    }
-
     /// A cluster that any peer has claimed to belong to since the start.
     pub fn heard_of(&self) -> Option<u64> {
         self.inner.heard_of.get()

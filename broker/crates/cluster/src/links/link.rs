@@ -34,9 +34,6 @@ pub const PEER_SUSPECT_MS: u64 = 700;
 
 /// A link is closed when the peer has sent nothing for this time, unless longer pauses are allowed.
 pub const LINK_TIMEOUT_MS: u64 = 2_500;
-// Names that earlier releases have made public.
-#[doc(hidden)]
-pub use self::{LINK_TIMEOUT_MS as SILENCE_MS, PEER_SUSPECT_MS as SILENT_MS};
 
 /// Silence is counted in steps, so that a pause of this node itself, however long, is one step. The first is longer than [`PING_MS`].
 const FIRST_SILENCE_STEP_MS: u64 = 300;

@@ -38,11 +38,6 @@ impl Tasks {
     pub fn ended(&self) -> bool {
         self.token.is_cancelled()
     }
-
-    /// Waits until [`Tasks::end`] is called.
-    pub async fn until_end(&self) {
-        self.token.cancelled().await;
-    }
 }
 
 /// Wakes a task once at the end of a turn, however many others have work for it.

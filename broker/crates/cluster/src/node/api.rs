@@ -232,7 +232,6 @@ pub enum ClusterRequest {
         answer: oneshot::Sender<Vec<MemberAnswer>>,
     },
     /// The same for one member.
-    #[doc(hidden)]
     AskMember {
         /// Name of the member.
         name: String,

@@ -33,7 +33,6 @@ pub enum RetainedRequest {
     /// Goes on with a search. Receives an entry for each shard in which it has advanced.
     Search(RetainedSearch, oneshot::Sender<Vec<Searched>>),
     /// Lists or counts the states of clients.
-    #[doc(hidden)]
     Presence { wanted: presence::Wanted, shards: u16, answer: oneshot::Sender<Vec<(ShardId, presence::Listing)>> },
 }
 

@@ -17,7 +17,6 @@ pub enum ClientQuestion {
 
 /// The arguments of `mqtt-broker ctl top`.
 #[derive(Clone, Debug, Args)]
-#[non_exhaustive]
 pub struct TopArguments {
     /// Show topics instead of clients
     #[arg(long)]
@@ -57,7 +56,6 @@ pub enum TopOrder {
 
 /// The arguments of `mqtt-broker ctl refusals`.
 #[derive(Clone, Debug, Args)]
-#[non_exhaustive]
 pub struct RefusalsArguments {
     /// Only those whose client id, user, topic or reason contains this text, or that come from this address
     pub search: Option<String>,

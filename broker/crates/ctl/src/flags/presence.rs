@@ -4,9 +4,7 @@ use clap::Args;
 
 use super::at_least_one;
 
-#[doc(hidden)]
 #[derive(Clone, Debug, Args)]
-#[non_exhaustive]
 pub struct PresenceArguments {
     /// Only those whose client id contains this text
     pub(crate) search: Option<String>,

@@ -4,7 +4,6 @@ use clap::Args;
 
 /// The arguments of `mqtt-broker ctl publish`.
 #[derive(Clone, Debug, Args)]
-#[non_exhaustive]
 pub struct PublishArguments {
     /// The topic
     pub topic: String,

@@ -6,9 +6,7 @@ use mqtt_admin_api::limits::REBALANCE_RATE_MAX;
 use mqtt_admin_api::limits::REBALANCE_RETURN_SECONDS_DEFAULT;
 use mqtt_admin_api::limits::REBALANCE_RETURN_SECONDS_MAX;
 
-#[doc(hidden)]
 #[derive(Clone, Debug, Args)]
-#[non_exhaustive]
 pub struct RebalanceArguments {
     /// Disconnect at most so many clients per second, in the whole cluster
     #[arg(long, value_name = "N", default_value_t = REBALANCE_RATE_DEFAULT)]

@@ -15,7 +15,6 @@ pub enum TopicQuestion {
 
 /// The arguments of `mqtt-broker ctl topics`.
 #[derive(Clone, Debug, Args)]
-#[non_exhaustive]
 pub struct TopicsArguments {
     /// Only the topics below this one, such as plant/hall-a
     pub prefix: Option<String>,
@@ -29,7 +28,6 @@ pub struct TopicsArguments {
 
 /// The arguments of `mqtt-broker ctl topic`.
 #[derive(Clone, Debug, Args)]
-#[non_exhaustive]
 pub struct TopicArguments {
     /// The topic
     pub topic: String,

@@ -7,7 +7,6 @@ use super::cut;
 use crate::limits::EMQX_TOPIC_SHOWN;
 
 /// A prefix that has a meaning in EMQX.
-#[doc(hidden)]
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum EmqxPrefix {
     /// `$queue/FILTER`, a shared subscription without a group.

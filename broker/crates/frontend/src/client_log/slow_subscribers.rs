@@ -7,7 +7,6 @@ use super::cut;
 use crate::limits::SLOW_SUBSCRIBER_SHOWN;
 
 /// A subscriber that lags, and one of the publishers that wait for it.
-#[doc(hidden)]
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct SlowSubscriber {

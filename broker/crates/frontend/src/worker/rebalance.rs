@@ -23,7 +23,6 @@ const LASTING_EXPIRY_SECONDS_MIN: u32 = 60;
 const SUBSCRIPTIONS_JUDGED_MAX: usize = 16;
 
 /// What a rebalance asks of a worker.
-#[doc(hidden)]
 #[derive(Debug)]
 pub enum RebalanceRequest {
     /// Counts its clients. The published counters lag by a tick.
@@ -35,7 +34,6 @@ pub enum RebalanceRequest {
 }
 
 /// The clients that a node is to disconnect.
-#[doc(hidden)]
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
 pub struct CandidatesWanted {
     pub count: usize,
@@ -45,7 +43,6 @@ pub struct CandidatesWanted {
 }
 
 /// A client that may be disconnected. The least goes first.
-#[doc(hidden)]
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Candidate {
     is_recent: bool,

@@ -8,8 +8,6 @@ use super::ImportTarget;
 
 /// A file with EMQX's users, and the settings of the authenticator that had them.
 #[derive(Clone, Debug, Args)]
-#[doc(hidden)]
-#[non_exhaustive]
 pub struct EmqxUsers {
     /// CSV or JSON with user_id, password_hash, salt and is_superuser, or with password; or the JSON of EMQX 4's `data export`
     pub file: PathBuf,

@@ -38,7 +38,6 @@ pub(super) fn for_each_level<'t>(text: &'t str, mut visit: impl FnMut(&'t [u8]))
 }
 
 /// Whether `filter` matches `topic` (section 4.7), comparing eight bytes at a time.
-#[doc(hidden)]
 pub fn matches(filter: &[u8], topic: &[u8]) -> bool {
     if filter == topic {
         return true;

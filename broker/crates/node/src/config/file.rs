@@ -83,7 +83,6 @@ pub struct File {
     /// acknowledged copy, and are sent again with it.
     /// Default: `false`.
     /// Reload: yes.
-    #[doc(hidden)]
     pub copy_per_subscription_identifier: Option<bool>,
     /// How often this node publishes a message through every shard, and looks whether the one before is still there. It counts in
     /// `mqtt_broker_probe_seconds` and `mqtt_broker_probe_lost_total`. 0 turns the probe off.
@@ -99,17 +98,14 @@ pub struct File {
     /// Replication of sessions, queues and retained messages.
     pub replication: Option<Replication>,
     /// Persistent sessions.
-    #[doc(hidden)]
     pub sessions: Option<Sessions>,
     /// The retained state of each client on `$SYS/presence/CLIENT_ID`. It needs the same settings on every node.
-    #[doc(hidden)]
     pub presence: Option<Presence>,
     /// Queues of persistent sessions, of the cluster that this node bootstraps. `PUT /api/v1/queues` of the admin API changes them
     /// later. Only `consumer_stall_seconds` and `drop_floor_percent` are settings of each node, and are reloaded.
     pub queues: Option<Queues>,
     /// Limits on what teams store: at most 256, with 4096 prefixes in all. The prefixes of two quotas must not overlap. Give all nodes the
     /// same list; see [Quotas](../sizing.md#quotas).
-    #[doc(hidden)]
     pub quotas: Option<Vec<Quota>>,
     /// Limits of each client and connection. A `packet_bytes_max` above its range, up to 268435455, is lowered with a warning.
     pub limits: Option<Limits>,
@@ -181,7 +177,6 @@ pub struct Storage {
 }
 
 /// The section `sessions`.
-#[doc(hidden)]
 #[derive(Clone, Debug, Default, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Sessions {
@@ -206,7 +201,6 @@ pub struct Sessions {
 }
 
 /// The section `presence`.
-#[doc(hidden)]
 #[derive(Clone, Debug, Default, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Presence {

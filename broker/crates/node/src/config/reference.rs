@@ -1,6 +1,6 @@
 //! Tests the configuration reference in docs/, which is generated from the doc comments of the configuration's types:
 //! their defaults, ranges and reload marks must match the parser. After a change, run `UPDATE_DOCS=1 cargo test -p
-//! mqtt-broker --lib config::reference`.
+//! mqtt-node --lib config::reference`.
 
 use std::path::Path;
 

@@ -37,7 +37,6 @@ pub struct Piece<'s> {
 }
 
 /// The pieces of a shard, of which some can be grouped by message.
-#[doc(hidden)]
 pub struct Export<'s> {
     /// All records but those in `shared`.
     pub pieces: Box<dyn Iterator<Item = Piece<'s>> + 's>,
@@ -105,7 +104,6 @@ impl Shard {
     }
 
     /// The same; if `groups`, with the queues that share messages apart.
-    #[doc(hidden)]
     pub fn export_with<'s>(&'s self, catalog: &'s Catalog, groups: bool) -> Export<'s> {
         let mut sessions: Vec<&Session> = self
             .sessions

@@ -49,13 +49,10 @@ pub enum Record {
     /// The last record that a restore gives each shard. No backup has it.
     Complete,
     /// A message in the queues of several sessions. From cluster version 5 on.
-    #[doc(hidden)]
     Broadcast(BroadcastRecord),
     /// What a group knows of its readers and seeks. It follows its partition. From cluster version 5 on.
-    #[doc(hidden)]
     Progress(ProgressRecord),
     /// An event of presence that the restored cluster publishes. From cluster version 5 on.
-    #[doc(hidden)]
     Presence(Event),
     /// A client event that the restored cluster publishes. From cluster version 7 on.
     ClientEvent(Box<ClientEvent>),
@@ -126,7 +123,6 @@ pub struct QueuedRecord {
 }
 
 /// The next message in the queues of some sessions.
-#[doc(hidden)]
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct BroadcastRecord {
     pub message: Message,
@@ -134,7 +130,6 @@ pub struct BroadcastRecord {
 }
 
 /// A [`QueuedRecord`] without its message.
-#[doc(hidden)]
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Receiver {
     pub client_id: ClientId,
@@ -163,7 +158,6 @@ pub struct PartitionRecord {
 }
 
 /// The progress of a group in a partition.
-#[doc(hidden)]
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct ProgressRecord {
     pub queue: Arc<str>,
@@ -242,7 +236,6 @@ impl Record {
 }
 
 impl QueuedRecord {
-    #[doc(hidden)]
     pub fn split(self) -> (Message, Receiver) {
         let QueuedRecord { client_id, message, qos, retain, identifiers, stored_at_ms, shared, number, received } =
             self;

@@ -25,7 +25,6 @@ use crate::steps::Rest;
 
 /// The number of the first record of a restore that has [`Record::Broadcast`]s. One without them has other records under each number,
 /// so neither may resume the other.
-#[doc(hidden)]
 pub const GROUPED_FIRST: u64 = 1 << 62;
 
 /// Consecutive records for one shard. Without any, it only asks how far the shard is.

@@ -14,8 +14,7 @@ impl QueuePolicy {
     ///
     /// # Errors
     /// The first value that needs a later version.
-    pub fn for_version(mut self, version: impl Into<ClusterVersion>) -> Result<QueuePolicy, PolicyError> {
-        let version = version.into();
+    pub fn for_version(mut self, version: ClusterVersion) -> Result<QueuePolicy, PolicyError> {
         if version.has_long_queues() {
             return Ok(self);
         }

@@ -72,7 +72,6 @@ pub struct LeaseAddress {
 }
 
 /// What limits the leases in flight. It follows the [`LeaseAddress`] in a recipient.
-#[doc(hidden)]
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum LeaseKind {
     /// The `prefetch` of the group.
@@ -107,13 +106,11 @@ impl<'r> QueueRoute<'r> {
     }
 
     /// The further name that the groups of a route have for one that is read in pages. No group has a `+` in its name.
-    #[doc(hidden)]
     pub fn paged_mark(group: &str) -> String {
         format!("+{group}")
     }
 
     /// Whether a subscription with this filter may match messages of the route's partition.
-    #[doc(hidden)]
     pub fn concerns(&self, filter: &str) -> bool {
         self.filter.map_or(filter.starts_with(DEAD_LETTER_PREFIX), |stored| intersects(filter, stored))
     }
@@ -160,7 +157,6 @@ impl LeaseAddress {
     }
 
     /// The recipient of a lease of this kind.
-    #[doc(hidden)]
     pub fn text_of(&self, kind: LeaseKind) -> Arc<str> {
         let Membership { worker, number } = self.membership;
         format!("\0l{worker}/{number}/{}{}", self.ack_timeout_seconds, kind.suffix()).into()

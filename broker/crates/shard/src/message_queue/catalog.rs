@@ -66,7 +66,6 @@ impl Catalog {
     }
 
     /// Topic filters that match the topics under which a queue delivers its new messages. There is at least one.
-    #[doc(hidden)]
     pub fn delivered_filters(&self, queue: &Declaration) -> Vec<Arc<str>> {
         let mut filters = queue.filters.clone();
         for Declaration { name, groups, .. } in self.queues.values().map(|source| &source.declaration) {

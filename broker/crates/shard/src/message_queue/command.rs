@@ -28,10 +28,8 @@ pub enum QueueCommand {
     Change(PartitionId, Change),
     /// Asks how many messages of a session go before its leases: all, if one may be of a shared subscription, and otherwise none.
     /// Answered with [`Outcome::Stored`](crate::Outcome::Stored). From cluster version 5 on.
-    #[doc(hidden)]
     CountOlder(ClientId),
     /// A command of a reader of pages on the node that sends it. From cluster version 5 on.
-    #[doc(hidden)]
     Reader(Box<(Reader, ReaderCommand)>),
 }
 
@@ -60,10 +58,8 @@ pub enum MemberCommand {
     /// The member has gone. All its open leases return, also those in transit, and count as no failure.
     Leave,
     /// Sets the most leases from each partition in groups without `prefetch`. From cluster version 5 on.
-    #[doc(hidden)]
     Credit(u16),
     /// The member has stalled. Its credit becomes 0, and the leases that its client has not been sent return. From cluster version 5 on.
-    #[doc(hidden)]
     Suspend {
         /// The new number of the membership. Leases in transit have the old one, so they cannot overtake those that return.
         successor: u64,

@@ -59,10 +59,8 @@ pub struct GroupDeclaration {
     /// Name of a queue with [`Declaration::dead_letters`].
     pub dead_letter_queue: Option<Arc<str>>,
     /// Members get the id, time, publisher and attempt of each message as user properties. From cluster version 5 on.
-    #[doc(hidden)]
     pub metadata: bool,
     /// The author has not set `prefetch`, so it follows the pace of each member. From cluster version 5 on.
-    #[doc(hidden)]
     pub adaptive_prefetch: bool,
 }
 

@@ -16,9 +16,7 @@ impl Declaration {
     ///
     /// # Errors
     /// If it asks for something that the version does not have.
-    #[doc(hidden)]
-    pub fn for_version(mut self, version: impl Into<ClusterVersion>) -> Result<Declaration, PolicyError> {
-        let version = version.into();
+    pub fn for_version(mut self, version: ClusterVersion) -> Result<Declaration, PolicyError> {
         if let Some(index) = self.groups.iter().position(|group| group.metadata && !version.has_message_metadata()) {
             let remedy = format!("it needs {}", version.upgrade_advice(ClusterVersion::has_message_metadata));
             wrong(&format!("groups[{index}].metadata"), true, remedy)?;

@@ -19,7 +19,6 @@ const SEPARATOR: &str = "\0o";
 
 /// The id and the time that a message got in its first queue. From cluster version 5 on, one that has moved has them at the end of its
 /// recipient, which no client can set.
-#[doc(hidden)]
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Origin {
     pub id: MessageId,

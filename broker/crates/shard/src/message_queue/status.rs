@@ -91,11 +91,9 @@ pub struct PartitionStatus {
     /// Its groups, by name.
     pub groups: Vec<GroupStatus>,
     /// Offsets from `first` to `end` whose messages have left.
-    #[doc(hidden)]
     #[serde(skip)]
     pub gaps: u64,
     /// Messages that have expired before all groups had finished them.
-    #[doc(hidden)]
     #[serde(skip)]
     pub expired: u64,
 }
@@ -151,7 +149,6 @@ pub struct QueuedMessage {
 
 impl PartitionStatus {
     /// Number of the messages that are kept.
-    #[doc(hidden)]
     pub fn messages(&self) -> u64 {
         self.end.saturating_sub(self.first + self.gaps)
     }
@@ -159,13 +156,11 @@ impl PartitionStatus {
 
 impl QueuedMessage {
     /// The id and the time that it got in its first queue.
-    #[doc(hidden)]
     pub fn origin(&self) -> Origin {
         Origin::of(&self.message, self.id, self.stored_at_ms)
     }
 
     /// For a dead letter that a reader of pages has rejected: why.
-    #[doc(hidden)]
     pub fn reason(&self) -> Option<&str> {
         reason_in(self.message.recipient.as_deref()?)
     }

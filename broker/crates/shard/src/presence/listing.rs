@@ -48,7 +48,6 @@ impl Listing {
 
 impl Shard {
     /// Searches some states after a topic. Returns the topic after which to continue; `None` at the end, or once `found` is full.
-    #[doc(hidden)]
     pub fn list_presence(&self, wanted: &Wanted, after: Option<&str>, found: &mut Listing) -> Option<Arc<str>> {
         let is_full = |found: &Listing| wanted.limit > 0 && found.states.len() >= wanted.limit;
         let next = self.retained.search(&format!("{TOPIC_PREFIX}+"), after, RETAINED_PAGE_STEPS_MAX, |message| {

@@ -32,7 +32,6 @@ pub struct Routed {
 
 impl Shard {
     /// The next batch of due events, as sequence numbers and messages. While the outboxes are crowded, events wait for a while.
-    #[doc(hidden)]
     pub fn due_presence(&self, now_ms: impl Fn() -> u64) -> Vec<(u64, Message)> {
         let is_crowded = self.traffic.bytes() > limits::PRESENCE_OUTBOX_BYTES_MAX / 4;
         let is_ready =

@@ -66,7 +66,6 @@ impl Session {
 impl Shard {
     /// Searches some sessions from a place on; returns the next place, if there is one. `before` is what other shards have contributed
     /// to `found`, to which a search goes back when the sessions have moved.
-    #[doc(hidden)]
     pub fn find_absent(
         &self,
         place: SessionPlace,

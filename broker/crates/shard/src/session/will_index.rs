@@ -91,7 +91,6 @@ impl WillIndex {
 
 impl Shard {
     /// The places of the wills on a topic whose connections began before an epoch, each once, however many wills share the topic.
-    #[doc(hidden)]
     pub fn will_places(&self, topic: WillTopic, before_epoch: u64) -> impl Iterator<Item = WillPlace> {
         let first = move |place: WillPlace, epoch: u64| {
             self.wills.index.by_topic.range((topic, place, epoch)..).next().copied().filter(|will| will.0 == topic)
@@ -101,13 +100,11 @@ impl Shard {
     }
 
     /// The epoch that the next connection gets.
-    #[doc(hidden)]
     pub fn next_epoch(&self) -> u64 {
         self.epochs + 1
     }
 
     /// The node that had the connection of a will in flight, if this replica knows it.
-    #[doc(hidden)]
     pub fn node_of_will(&self, epoch: u64) -> Option<NodeIncarnation> {
         self.wills.index.ended.get(&epoch)?.node
     }

@@ -165,7 +165,6 @@ impl LargeQueue {
     }
 }
 
-#[doc(hidden)]
 impl Shard {
     /// The usage at a time of the cluster's clock.
     pub fn usage(&self, now_ms: u64) -> Usage {
@@ -210,13 +209,8 @@ impl Shard {
         self.sealed_bytes() as u64 - self.garbage_bytes()
     }
 
-    /// Adds some sessions from a place on to `sizes`; returns the next place, if there is one.
-    pub fn measure_sessions(&self, place: SessionPlace, sizes: &mut SessionSizes) -> Option<SessionPlace> {
-        self.measure_sessions_with(place, sizes, |_| {})
-    }
-
-    /// The same, and visits those that have messages.
-    pub(super) fn measure_sessions_with(
+    /// Adds some sessions from a place on to `sizes`, and visits those that have messages; returns the next place, if there is one.
+    pub(crate) fn measure_sessions(
         &self,
         place: SessionPlace,
         sizes: &mut SessionSizes,

@@ -207,8 +207,8 @@ fn k14_no_queue_is_measured_twice_when_new_sessions_restart_the_walk() {
     };
     open(&mut replicas, 10..300);
     let (_, place) = replicas.leader.sessions.some(Default::default());
-    replicas.leader.measure_sessions(Default::default(), &mut sizes);
+    replicas.leader.measure_sessions(Default::default(), &mut sizes, |_| {});
     open(&mut replicas, 300..600);
-    assert!(replicas.leader.measure_sessions(place.unwrap(), &mut sizes).is_none());
+    assert!(replicas.leader.measure_sessions(place.unwrap(), &mut sizes, |_| {}).is_none());
     assert_eq!(sizes.droppable.sum(|_| 1), 1);
 }

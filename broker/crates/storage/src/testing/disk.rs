@@ -252,7 +252,6 @@ impl SimulatedDisk {
     }
 
     /// Lets the files of other programs take so much of the capacity.
-    #[doc(hidden)]
     pub fn set_foreign_bytes(&self, foreign_bytes: u64) {
         self.platter.borrow_mut().foreign_bytes = foreign_bytes;
     }

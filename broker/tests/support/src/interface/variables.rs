@@ -5,9 +5,9 @@ use std::path::Path;
 use super::Interface;
 
 impl Interface {
-    /// Adds the variables of the Rust files below a path, without those of tests and of released types.
+    /// Adds the variables of the Rust files below a path, without those of tests.
     pub fn add_variables(&mut self, program: &str, path: &Path) {
-        if path.file_stem().is_some_and(|name| name == "tests" || name == "released") {
+        if path.file_stem().is_some_and(|name| name == "tests") {
             return;
         }
         if path.is_dir() {

@@ -15,7 +15,6 @@ use crate::worker::Core;
 /// The order of a list of clients: by client id, or with the largest value first.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-#[non_exhaustive]
 #[expect(missing_docs, reason = "each is a field of a client")]
 pub enum ClientOrder {
     #[default]
@@ -64,7 +63,6 @@ pub struct MeteredClient {
 
 /// What a connection has done. "Received" is by the broker; rates are of the last five to ten seconds.
 #[derive(Clone, Debug, Default, Serialize)]
-#[non_exhaustive]
 pub struct ClientTraffic {
     /// When its session began, to a tenth of a second.
     pub connected_at_ms: u64,

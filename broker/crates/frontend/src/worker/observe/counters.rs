@@ -20,7 +20,6 @@ macro_rules! counters {
             /// How long PUBACK and PUBREC took.
             pub acknowledged: PublishedLatencies,
             /// Clients whose TLS handshake or CONNECT waits for admission.
-            #[doc(hidden)]
             pub clients_waiting: AtomicU64,
             /// Not in [`Counters`], where another field would break the programs that construct one.
             pub(super) dropped_subscriber_refused: AtomicU64,
@@ -140,7 +139,6 @@ counters! {
 
 impl PublishedCounters {
     /// Every counter with its name and description, also those that [`Counters`] lacks.
-    #[doc(hidden)]
     pub fn named(&self) -> Vec<(&'static str, &'static str, u64)> {
         let refused = (
             "dropped_subscriber_refused",

@@ -31,7 +31,6 @@ pub struct Auth {
     pub acl_mode: Option<AclMode>,
     /// Rules and passwords of a fleet, beside the users of `acl_file` and `password_file`. With this section, whatever no rule allows is
     /// denied.
-    #[doc(hidden)]
     pub devices: Option<Devices>,
     /// Clients may log in as the users that the cluster stores, which the admin API and `mqtt-broker ctl user` manage. They are asked after
     /// `password_file` and before `http`. Whatever neither their roles nor other rules allow is denied to them. Set it on every node.
@@ -80,7 +79,6 @@ pub struct Auth {
 }
 
 /// The section `auth.devices`.
-#[doc(hidden)]
 #[derive(Clone, Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Devices {
@@ -264,7 +262,6 @@ pub struct LoginServer {
     /// The form of requests and answers: `native`, or `emqx` for a server that was written for EMQX 5 or later.
     /// Default: `native`.
     /// Reload: yes.
-    #[doc(hidden)]
     pub format: Option<String>,
 }
 

@@ -58,7 +58,6 @@ pub fn with_wall_offset(page: UnreadPage, offset_ms: i64) -> UnreadPage {
 
 impl Shard {
     /// Whether there is a page for a reader on this node.
-    #[doc(hidden)]
     pub fn next_page(&self, node: NodeIncarnation, PageQuery { reader, from, peeks, .. }: &PageQuery) -> NextPage {
         let Some((partition, group)) = self.message_queues.group_of(reader) else {
             return NextPage::Never(PageAnswer::Reset);
@@ -72,7 +71,6 @@ impl Shard {
     }
 
     /// Begins to read a page that is [ready](NextPage::Ready). Messages that have expired at `now_ms` are left out.
-    #[doc(hidden)]
     pub fn read_page(&self, query: PageQuery, now_ms: u64) -> Option<UnreadPage> {
         let (partition, group) = self.message_queues.group_of(&query.reader)?;
         let (from, end) = (group.finished_to().max(query.from), partition.log.end());

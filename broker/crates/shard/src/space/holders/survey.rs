@@ -83,7 +83,7 @@ impl SessionSurvey {
         if shard.sessions.restarts(place) {
             self.tallies.clear();
         }
-        shard.measure_sessions_with(place, sizes, |session| self.add(shard, session))
+        shard.measure_sessions(place, sizes, |session| self.add(shard, session))
     }
 
     /// The results, by the index of a quota; `None` for the whole shard.

@@ -50,7 +50,6 @@ pub struct QuotaOutlook {
     pub is_losing: bool,
 }
 
-#[doc(hidden)]
 impl Shard {
     /// The quotas in force.
     pub fn quotas(&self) -> &Quotas {

@@ -38,7 +38,6 @@ pub enum TopicsRequest {
         answer: oneshot::Sender<Vec<(Arc<str>, TopicRate)>>,
     },
     /// Lists the topics that have a rate, or a latest message without RETAIN, in no order.
-    #[doc(hidden)]
     Names {
         /// With which they begin.
         prefix: String,
