@@ -7726,7 +7726,7 @@ metadata:
     app.kubernetes.io/instance: mqtt-operator
     app.kubernetes.io/managed-by: kubectl
     app.kubernetes.io/name: mqtt-operator
-    app.kubernetes.io/version: 0.7.0
+    app.kubernetes.io/version: 0.8.0
 automountServiceAccountToken: false
 ---
 apiVersion: rbac.authorization.k8s.io/v1
@@ -7737,7 +7737,7 @@ metadata:
     app.kubernetes.io/instance: mqtt-operator
     app.kubernetes.io/managed-by: kubectl
     app.kubernetes.io/name: mqtt-operator
-    app.kubernetes.io/version: 0.7.0
+    app.kubernetes.io/version: 0.8.0
 rules:
   # The resources themselves: read, and followed.
   - apiGroups: ["mqttbroker.dev"]
@@ -7854,7 +7854,7 @@ metadata:
     app.kubernetes.io/instance: mqtt-operator
     app.kubernetes.io/managed-by: kubectl
     app.kubernetes.io/name: mqtt-operator
-    app.kubernetes.io/version: 0.7.0
+    app.kubernetes.io/version: 0.8.0
     rbac.authorization.k8s.io/aggregate-to-admin: "true"
     rbac.authorization.k8s.io/aggregate-to-edit: "true"
     rbac.authorization.k8s.io/aggregate-to-view: "true"
@@ -7878,7 +7878,7 @@ metadata:
     app.kubernetes.io/instance: mqtt-operator
     app.kubernetes.io/managed-by: kubectl
     app.kubernetes.io/name: mqtt-operator
-    app.kubernetes.io/version: 0.7.0
+    app.kubernetes.io/version: 0.8.0
     rbac.authorization.k8s.io/aggregate-to-admin: "true"
     rbac.authorization.k8s.io/aggregate-to-edit: "true"
 rules:
@@ -7904,7 +7904,7 @@ metadata:
     app.kubernetes.io/instance: mqtt-operator
     app.kubernetes.io/managed-by: kubectl
     app.kubernetes.io/name: mqtt-operator
-    app.kubernetes.io/version: 0.7.0
+    app.kubernetes.io/version: 0.8.0
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: ClusterRole
@@ -7924,7 +7924,7 @@ metadata:
     app.kubernetes.io/instance: mqtt-operator
     app.kubernetes.io/managed-by: kubectl
     app.kubernetes.io/name: mqtt-operator
-    app.kubernetes.io/version: 0.7.0
+    app.kubernetes.io/version: 0.8.0
 rules:
   # A name can't be demanded of what does not exist yet.
   - apiGroups: ["coordination.k8s.io"]
@@ -7944,7 +7944,7 @@ metadata:
     app.kubernetes.io/instance: mqtt-operator
     app.kubernetes.io/managed-by: kubectl
     app.kubernetes.io/name: mqtt-operator
-    app.kubernetes.io/version: 0.7.0
+    app.kubernetes.io/version: 0.8.0
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: Role
@@ -7963,7 +7963,7 @@ metadata:
     app.kubernetes.io/instance: mqtt-operator
     app.kubernetes.io/managed-by: kubectl
     app.kubernetes.io/name: mqtt-operator
-    app.kubernetes.io/version: 0.7.0
+    app.kubernetes.io/version: 0.8.0
 spec:
   replicas: 1
   selector:
@@ -7976,7 +7976,7 @@ spec:
         app.kubernetes.io/instance: mqtt-operator
         app.kubernetes.io/managed-by: kubectl
         app.kubernetes.io/name: mqtt-operator
-        app.kubernetes.io/version: 0.7.0
+        app.kubernetes.io/version: 0.8.0
     spec:
       serviceAccountName: mqtt-operator
       automountServiceAccountToken: true
