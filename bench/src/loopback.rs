@@ -8,6 +8,7 @@ use tokio::net::TcpSocket;
 
 const FIRST_ADDRESS: Ipv4Addr = Ipv4Addr::new(127, 1, 0, 1);
 
+/// A socket that is bound to the address of the client with this number.
 pub fn socket_of(client: u32) -> io::Result<TcpSocket> {
     let socket = TcpSocket::new_v4()?;
     // `connect` avoids every port that a `bind` has chosen, at any address. A fleet would leave none for the links between nodes.

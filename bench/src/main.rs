@@ -6,7 +6,7 @@ mod commands;
 mod devices;
 
 #[cfg(target_os = "linux")]
-use mqtt_bench::{admin_api, client, instructions, loopback, wire};
+use mqtt_bench::{admin_api, instructions, loopback};
 
 fn main() -> anyhow::Result<()> {
     #[cfg(target_os = "linux")]

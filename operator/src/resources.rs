@@ -49,19 +49,19 @@ use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use serde::{Deserialize, Serialize};
 
 /// Longest name of a resource: the StatefulSet's revision label adds eleven characters and is limited to 63.
-pub const NAME_LENGTH_MAX: usize = 52;
+pub(crate) const NAME_LENGTH_MAX: usize = 52;
 
 /// The most brokers of a resource: a cluster has so many members.
-pub const REPLICAS_MAX: i32 = 64;
+pub(crate) const REPLICAS_MAX: i32 = 64;
 
 /// The most replicas that a resource may ask for, although it gets no more than [`REPLICAS_MAX`].
-pub const REPLICAS_ACCEPTED_MAX: i32 = 99;
+pub(crate) const REPLICAS_ACCEPTED_MAX: i32 = 99;
 
 /// While this annotation is `"true"`, the operator changes nothing except the status.
-pub const PAUSED_ANNOTATION: &str = "mqttbroker.dev/paused";
+pub(crate) const PAUSED_ANNOTATION: &str = "mqttbroker.dev/paused";
 
 /// The annotation by which a person gives up a cluster whose volumes are all lost; its value is the token that the status names.
-pub const BEGIN_ANEW_ANNOTATION: &str = "mqttbroker.dev/begin-anew";
+pub(crate) const BEGIN_ANEW_ANNOTATION: &str = "mqttbroker.dev/begin-anew";
 
 /// A cluster of MQTT brokers.
 #[derive(CustomResource, KubeSchema, Serialize, Deserialize, Clone, Debug, PartialEq)]

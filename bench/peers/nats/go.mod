@@ -1,6 +1,6 @@
 module mqttbroker.dev/bench/peers/nats
 
-go 1.25.0
+go 1.27.0
 
 tool github.com/nats-io/nats-server/v2
 

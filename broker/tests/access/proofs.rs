@@ -3,8 +3,7 @@
 use std::fs;
 use std::net::SocketAddr;
 
-use argon2::password_hash::{PasswordHasher as _, SaltString};
-use argon2::{Argon2, Params};
+use argon2::{Argon2, Params, PasswordHasher as _};
 use mqtt_test_support::broker::Broker;
 use mqtt_test_support::client::Client;
 use mqtt_test_support::cluster::Plan;
@@ -17,9 +16,9 @@ const BAD_PASSWORD: u8 = 0x86;
 
 /// A line of the password file. Hashes are counted, not timed, so this one has the least cost.
 fn line(device: usize, password: &str) -> String {
-    let salt = SaltString::encode_b64(&device.to_be_bytes()).unwrap();
+    let salt = device.to_be_bytes();
     let function = Argon2::from(Params::new(8, 1, 1, None).unwrap());
-    format!("device-{device}:{}\n", function.hash_password(password.as_bytes(), &salt).unwrap())
+    format!("device-{device}:{}\n", function.hash_password_with_salt(password.as_bytes(), &salt).unwrap())
 }
 
 struct Node {

@@ -2,8 +2,7 @@
 
 use std::net::SocketAddr;
 
-use argon2::password_hash::{PasswordHasher as _, SaltString};
-use argon2::{Argon2, Params};
+use argon2::{Argon2, Params, PasswordHasher as _};
 use mqtt_test_support::authority::Authority;
 use mqtt_test_support::broker::{Broker, free_address};
 use mqtt_test_support::client::Client;
@@ -14,8 +13,8 @@ use crate::compatibility::{check_config, connack, connected, has_logged, start, 
 /// A line of a password file, without its end: the password `secret` as a fast argon2id hash of so many bytes.
 fn password_line(user: &str, bytes: usize) -> String {
     let function = Argon2::from(Params::new(8, 1, 1, Some(bytes)).unwrap());
-    let salt = SaltString::encode_b64(b"saltsaltsalt").unwrap();
-    format!("{user}:{}", function.hash_password(b"secret", &salt).unwrap())
+    let salt = *b"saltsaltsalt";
+    format!("{user}:{}", function.hash_password_with_salt(b"secret", &salt).unwrap())
 }
 
 fn users(names: &[&str]) -> String {

@@ -1,6 +1,6 @@
 module failover
 
-go 1.24.0
+go 1.27.0
 
 require github.com/eclipse/paho.mqtt.golang v1.5.1
 

@@ -27,7 +27,7 @@ pub(crate) enum Stored {
 
 /// What is known of a resource that can't be read.
 #[derive(Clone, Debug, Default)]
-pub struct Unreadable {
+pub(crate) struct Unreadable {
     /// Its identity.
     pub metadata: ObjectMeta,
     /// What its status says.

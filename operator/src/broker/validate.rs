@@ -62,7 +62,7 @@ impl ValidBroker {
 
 /// A violated rule.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct ValidationError {
+pub(crate) struct ValidationError {
     /// Path of the field.
     pub field: String,
     /// The problem and the remedy.
@@ -72,7 +72,7 @@ pub struct ValidationError {
 /// All violated rules of a resource.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{}", self.0.iter().map(|error| format!("{}: {}", error.field, error.message)).collect::<Vec<_>>().join("; "))]
-pub struct Invalid(pub Vec<ValidationError>);
+pub(crate) struct Invalid(pub Vec<ValidationError>);
 
 /// Validates a resource.
 pub(crate) fn validate(broker: &Arc<MqttBroker>) -> Result<ValidBroker, Invalid> {

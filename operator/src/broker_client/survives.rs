@@ -4,7 +4,7 @@ use std::fmt;
 
 /// What may fail at once without a shard losing its majority.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Survives {
+pub(crate) struct Survives {
     /// So many brokers; in the status of a resource, so many nodes of Kubernetes.
     pub nodes: u32,
     /// So many zones, with all that is in them; unknown where brokers don't know their zones.

@@ -38,7 +38,7 @@ pub(crate) struct CertificateSpec {
 /// What cert-manager says of a certificate.
 #[derive(Serialize, Deserialize, Clone, Debug, Default, PartialEq)]
 #[serde(default, rename_all = "camelCase")]
-pub struct CertificateStatus {
+pub(crate) struct CertificateStatus {
     /// The end of the certificate that is in the Secret; absent while there is none.
     pub(crate) not_after: Option<Time>,
 }

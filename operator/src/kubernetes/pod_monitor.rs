@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize};
 #[derive(CustomResource, Serialize, Deserialize, Clone, Debug, Default, PartialEq)]
 #[kube(group = "monitoring.coreos.com", version = "v1", kind = "PodMonitor", namespaced, schema = "disabled")]
 #[serde(rename_all = "camelCase")]
-pub struct PodMonitorSpec {
+pub(crate) struct PodMonitorSpec {
     /// Selects the pods.
     #[serde(default)]
     pub selector: LabelSelector,
@@ -26,7 +26,7 @@ pub struct PodMonitorSpec {
 /// Where a pod serves its metrics.
 #[derive(Serialize, Deserialize, Clone, Debug, Default, PartialEq)]
 #[serde(rename_all = "camelCase")]
-pub struct PodMetricsEndpoint {
+pub(crate) struct PodMetricsEndpoint {
     /// Name of the container port.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub port: Option<String>,

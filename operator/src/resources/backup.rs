@@ -12,10 +12,10 @@ use super::{
 };
 
 /// On an `MqttBackup` that has begun: the name of its file. A saved copy of the resource has it too, and so takes no backup.
-pub const FILE_ANNOTATION: &str = "mqttbroker.dev/file";
+pub(crate) const FILE_ANNOTATION: &str = "mqttbroker.dev/file";
 
 /// On an `MqttBackup`: the schedule that has made it, and will delete it.
-pub const SCHEDULE_LABEL: &str = "mqttbroker.dev/schedule";
+pub(crate) const SCHEDULE_LABEL: &str = "mqttbroker.dev/schedule";
 
 /// `"true"` on an `MqttBackup` of an earlier or unknown cluster: its schedule may delete it.
 pub(crate) const PRUNE_ANNOTATION: &str = "mqttbroker.dev/prune";
@@ -25,7 +25,7 @@ pub(crate) const IDENTITY_KEY: &str = "identity";
 
 /// `"true"` on a ServiceAccount, a volume claim or a Secret with variables that backups and restores may use. Without it, whoever may
 /// write these resources could run an image of their choice with any identity or volume of the namespace, or send any Secret away.
-pub const CONSENT_LABEL: &str = "mqttbroker.dev/backups";
+pub(crate) const CONSENT_LABEL: &str = "mqttbroker.dev/backups";
 
 /// One backup of an MQTT broker.
 #[derive(CustomResource, KubeSchema, Serialize, Deserialize, Clone, Debug, PartialEq)]

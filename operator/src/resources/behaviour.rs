@@ -5,7 +5,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 /// The greatest limit of a queue. To brokers it means that the disk is the limit.
-pub const UNLIMITED: i64 = 1_000_000_000_000_000;
+pub(crate) const UNLIMITED: i64 = 1_000_000_000_000_000;
 
 macro_rules! limits {
     ($($(#[doc = $doc:literal])+ $name:ident: $min:literal..=$max:literal;)*) => {

@@ -6,7 +6,7 @@ use serde_json::{Map, Value, json};
 use super::MqttBrokerSpec;
 
 /// Sections of the broker's configuration file that only the operator sets.
-pub const RESERVED_CONFIG_KEYS: [&str; 10] =
+pub(crate) const RESERVED_CONFIG_KEYS: [&str; 10] =
     ["node", "data_dir", "storage", "listeners", "auth", "admin", "cluster", "replication", "limits", "queues"];
 
 /// A key that release 0.5 reads only at the top of the configuration file, and later releases also in a section.

@@ -10,13 +10,13 @@ use serde::{Deserialize, Serialize};
 use super::{IssuerRef, MqttBrokerSpec, SecretParts};
 
 /// The most listeners of a resource.
-pub const LISTENERS_MAX: usize = 16;
+pub(crate) const LISTENERS_MAX: usize = 16;
 
 /// The longest name of a listener: Kubernetes allows a port no longer one.
-pub const LISTENER_NAME_MAX: usize = 15;
+pub(crate) const LISTENER_NAME_MAX: usize = 15;
 
 /// Names that the pods' other ports have.
-pub const RESERVED_LISTENER_NAMES: [&str; 3] = ["admin", "peers", "probes"];
+pub(crate) const RESERVED_LISTENER_NAMES: [&str; 3] = ["admin", "peers", "probes"];
 
 /// What lies between the ports of two listeners of the same type in a pod.
 const POD_PORT_STEP: i32 = 10;

@@ -12,7 +12,7 @@ use super::{
 };
 
 /// On an `MqttQueue` in the namespace of its broker: the owner of an existing queue that it is to manage. Empty for a queue without one.
-pub const OWNER_ANNOTATION: &str = "mqttbroker.dev/owner";
+pub(crate) const OWNER_ANNOTATION: &str = "mqttbroker.dev/owner";
 
 /// A message queue of an MQTT broker.
 #[derive(CustomResource, KubeSchema, Serialize, Deserialize, Clone, Debug, PartialEq)]

@@ -8,11 +8,11 @@ use serde::{Deserialize, Serialize};
 use super::{AuthSource, Jwt, MqttBrokerSpec, Provisioning, URL_KEY};
 
 /// Key of a certificate authority, unless the resource names another.
-pub const CA_KEY: &str = "ca.crt";
+pub(crate) const CA_KEY: &str = "ca.crt";
 /// The same of the public keys of an issuer.
-pub const JWKS_KEY: &str = "jwks.json";
+pub(crate) const JWKS_KEY: &str = "jwks.json";
 /// The same of a token.
-pub const TOKEN_KEY: &str = "token";
+pub(crate) const TOKEN_KEY: &str = "token";
 
 /// A key of a Secret.
 #[derive(Serialize, Deserialize, KubeSchema, Clone, Debug, PartialEq)]

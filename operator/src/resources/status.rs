@@ -6,36 +6,36 @@ use schemars::{Schema, SchemaGenerator, json_schema};
 use serde::{Deserialize, Serialize};
 
 /// The types of the conditions.
-pub mod condition {
+pub(crate) mod condition {
     /// Clients are served, and every broker runs what the resource says. Tools that know no other condition wait for this one.
-    pub const READY: &str = "Ready";
+    pub(crate) const READY: &str = "Ready";
     /// Clients can connect, publish and receive.
-    pub const AVAILABLE: &str = "Available";
+    pub(crate) const AVAILABLE: &str = "Available";
     /// A change is in progress; the message names it.
-    pub const PROGRESSING: &str = "Progressing";
+    pub(crate) const PROGRESSING: &str = "Progressing";
     /// Something is wrong that may need attention; the message names the problem and the remedy.
-    pub const DEGRADED: &str = "Degraded";
+    pub(crate) const DEGRADED: &str = "Degraded";
     /// Every shard has all its replicas in sync, so that the failure of one broker loses nothing.
-    pub const FAILOVER_READY: &str = "FailoverReady";
+    pub(crate) const FAILOVER_READY: &str = "FailoverReady";
     /// Every broker runs with the image and configuration of the resource.
-    pub const CONFIG_APPLIED: &str = "ConfigApplied";
+    pub(crate) const CONFIG_APPLIED: &str = "ConfigApplied";
     /// The operator changes nothing because the resource is paused.
-    pub const PAUSED: &str = "Paused";
+    pub(crate) const PAUSED: &str = "Paused";
     /// Everybody who reaches a load balancer may use every topic. Told only while it is so.
-    pub const EXPOSED: &str = "Exposed";
+    pub(crate) const EXPOSED: &str = "Exposed";
     /// Volumes have another class than the resource says, or more space. Listed only while it is true.
     pub(crate) const VOLUMES_DIFFER: &str = "VolumesDiffer";
     /// Stored subscriptions get no messages, because their clients have lost a right. Listed only while it is true.
     pub(crate) const SUBSCRIPTIONS_SUSPENDED: &str = "SubscriptionsSuspended";
     /// `Progressing` under the name for which Helm and Flux wait (kstatus). Listed only while it is true.
-    pub const RECONCILING: &str = "Reconciling";
+    pub(crate) const RECONCILING: &str = "Reconciling";
     /// Nothing goes on until the user acts, so Helm and Flux need not wait (kstatus). Listed only while it is true.
-    pub const STALLED: &str = "Stalled";
+    pub(crate) const STALLED: &str = "Stalled";
     /// The cluster has begun with the backup of `spec.restoreFrom`. Listed only with that field, or while a backup is awaited.
-    pub const RESTORED: &str = "Restored";
+    pub(crate) const RESTORED: &str = "Restored";
 
     /// The types that the status always lists, in their order.
-    pub const ALL: [&str; 7] = [READY, AVAILABLE, PROGRESSING, DEGRADED, FAILOVER_READY, CONFIG_APPLIED, PAUSED];
+    pub(crate) const ALL: [&str; 7] = [READY, AVAILABLE, PROGRESSING, DEGRADED, FAILOVER_READY, CONFIG_APPLIED, PAUSED];
 }
 
 /// Observed state of the brokers.

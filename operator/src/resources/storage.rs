@@ -140,4 +140,4 @@ pub(crate) struct Database {
 }
 
 /// Key of the URL, unless the resource names another. CloudNativePG and service bindings call it so.
-pub const URL_KEY: &str = "uri";
+pub(crate) const URL_KEY: &str = "uri";

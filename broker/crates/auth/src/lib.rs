@@ -32,7 +32,6 @@ pub use decision::{Decider, Decision, Ruling};
 pub use lines::{Warning, entries, line_count};
 pub use login::{Granted, Login, LoginFailure, Proof, Review};
 use mqtt_model::identity::Principal;
-use mqtt_model::message::QoS;
 use mqtt_model::shared_subscription::Strategy;
 use mqtt_runtime::rate::LimitedUsers;
 pub use passwords::{

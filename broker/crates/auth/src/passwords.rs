@@ -9,8 +9,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::num::NonZeroU32;
 use std::sync::Arc;
 
-use argon2::password_hash::{PasswordHash, PasswordHasher as _, SaltString};
-use argon2::{Algorithm, Argon2, Params, Version};
+use argon2::{Algorithm, Argon2, Params, PasswordHash, PasswordHasher as _, Version};
 use aws_lc_rs::{constant_time, digest, pbkdf2, rand};
 use base64::Engine as _;
 use base64::engine::general_purpose::{STANDARD, STANDARD_NO_PAD};
@@ -501,8 +500,9 @@ pub fn without_users(text: &str, users: &BTreeSet<&str>) -> (String, usize) {
 /// If the user name cannot be written to a line, or the system provides no random bytes.
 pub fn hash_password(user: &str, password: &[u8], scram: bool) -> anyhow::Result<String> {
     check_user_name(user)?;
-    let salt = SaltString::encode_b64(&random::<SALT_BYTES>()?).map_err(|error| anyhow::anyhow!("{error}"))?;
-    let hash = Argon2::default().hash_password(password, &salt).map_err(|error| anyhow::anyhow!("{error}"))?;
+    let salt = random::<SALT_BYTES>()?;
+    let hash =
+        Argon2::default().hash_password_with_salt(password, &salt).map_err(|error| anyhow::anyhow!("{error}"))?;
     lines_of(user, &hash.to_string(), password, scram)
 }
 

@@ -54,7 +54,7 @@ impl Allowance {
     fn take(&self, amount: u64, per_second: u64, now_ms: u64) -> u64 {
         let (now_us, cost_us) = (now_ms * 1000, amount.saturating_mul(1_000_000) / per_second.max(1));
         let next = |at| RateLimiter { reserved_until: Some(at) }.reserve(now_us.saturating_sub(BURST_US), cost_us);
-        let before = self.0.fetch_update(Ordering::Relaxed, Ordering::Relaxed, |at| Some(next(at)));
+        let before = self.0.try_update(Ordering::Relaxed, Ordering::Relaxed, |at| Some(next(at)));
         next(before.unwrap_or_default()).saturating_sub(now_us).div_ceil(1000)
     }
 }

@@ -240,11 +240,15 @@ pub enum Command {
     /// [`Command::Enqueue`] with the messages of an earlier one, which the leader writes in its place. If the shard has forgotten them,
     /// it answers as if the queue were too full. From version 5 on.
     EnqueueAgain {
+        /// The session.
         client_id: ClientId,
+        /// The epoch of its connection.
         epoch: u64,
+        /// The filter of the subscription.
         filter: Arc<str>,
         /// The origin and the number of that command.
         page: (NodeIncarnation, u64),
+        /// Where the next page begins; `None` after the last.
         next: Option<RetainedPosition>,
     },
     /// A command for the presence of clients. From version 5 on.
@@ -378,7 +382,12 @@ pub enum Sender {
     Over(u64),
     /// A connection that was lost with its node. Its will does not replace what another client has retained since, either. From
     /// version 5 on.
-    Lost { epoch: u64, at_ms: u64 },
+    Lost {
+        /// The epoch of the connection.
+        epoch: u64,
+        /// When it was lost.
+        at_ms: u64,
+    },
 }
 
 /// Moves a message of a shared subscription to another member.

@@ -33,7 +33,14 @@ pub enum RetainedRequest {
     /// Goes on with a search. Receives an entry for each shard in which it has advanced.
     Search(RetainedSearch, oneshot::Sender<Vec<Searched>>),
     /// Lists or counts the states of clients.
-    Presence { wanted: presence::Wanted, shards: u16, answer: oneshot::Sender<Vec<(ShardId, presence::Listing)>> },
+    Presence {
+        /// Which clients.
+        wanted: presence::Wanted,
+        /// The number of shards of the cluster.
+        shards: u16,
+        /// What each shard has found.
+        answer: oneshot::Sender<Vec<(ShardId, presence::Listing)>>,
+    },
 }
 
 /// A search by filter that has not ended.

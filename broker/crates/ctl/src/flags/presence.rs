@@ -4,6 +4,7 @@ use clap::Args;
 
 use super::at_least_one;
 
+/// The arguments of `mqtt-broker ctl presence`.
 #[derive(Clone, Debug, Args)]
 pub struct PresenceArguments {
     /// Only those whose client id contains this text

@@ -6,6 +6,7 @@ use mqtt_admin_api::limits::REBALANCE_RATE_MAX;
 use mqtt_admin_api::limits::REBALANCE_RETURN_SECONDS_DEFAULT;
 use mqtt_admin_api::limits::REBALANCE_RETURN_SECONDS_MAX;
 
+/// The arguments of `mqtt-broker ctl rebalance`.
 #[derive(Clone, Debug, Args)]
 pub struct RebalanceArguments {
     /// Disconnect at most so many clients per second, in the whole cluster

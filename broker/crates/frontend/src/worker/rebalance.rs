@@ -28,17 +28,31 @@ pub enum RebalanceRequest {
     /// Counts its clients. The published counters lag by a tick.
     Count(oneshot::Sender<u64>),
     /// Finds the best candidates in a part of its table, and says whether the table goes on.
-    Find { wanted: CandidatesWanted, slots: Range<usize>, answer: oneshot::Sender<(Vec<Candidate>, bool)> },
+    Find {
+        /// Which clients.
+        wanted: CandidatesWanted,
+        /// The part of the table.
+        slots: Range<usize>,
+        /// The candidates, and whether the table goes on.
+        answer: oneshot::Sender<(Vec<Candidate>, bool)>,
+    },
     /// Disconnects those that are its own and may still go, and counts them.
-    Disconnect { candidates: Vec<Candidate>, answer: oneshot::Sender<u64> },
+    Disconnect {
+        /// The candidates of all workers.
+        candidates: Vec<Candidate>,
+        /// How many it has disconnected.
+        answer: oneshot::Sender<u64>,
+    },
 }
 
 /// The clients that a node is to disconnect.
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
 pub struct CandidatesWanted {
+    /// How many.
     pub count: usize,
     /// A client that has connected within this time goes last: it may be one that always returns to this node.
     pub recent_ms: u64,
+    /// Only clients with persistent sessions.
     pub persistent_only: bool,
 }
 

@@ -125,20 +125,30 @@ pub struct QueuedRecord {
 /// The next message in the queues of some sessions.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct BroadcastRecord {
+    /// The message as it was published.
     pub message: Message,
+    /// The sessions that have it.
     pub receivers: Vec<Receiver>,
 }
 
 /// A [`QueuedRecord`] without its message.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Receiver {
+    /// The session.
     pub client_id: ClientId,
+    /// The QoS to send it at.
     pub qos: QoS,
+    /// The RETAIN flag to send.
     pub retain: bool,
+    /// Subscription identifiers.
     pub identifiers: Vec<u32>,
+    /// When it was stored, in milliseconds since the Unix epoch.
     pub stored_at_ms: u64,
+    /// The shared subscription by which it came.
     pub shared: Option<Arc<str>>,
+    /// Its queue number, if it may have been sent: the client knows it by the packet id of that number.
     pub number: Option<u64>,
+    /// PUBREC has arrived.
     pub received: bool,
 }
 
@@ -160,9 +170,13 @@ pub struct PartitionRecord {
 /// The progress of a group in a partition.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct ProgressRecord {
+    /// The name of the message queue.
     pub queue: Arc<str>,
+    /// The number of the partition.
     pub index: u16,
+    /// The name of the group.
     pub group: Arc<str>,
+    /// How far the group has read.
     pub progress: Progress,
 }
 
@@ -236,6 +250,7 @@ impl Record {
 }
 
 impl QueuedRecord {
+    /// The message, and the rest.
     pub fn split(self) -> (Message, Receiver) {
         let QueuedRecord { client_id, message, qos, retain, identifiers, stored_at_ms, shared, number, received } =
             self;
@@ -244,6 +259,7 @@ impl QueuedRecord {
 }
 
 impl Receiver {
+    /// The reverse of [`QueuedRecord::split`].
     pub fn with(self, message: Message) -> QueuedRecord {
         let Receiver { client_id, qos, retain, identifiers, stored_at_ms, shared, number, received } = self;
         QueuedRecord { client_id, message, qos, retain, identifiers, stored_at_ms, shared, number, received }

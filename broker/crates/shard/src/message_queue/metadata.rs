@@ -21,7 +21,9 @@ const SEPARATOR: &str = "\0o";
 /// recipient, which no client can set.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Origin {
+    /// The id in that queue.
     pub id: MessageId,
+    /// When that queue stored it.
     pub stored_at_ms: u64,
 }
 

@@ -1,6 +1,6 @@
 module autopaho
 
-go 1.24.0
+go 1.27.0
 
 require github.com/eclipse/paho.golang v0.23.0
 

@@ -1,6 +1,6 @@
 module suites
 
-go 1.24.0
+go 1.27.0
 
 require (
 	github.com/256dpi/gomqtt v0.14.4

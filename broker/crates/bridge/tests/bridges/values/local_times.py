@@ -6,7 +6,7 @@ could show, also skipped ones, and a repeated one stands for the later of its tw
 
 import sys
 from collections.abc import Iterator
-from datetime import datetime, timedelta, timezone
+from datetime import UTC, datetime, timedelta
 from zoneinfo import ZoneInfo
 
 ZONES = [
@@ -24,7 +24,7 @@ ZONES = [
 
 def steps(zone: ZoneInfo) -> Iterator[datetime]:
     """Every quarter of an hour around a change of the clocks, and about twice a day otherwise."""
-    at, day = datetime(2025, 1, 1, tzinfo=timezone.utc), timedelta(days=1)
+    at, day = datetime(2025, 1, 1, tzinfo=UTC), timedelta(days=1)
     while at.year == 2025:
         yield at
         is_near_change = (at - day).astimezone(zone).utcoffset() != (at + 2 * day).astimezone(zone).utcoffset()
