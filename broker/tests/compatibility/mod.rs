@@ -1,5 +1,5 @@
 //! Programs and configurations that were written against a release keep working: as they are, or with a setting that
-//! `docs/src/versions.md` names.
+//! `CHANGELOG.md` names.
 
 mod admin;
 mod interface;
