@@ -100,7 +100,10 @@ async fn mosquitto_is_reached_with_tls_in_both_versions_and_its_refusals_are_per
     let connector = |ca_file: &str, password| {
         let tls = || {
             let roots = mqtt_runtime::pem::authorities(&folder.join(ca_file))?;
-            anyhow::Ok(Arc::new(rustls::ClientConfig::builder().with_root_certificates(roots).with_no_client_auth()))
+            let config =
+                rustls::ClientConfig::builder_with_provider(Arc::new(rustls::crypto::aws_lc_rs::default_provider()))
+                    .with_safe_default_protocol_versions()?;
+            anyhow::Ok(Arc::new(config.with_root_certificates(roots).with_no_client_auth()))
         };
         InTurn(vec![Address::parse(&format!("mqtts://localhost:{port}"), tls).unwrap()], Some(password))
     };

@@ -69,13 +69,13 @@ impl<C: AsyncWrite + Unpin> AsyncWrite for ReadToEnd<C> {
 
 #[cfg(test)]
 mod tests {
-    use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _, duplex, join, simplex};
+    use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _, duplex, join};
 
     use super::*;
 
     #[tokio::test]
     async fn a_refusal_is_read_although_the_body_cannot_be_written() {
-        let ((from_server, mut to_client), (to_server, mut from_client)) = (simplex(1024), duplex(1024));
+        let ((from_server, mut to_client), (to_server, mut from_client)) = (duplex(1024), duplex(1024));
         tokio::spawn(async move {
             from_client.read_u8().await.unwrap();
             drop(from_client);
