@@ -61,7 +61,7 @@ check_tiers() {
   [ -z "$strays" ] || fail "these tests belong to no tier: $strays" 'name the part that runs each, as in #[ignore = "e2e/soak floods"]'
 
   # Beside each program, the compiler lists its source files.
-  "${CARGO_TEST[@]}" --quiet --no-run --message-format json | sed -n 's/.*"test":true},.*"executable":"\([^"]*\/deps\/[^"]*\)".*/\1.d/p' |
+  "${CARGO_TEST[@]}" --quiet --no-run --message-format json | sed -n 's/.*"test":true},.*"executable":"\([^"]*\/out\/[^"]*\)".*/\1.d/p' |
     xargs -d '\n' sed -n 's/\.rs:$/.rs/p' | xargs -d '\n' realpath --relative-to . | sort -u >"$scratch/compiled"
   strays=$(grep -rlE --include '*.rs' '^\s*#\[(tokio::)?test\b' broker operator bench e2e | sort | comm -23 - "$scratch/compiled")
   [ -z "$strays" ] || fail "no test program has the tests of these files: $strays" "declare each as a module"
