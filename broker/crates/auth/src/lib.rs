@@ -44,7 +44,9 @@ pub use scram::{Exchange, METHOD as SCRAM_METHOD, ScramError, ScramVerifier};
 use sources::Sources;
 pub use sources::login_server::LoginServerSettings;
 pub use sources::stored;
-pub use tokens::{Algorithm, Issuer, IssuerSettings, KeySet, KeySource, METHOD as TOKEN_METHOD, Waivers};
+pub use tokens::{
+    Algorithm, AlgorithmFamily, Issuer, IssuerSettings, KeySet, KeySource, METHOD as TOKEN_METHOD, Waivers,
+};
 use tokio::sync::watch;
 
 use crate::limits::{ClientLimits, ConsumerStall};

@@ -13,6 +13,7 @@ use std::time::Duration;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
+pub use jsonwebtoken::{Algorithm, AlgorithmFamily};
 use serde::Deserialize;
 use serde_json::Value;
 
@@ -20,7 +21,7 @@ use self::claims::Claims;
 pub use self::issuer::Issuer;
 pub(super) use self::issuer::MissingKey;
 use self::keys::Key;
-pub use self::keys::{Algorithm, KeySet, KeySource};
+pub use self::keys::{KeySet, KeySource};
 use crate::Login;
 use crate::sources::{Template, Values};
 
@@ -108,6 +109,7 @@ impl From<&'static str> for Refusal {
     }
 }
 
+/// The library cannot read a header with an algorithm that it lacks, such as `none`, and that token would pass for a password.
 #[derive(Deserialize)]
 struct Header {
     alg: String,
@@ -127,16 +129,15 @@ pub(super) fn login(
     let decode = |part| URL_SAFE_NO_PAD.decode(part).ok();
     let header: Header = serde_json::from_slice(&decode(header)?).ok()?;
     let claims: Claims = serde_json::from_slice(&decode(claims)?).ok()?;
-    let signature = decode(signature)?;
-    Some(verify(issuer, &header, &claims, signed.as_bytes(), &signature, client, now))
+    decode(signature).map(|_| verify(issuer, &header, &claims, signed, signature, client, now))
 }
 
 fn verify(
     issuer: &Arc<Issuer>,
     header: &Header,
     claims: &Claims,
-    signed: &[u8],
-    signature: &[u8],
+    signed: &str,
+    signature: &str,
     client: Values<'_>,
     now: u64,
 ) -> Result<Login, Refusal> {
@@ -144,7 +145,7 @@ fn verify(
     if !settings.waivers.issuer && claims.get("iss").and_then(Value::as_str) != Some(&settings.issuer) {
         return Err("auth.jwt has no such issuer as the token names".into());
     }
-    let algorithm = Algorithm::named(&header.alg).filter(|algorithm| settings.algorithms.contains(algorithm));
+    let algorithm = header.alg.parse::<Algorithm>().ok().filter(|algorithm| settings.algorithms.contains(algorithm));
     let algorithm = algorithm.ok_or("the token is signed by an algorithm that auth.jwt[].algorithms does not allow")?;
     if header.crit.is_some() {
         return Err("the token has critical extensions, which are not supported".into());

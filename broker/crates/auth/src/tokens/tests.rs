@@ -14,7 +14,7 @@ fn settings() -> IssuerSettings {
         audience: vec!["mqtt".to_owned()],
         audience_claim: None,
         keys: KeySource::File("keys".into()),
-        algorithms: vec![Algorithm::Rs256, Algorithm::Es256],
+        algorithms: vec![Algorithm::RS256, Algorithm::ES256],
         user_claim: "sub".to_owned(),
         user_prefix: String::new(),
         rules_claim: Some("mqtt".to_owned()),

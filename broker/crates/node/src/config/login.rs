@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use mqtt_auth::sources::{Scope, check_web_address};
-use mqtt_auth::{Algorithm, IssuerSettings, KeySource, LoginServerSettings, Waivers};
+use mqtt_auth::{Algorithm, AlgorithmFamily, IssuerSettings, KeySource, LoginServerSettings, Waivers};
 
 use super::{ConfigError, file};
 
@@ -97,13 +97,16 @@ fn keys(key: &dyn Fn(&str) -> String, file: &file::Jwt) -> Result<KeySource, Con
 
 fn algorithms(key: &str, names: Option<Vec<String>>, has_secret: bool) -> Result<Vec<Algorithm>, ConfigError> {
     let Some(names) = names else {
-        return Ok(if has_secret { vec![Algorithm::Hs256] } else { vec![Algorithm::Rs256, Algorithm::Es256] });
+        return Ok(if has_secret { vec![Algorithm::HS256] } else { vec![Algorithm::RS256, Algorithm::ES256] });
     };
-    let fits = |algorithm: &Algorithm| algorithm.is_hmac() == has_secret;
+    let families: &[AlgorithmFamily] = match has_secret {
+        true => &[AlgorithmFamily::Hmac],
+        false => &[AlgorithmFamily::Rsa, AlgorithmFamily::Ec, AlgorithmFamily::Ed],
+    };
     let known = |name: &String| {
-        Algorithm::named(name).filter(fits).ok_or_else(|| {
-            let known =
-                Vec::from_iter(Algorithm::ALL.iter().filter(|(_, one)| fits(one)).map(|(name, _)| *name)).join(", ");
+        name.parse::<Algorithm>().ok().filter(|algorithm| families.contains(&algorithm.family())).ok_or_else(|| {
+            let known = families.iter().flat_map(AlgorithmFamily::algorithms).map(|algorithm| format!("{algorithm:?}"));
+            let known = Vec::from_iter(known).join(", ");
             ConfigError::value(
                 key,
                 format!("{name:?}"),
