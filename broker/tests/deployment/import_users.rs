@@ -43,7 +43,7 @@ fn users_of_any_name_keep_their_passwords() {
     }
     let (is_done, yaml, notes) = import(folder.path(), "--password-file old --broker home --namespace iot");
     assert!(is_done && notes.contains("every user may use every topic"), "{notes}");
-    assert!(yaml.contains("username: \"no\"") && yaml.contains("namespace: \"iot\""), "{yaml}");
+    assert!(yaml.contains("username: \"no\"") && yaml.contains("namespace: iot\n"), "{yaml}");
     let users = users(&yaml);
     assert!(users["ann"].1.starts_with("$6$") && users["Ann"].1.starts_with("$7$"));
     assert_eq!(

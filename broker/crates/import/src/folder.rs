@@ -14,7 +14,7 @@ use serde_json::{Map, Value, json};
 
 use super::manifest::{Manifest, NEW_FILE, VERBATIM, pruned};
 use super::translation::{self, is_among};
-use super::yaml::block;
+use super::yaml;
 
 pub(crate) const CONFIGURATION: &str = "broker.yaml";
 /// The group in which a bridge reads its queue, which has the name of the bridge.
@@ -40,14 +40,14 @@ pub(crate) fn write(manifest: &Manifest<'_>, comments: &str, out: &Path) -> Resu
         !file.exists() || translation::read(&file)?.starts_with(NEW_FILE),
         "it has a {CONFIGURATION} that no import has written; move that away, or give another folder"
     );
-    let text = format!("{NEW_FILE}{comments}{}", block(&folder.configuration(), ""));
+    let text = format!("{NEW_FILE}{comments}{}", yaml::write(&folder.configuration()));
     ensure!(
         text.len() as u64 <= CONFIG_BYTES_MAX && yaml_limits::check(&text).is_ok(),
         "{CONFIGURATION} would be larger than a broker reads; use fewer rules, with placeholders"
     );
     let mut configurations = vec![(file, text)];
     for (name, spec) in &manifest.bridges {
-        let text = format!("{NEW_FILE}{}", block(&folder.bridge(name, spec.clone()), ""));
+        let text = format!("{NEW_FILE}{}", yaml::write(&folder.bridge(name, spec.clone())));
         configurations.push((folder.path.join(bridge_file(name)), text));
     }
     let configurations = configurations.iter().map(|(path, text)| (path.clone(), text.as_str()));

@@ -7,9 +7,7 @@ use base64::engine::general_purpose::STANDARD;
 use serde_json::{Map, Value, json};
 
 use super::resources::Owner;
-use super::yaml::{block, flow};
 
-const API_VERSION: &str = "mqttbroker.dev/v1alpha1";
 /// The most bytes of the name of a bridge, before its number.
 const STEM_BYTES_MAX: usize = 40;
 
@@ -79,25 +77,20 @@ impl<'a> Manifest<'a> {
         for listener in self.spec["listeners"].as_array_mut().into_iter().flatten() {
             (listener["host"], listener["path"]) = (Value::Null, Value::Null);
         }
-        let spec = json!({ "spec": self.spec });
-        let mut resources = self.document(API_VERSION, "MqttBroker", self.broker(), &spec);
+        let mut resources = self.owner.document("MqttBroker", self.broker(), json!({ "spec": self.spec }));
         for (name, spec) in &self.bridges {
-            resources += &self.document(API_VERSION, "MqttBridge", name, &json!({ "spec": spec }));
+            resources += &self.owner.document("MqttBridge", name, json!({ "spec": spec }));
         }
         let secret = |(name, texts): (&String, &BTreeMap<String, String>)| {
             let data: Map<String, Value> =
                 texts.iter().map(|(key, text)| (key.clone(), json!(STANDARD.encode(text)))).collect();
             let kind = data.contains_key("tls.key").then_some("kubernetes.io/tls");
-            self.document("v1", "Secret", name, &json!({ "type": kind, "data": data }))
+            self.owner.document("Secret", name, json!({ "type": kind, "data": data }))
         };
         // A source or a listener may have been left out after its Secret was added.
-        let used = self.secrets.iter().filter(|(name, _)| resources.contains(&format!("\"{name}\"")));
+        let specs = json!([self.spec, self.bridges]).to_string();
+        let used = self.secrets.iter().filter(|(name, _)| specs.contains(&format!("\"{name}\"")));
         used.map(secret).collect::<String>() + &resources
-    }
-
-    fn document(&self, version: &str, kind: &str, name: &str, rest: &Value) -> String {
-        let metadata = flow(&pruned(&json!({ "name": name, "namespace": self.owner.namespace })));
-        format!("---\napiVersion: {version}\nkind: {kind}\nmetadata: {metadata}\n{}", block(&pruned(rest), ""))
     }
 }
 

@@ -1,11 +1,14 @@
-//! The YAML that an import prints. Every text is quoted: Kubernetes reads YAML 1.1, in which `no`, `on` and `0123` are no strings.
+//! The resources that an import prints.
 
 use aws_lc_rs::digest::{SHA256, digest};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use mqtt_model::protocol::is_control_character;
+use serde_json::{Value, json};
 
+use super::manifest::pruned;
 use super::rules::Rights;
+use super::yaml;
 
 /// The most bytes of a user name in the name of its resource.
 const STEM_BYTES_MAX: usize = 48;
@@ -17,29 +20,30 @@ pub(crate) struct Owner<'a> {
     pub namespace: Option<&'a str>,
 }
 
+impl Owner<'_> {
+    /// A document of YAML with a resource that has these fields, without those that are null.
+    pub(crate) fn document(self, kind: &str, name: &str, mut fields: Value) -> String {
+        fields["apiVersion"] = json!(if kind == "Secret" { "v1" } else { "mqttbroker.dev/v1alpha1" });
+        fields["kind"] = json!(kind);
+        fields["metadata"] = json!({ "name": name, "namespace": self.namespace });
+        format!("---\n{}", yaml::write(&pruned(&fields)))
+    }
+}
+
 /// Two documents: the Secret with the hash, and the `MqttUser`.
 pub(crate) fn of_user(user: &str, hash: &str, rights: &Rights, owner: Owner<'_>) -> String {
     let name = resource_name(user);
-    let (secret, name) = (quoted(&format!("{name}-password-hash")), quoted(&name));
-    let namespace = owner.namespace.map(|name| format!(", namespace: {}", quoted(name))).unwrap_or_default();
-    let mut lines = vec![
-        "---\napiVersion: v1\nkind: Secret".to_owned(),
-        format!("metadata: {{ name: {secret}{namespace} }}"),
-        format!("data: {{ hash: {} }}", quoted(&STANDARD.encode(hash))),
-        "---\napiVersion: mqttbroker.dev/v1alpha1\nkind: MqttUser".to_owned(),
-        format!("metadata: {{ name: {name}{namespace} }}"),
-        "spec:".to_owned(),
-        format!("  brokerRef: {{ name: {} }}", quoted(owner.broker)),
-        format!("  username: {}", quoted(user)),
-        format!("  password: {{ secretName: {secret}, key: hash, hashed: true }}"),
-    ];
-    lines.extend((!rights.allow.is_empty()).then(|| "  allow:".to_owned()));
-    lines.extend(
-        rights.allow.iter().map(|(filter, access)| format!("    - {{ topic: {}, access: {access} }}", quoted(filter))),
-    );
-    lines.extend((!rights.deny.is_empty()).then(|| "  deny:".to_owned()));
-    lines.extend(rights.deny.iter().map(|filter| format!("    - {}", quoted(filter))));
-    lines.join("\n") + "\n"
+    let secret = format!("{name}-password-hash");
+    let allow = Vec::from_iter(rights.allow.iter().map(|(topic, access)| json!({ "topic": topic, "access": access })));
+    let spec = json!({
+        "brokerRef": { "name": owner.broker },
+        "username": user,
+        "password": { "secretName": secret, "key": "hash", "hashed": true },
+        "allow": (!allow.is_empty()).then_some(&allow),
+        "deny": (!rights.deny.is_empty()).then_some(&rights.deny),
+    });
+    owner.document("Secret", &secret, json!({ "data": { "hash": STANDARD.encode(hash) } }))
+        + &owner.document("MqttUser", &name, json!({ "spec": spec }))
 }
 
 /// The user name if Kubernetes takes it. Otherwise what it takes of it, and a digest that keeps `Ann` and `ANN` apart in every run.
@@ -53,10 +57,6 @@ fn resource_name(user: &str) -> String {
     let digest: String =
         digest(&SHA256, user.as_bytes()).as_ref()[..6].iter().map(|byte| format!("{byte:02x}")).collect();
     format!("{}-{digest}", if stem.is_empty() { "user" } else { stem.trim_end_matches('-') })
-}
-
-pub(crate) fn quoted(text: &str) -> String {
-    format!("\"{}\"", escaped(&text.replace('\\', "\\\\").replace('"', "\\\"")))
 }
 
 /// The text with escapes for what would end a line of YAML, or is not allowed in one.

@@ -131,6 +131,6 @@ proptest! {
     fn any_value_is_the_same_after_hocon_and_yaml(value in values()) {
         let value = json!({ "a": value });
         prop_assert_eq!(&read(&format!("{value:#}"), "").unwrap(), &value);
-        prop_assert_eq!(serde_yaml::from_str::<Value>(&yaml::block(&value, "")).unwrap(), value);
+        prop_assert_eq!(serde_yaml::from_str::<Value>(&yaml::write(&value)).unwrap(), value);
     }
 }
