@@ -102,7 +102,7 @@ fn a_file_that_cannot_be_used_is_named_with_its_cause() {
 #[ignore = "e2e/test processes"]
 fn an_encrypted_key_is_decrypted_or_called_so() {
     let folder = files(
-        r#"printf 'se cret\r\n' > password; echo other > wrong
+        r#"printf 'se cret\r\n' > password; echo other > wrong; iconv -t UTF-16 password > powershell
            encrypt() { openssl "${@:2}" -in server.key -passout 'pass:se cret' -out $1; }
            encrypt aes256.key pkey -aes256; encrypt des.key pkey -des3; encrypt traditional.key pkey -aes256 -traditional
            encrypt sha1.key pkcs8 -topk8 -v2 aes128 -v2prf hmacWithSHA1 -outform DER
@@ -126,6 +126,8 @@ fn an_encrypted_key_is_decrypted_or_called_so() {
             check(folder.path(), &format!("certificates: [{}]", pair("server.crt", key_file, more))).unwrap_err();
         assert!(error.contains(cause) && !error.contains("se cret"), "{key_file}: {error}");
     }
+    let of_powershell = pair("server.crt", "aes256.key", "key_password_file: FOLDER/powershell");
+    check(folder.path(), &format!("certificates: [{of_powershell}]")).unwrap();
     let pairs = ["aes256.key", "sha1.key", "sha512.key", "server.key"].map(|key| pair("server.crt", key, password));
     let listener = Listener::start(folder, &format!("certificates: [{}]", pairs.join(", ")));
     assert!(listener.connect("-CAfile ca.crt -verify_return_error").is_some());

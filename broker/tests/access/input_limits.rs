@@ -125,3 +125,24 @@ fn files_of_many_users_and_a_configuration_from_a_windows_pipe_are_read() {
     process.stdin.take().unwrap().write_all(&config).unwrap();
     assert!(process.wait().unwrap().success());
 }
+
+#[test]
+#[ignore = "e2e/test processes"]
+fn a_secret_in_an_encoding_that_is_not_read_is_refused_with_its_file_and_the_remedy() {
+    let folder = tempfile::tempdir().unwrap();
+    let config = "auth: {jwt: [{issuer: i, audience: [a], secret_file: saved}]}";
+    fs::write(folder.path().join("broker.yaml"), config).unwrap();
+    for (bytes, cause) in [
+        (&b"s\0e\0"[..], "line 1 has a NUL, like UTF-16 without a byte order mark"),
+        (b"\xff\xfe\0\0s\0\0\0", "UTF-32"),
+        (b"s\xe9cret", "line 1 is not UTF-8"),
+        (b"\xff\xfes\0e", "cut off"),
+    ] {
+        fs::write(folder.path().join("saved"), bytes).unwrap();
+        let mut command = Command::new(program());
+        let done = command.args(["--check-config", "--config", "broker.yaml"]).current_dir(&folder).output().unwrap();
+        let said = String::from_utf8(done.stderr).unwrap();
+        let is_explained = ["saved: ", cause, "save the file as UTF-8"].iter().all(|words| said.contains(words));
+        assert!(!done.status.success() && is_explained, "{bytes:?}: {said}");
+    }
+}

@@ -126,3 +126,22 @@ fn generated_passwords_are_printed_and_stored_or_nothing_changes() {
     let verdicts: Vec<bool> = format!("ann:{ann}{listed}{replaced}").lines().map(is_right).collect();
     assert_eq!(verdicts, [true, true, true, false, false]);
 }
+
+#[test]
+#[ignore = "e2e/test processes"]
+fn a_password_from_a_file_loses_its_byte_order_mark_and_is_refused_in_another_encoding() {
+    let folder = tempfile::tempdir().unwrap();
+    let (users, saved) = (folder.path().join("users"), folder.path().join("saved"));
+    let run = |bytes: &[u8]| {
+        std::fs::write(&saved, bytes).unwrap();
+        let mut command = Command::new(program());
+        command.arg("passwd").arg(&users).arg("ann").stdin(File::open(&saved).unwrap()).output().unwrap()
+    };
+    assert!(run(b"\xef\xbb\xbfs3cret\r\n").status.success());
+    for other in [&b"s\xe9cret\n"[..], b"p\0w\0\n\0", b"\xff\xfep\0w\0\n\0"] {
+        let said = String::from_utf8(run(other).stderr).unwrap();
+        assert!(said.contains("the password is not UTF-8"), "{other:?}: {said}");
+    }
+    let passwords = Passwords::parse(&std::fs::read_to_string(&users).unwrap()).unwrap();
+    assert!(passwords.proofs_of("ann").verify(b"s3cret"));
+}

@@ -13,6 +13,7 @@ use base64::{
     Engine as _,
     engine::general_purpose::{STANDARD, STANDARD_NO_PAD},
 };
+use mqtt_model::text;
 
 /// A password that the operator generated cannot be guessed, however fast one tries, so a check may be fast.
 const ROUNDS_OF_GENERATED: NonZeroU32 = NonZeroU32::MIN.saturating_add(100);
@@ -90,7 +91,8 @@ impl SaltKey {
 
 /// A hash that was made elsewhere, if brokers take it: one line that they cannot read would make them refuse the file of all users.
 pub(crate) fn given_hash(bytes: &[u8]) -> Option<String> {
-    let hash = str::from_utf8(bytes).ok()?.trim_start_matches('\u{feff}').trim();
+    let text = text::decode(bytes)?;
+    let hash = text.trim();
     if hash.len() > GIVEN_HASH_BYTES_MAX {
         return None;
     }

@@ -8,6 +8,7 @@ use axum::extract::State;
 use axum::http::StatusCode;
 use axum::response::{IntoResponse as _, Response};
 use mqtt_auth::limits::ClientLimits;
+use mqtt_model::text::decode_file;
 use tokio::sync::oneshot;
 use tokio::time::timeout;
 
@@ -37,8 +38,9 @@ pub(super) async fn last_reload(State(shared): State<Arc<Shared>>) -> Response {
 
 /// Checks whether the body is a valid configuration file for this node.
 pub(super) async fn check_config(State(shared): State<Arc<Shared>>, body: Bytes) -> Response {
-    let Ok(text) = String::from_utf8(body.into()) else {
-        return refuse(StatusCode::UNPROCESSABLE_ENTITY, "the body is not UTF-8; send a configuration file in YAML");
+    let text = match decode_file(&body) {
+        Ok(text) => text,
+        Err(error) => return refuse(StatusCode::UNPROCESSABLE_ENTITY, &format!("the body: {error}")),
     };
     match ask_reloader(&shared, |answer| ReloadRequest::Check(text, answer)).await {
         Ok(Ok(())) => StatusCode::NO_CONTENT.into_response(),

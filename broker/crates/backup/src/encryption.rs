@@ -50,7 +50,7 @@ impl Keys {
     /// Adds the secret keys in a file of `age-keygen`, and their public keys as recipients.
     pub fn add_identities(&mut self, text: &str) -> Result<()> {
         let remedy = "name a file of age-keygen, with a line that begins with AGE-SECRET-KEY-";
-        let lines = (1..).zip(text.lines().map(trimmed));
+        let lines = (1..).zip(text.lines().map(str::trim));
         for (number, line) in lines.filter(|(_, line)| !line.is_empty() && !line.starts_with('#')) {
             match (line.parse(), line.parse()) {
                 (Ok(identity), _) => self.add_classic(identity),
@@ -66,7 +66,7 @@ impl Keys {
     /// Adds a public key.
     pub fn add_recipient(&mut self, text: &str) -> Result<()> {
         let remedy = "give the age1… that `age-keygen -y FILE` prints";
-        match (trimmed(text).parse(), trimmed(text).parse()) {
+        match (text.trim().parse(), text.trim().parse()) {
             (Ok(recipient), _) => add_once(&mut self.classic, recipient),
             (_, Ok(recipient)) => add_once(&mut self.post_quantum, recipient),
             _ if Keys::is_secret(text) => bail!("it is a secret key; {remedy}"),
@@ -220,10 +220,6 @@ fn in_words(error: io::Error) -> io::Error {
     }
 }
 
-fn trimmed(text: &str) -> &str {
-    text.trim_start_matches('\u{feff}').trim()
-}
-
 fn add_once<T: PartialEq>(all: &mut Vec<T>, one: T) {
     if !all.contains(&one) {
         all.push(one);
@@ -265,7 +261,7 @@ mod tests {
             let file = encrypted(&writer, b"content");
             assert_eq!(read(&owner, &file[..]), Err(Locked::NoKey.to_string()));
             assert_eq!(read(&for_recipient(&public), &file[..]), Err(Locked::WrongKey.to_string()));
-            owner.add_identities(&format!("\u{feff}# a comment\r\n\r\n {} \r\n", secret.expose_secret())).unwrap();
+            owner.add_identities(&format!("# a comment\r\n\r\n {} \r\n", secret.expose_secret())).unwrap();
             for (keys, file) in [(&owner, &file[..]), (&writer, &file[..]), (&owner, &b"content"[..])] {
                 assert_eq!(read(keys, file).unwrap(), b"content");
             }

@@ -3,6 +3,7 @@
 use std::io::{BufRead, Read, Write};
 
 use anyhow::{Context as _, Result, bail, ensure};
+use mqtt_model::text::decode_line;
 use mqtt_shard::QueuePolicy;
 use mqtt_shard::backup::{PartitionRecord, Record};
 use mqtt_shard::ban::{Ban, BanChange, Bans};
@@ -15,7 +16,6 @@ use crate::lines::{Context, Line};
 
 /// A block ends with the line that makes it this large.
 const BLOCK_BYTES: usize = 1 << 20;
-const BYTE_ORDER_MARK: &[u8] = "\u{feff}".as_bytes();
 
 /// Where a backup comes from, and the settings of that cluster.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
@@ -323,7 +323,9 @@ pub fn pack(mut input: impl BufRead, output: impl Write) -> Result<Summary> {
         number += 1;
         let length = (&mut input).take((BLOCK_BYTES_MAX / 2) as u64).read_until(b'\n', &mut line)?;
         ensure!(length < BLOCK_BYTES_MAX / 2, "line {number} is longer than {length} bytes");
-        let text = line.strip_prefix(BYTE_ORDER_MARK).unwrap_or(&line).trim_ascii();
+        let text =
+            decode_line(&line).with_context(|| format!("line {number} is not UTF-8; save the lines as UTF-8"))?;
+        let text = text.as_bytes().trim_ascii();
         if length == 0 || !text.is_empty() {
             return Ok((length > 0).then(|| (number, text.to_vec())));
         }

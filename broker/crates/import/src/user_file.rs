@@ -52,7 +52,6 @@ pub struct Contents {
 /// # Errors
 /// If nothing of it can be imported.
 pub fn read(text: &str, options: &Options) -> Result<Contents> {
-    let text = text.trim_start_matches('\u{feff}');
     let mut contents = if is_json(text) && dynamic_security::is_meant(text) {
         dynamic_security::read(text)?
     } else {

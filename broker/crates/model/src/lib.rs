@@ -23,5 +23,6 @@ pub mod sparse;
 pub mod spill_buffer;
 pub mod state_machine;
 pub mod steps;
+pub mod text;
 pub mod trie;
 pub mod users;

@@ -333,7 +333,7 @@ impl Config {
     }
 
     fn read(path: &Path, text: &str, run: &Run) -> Result<Config, ConfigError> {
-        Config::validate(parse(path, text)?, run).map_err(|error| error.at(path, without_byte_order_mark(text)))
+        Config::validate(parse(path, text)?, run).map_err(|error| error.at(path, text))
     }
 
     fn validate(mut file: file::File, run: &Run) -> Result<Config, ConfigError> {
@@ -489,14 +489,8 @@ impl Config {
 }
 
 fn parse(path: &Path, text: &str) -> Result<file::File, ConfigError> {
-    let text = without_byte_order_mark(text);
     yaml_limits::check(text).map_err(|excess| ConfigError::excessive(path, excess))?;
     file::parse(text).map_err(|error| ConfigError::malformed(path, text, &error))
-}
-
-/// The scanner would count it as indentation.
-fn without_byte_order_mark(text: &str) -> &str {
-    text.strip_prefix('\u{feff}').unwrap_or(text)
 }
 
 fn drop_floor(percent: f64) -> Result<DropFloor, ConfigError> {

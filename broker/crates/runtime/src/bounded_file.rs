@@ -8,6 +8,8 @@ use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
+use mqtt_model::text::decode_file;
+
 /// How long a pipe or a device may take to reach its end.
 pub(crate) const STREAM_TIMEOUT: Duration = Duration::from_secs(5);
 
@@ -24,16 +26,11 @@ pub fn read(path: &Path, bytes_max: u64) -> io::Result<Vec<u8>> {
 /// # Errors
 /// Like [`read`], and if the file has another encoding.
 pub fn read_to_string(path: &Path, bytes_max: u64) -> io::Result<String> {
-    text(read(path, bytes_max)?)
+    text(&read(path, bytes_max)?)
 }
 
-pub(crate) fn text(bytes: Vec<u8>) -> io::Result<String> {
-    let mut text = decode(bytes)
-        .map_err(|what| io::Error::new(ErrorKind::InvalidData, format!("{what}; save the file as UTF-8")))?;
-    if text.starts_with('\u{feff}') {
-        text.remove(0);
-    }
-    Ok(text)
+pub(crate) fn text(bytes: &[u8]) -> io::Result<String> {
+    decode_file(bytes).map_err(|error| io::Error::new(ErrorKind::InvalidData, error))
 }
 
 /// The file at `path`, or those in the folder of this name, in the order of their names. Hidden files are not counted; Kubernetes has its
@@ -58,22 +55,6 @@ pub fn parts(path: &Path, files_max: usize) -> io::Result<Vec<PathBuf>> {
     }
     files.sort();
     Ok(files)
-}
-
-fn decode(bytes: Vec<u8>) -> Result<String, String> {
-    let unit = match bytes[..] {
-        [0xff, 0xfe, ..] => u16::from_le_bytes,
-        [0xfe, 0xff, ..] => u16::from_be_bytes,
-        _ => {
-            return String::from_utf8(bytes).map_err(|error| {
-                let valid = &error.as_bytes()[..error.utf8_error().valid_up_to()];
-                format!("line {} is not UTF-8", valid.split(|byte| *byte == b'\n').count())
-            });
-        }
-    };
-    let (pairs, rest) = bytes.as_chunks();
-    let text = char::decode_utf16(pairs.iter().map(|pair| unit(*pair))).collect::<Result<String, _>>();
-    text.ok().filter(|_| rest.is_empty()).ok_or_else(|| "the text is not valid UTF-16".to_owned())
 }
 
 pub(crate) fn open(path: &Path) -> io::Result<File> {

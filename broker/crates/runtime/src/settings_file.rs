@@ -43,7 +43,7 @@ pub fn read(path: &Path, bytes_max: u64) -> io::Result<Vec<u8>> {
 /// # Errors
 /// Like [`bounded_file::read_to_string`].
 pub fn read_to_string(path: &Path, bytes_max: u64) -> io::Result<String> {
-    bounded_file::text(read(path, bytes_max)?)
+    bounded_file::text(&read(path, bytes_max)?)
 }
 
 /// Whether a path leads to a pipe or a device.

@@ -7,6 +7,7 @@ pub mod revocation;
 pub mod validity;
 pub mod version_1;
 
+use encoding_rs::UTF_16BE;
 use x509_parser::asn1_rs::{Tag, oid};
 use x509_parser::prelude::X509Certificate;
 
@@ -86,9 +87,7 @@ pub fn common_name(certificate: &X509Certificate<'_>) -> Option<String> {
     match name.attr_value().tag() {
         Tag::T61String => Some(name.as_slice().iter().copied().map(char::from).collect()),
         Tag::BmpString => {
-            let (units, rest) = name.as_slice().as_chunks();
-            let units: Vec<u16> = units.iter().copied().map(u16::from_be_bytes).collect();
-            String::from_utf16(&units).ok().filter(|_| rest.is_empty())
+            UTF_16BE.decode_without_bom_handling_and_without_replacement(name.as_slice()).map(String::from)
         }
         _ => name.as_str().ok().map(str::to_owned),
     }

@@ -5,6 +5,7 @@ use axum::Json;
 use axum::body::Bytes;
 use mqtt_admin_api::stored_users::{ChangeOutcome, Changed, FileProgress, UserFile, UserSettings};
 use mqtt_import::user_file::{self, Contents, Options, password_rows};
+use mqtt_model::text::decode_file;
 use mqtt_shard::users::CHANGES_MAX;
 use tokio::task::spawn_blocking;
 
@@ -16,7 +17,10 @@ use crate::limits::USER_BATCH_PASSWORDS_MAX;
 pub(super) async fn import(editor: Editor, body: Bytes) -> Answer<FileProgress> {
     let UserFile { text, roles, certificate, ignored_columns, skip } = request::read(&body)?;
     let options = Options { roles, certificate, generates: true, ignored_columns, ..Options::default() };
-    let read = spawn_blocking(move || user_file::read(&text, &options)).await.map_err(Failure::unavailable)?;
+    // A program may have put the file into the request as it is, with its byte order mark.
+    let read = spawn_blocking(move || user_file::read(&decode_file(text.as_bytes())?, &options))
+        .await
+        .map_err(Failure::unavailable)?;
     let mut contents = read.map_err(|error| Failure::Invalid(format!("{error:#}")))?;
     let results =
         roles::make_all(&editor, contents.roles.iter().map(|(_, role)| role.clone()).collect(), false).await?;

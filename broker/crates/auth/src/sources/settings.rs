@@ -189,7 +189,7 @@ pub fn check_web_address(url: &str, allows_plain_http: bool) -> Result<(), &'sta
 /// If the file cannot be read or is empty; the error names it.
 pub fn read_secret(path: &Path) -> Result<String> {
     let text = settings_file::read_to_string(path, VALUE_FILE_BYTES_MAX).with_context(|| path.display().to_string())?;
-    let secret = text.trim_start_matches('\u{feff}').trim_end_matches(['\r', '\n']);
+    let secret = text.trim_end_matches(['\r', '\n']);
     ensure!(!secret.is_empty(), "{}: is empty; write the secret into it", path.display());
     Ok(secret.to_owned())
 }

@@ -3,6 +3,8 @@
 use std::borrow::Cow;
 use std::cell::OnceCell;
 
+use mqtt_model::text;
+
 use super::value::quoted;
 use super::{json, repair};
 
@@ -15,17 +17,11 @@ pub(crate) struct Payload<'a> {
 
 /// A payload in UTF-8, or in UTF-16 with a byte order mark, without that mark and without NULs and line breaks at its end.
 pub(crate) fn text_of(payload: &[u8]) -> Option<Cow<'_, str>> {
-    fn trimmed(text: &str) -> &str {
-        text.trim_start_matches('\u{feff}').trim_end_matches(['\0', '\r', '\n'])
-    }
-    let unit = match payload {
-        [0xff, 0xfe, ..] => u16::from_le_bytes,
-        [0xfe, 0xff, ..] => u16::from_be_bytes,
-        _ => return str::from_utf8(payload).ok().map(|text| trimmed(text).into()),
-    };
-    let (pairs, []) = payload.as_chunks() else { return None };
-    let text: String = char::decode_utf16(pairs.iter().map(|pair| unit(*pair))).collect::<Result<_, _>>().ok()?;
-    Some(trimmed(&text).to_owned().into())
+    const END: [char; 3] = ['\0', '\r', '\n'];
+    Some(match text::decode(payload)? {
+        Cow::Borrowed(text) => text.trim_end_matches(END).into(),
+        Cow::Owned(text) => text.trim_end_matches(END).to_owned().into(),
+    })
 }
 
 impl<'a> Payload<'a> {

@@ -10,6 +10,7 @@ const MARKED: &str = r#""\uDEaD"#;
 
 /// `None` if there is nothing to repair. The result is not checked.
 pub(super) fn repaired(payload: &[u8]) -> Option<String> {
+    // A payload with a stray byte could not be decoded, so it still has its byte order mark.
     let mut rest = payload.strip_prefix("\u{feff}".as_bytes()).unwrap_or(payload).trim_ascii();
     if !matches!(rest.first()?, b'{' | b'[') {
         return str::from_utf8(rest).is_ok_and(is_failed_reading).then(|| "null".to_owned());

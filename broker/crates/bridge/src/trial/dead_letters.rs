@@ -8,6 +8,7 @@ use anyhow::{Context as _, Result, ensure};
 use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
 use mqtt_admin_api::message_queues::QueuedMessage;
+use mqtt_model::text::decode_file;
 use mqtt_pages::{Entry, Id};
 use mqtt_runtime::{bounded_file, note};
 use serde::Deserialize;
@@ -63,10 +64,10 @@ fn read(file: &Path) -> Result<String> {
     if file != Path::new("-") {
         return Ok(bounded_file::read_to_string(file, BYTES_MAX)?);
     }
-    let mut text = String::new();
-    stdin().take(BYTES_MAX + 1).read_to_string(&mut text)?;
-    ensure!(text.len() as u64 <= BYTES_MAX, "it has more than {BYTES_MAX} bytes; lower --limit of `queue peek`");
-    Ok(text)
+    let mut bytes = Vec::new();
+    stdin().take(BYTES_MAX + 1).read_to_end(&mut bytes)?;
+    ensure!(bytes.len() as u64 <= BYTES_MAX, "it has more than {BYTES_MAX} bytes; lower --limit of `queue peek`");
+    Ok(decode_file(&bytes)?)
 }
 
 fn parse_id(text: &str) -> Option<Id> {

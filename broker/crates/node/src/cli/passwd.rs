@@ -11,6 +11,7 @@ use std::path::Path;
 
 use anyhow::{Context as _, Result, bail, ensure};
 use mqtt_auth::{WrittenPassword, generate_password, hash_password, without_previous, without_users};
+use mqtt_model::text::decode_line;
 use mqtt_runtime::bounded_file;
 use mqtt_runtime::note;
 use mqtt_runtime::terminal;
@@ -146,12 +147,13 @@ fn ask(prompt: &str) -> Result<String> {
 }
 
 fn read_line() -> Result<String> {
-    let mut line = String::new();
-    let bytes = io::stdin().lock().take(VALUE_FILE_BYTES_MAX + 1).read_line(&mut line)?;
+    let mut line = Vec::new();
+    let bytes = io::stdin().lock().take(VALUE_FILE_BYTES_MAX + 1).read_until(b'\n', &mut line)?;
     ensure!(
         bytes as u64 <= VALUE_FILE_BYTES_MAX,
         "the password goes on beyond the limit of {VALUE_FILE_BYTES_MAX} bytes: write it as one line to standard input"
     );
+    let line = decode_line(&line).context("the password is not UTF-8: write it to standard input in UTF-8")?;
     Ok(line.trim_end_matches(['\n', '\r']).to_owned())
 }
 

@@ -37,8 +37,8 @@ pub(super) fn prepare(local: &LocalArguments) -> Result<(Vec<Node>, Vec<String>)
         let file = local.data_dir.join(format!("{name}.yaml"));
         let text = with_checksum(&settings(local, index));
         let wanted = Config::check(&Run::default(), &text)?;
-        let present = match bounded_file::read(&file, CONFIG_BYTES_MAX) {
-            Ok(bytes) => Some(String::from_utf8_lossy(&bytes).into_owned()),
+        let present = match bounded_file::read_to_string(&file, CONFIG_BYTES_MAX) {
+            Ok(present) => Some(present),
             Err(error) if error.kind() == ErrorKind::NotFound => None,
             Err(error) => return Err(error).with_context(|| format!("reading {}", file.display())),
         };

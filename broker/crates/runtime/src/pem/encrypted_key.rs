@@ -56,11 +56,10 @@ pub(super) fn decrypt(key: EncryptedKey<'_>, password_file: Option<&Path>) -> Re
     );
     let file = password_file
         .with_context(|| format!("key {key} is encrypted: give key_password_file beside key_file, or {decrypt}"))?;
-    let text = settings_file::read(file, KEY_PASSWORD_FILE_BYTES_MAX)
+    let text = settings_file::read_to_string(file, KEY_PASSWORD_FILE_BYTES_MAX)
         .with_context(|| format!("key_password_file: cannot read {}", file.display()))?;
-    let text = text.strip_prefix("\u{feff}".as_bytes()).unwrap_or(&text);
-    let password = text.split(|byte| b"\r\n".contains(byte)).next().unwrap_or_default();
-    let plain = encryption.decrypt(password).with_context(|| {
+    let password = text.split(['\r', '\n']).next().unwrap_or_default();
+    let plain = encryption.decrypt(password.as_bytes()).with_context(|| {
         format!("key {key} is encrypted with another password than the first line of {}: correct it", file.display())
     })?;
     Ok(PrivateKeyDer::Pkcs8(plain.into()))

@@ -5,6 +5,7 @@ use std::time::Duration;
 use anyhow::{Context as _, Result, anyhow, bail};
 use bytes::Bytes;
 use hyper::StatusCode;
+use mqtt_model::text;
 use serde_json::{Map, Value};
 
 use super::{Format, HttpSettings};
@@ -27,9 +28,8 @@ struct Decided {
 }
 
 fn read(format: Format, status: StatusCode, body: Result<Bytes>) -> Result<Decided, Failure> {
-    let text = body.as_deref().ok().and_then(|body| std::str::from_utf8(body).ok()).unwrap_or_default();
-    let text = text.trim_start_matches('\u{feff}');
-    let (fields, is_html) = (fields(text), text.trim_start().starts_with('<'));
+    let text = body.as_deref().ok().and_then(text::decode).unwrap_or_default();
+    let (fields, is_html) = (fields(&text), text.trim_start().starts_with('<'));
     let said = match format {
         Format::Status => Some(Some(true)),
         Format::Emqx if status == StatusCode::NO_CONTENT => Some(Some(true)),

@@ -8,6 +8,7 @@ use std::time::Duration;
 use anyhow::{Context as _, Result, ensure};
 use hyper::Uri;
 use mqtt_http::HttpClient;
+use mqtt_model::text;
 use mqtt_runtime::{credential_variables, pem};
 use object_store::aws::{AmazonS3, AmazonS3Builder};
 use object_store::{BackoffConfig, RetryConfig};
@@ -43,11 +44,13 @@ impl Settings {
     pub(super) fn of(variables: impl IntoIterator<Item = (OsString, OsString)>) -> Result<Settings> {
         let mut settings = Settings(BTreeMap::new());
         for (name, value) in variables {
-            let (name, value) = (name.to_string_lossy(), value.to_string_lossy());
-            let value = value.trim_start_matches('\u{feff}').trim();
-            if name.starts_with("AWS_") && !value.is_empty() {
+            let Some(name) = name.to_str().filter(|name| name.starts_with("AWS_")) else { continue };
+            // Kubernetes sets a variable to the content of a file, with its byte order mark.
+            let value = text::decode(value.as_encoded_bytes());
+            let value = value.as_deref().with_context(|| format!("{name} is not UTF-8; set it again"))?.trim();
+            if !value.is_empty() {
                 ensure!(!value.contains(char::is_control), "{name} has a line break or a control character; remove it");
-                settings.0.insert(name.into_owned(), value.to_owned());
+                settings.0.insert(name.to_owned(), value.to_owned());
             }
         }
         for (name, file) in SECRET_FILES {
