@@ -205,9 +205,11 @@ fn the_variables_of_opentelemetry_and_of_a_proxy_are_enough_and_none_stops_the_s
     // Like a Service of the cluster, which no proxy reaches.
     let (internal, dead) =
         (format!("http://{DISGUISED_LOOPBACK}:{}", collector.address.port()), free_address().to_string());
-    for (trace, endpoint, proxy, compression) in
-        [(1, &direct, &proxy, "gzip"), (2, &behind_proxy, &proxy, "none"), (3, &internal, &dead, "")]
-    {
+    for (trace, endpoint, proxy, exceptions, compression) in [
+        (1, &direct, &proxy, "", "gzip"),
+        (2, &behind_proxy, &proxy, "", "none"),
+        (3, &internal, &dead, DISGUISED_LOOPBACK, ""),
+    ] {
         let variables = [
             ("OTEL_EXPORTER_OTLP_ENDPOINT", endpoint.as_str()),
             ("OTEL_EXPORTER_OTLP_COMPRESSION", compression),
@@ -215,6 +217,7 @@ fn the_variables_of_opentelemetry_and_of_a_proxy_are_enough_and_none_stops_the_s
             ("OTEL_EXPORTER_OTLP_HEADERS", "x-tenant=plant"),
             ("OTEL_SERVICE_NAME", "plant-mqtt"),
             ("http_proxy", proxy.as_str()),
+            ("no_proxy", exceptions),
         ];
         let address = free_address();
         let config = format!("listeners: [{{ url: \"mqtt://{address}\" }}]");
@@ -224,6 +227,28 @@ fn the_variables_of_opentelemetry_and_of_a_proxy_are_enough_and_none_stops_the_s
         let log = std::fs::read_to_string(broker.path("log")).unwrap();
         assert_eq!(log.contains("OTEL_EXPORTER_OTLP_COMPRESSION is ignored"), compression == "gzip");
     }
+}
+
+#[test]
+#[ignore = "e2e/test processes"]
+fn a_request_that_its_proxy_fails_is_not_sent_directly() {
+    let (collector, address, dead) = (Collector::start(), free_address(), free_address().to_string());
+    let endpoint = format!("http://{DISGUISED_LOOPBACK}:{}", collector.address.port());
+    let variables = [
+        ("OTEL_EXPORTER_OTLP_ENDPOINT", endpoint.as_str()),
+        ("OTEL_EXPORTER_OTLP_HEADERS", "x-tenant=plant"),
+        ("OTEL_SERVICE_NAME", "plant-mqtt"),
+        ("http_proxy", dead.as_str()),
+        ("no_proxy", ""),
+    ];
+    let config = format!("listeners: [{{ url: \"mqtt://{address}\" }}]");
+    let broker = Broker::start_with_variables(tempfile::tempdir().unwrap(), &config, &variables);
+    connected(address, &Connect::clean(V5, "publisher")).publishes(2, "a", &traceparent(1, "01"), "x");
+    broker.until("the span comes, or is dropped", || {
+        let log = std::fs::read_to_string(broker.path("log")).unwrap();
+        !collector.of(1).is_empty() || log.contains("dropped spans")
+    });
+    assert!(collector.of(1).is_empty());
 }
 
 /// The publisher of a trace sees why its message went nowhere.

@@ -2,6 +2,7 @@
 
 use std::error::Error as _;
 use std::io::ErrorKind;
+use std::sync::OnceLock;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, Result, anyhow, ensure};
@@ -20,10 +21,9 @@ use hyper_util::rt::{TokioExecutor, TokioIo, TokioTimer};
 use hyper_util::service::TowerToHyperService;
 use rustls::{ClientConfig, RootCertStore};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
-use tokio::net::lookup_host;
 use tokio::time::timeout;
 
-use super::proxy::{PROXIES, Proxy, host_and_port, is_private};
+use super::proxy::{PROXIES, Proxy};
 use super::socket::{TcpConnector, is_older_than};
 use super::{single, tls};
 
@@ -42,41 +42,39 @@ type TunnelClient = Client<HttpsConnector<Tunnel<Connector>>, Body>;
 
 pub(super) struct Connections {
     config: ClientConfig,
+    /// For a proxy without TLS.
+    trusting_nobody: ClientConfig,
+    idle_max: usize,
     direct: Client<Connector, Body>,
-    tunnelled: Option<(&'static Proxy, TunnelClient)>,
-    forwarded: Option<(&'static Proxy, Connector)>,
+    /// A process has one proxy for each scheme, so the first request through it sets these for all.
+    tunnelled: OnceLock<TunnelClient>,
+    forwarded: OnceLock<Connector>,
 }
 
 impl Connections {
     /// Connections to servers that `config` trusts.
     pub(super) fn new(config: &ClientConfig, idle_max: usize) -> Result<Connections> {
-        let tunnelled =
-            |proxy: &'static Proxy| anyhow::Ok((proxy, client(secured(config.clone(), tunnel(proxy)?), idle_max)));
         Ok(Connections {
             config: config.clone(),
+            trusting_nobody: tls::trusting(Some(RootCertStore::empty()))?,
+            idle_max,
             direct: client(secured(config.clone(), TcpConnector::new(None)), idle_max),
-            tunnelled: PROXIES.https.as_ref().map(tunnelled).transpose()?,
-            forwarded: PROXIES.http.as_ref().map(|proxy| connector_to(proxy).map(|to| (proxy, to))).transpose()?,
+            tunnelled: OnceLock::new(),
+            forwarded: OnceLock::new(),
         })
     }
 
     /// Sends a request, and waits without a limit for the head of the answer.
     pub(super) async fn request(&self, mut request: Request<Body>) -> Result<Response<Incoming>> {
         request.headers_mut().entry(USER_AGENT).or_insert(HeaderValue::from_static(AGENT));
-        let scheme = request.uri().scheme_str().filter(|_| !PROXIES.is_bypassed(request.uri()));
-        let (proxy, error) = match (scheme, &self.tunnelled, &self.forwarded) {
-            (Some("https"), Some((proxy, client)), _) => match client.request(request.clone()).await {
-                Err(error) if error.is_connect() => (proxy, anyhow::Error::new(error)),
-                answer => return Ok(answer?),
-            },
-            (Some("http"), _, Some((proxy, connector))) => match forward(proxy, connector, request.clone()).await {
-                Err(error) => (proxy, error),
-                answer => return answer,
-            },
-            _ => return Ok(self.direct.request(request).await?),
+        let Some(proxy) = PROXIES.find(request.uri())? else { return Ok(self.direct.request(request).await?) };
+        let answer = if request.uri().scheme_str() == Some("https") {
+            let tunnelled = self.tunnelled.get_or_init(|| client(self.tunnel(&proxy), self.idle_max));
+            tunnelled.request(request).await.map_err(anyhow::Error::new)
+        } else {
+            forward(&proxy, self.forwarded.get_or_init(|| self.connector_to(&proxy)), request).await
         };
-        let failure = allow_direct(proxy, error, request.uri()).await?;
-        self.direct.request(request).await.context(failure)
+        answer.with_context(|| proxy.failure())
     }
 
     /// The same for a request that may arrive twice. A server may close an idle connection at the moment at which a request is sent
@@ -94,24 +92,30 @@ impl Connections {
 
     /// Opens the connection that a request would take, and closes it. Of a proxy that forwards, that says nothing about the server.
     pub(super) async fn probe(&self, uri: &Uri) -> Result<()> {
-        let directly = async || {
+        let Some(proxy) = PROXIES.find(uri)? else {
             let connector = TowerToHyperService::new(secured(self.config.clone(), TcpConnector::new(None)));
-            close(connector.call(uri.clone()).await).await
+            return close(connector.call(uri.clone()).await).await;
         };
-        let scheme = uri.scheme_str().filter(|_| !PROXIES.is_bypassed(uri));
-        let (proxy, probed) = match (scheme, &self.tunnelled, &self.forwarded) {
-            (Some("https"), Some((proxy, _)), _) => {
-                let connector = TowerToHyperService::new(secured(self.config.clone(), tunnel(proxy)?));
-                (proxy, close(connector.call(uri.clone()).await).await)
-            }
-            (Some("http"), _, Some((proxy, connector))) => {
-                (proxy, close(TowerToHyperService::new(connector.clone()).call(proxy.address.clone()).await).await)
-            }
-            _ => return directly().await,
+        let probed = if uri.scheme_str() == Some("https") {
+            close(TowerToHyperService::new(self.tunnel(&proxy)).call(uri.clone()).await).await
+        } else {
+            close(TowerToHyperService::new(self.connector_to(&proxy)).call(proxy.intercept.uri().clone()).await).await
         };
-        let Err(error) = probed else { return Ok(()) };
-        let failure = allow_direct(proxy, error, uri).await?;
-        directly().await.context(failure)
+        probed.with_context(|| proxy.failure())
+    }
+
+    fn tunnel(&self, proxy: &Proxy) -> HttpsConnector<Tunnel<Connector>> {
+        let mut headers = HeaderMap::from_iter([(USER_AGENT, HeaderValue::from_static(AGENT))]);
+        headers.extend(proxy.intercept.basic_auth().map(|value| (PROXY_AUTHORIZATION, value.clone())));
+        let tunnel = Tunnel::new(proxy.intercept.uri().clone(), self.connector_to(proxy)).with_headers(headers);
+        secured(self.config.clone(), tunnel)
+    }
+
+    /// A proxy with TLS needs a certificate that the system trusts.
+    fn connector_to(&self, proxy: &Proxy) -> Connector {
+        let has_tls = proxy.intercept.uri().scheme_str() == Some("https");
+        let trusted = has_tls.then(|| tls::trusting(None)).and_then(Result::ok);
+        secured(trusted.unwrap_or_else(|| self.trusting_nobody.clone()), TcpConnector::new(Some(PROXY_CONNECT_TIMEOUT)))
     }
 }
 
@@ -119,17 +123,6 @@ fn is_close_of_kept_connection(error: &anyhow::Error, request_began: Instant) ->
     let Some(error) = error.downcast_ref::<legacy::Error>() else { return false };
     let is_bad_answer = error.source().and_then(|cause| cause.downcast_ref()).is_some_and(hyper::Error::is_parse);
     !is_bad_answer && error.connect_info().is_some_and(|connection| is_older_than(connection, request_began))
-}
-
-/// After the failure of a proxy, whether the server may be tried without it. Returns the context of a second failure.
-async fn allow_direct(proxy: &Proxy, error: anyhow::Error, uri: &Uri) -> Result<String> {
-    let Proxy { variable, address, .. } = proxy;
-    let failure = format!("through the proxy {address} of {variable} (NO_PROXY lists hosts that need none)");
-    // A name such as SERVICE.NAMESPACE looks like any other, and only the cluster resolves it.
-    match resolves_to_private(uri).await {
-        true => Ok(format!("{failure}: {error:#}; and without it")),
-        false => Err(error.context(failure)),
-    }
 }
 
 /// In TLS 1.3, a server refuses the client's certificate after the handshake, so only a read finds that out.
@@ -145,37 +138,18 @@ async fn close(opened: Result<impl Read + Write + Unpin, Box<dyn std::error::Err
     }
 }
 
-fn tunnel(proxy: &Proxy) -> Result<Tunnel<Connector>> {
-    let mut headers = HeaderMap::from_iter([(USER_AGENT, HeaderValue::from_static(AGENT))]);
-    headers.extend(proxy.authorization.clone().map(|value| (PROXY_AUTHORIZATION, value)));
-    Ok(Tunnel::new(proxy.address.clone(), connector_to(proxy)?).with_headers(headers))
-}
-
 /// Has a proxy forward a request, on a connection of its own: the pool of the library cannot send absolute addresses.
 async fn forward(proxy: &Proxy, connector: &Connector, mut request: Request<Body>) -> Result<Response<Incoming>> {
     let host = HeaderValue::try_from(request.uri().authority().context("the address has no host")?.as_str())?;
     request.headers_mut().insert(HOST, host);
-    request.headers_mut().extend(proxy.authorization.clone().map(|value| (PROXY_AUTHORIZATION, value)));
-    let connecting = TowerToHyperService::new(connector.clone()).call(proxy.address.clone());
+    request.headers_mut().extend(proxy.intercept.basic_auth().map(|value| (PROXY_AUTHORIZATION, value.clone())));
+    let connecting = TowerToHyperService::new(connector.clone()).call(proxy.intercept.uri().clone());
     let stream = connecting.await.map_err(|error| anyhow!(error))?;
     let answer = single::request(stream, request).await?;
     // How proxies say that they may not or cannot reach a server.
     let status = answer.status();
     ensure!(!matches!(status.as_u16(), 403 | 407 | 500..=504), "the answer is {status}");
     Ok(answer)
-}
-
-async fn resolves_to_private(uri: &Uri) -> bool {
-    let addresses = lookup_host(host_and_port(uri)).await;
-    addresses.is_ok_and(|mut addresses| addresses.all(|address| is_private(address.ip())))
-}
-
-/// A proxy with TLS needs a certificate that the system trusts.
-fn connector_to(proxy: &Proxy) -> Result<Connector> {
-    let has_tls = proxy.address.scheme_str() == Some("https");
-    let trusted = has_tls.then(|| tls::trusting(None)).and_then(Result::ok);
-    let config = trusted.map_or_else(|| tls::trusting(Some(RootCertStore::empty())), Ok)?;
-    Ok(secured(config, TcpConnector::new(Some(PROXY_CONNECT_TIMEOUT))))
 }
 
 fn secured<C>(config: ClientConfig, connector: C) -> HttpsConnector<C> {

@@ -6,95 +6,88 @@
 use std::net::IpAddr;
 use std::sync::LazyLock;
 
-use base64::Engine as _;
-use base64::engine::general_purpose::STANDARD;
+use anyhow::{Context as _, Result, ensure};
 use hyper::Uri;
-use hyper::header::HeaderValue;
-use percent_encoding::percent_decode_str;
+use hyper_util::client::proxy::matcher::{Intercept, Matcher};
 
 /// The proxies of this process.
 pub(super) static PROXIES: LazyLock<Proxies> = LazyLock::new(|| Proxies::of(|name| std::env::var(name).ok()));
 
 pub(super) struct Proxies {
     /// For `http://` addresses.
-    pub http: Option<Proxy>,
+    http: Option<Variable>,
     /// For `https://` addresses.
-    pub https: Option<Proxy>,
-    /// The entries of `NO_PROXY`, in lower case.
-    exceptions: Vec<String>,
+    https: Option<Variable>,
 }
 
-#[derive(Clone)]
+struct Variable {
+    name: &'static str,
+    /// `None` if its value is no address.
+    matcher: Option<Matcher>,
+}
+
 pub(super) struct Proxy {
-    /// The variable that names it.
-    pub variable: &'static str,
-    /// Without credentials, so that it may be logged.
-    pub address: Uri,
-    /// The header `Proxy-Authorization`.
-    pub authorization: Option<HeaderValue>,
+    variable: &'static str,
+    pub intercept: Intercept,
 }
 
 impl Proxies {
-    fn of(variable: impl Fn(&str) -> Option<String>) -> Proxies {
-        let proxy = |names: [&'static str; 2]| {
-            let is_set = |(_, value): &(&str, String)| !value.trim().is_empty();
-            let (name, value) = names.into_iter().filter_map(|name| Some((name, variable(name)?))).find(is_set)?;
-            let proxy = Proxy::parse(name, value.trim());
-            if proxy.is_none() {
-                // Without the value, which may have a password.
-                tracing::warn!("{name} is ignored: write http://[USER:PASSWORD@]HOST:PORT, or the same with https://");
-            }
-            proxy
+    /// `Matcher::from_env` would also obey `ALL_PROXY`, and connect directly where it cannot read a value.
+    fn of(read: impl Fn(&str) -> Option<String>) -> Proxies {
+        let listed = ["NO_PROXY", "no_proxy"].map(|name| read(name).unwrap_or_default()).join(",");
+        // Other programs take spaces and `*.DOMAIN` in the list that they share with this one.
+        let listed = listed.replace(char::is_whitespace, ",").replace("*.", ".");
+        let variable = |name: &'static str| {
+            let value = read(name).filter(|value| !value.trim().is_empty())?;
+            Some(Variable { name, matcher: Matcher::builder().all(value.trim()).no(&listed).build_strict().ok() })
         };
-        let listed = ["NO_PROXY", "no_proxy"].map(|name| variable(name).unwrap_or_default()).join(" ");
         Proxies {
-            http: proxy(["HTTP_PROXY", "http_proxy"]),
-            https: proxy(["HTTPS_PROXY", "https_proxy"]),
-            exceptions: listed.replace(',', " ").split_whitespace().map(str::to_ascii_lowercase).collect(),
+            http: ["HTTP_PROXY", "http_proxy"].into_iter().find_map(variable),
+            https: ["HTTPS_PROXY", "https_proxy"].into_iter().find_map(variable),
         }
     }
 
-    /// Whether this address is reached without a proxy.
-    pub(super) fn is_bypassed(&self, uri: &Uri) -> bool {
-        let (host, port) = host_and_port(uri);
-        let host = host.trim_end_matches('.').to_ascii_lowercase();
-        let is_internal = match host.parse() {
-            Ok(address) => is_private(address),
-            Err(_) => {
-                !host.contains('.')
-                    || host.contains(".svc.cluster.")
-                    || [".svc", ".local", ".localhost"].iter().any(|suffix| host.ends_with(suffix))
-            }
+    /// The proxy for this address; `None` if it is reached directly. Fails if the proxy that it needs cannot be used.
+    pub(super) fn find(&self, uri: &Uri) -> Result<Option<Proxy>> {
+        let variable = if uri.scheme_str() == Some("https") { &self.https } else { &self.http };
+        let Some(Variable { name, matcher }) = variable.as_ref().filter(|_| !is_internal(uri)) else { return Ok(None) };
+        // Without the value, which may have a password.
+        let unusable = || {
+            format!(
+                "{name} is not the address of an HTTP proxy; write http://[USER:PASSWORD@]HOST:PORT or the same with https://, \
+                 with percent-encoding in USER and PASSWORD"
+            )
         };
-        is_internal || self.exceptions.iter().any(|entry| excepts(entry, &host, port))
+        let Some(intercept) = matcher.as_ref().with_context(unusable)?.intercept(uri) else { return Ok(None) };
+        let is_http = matches!(intercept.uri().scheme_str(), Some("http" | "https"));
+        // The library takes what follows an `@` in a password for a part of the host.
+        ensure!(is_http && !intercept.uri().to_string().contains('@'), unusable());
+        Ok(Some(Proxy { variable: name, intercept }))
     }
 }
 
 impl Proxy {
-    fn parse(variable: &'static str, text: &str) -> Option<Proxy> {
-        let (scheme, rest) = text.split_once("://").unwrap_or(("http", text));
-        let scheme = ["http", "https"].into_iter().find(|known| known.eq_ignore_ascii_case(scheme))?;
-        let (credentials, host) = rest.rsplit_once('@').unwrap_or(("", rest));
-        let address: Uri = format!("{scheme}://{host}").parse().ok()?;
-        let mut authorization = None;
-        if !credentials.is_empty() {
-            let (user, password) = credentials.split_once(':').unwrap_or((credentials, ""));
-            let pair: Vec<u8> = percent_decode_str(user).chain(*b":").chain(percent_decode_str(password)).collect();
-            let value = HeaderValue::try_from(format!("Basic {}", STANDARD.encode(pair))).ok()?;
-            authorization.insert(value).set_sensitive(true);
-        }
-        Some(Proxy { variable, address, authorization })
+    /// The context of an error on the way through it.
+    pub(super) fn failure(&self) -> String {
+        let host = self.intercept.uri().host().unwrap_or_default();
+        format!("through the proxy {host} of {} (NO_PROXY lists hosts that need none)", self.variable)
     }
 }
 
-/// The host, without the brackets of IPv6, and the port.
-pub(super) fn host_and_port(uri: &Uri) -> (&str, u16) {
-    let port = uri.port_u16().unwrap_or(if uri.scheme_str() == Some("https") { 443 } else { 80 });
-    (uri.host().unwrap_or_default().trim_matches(['[', ']']), port)
+fn is_internal(uri: &Uri) -> bool {
+    let host = uri.host().unwrap_or_default().trim_matches(['[', ']']).trim_end_matches('.').to_ascii_lowercase();
+    match host.parse() {
+        Ok(address) => is_private(address),
+        Err(_) => {
+            !host.contains('.')
+                || host.contains(".svc.cluster.")
+                || [".svc", ".local", ".localhost"].iter().any(|suffix| host.ends_with(suffix))
+        }
+    }
 }
 
 /// Whether an address is not one of the internet.
-pub(super) fn is_private(address: IpAddr) -> bool {
+fn is_private(address: IpAddr) -> bool {
     match address.to_canonical() {
         // Some clusters take the addresses of their pods from 100.64.0.0/10 (RFC 6598).
         IpAddr::V4(address) if matches!(address.octets(), [100, 64..=127, ..]) => true,
@@ -103,27 +96,11 @@ pub(super) fn is_private(address: IpAddr) -> bool {
     }
 }
 
-/// Whether an entry of `NO_PROXY` covers a host: `*`, a network, or an address or a domain with its subdomains, with or without a port.
-fn excepts(entry: &str, host: &str, port: u16) -> bool {
-    if let Some((network, length)) = entry.split_once('/') {
-        let (differing, bits) = match (network.parse(), host.parse()) {
-            (Ok(IpAddr::V4(network)), Ok(IpAddr::V4(host))) => (u128::from(network.to_bits() ^ host.to_bits()), 32),
-            (Ok(IpAddr::V6(network)), Ok(IpAddr::V6(host))) => (network.to_bits() ^ host.to_bits(), 128),
-            _ => return false,
-        };
-        let free_bits = length.parse().ok().and_then(|length| u32::checked_sub(bits, length));
-        return free_bits.is_some_and(|free_bits| differing.checked_shr(free_bits).unwrap_or(0) == 0);
-    }
-    let name = match entry.rsplit_once(':') {
-        Some((name, only)) if entry.parse::<IpAddr>().is_err() && only.parse() == Ok(port) => name,
-        _ => entry,
-    };
-    let name = name.trim_start_matches('*').trim_matches(['.', '[', ']']);
-    entry == "*" || host.strip_suffix(name).is_some_and(|rest| rest.is_empty() || rest.ends_with('.'))
-}
-
 #[cfg(test)]
 mod tests {
+    use base64::Engine as _;
+    use base64::engine::general_purpose::STANDARD;
+
     use super::*;
 
     fn proxies(variables: &[(&str, &str)]) -> Proxies {
@@ -132,40 +109,53 @@ mod tests {
 
     #[test]
     fn a_proxy_is_read_as_people_write_it() {
+        let [plain, secure] = ["http://a.example", "https://a.example"].map(Uri::from_static);
         for (value, address, credentials) in [
             ("http://proxy:3128", "http://proxy:3128/", None),
             ("proxy:3128", "http://proxy:3128/", None),
             (" HTTPS://proxy/ ", "https://proxy/", None),
             ("http://corp%5Cann:p%40ss@proxy:3128/", "http://proxy:3128/", Some("corp\\ann:p@ss")),
-            ("ann:p@s/s:@proxy:3128", "http://proxy:3128/", Some("ann:p@s/s:")),
+            ("ann:p%40s%2Fs%3A@proxy:3128", "http://proxy:3128/", Some("ann:p@s/s:")),
             ("http://token@[::1]:3128", "http://[::1]:3128/", Some("token:")),
         ] {
-            let Proxies { http, https, .. } = proxies(&[("HTTPS_PROXY", ""), ("https_proxy", value)]);
-            let https = https.unwrap();
-            assert!(http.is_none(), "{value}");
-            assert_eq!(https.address.to_string(), address, "{value}");
+            let proxies = proxies(&[("HTTPS_PROXY", ""), ("https_proxy", value), ("ALL_PROXY", value)]);
+            let https = proxies.find(&secure).unwrap().unwrap().intercept;
+            assert!(proxies.find(&plain).unwrap().is_none(), "{value}");
+            assert_eq!(https.uri().to_string(), address, "{value}");
             let expected = credentials.map(|pair| format!("Basic {}", STANDARD.encode(pair)));
-            assert_eq!(https.authorization.map(|value| value.to_str().unwrap().to_owned()), expected, "{value}");
+            assert_eq!(https.basic_auth().map(|value| value.to_str().unwrap().to_owned()), expected, "{value}");
         }
-        for value in ["socks5://proxy:1080", "http://", "two words"] {
-            assert!(proxies(&[("HTTP_PROXY", value)]).http.is_none(), "{value}");
+    }
+
+    #[test]
+    fn a_proxy_that_cannot_be_used_fails_only_the_requests_that_need_it() {
+        for value in ["socks5://proxy:1080", "http://", "two words", "http://ann:hid@den@proxy", "ann:hid/den@proxy"] {
+            let proxies = proxies(&[("HTTP_PROXY", value)]);
+            let find = |uri| proxies.find(&Uri::from_static(uri)).map(|proxy| proxy.is_some());
+            let error = find("http://a.example").expect_err(value).to_string();
+            assert!(error.starts_with("HTTP_PROXY is not") && !error.contains("den"), "{error}");
+            assert!(!find("https://a.example").unwrap() && !find("http://10.1.2.3").unwrap(), "{value}");
         }
     }
 
     #[test]
     fn internal_and_listed_hosts_bypass_the_proxy() {
         let proxies = proxies(&[
+            ("HTTPS_PROXY", "proxy:3128"),
             ("NO_PROXY", "A.example, .b.example,*.c.example,d.example:8443,,"),
-            ("no_proxy", "192.0.2.0/25 198.51.100.7 2001:db8:1::/48 2001:db8::7 [2001:db8::8]:443"),
+            ("no_proxy", "192.0.2.0/25 198.51.100.7 2001:db8:1::/48 2001:db8::7"),
         ]);
-        let is_bypassed = |host: &str| proxies.is_bypassed(&format!("https://{host}/keys").parse().unwrap());
+        let is_bypassed =
+            |host: &str| proxies.find(&format!("https://{host}/keys").parse().unwrap()).unwrap().is_none();
         let internal = "localhost 127.0.0.1 [::1] collector login.auth.svc login.auth.svc.cluster.local. 10.1.2.3 \
                         100.64.0.1 [fd00::1]";
-        let listed = "a.example x.A.example b.example x.b.example x.c.example d.example:8443 192.0.2.127 198.51.100.7 \
-                      [2001:db8:1::9] [2001:db8::7] [2001:db8::8]";
+        let listed = "a.example x.A.example b.example x.b.example x.c.example 192.0.2.127 198.51.100.7 \
+                      [2001:db8:1::9] [2001:db8::7]";
         internal.split(' ').chain(listed.split(' ')).for_each(|host| assert!(is_bypassed(host), "{host}"));
         let others = "xa.example a.example.org d.example login.svc.example 192.0.2.128 198.51.100.70 [2001:db8::8]:1";
         others.split(' ').for_each(|host| assert!(!is_bypassed(host), "{host}"));
-        assert!(self::proxies(&[("no_proxy", "*")]).is_bypassed(&Uri::from_static("http://a.example")));
+        assert!(!is_bypassed("d.example:8443"), "an entry with a port matches nothing");
+        let for_none = self::proxies(&[("http_proxy", "proxy:3128"), ("no_proxy", "*")]);
+        assert!(for_none.find(&Uri::from_static("http://a.example")).unwrap().is_none());
     }
 }
