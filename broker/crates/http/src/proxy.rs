@@ -8,6 +8,7 @@ use std::sync::LazyLock;
 
 use anyhow::{Context as _, Result, ensure};
 use hyper::Uri;
+use hyper::http::uri::Authority;
 use hyper_util::client::proxy::matcher::{Intercept, Matcher};
 
 /// The proxies of this process.
@@ -35,8 +36,9 @@ impl Proxies {
     /// `Matcher::from_env` would also obey `ALL_PROXY`, and connect directly where it cannot read a value.
     fn of(read: impl Fn(&str) -> Option<String>) -> Proxies {
         let listed = ["NO_PROXY", "no_proxy"].map(|name| read(name).unwrap_or_default()).join(",");
-        // Other programs take spaces and `*.DOMAIN` in the list that they share with this one.
+        // Other programs take spaces, `*.DOMAIN` and ports in the list that they share with this one.
         let listed = listed.replace(char::is_whitespace, ",").replace("*.", ".");
+        let listed = Vec::from_iter(listed.split(',').map(without_port)).join(",");
         let variable = |name: &'static str| {
             let value = read(name).filter(|value| !value.trim().is_empty())?;
             Some(Variable { name, matcher: Matcher::builder().all(value.trim()).no(&listed).build_strict().ok() })
@@ -71,6 +73,14 @@ impl Proxy {
     pub(super) fn failure(&self) -> String {
         let host = self.intercept.uri().host().unwrap_or_default();
         format!("through the proxy {host} of {} (NO_PROXY lists hosts that need none)", self.variable)
+    }
+}
+
+/// The library would ignore an entry with a port, and send the requests for that host to the proxy.
+fn without_port(entry: &str) -> String {
+    match entry.parse::<Authority>() {
+        Ok(authority) if authority.port().is_some() => authority.host().trim_matches(['[', ']']).to_owned(),
+        _ => entry.to_owned(),
     }
 }
 
@@ -143,18 +153,17 @@ mod tests {
         let proxies = proxies(&[
             ("HTTPS_PROXY", "proxy:3128"),
             ("NO_PROXY", "A.example, .b.example,*.c.example,d.example:8443,,"),
-            ("no_proxy", "192.0.2.0/25 198.51.100.7 2001:db8:1::/48 2001:db8::7"),
+            ("no_proxy", "192.0.2.0/25 198.51.100.7 2001:db8:1::/48 2001:db8::7 [2001:db8::8]:443"),
         ]);
         let is_bypassed =
             |host: &str| proxies.find(&format!("https://{host}/keys").parse().unwrap()).unwrap().is_none();
         let internal = "localhost 127.0.0.1 [::1] collector login.auth.svc login.auth.svc.cluster.local. 10.1.2.3 \
                         100.64.0.1 [fd00::1]";
         let listed = "a.example x.A.example b.example x.b.example x.c.example 192.0.2.127 198.51.100.7 \
-                      [2001:db8:1::9] [2001:db8::7]";
+                      [2001:db8:1::9] [2001:db8::7] [2001:db8::8] d.example:8443 d.example";
         internal.split(' ').chain(listed.split(' ')).for_each(|host| assert!(is_bypassed(host), "{host}"));
-        let others = "xa.example a.example.org d.example login.svc.example 192.0.2.128 198.51.100.70 [2001:db8::8]:1";
+        let others = "xa.example a.example.org login.svc.example 192.0.2.128 198.51.100.70 [2001:db8::9]";
         others.split(' ').for_each(|host| assert!(!is_bypassed(host), "{host}"));
-        assert!(!is_bypassed("d.example:8443"), "an entry with a port matches nothing");
         let for_none = self::proxies(&[("http_proxy", "proxy:3128"), ("no_proxy", "*")]);
         assert!(for_none.find(&Uri::from_static("http://a.example")).unwrap().is_none());
     }
