@@ -295,9 +295,11 @@ fn a_collector_that_is_dead_silent_or_endless_delays_nobody() {
             while stream.write_all(b"10\r\n0123456789abcdef\r\n").is_ok() {}
         }
     });
-    for (collector, reason) in
-        [(free_address(), "not_sent"), (endless_address, "not_sent"), (silent_address, "queue_full")]
-    {
+    for (collector, reason, cause) in [
+        (free_address(), "not_sent", Some("Connection refused")),
+        (endless_address, "not_sent", None),
+        (silent_address, "queue_full", None),
+    ] {
         let (broker, address) = start(&telemetry(collector));
         let mut subscriber = connected(address, &Connect::clean(V5, "subscriber"));
         assert_eq!(subscriber.subscribe("b", 0), 0);
@@ -321,6 +323,8 @@ fn a_collector_that_is_dead_silent_or_endless_delays_nobody() {
         broker.until("the log tells of it", || {
             std::fs::read_to_string(broker.path("log")).unwrap().contains("dropped spans")
         });
+        let log = std::fs::read_to_string(broker.path("log")).unwrap();
+        assert!(cause.is_none_or(|cause| log.contains(cause)), "{log}");
         let begun = Instant::now();
         broker.signal(libc::SIGTERM);
         broker.until("it stops", || std::fs::read_to_string(broker.path("log")).unwrap().contains("stopped"));

@@ -17,10 +17,10 @@ use mqtt_model::message::QoS;
 use opentelemetry::trace::{SpanContext, SpanKind, Status, TraceFlags, TraceState};
 use opentelemetry::{InstrumentationScope, KeyValue};
 use opentelemetry_http::HttpError;
-use opentelemetry_otlp::{Protocol, SpanExporter, WithExportConfig as _, WithHttpConfig as _};
+use opentelemetry_otlp::{Protocol, RetryPolicy, SpanExporter, WithExportConfig as _, WithHttpConfig as _};
 use opentelemetry_sdk::Resource;
 use opentelemetry_sdk::trace::{IdGenerator as _, RandomIdGenerator, SpanData, SpanExporter as _};
-use tokio::sync::{mpsc, oneshot};
+use tokio::sync::{mpsc, oneshot, watch};
 use tokio::task::JoinHandle;
 use tokio::time::{Instant, timeout, timeout_at};
 
@@ -68,10 +68,12 @@ impl Sending {
 /// # Errors
 /// If the certificates of the collector's authority cannot be read, or an environment variable of OpenTelemetry is invalid.
 pub fn start(settings: &Settings, name: &str, counts: Arc<SpanCounts>, name_of: NameOf) -> Result<(Spans, Sending)> {
-    let exporter = exporter(settings, name)?;
+    let (failed, failure) = watch::channel(String::new());
+    let exporter = exporter(settings, name, failed)?;
     let (queue, waiting) = mpsc::channel(SPANS_WAITING_MAX);
     let collector = Collector {
         exporter,
+        failure,
         waiting,
         gathered: Gathered::default(),
         counts: counts.clone(),
@@ -89,16 +91,17 @@ pub fn start(settings: &Settings, name: &str, counts: Arc<SpanCounts>, name_of: 
 /// # Errors
 /// Like [`start`].
 pub fn check(settings: &Settings) -> Result<()> {
-    exporter(settings, "").map(drop)
+    exporter(settings, "", watch::Sender::default()).map(drop)
 }
 
-fn exporter(settings: &Settings, name: &str) -> Result<SpanExporter> {
+fn exporter(settings: &Settings, name: &str, failed: watch::Sender<String>) -> Result<SpanExporter> {
     let client = match settings.url.starts_with("https") {
         true => HttpClient::new(settings.ca_file.as_deref().map(crate::pem::authorities).transpose()?)?,
         false => HttpClient::without_tls()?,
     };
-    let client = Client { client, headers: settings.headers.clone() };
-    let builder = SpanExporter::builder().with_http().with_http_client(client);
+    let client = Client { client, headers: settings.headers.clone(), failed };
+    let builder =
+        SpanExporter::builder().with_http().with_http_client(client).with_retry_policy(RetryPolicy::disabled());
     let mut exporter = builder.with_protocol(Protocol::HttpBinary).with_endpoint(&settings.url).build()?;
     let attributes = [
         KeyValue::new("service.instance.id", name.to_owned()),
@@ -113,6 +116,15 @@ fn exporter(settings: &Settings, name: &str) -> Result<SpanExporter> {
 struct Client {
     client: HttpClient,
     headers: HeaderMap,
+    /// Gets the cause of each failure, which the library leaves out of its error.
+    failed: watch::Sender<String>,
+}
+
+impl Client {
+    fn fail(&self, why: String) -> HttpError {
+        self.failed.send_replace(why.clone());
+        why.into()
+    }
 }
 
 impl fmt::Debug for Client {
@@ -127,10 +139,10 @@ impl opentelemetry_http::HttpClient for Client {
         request.headers_mut().extend(self.headers.clone());
         let sent = self.client.exchange(request.map(Full::new), SPANS_ANSWER_BYTES_MAX, SPANS_EXPORT_TIMEOUT).await;
         let (status, body) =
-            sent.and_then(|(status, body)| Ok((status, body?))).map_err(|error| format!("{error:#}"))?;
+            sent.and_then(|(status, body)| Ok((status, body?))).map_err(|error| self.fail(format!("{error:#}")))?;
         if !status.is_success() {
             // Without what else it says, which would be in the log.
-            return Err(format!("it answers {status}").into());
+            return Err(self.fail(format!("it answers {status}")));
         }
         Ok(Response::new(body))
     }
@@ -138,6 +150,8 @@ impl opentelemetry_http::HttpClient for Client {
 
 struct Collector {
     exporter: SpanExporter,
+    /// Why the last failed request has failed.
+    failure: watch::Receiver<String>,
     waiting: mpsc::Receiver<Span>,
     gathered: Gathered,
     counts: Arc<SpanCounts>,
@@ -162,7 +176,8 @@ impl Collector {
                 match self.exporter.export(batch).await {
                     Ok(()) => self.counts.sent.fetch_add(count, Ordering::Relaxed),
                     Err(error) => {
-                        why = error.to_string();
+                        let is_of_request = self.failure.has_changed().unwrap_or(false);
+                        why = if is_of_request { self.failure.borrow_and_update().clone() } else { error.to_string() };
                         self.counts.dropped_not_sent.fetch_add(count, Ordering::Relaxed)
                     }
                 };
