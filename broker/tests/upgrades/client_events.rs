@@ -10,7 +10,7 @@ use crate::upgrades::state::{connect, session};
 /// Leaves a session for the events of the client that [`presence_and_pages`](super::presence_and_pages) connects afterwards.
 pub(crate) fn store(address: SocketAddr, name: &str) {
     let mut auditor = connect(address, &session(V5, &format!("auditor-{name}")), false);
-    assert_eq!(auditor.subscribe(&format!("$SYS/brokers/node/clients/pump-{name}/+"), 1), 1);
+    assert_eq!(auditor.subscribe(&format!("$SYS/brokers/+/clients/pump-{name}/+"), 1), 1);
     auditor.disconnect();
 }
 

@@ -90,6 +90,6 @@ fn until_acknowledged(broker: &Broker, name: &str) {
     });
 }
 
-fn payload(number: usize) -> String {
+pub(crate) fn payload(number: usize) -> String {
     format!("{number:08}").repeat(4 << 10)
 }

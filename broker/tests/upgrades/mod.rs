@@ -3,6 +3,7 @@
 //! - [`rolling`]: a cluster of a release is upgraded, rolled back and finalized, and snapshots travel between the two.
 //! - [`full_cluster`]: the same upgrade with full stores.
 //! - [`reopening`]: what a release has stored opens, and its log gives the recorded state.
+//! - [`killed_clusters`]: the same for clusters with a lagging follower and an uncommitted tail.
 //! - [`first_release`]: what release 0.1 has stored is exported and restored.
 //! - [`shard_snapshots`]: the same commands give the same bytes.
 //! - [`refusals`]: data and peers that this build cannot read.
@@ -15,6 +16,8 @@
 mod client_events;
 mod first_release;
 mod full_cluster;
+mod killed_clusters;
+mod logs;
 mod long_queues;
 mod nodes;
 mod presence_and_pages;
@@ -28,3 +31,4 @@ mod rolling;
 mod shard_snapshots;
 mod state;
 mod stored_users;
+mod suspensions;

@@ -47,10 +47,14 @@ pub(crate) struct Nodes {
 
 impl Nodes {
     pub(crate) fn new(count: usize) -> Nodes {
+        Nodes::with_peers((0..count).map(|_| free_address()).collect())
+    }
+
+    /// The nodes listen for each other on these addresses of one host.
+    pub(crate) fn with_peers(peers: Vec<SocketAddr>) -> Nodes {
         let pki = tempfile::tempdir().unwrap();
-        Authority::new(pki.path(), "authority").sign("node", &["127.0.0.1"]);
-        let addresses = || (0..count).map(|_| free_address()).collect();
-        Nodes { clients: addresses(), peers: addresses(), pki }
+        Authority::new(pki.path(), "authority").sign("node", &[&peers[0].ip().to_string()]);
+        Nodes { clients: peers.iter().map(|_| free_address()).collect(), peers, pki }
     }
 
     /// Starts a node that has the first `known` nodes as its peers, with `more` lines of configuration. Indented ones continue

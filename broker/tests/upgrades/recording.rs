@@ -14,7 +14,7 @@ use crate::upgrades::{long_queues, releases, reopening, state};
 /// In a small store, a broker soon makes snapshots.
 const SMALL_STORE: &str = "storage: { size_bytes: 67108864 }";
 
-fn release() -> Release {
+pub(crate) fn release() -> Release {
     Release::named(&std::env::var("UPDATE_RELEASE").expect("a release in UPDATE_RELEASE"))
 }
 

@@ -1,25 +1,17 @@
 //! What a release has stored opens in this build.
 
-use std::fmt::Write as _;
 use std::net::SocketAddr;
-use std::rc::Rc;
 
-use aws_lc_rs::digest::{SHA256, digest};
-use mqtt_cluster::control::state::Control;
-use mqtt_model::identity::NodeId;
-use mqtt_replication::{StateMachine, foresee};
-use mqtt_shard::Shard;
-use mqtt_storage::{Disk, GroupLog, Log, Options, Place, Store};
 use mqtt_test_support::broker::{Broker, program};
 use mqtt_test_support::client::Client;
-use mqtt_test_support::golden::hexadecimal;
 use mqtt_test_support::releases::Release;
 use mqtt_test_support::servers::{Postgres, Redis, Server};
 use mqtt_test_support::wire::V5;
 
 use crate::upgrades::nodes::{Alone, FILES};
 use crate::upgrades::{
-    client_events, long_queues, presence_and_pages, read_rules, rejections_and_terms, releases, state, stored_users,
+    client_events, logs, long_queues, presence_and_pages, read_rules, rejections_and_terms, releases, state,
+    stored_users, suspensions,
 };
 
 #[test]
@@ -103,7 +95,7 @@ fn keeps_its_node(release: Release) {
 
 #[test]
 fn the_kept_data_directory_of_each_release_opens() {
-    for release in recorded() {
+    for release in Release::upgradable() {
         let alone = Alone::new(&format!("{FILES}\n{}", settings(release)));
         let broker = alone.start(&program(), releases::unpack(release.name));
         state::check(alone.address);
@@ -118,7 +110,7 @@ fn the_kept_data_directory_of_each_release_opens() {
 
 #[test]
 fn the_kept_backup_of_each_release_is_restored() {
-    for release in recorded().filter(|release| release.has_long_queues()) {
+    for release in Release::upgradable().filter(|release| release.has_long_queues()) {
         let (settings, backup) = (settings(release), releases::kept(release.name, "zst"));
         let alone = Alone::new(&format!("{FILES}\n{settings}\nrestore_from: {}", backup.display()));
         let broker = alone.start(&program(), tempfile::tempdir().unwrap());
@@ -133,7 +125,7 @@ fn the_kept_backup_of_each_release_is_restored() {
 /// If this fails, a rule or a constant of a state machine has changed, and the replicas of a mixed cluster would differ.
 #[test]
 fn the_log_of_each_release_gives_the_recorded_state() {
-    for release in recorded() {
+    for release in Release::upgradable() {
         let record = std::fs::read_to_string(releases::kept(release.name, "txt")).unwrap();
         assert_eq!(hashes_of_kept_states(release), record, "the log of {}", release.name);
     }
@@ -149,17 +141,20 @@ pub(crate) fn store_named(release: Release, broker: &Broker, address: SocketAddr
         stored_users::store(broker, address, name);
         client_events::store(address, name);
     }
+    if release.has_suspended_subscriptions() {
+        suspensions::store(broker, address, name);
+    }
     release.has_presence().then(|| presence_and_pages::store(broker, address, name))
 }
 
 /// Where a broker has its state from.
-enum Origin {
+pub(crate) enum Origin {
     Store,
     Backup,
 }
 
 /// Takes what [`store_named`] has stored.
-fn check_named(release: Release, broker: &Broker, address: SocketAddr, name: &str, origin: Origin) {
+pub(crate) fn check_named(release: Release, broker: &Broker, address: SocketAddr, name: &str, origin: Origin) {
     let reason = match origin {
         Origin::Store => "node_lost",
         Origin::Backup => "restored",
@@ -183,6 +178,9 @@ fn check_named(release: Release, broker: &Broker, address: SocketAddr, name: &st
         stored_users::check(broker, address, name);
         client_events::check(address, name, reason);
     }
+    if release.has_suspended_subscriptions() {
+        suspensions::check(broker, address, name);
+    }
 }
 
 /// The lines of the configuration that the stored state of a release needs.
@@ -190,37 +188,6 @@ pub(crate) fn settings(release: Release) -> String {
     [presence_and_pages::settings(release), read_rules::settings(release)].join("\n")
 }
 
-/// Each numbered release must have been recorded, and other builds may have been.
-fn recorded() -> impl Iterator<Item = Release> {
-    Release::upgradable().filter(|release| release.is_numbered() || releases::kept(release.name, "tar.gz").exists())
-}
-
 pub(crate) fn hashes_of_kept_states(release: Release) -> String {
-    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
-    let folder = releases::unpack(release.name);
-    let place = Place::Directory(folder.path().join("data"));
-    tokio::task::LocalSet::new().block_on(&runtime, hashes_of_states(&place))
-}
-
-/// A line for each group: its number, and the SHA-256 of the snapshot of the state that its log gives.
-async fn hashes_of_states(place: &Place) -> String {
-    let store = Store::open(place, "node", NodeId(1)).await.unwrap();
-    let disk: Rc<dyn Disk> = store.disk().unwrap();
-    let (log, recovered) =
-        Log::open(disk, Options { identity: store.origin.node.0, limits: store.limits() }).await.unwrap();
-    let mut lines = String::new();
-    for group in recovered.groups {
-        let hash = match group.shard() {
-            None => hash_of_state::<Control>(&log.group(group)).await,
-            Some(_) => hash_of_state::<Shard>(&log.group(group)).await,
-        };
-        writeln!(lines, "{} {hash}", group.0).unwrap();
-    }
-    lines
-}
-
-async fn hash_of_state<S: StateMachine + Default>(log: &GroupLog) -> String {
-    let mut state = S::default();
-    foresee(log, &mut state).await.unwrap();
-    hexadecimal(digest(&SHA256, &state.snapshot().to_bytes()).as_ref())
+    logs::hashes_of_states(&releases::unpack(release.name).path().join("data"))
 }

@@ -81,6 +81,11 @@ impl Release {
     pub fn has_stored_users(self) -> bool {
         self.cluster_version >= 7
     }
+
+    /// Suspended subscriptions came together with the default role.
+    pub fn has_suspended_subscriptions(self) -> bool {
+        self.cluster_version >= 8
+    }
 }
 
 /// Checks that `--version` of a program that Cargo has built with the running test gives its name, this release and the commit.

@@ -17,7 +17,7 @@ use crate::{
 
 #[test]
 fn the_resources_of_each_release_parse_whole_and_are_valid() {
-    for release in Release::upgradable().filter(|release| release.is_numbered()) {
+    for release in Release::upgradable() {
         for mut resource in of_release(release.name) {
             resource["metadata"]["uid"] = json!("uid");
             match resource["kind"].as_str().unwrap() {
