@@ -5,6 +5,7 @@
 //! - [`reopening`]: what a release has stored opens, and its log gives the recorded state.
 //! - [`killed_clusters`]: the same for clusters with a lagging follower and an uncommitted tail.
 //! - [`first_release`]: what release 0.1 has stored is exported and restored.
+//! - [`backups`]: what the backups of this build have, and which release restores them.
 //! - [`shard_snapshots`]: the same commands give the same bytes.
 //! - [`refusals`]: data and peers that this build cannot read.
 //!
@@ -13,6 +14,7 @@
 //! acknowledged between two restarts (30). With `UPGRADE_SNAPSHOT=1`, the previous release also makes a snapshot of its own.
 //! The other files in `golden` are checked by unit tests.
 
+mod backups;
 mod client_events;
 mod first_release;
 mod full_cluster;

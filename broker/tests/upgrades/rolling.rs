@@ -19,7 +19,7 @@ use tokio::net::TcpStream;
 use tokio::sync::watch;
 
 use crate::upgrades::nodes::{Alone, FILES, Nodes, files, log, ready};
-use crate::upgrades::{long_queues, read_rules, rejections_and_terms, releases, state, stored_users};
+use crate::upgrades::{long_queues, read_rules, rejections_and_terms, releases, state, stored_users, suspensions};
 
 const NODES: usize = 3;
 const SHAPE: Shape = Shape { publishers: 2, persistent: 4, passing: 0, contended: 0, pace: Duration::from_millis(20) };
@@ -64,6 +64,9 @@ fn is_upgraded(release: Release) {
     if release.has_stored_users() {
         stored_users::store(&cluster.brokers[0], clients[0], "log");
     }
+    if release.has_suspended_subscriptions() {
+        suspensions::store(&cluster.brokers[0], clients[0], "log");
+    }
     let mut long = Numbered::subscribe(clients[0], "long", 32 << 10);
     long.publish(clients[1], 0..QUEUE_LIMIT + 10);
 
@@ -92,6 +95,9 @@ fn is_upgraded(release: Release) {
     }
     if release.has_stored_users() {
         stored_users::check(&cluster.brokers[1], clients[1], "log");
+    }
+    if release.has_suspended_subscriptions() {
+        suspensions::check(&cluster.brokers[1], clients[1], "log");
     }
     cluster.outgrows_its_limits(long);
 }

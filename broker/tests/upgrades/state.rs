@@ -84,7 +84,7 @@ pub(crate) fn check(address: SocketAddr) {
     watcher.gets("will");
 }
 
-/// Takes what a backup has of it: all but the will and the open exchange of `sender`.
+/// Takes what a backup from before cluster version 9 has of it: all but the will and the open exchange of `sender`.
 pub(crate) fn check_messages(address: SocketAddr, sender: &mut Client) {
     sender.publishes(QOS_2, "kept/queue/a", &[], "new");
     sender.publishes(QOS_1, "kept/shared", &[], "new");
@@ -112,4 +112,31 @@ pub(crate) fn check_messages(address: SocketAddr, sender: &mut Client) {
     client.subscribe("kept/retained", 1);
     let retained = client.gets("retained");
     assert_eq!((retained.retain(), retained.property(USER)), (true, Some([text("name"), text("value")].concat())));
+}
+
+/// Leaves a session with a message. The result is a connected client whose retained will is for that session.
+pub(crate) fn connect_with_a_will(address: SocketAddr) -> Client {
+    let mut mourner = connect(address, &session(V5, "mourner"), false);
+    assert_eq!(mourner.subscribe("kept/state", 1), 1);
+    mourner.disconnect();
+    let properties = [four(MESSAGE_EXPIRY, 3600), properties()].concat();
+    let will = Will { topic: "kept/state".into(), payload: "offline".into(), qos: 1, retain: true, properties };
+    let mut device = connect(address, &Connect { will: Some(will), ..Connect::clean(V5, "device") }, false);
+    device.publishes(QOS_1 | RETAIN, "kept/state", &[], "online");
+    device
+}
+
+/// That connection has ended with its broker, so its will follows its message, once.
+pub(crate) fn check_will_of_connected(address: SocketAddr) {
+    let mut mourner = connect(address, &session(V5, "mourner"), true);
+    mourner.gets("online");
+    let will = mourner.gets("offline");
+    assert_eq!(will.property(CONTENT_TYPE), Some(text("text/plain")));
+    let expiry = u32::from_be_bytes(will.property(MESSAGE_EXPIRY).unwrap().try_into().unwrap());
+    assert!((3000..=3600).contains(&expiry), "{expiry}");
+    // The CONNECT of its author is answered when the will has arrived everywhere (K7).
+    let mut device = connect(address, &Connect::clean(V5, "device"), false);
+    device.subscribe("kept/state", 1);
+    assert!(device.gets("offline").retain());
+    mourner.nothing();
 }

@@ -103,7 +103,9 @@ impl Counts {
             | Record::Presence(_)
             | Record::ClientEvent(_)
             | Record::ReadRules { .. }
-            | Record::Restriction(_) => return,
+            | Record::Restriction(_)
+            | Record::Will { .. }
+            | Record::Exchange { .. } => return,
         } += 1;
     }
 

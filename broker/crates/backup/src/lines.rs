@@ -12,7 +12,7 @@ use base64::display::Base64Display;
 use base64::prelude::BASE64_STANDARD;
 use bytes::Bytes;
 use mqtt_model::decoding::Bounds;
-use mqtt_model::identity::ClientId;
+use mqtt_model::identity::{ClientId, Principal};
 use mqtt_model::message::{Message, MessageFields, QoS, Subscription, SubscriptionOptions};
 use mqtt_model::protocol::{Properties, parse_filter, valid_topic_name};
 use mqtt_model::read_rules::{RULE_LIST_BYTES_MAX, ReadRules, Restriction, RuleList, WHY_BYTES_MAX};
@@ -27,7 +27,7 @@ use mqtt_shard::message_queue::{MessageId, Origin};
 use mqtt_shard::presence::{ClientEvent, Event};
 use mqtt_shard::users::{Change, Row};
 use mqtt_shard::wire::{join_rejections, split_rejections};
-use mqtt_shard::{Owner, Suspension};
+use mqtt_shard::{Owner, Suspension, Will};
 use serde::de::{Error, Visitor};
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
@@ -153,6 +153,20 @@ pub(crate) enum Line {
         /// Since when the subscription is suspended, and what its client could read until then.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         suspended: Option<(u64, Vec<ReadRule>)>,
+    },
+    Will {
+        client_id: ClientId,
+        message: Content,
+        delay_seconds: u32,
+        #[serde(default, skip_serializing_if = "is_default")]
+        expiry_seconds: Option<u32>,
+        #[serde(default, skip_serializing_if = "is_default")]
+        author: Principal,
+    },
+    Exchange {
+        packet_id: u16,
+        #[serde(default, skip_serializing_if = "is_default")]
+        digest: Option<u32>,
     },
     End {
         records: u64,
@@ -290,6 +304,11 @@ impl Line {
                 let suspended = suspension.map(|Suspension { since_ms, before }| (since_ms, ReadRule::of(&before)));
                 Line::Restriction { filter, reads: ReadRule::of(&reads), why, grace_ms, suspended }
             }
+            Record::Will { client_id, will } => {
+                let Will { message, delay_seconds, expiry_seconds, author } = *will;
+                Line::Will { client_id, message: Content::of(message), delay_seconds, expiry_seconds, author }
+            }
+            Record::Exchange { packet_id, digest, .. } => Line::Exchange { packet_id, digest },
             Record::Complete => return None,
         })
     }
@@ -312,6 +331,7 @@ pub fn checked(record: Record) -> Result<Record> {
     let mut context = match &record {
         Record::Subscription { client_id, .. }
         | Record::ReadRules { client_id, .. }
+        | Record::Exchange { client_id, .. }
         | Record::Queued(QueuedRecord { client_id, .. }) => Context::Session(client_id.clone()),
         Record::Restriction(record) => Context::Session(record.client_id.clone()),
         Record::Stored(stored) => Context::Partition(stored.queue.clone(), stored.index),
@@ -327,7 +347,7 @@ impl Context {
         Ok(match (line, &*self) {
             (Line::Session { client_id, expiry_seconds, owner, user, first_number }, _) => {
                 let first_number = first_number.unwrap_or(1);
-                ensure!(!client_id.is_empty() && !client_id.contains('\0'), "{client_id:?} is not a client id");
+                check_client_id(&client_id)?;
                 ensure!(expiry_seconds > 0, "expiry_seconds is 0, so the session is not persistent");
                 ensure!((1..NUMBER_MAX).contains(&first_number), "first_number {first_number} is not a queue number");
                 *self = Context::Session(client_id.clone());
@@ -381,6 +401,15 @@ impl Context {
                     suspension: suspended.map(suspend).transpose()?,
                     grace_ms,
                 }))
+            }
+            (Line::Exchange { packet_id, digest }, Context::Session(client_id)) => {
+                ensure!(packet_id > 0, "0 is not a packet id");
+                Record::Exchange { client_id: client_id.clone(), packet_id, digest }
+            }
+            (Line::Will { client_id, message, delay_seconds, expiry_seconds, author }, _) => {
+                check_client_id(&client_id)?;
+                let will = Will { message: message.checked()?, delay_seconds, expiry_seconds, author };
+                Record::Will { client_id, will: will.into() }
             }
             (Line::Broadcast { message, to }, _) => {
                 let receivers = to.into_iter().map(|to| to.checked(header)).collect::<Result<Vec<_>>>()?;
@@ -459,7 +488,11 @@ impl Context {
                 Record::Progress(ProgressRecord { queue: queue.clone(), index: *index, group, progress })
             }
             (
-                Line::Subscription { .. } | Line::ReadRules { .. } | Line::Restriction { .. } | Line::Queued { .. },
+                Line::Subscription { .. }
+                | Line::ReadRules { .. }
+                | Line::Restriction { .. }
+                | Line::Exchange { .. }
+                | Line::Queued { .. },
                 _,
             ) => {
                 bail!("it does not follow a session")
@@ -564,6 +597,11 @@ fn is_reason(text: &str) -> bool {
 
 fn qos_of(bits: u8) -> Result<QoS> {
     QoS::from_bits(bits).with_context(|| format!("qos {bits} is not 0, 1 or 2"))
+}
+
+fn check_client_id(client_id: &str) -> Result<()> {
+    ensure!(!client_id.is_empty() && !client_id.contains('\0'), "{client_id:?} is not a client id");
+    Ok(())
 }
 
 fn check_identifiers(identifiers: &[u32]) -> Result<()> {

@@ -90,6 +90,23 @@ fn k21_the_restriction_of_a_subscription_is_kept_with_its_suspension() {
 }
 
 #[test]
+fn k16_wills_and_open_exchanges_are_kept_and_checked() {
+    let exchange = r#"{"exchange":{"packet_id":7,"digest":9}}"#;
+    let will = r#"{"will":{"client_id":"valve","message":{"topic":"gone","payload":"b24=","qos":1,"publisher":"valve"},"delay_seconds":3,"expiry_seconds":4,"author":{"user":"ann","certified":true}}}"#;
+    let lines = LINES.replacen("{\"queued\"", &format!("{exchange}\n{will}\n{{\"queued\""), 1);
+    assert!(lines != LINES && unpacked(&packed(&lines).unwrap()) == lines);
+    for (right, wrong, error) in [
+        (r#""packet_id":7"#, r#""packet_id":0"#, "0 is not a packet id"),
+        (r#""client_id":"valve""#, r#""client_id":"""#, "\"\" is not a client id"),
+        (r#""topic":"gone""#, r#""topic":"gone/+""#, "\"gone/+\" is not a topic name"),
+        (r#"{"session""#, &format!("{exchange}\n{{\"session\""), "it does not follow a session"),
+    ] {
+        let refused = packed(&lines.replacen(right, wrong, 1)).unwrap_err();
+        assert!(refused.contains(error), "{refused}");
+    }
+}
+
+#[test]
 fn a_wrong_line_is_named() {
     for (right, wrong, error) in [
         (r#""client_id":"pump""#, r#""client_id":"""#, "line 2 is invalid: \"\" is not a client id"),

@@ -29,11 +29,14 @@ pub enum ClusterVersion {
     V7,
     /// Every link has protocol 10.
     V8,
+    /// Every link has protocol 11.
+    V9,
 }
 
 impl ClusterVersion {
     /// All versions, the oldest first.
-    pub const ALL: [ClusterVersion; 7] = [Self::V2, Self::V3, Self::V4, Self::V5, Self::V6, Self::V7, Self::V8];
+    pub const ALL: [ClusterVersion; 8] =
+        [Self::V2, Self::V3, Self::V4, Self::V5, Self::V6, Self::V7, Self::V8, Self::V9];
     /// The oldest version that this release supports.
     pub const OLDEST: ClusterVersion = Self::ALL[0];
     /// The newest version that this release supports.
@@ -59,6 +62,7 @@ impl ClusterVersion {
             Self::V6 => 8,
             Self::V7 => 9,
             Self::V8 => 10,
+            Self::V9 => 11,
         }
     }
 

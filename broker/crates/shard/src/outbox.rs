@@ -60,7 +60,7 @@ pub(crate) struct RefusedCopy {
 
 /// A checksum of a message's topic and payload. Shards store it, so it is computed in this way for good.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Digest(u32);
+pub(crate) struct Digest(pub u32);
 
 impl Digest {
     pub(crate) fn of(message: &Message) -> Digest {

@@ -2,6 +2,7 @@
 
 mod absence;
 mod backlogs;
+mod backups;
 mod broadcasts;
 mod disk_budget;
 mod exactly_once;

@@ -76,6 +76,8 @@ impl Backup {
                 | Record::User(_)
                 | Record::ReadRules { .. }
                 | Record::Restriction(_)
+                | Record::Will { .. }
+                | Record::Exchange { .. }
                 | Record::Complete => {}
             }
         }

@@ -89,6 +89,9 @@ impl ClusterNode {
                 if batch.records.iter().any(|record| matches!(record, Record::Restriction(_))) {
                     self.require("restricted subscriptions", ClusterVersion::has_suspended_subscriptions).await?;
                 }
+                if batch.records.iter().any(|record| matches!(record, Record::Will { .. } | Record::Exchange { .. })) {
+                    self.require("wills and open exchanges", ClusterVersion::has_whole_backups).await?;
+                }
                 let (answer, answered) = oneshot::channel();
                 self.host().restore(shard, batch, answer);
                 let silent = || Failure::Temporary(format!("shard {} does not answer", shard.0));

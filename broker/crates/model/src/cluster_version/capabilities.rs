@@ -1,6 +1,6 @@
 //! What each cluster version has added. A row never changes once its version is released: replicas apply old logs by it.
 
-use super::ClusterVersion::{self, V3, V4, V5, V6, V7, V8};
+use super::ClusterVersion::{self, V3, V4, V5, V6, V7, V8, V9};
 
 /// Makes a method of each row, which is true for the versions in the row's range.
 macro_rules! capabilities {
@@ -147,6 +147,9 @@ capabilities! {
     has_default_role: V8..;
     /// By default, queues drop down to 2 % of the room instead of an eighth, and sessions are forgotten after 30 days instead of one.
     has_low_drop_floor: V8..;
+
+    /// Backups have the wills, and the open QoS 2 exchanges of publishers: `docs/internals/backups.md`.
+    has_whole_backups: V9..;
 }
 
 impl ClusterVersion {

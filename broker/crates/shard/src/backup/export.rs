@@ -121,6 +121,7 @@ impl Shard {
         let retained = retained.filter(is_wanted).filter(|message| !self.has_expired(message)).map(Record::Retained);
         let events = self.presence.due().cloned().map(Record::Presence);
         let events = events.chain(self.presence.client_events.due().cloned().map(Box::new).map(Record::ClientEvent));
+        let wills = self.version.has_whole_backups().then(|| self.wills.export(self.now_ms)).into_iter().flatten();
         let unassigned = self.unassigned.messages().filter_map(|message| Record::unassigned(message.clone()));
         let orphans = self.backlogs.orphans.iter().flat_map(|backlog| {
             Piece::of_backlog(backlog, self.queued.segments(), |item| Record::unassigned(item.message.decode()))
@@ -134,7 +135,7 @@ impl Shard {
                 let queue = (!is_apart).then(|| self.export_queue(session)).into_iter().flatten();
                 std::iter::once(self.export_session(session)).chain(queue.map(|(_, piece)| -> Piece<'s> { piece }))
             })
-            .chain(retained.chain(events).chain(unassigned).map(|record| Piece::of(vec![record])))
+            .chain(retained.chain(events).chain(wills).chain(unassigned).map(|record| Piece::of(vec![record])))
             .chain(orphans)
             .chain(self.users.table.rows().map(|row| Piece::of(vec![Record::User(Box::new(row))])))
             .chain(self.message_queues.export(catalog, self.version));
@@ -159,6 +160,15 @@ impl Shard {
         let rules = self.read_rules.get(client_id).filter(|_| self.version.has_restored_read_rules());
         records.extend(rules.map(|rules| Record::ReadRules { client_id: client_id.clone(), rules: rules.clone() }));
         records.extend(self.restrictions.export(client_id));
+        if self.version.has_whole_backups() {
+            // A message that some receiver may lack has had no PUBREC. It must be taken as a new one when it comes again.
+            let delivered = durable.exchanges.iter().filter(|(_, open)| open.pending.is_none() && !open.is_refused());
+            records.extend(delivered.map(|(&packet_id, exchange)| Record::Exchange {
+                client_id: client_id.clone(),
+                packet_id,
+                digest: exchange.digest.map(|digest| digest.0),
+            }));
+        }
         Piece::of(records)
     }
 

@@ -9,7 +9,7 @@ use mqtt_model::message::{Message, QoS, Subscription};
 use mqtt_model::read_rules::{ReadRules, Restriction};
 use serde::{Deserialize, Serialize};
 
-use crate::command::Owner;
+use crate::command::{Owner, Will};
 use crate::message_queue::Origin;
 use crate::message_queue::pages::Progress;
 use crate::presence::{ClientEvent, Event};
@@ -67,6 +67,22 @@ pub enum Record {
     },
     /// The restriction of a subscription, which it follows. From cluster version 8 on.
     Restriction(Box<RestrictionRecord>),
+    /// A will whose connection has ended. Its session may have ended too. From cluster version 9 on.
+    Will {
+        /// The client id of its author.
+        client_id: ClientId,
+        /// The will, with the rest of its delay.
+        will: Box<Will>,
+    },
+    /// A QoS 2 message that the client of a session has published, and not released. From cluster version 9 on.
+    Exchange {
+        /// The session.
+        client_id: ClientId,
+        /// The packet id of its PUBLISH.
+        packet_id: u16,
+        /// The checksum of its topic and payload; `None` if it was published before cluster version 3.
+        digest: Option<u32>,
+    },
 }
 
 /// What a client may read of a subscription that is not wholly allowed.
@@ -244,7 +260,8 @@ impl Record {
             Record::User(row) => encoded_bytes(row),
             Record::ReadRules { rules, .. } => encoded_bytes(rules),
             Record::Restriction(record) => encoded_bytes(record),
-            Record::Complete | Record::Progress(_) => 0,
+            Record::Will { will, .. } => will.message.size(),
+            Record::Complete | Record::Progress(_) | Record::Exchange { .. } => 0,
         }
     }
 }

@@ -14,6 +14,7 @@ use serde::{Deserialize, Serialize};
 use super::record::{BroadcastRecord, Receiver, Record, SessionRecord};
 use crate::command::Effect;
 use crate::limits;
+use crate::outbox::{Digest, Exchange};
 use crate::queue::stored::{Outline, Stored};
 use crate::queue::{Queue, Queued};
 use crate::session::connections::NEVER;
@@ -117,6 +118,9 @@ impl Shard {
             Record::ClientEvent(_) => (!self.version.has_client_events()).then_some(Obstacle::Settings),
             Record::ReadRules { .. } => (!self.version.has_restored_read_rules()).then_some(Obstacle::Settings),
             Record::Restriction(_) => (!self.version.has_suspended_subscriptions()).then_some(Obstacle::Settings),
+            Record::Will { .. } | Record::Exchange { .. } => {
+                (!self.version.has_whole_backups()).then_some(Obstacle::Settings)
+            }
             Record::User(_) if !self.version.has_stored_users() => Some(Obstacle::Settings),
             _ => (!self.has_room_for(record.size())).then_some(Obstacle::Queues),
         }
@@ -152,6 +156,12 @@ impl Shard {
                 self.set_read_rules(&client_id, 0, Some(Arc::unwrap_or_clone(rules)));
             }
             Record::Restriction(record) => self.restore_restriction(*record),
+            Record::Will { client_id, will } => {
+                // An epoch of its own names the will, and is older than those of the client's next connections (K8).
+                self.epochs += 1;
+                self.wills.restore(client_id, self.epochs, *will, self.now_ms);
+            }
+            Record::Exchange { client_id, packet_id, digest } => self.restore_exchange(&client_id, packet_id, digest),
             Record::Complete => {
                 self.message_queues.wake_all();
                 self.absences_from_ms = self.now_ms;
@@ -203,6 +213,13 @@ impl Shard {
         }
         self.sharing.insert(client_id.clone());
         effects.extend((options.qos > QoS::AtMostOnce).then(|| Effect::RouteAdded(member(&filter, client_id))));
+    }
+
+    fn restore_exchange(&mut self, client_id: &str, packet_id: u16, digest: Option<u32>) {
+        let Some(session) = self.sessions.get_mut(client_id) else { return };
+        let (number, digest) = (self.traffic.next_exchange(), digest.map(Digest));
+        let exchange = Exchange { number, pending: None, digest, refused: None, other_receiver: None };
+        session.durable.exchanges.insert(packet_id, exchange);
     }
 
     fn restore_broadcast(&mut self, message: &Message, receivers: Vec<Receiver>, messages: &mut Messages) {

@@ -12,6 +12,7 @@ use mqtt_model::identity::{ClientId, NodeIncarnation, Principal};
 use mqtt_model::message::Message;
 use serde::{Deserialize, Serialize};
 
+use crate::backup::Record;
 use crate::command::{ClientEpoch, Effect, Holder, Will};
 use crate::limits;
 use crate::session::will_index::WillIndex;
@@ -140,6 +141,28 @@ impl Wills {
         let (key, Will { message, expiry_seconds, author, .. }) = ((client_id, epoch), will);
         self.by_time.insert((due_ms, key.clone()));
         self.waiting.insert(key, Waiting { message, due_ms, expiry_seconds, author });
+    }
+
+    /// The wills of ended connections as the records of a backup. Their times count from `now_ms`.
+    pub(crate) fn export(&self, now_ms: u64) -> impl Iterator<Item = Record> {
+        let seconds_until = move |at_ms: u64| at_ms.saturating_sub(now_ms).div_ceil(1000) as u32;
+        let due = self.due.iter().map(move |(key, will)| {
+            let Due { message, author } = will.clone();
+            let expiry_seconds = message.expires_at_ms.map(seconds_until);
+            (key, Will { message, delay_seconds: 0, expiry_seconds, author })
+        });
+        let waiting = self.waiting.iter().map(move |(key, will)| {
+            let Waiting { message, due_ms, expiry_seconds, author } = will.clone();
+            (key, Will { message, delay_seconds: seconds_until(due_ms), expiry_seconds, author })
+        });
+        let record = |(key, will): (&ClientEpoch, Will)| Record::Will { client_id: key.0.clone(), will: will.into() };
+        due.chain(waiting).map(record)
+    }
+
+    /// Takes the will of a backup. If it is due before the restore is complete, it stays so: only a worker that serves finds its receivers.
+    pub(crate) fn restore(&mut self, client_id: ClientId, epoch: u64, will: Will, now_ms: u64) {
+        self.shares.add(will.author.user.as_ref(), amount(&will.message));
+        self.put(client_id, epoch, None, will, now_ms);
     }
 
     /// The session continues: drops the will that waits for its delay ([MQTT-3.1.3-9]).

@@ -30,5 +30,5 @@ fn golden_bytes_of_stored_users() {
 #[test]
 fn golden_format_numbers_of_snapshots() {
     let format = |version| Shard { version, ..Shard::default() }.snapshot().to_bytes()[0];
-    assert_eq!(ClusterVersion::ALL.map(format), [6, 8, 9, 10, 11, 12, 13]);
+    assert_eq!(ClusterVersion::ALL.map(format), [6, 8, 9, 10, 11, 12, 13, 14]);
 }

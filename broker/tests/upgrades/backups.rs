@@ -1,0 +1,46 @@
+//! The backups that this build takes: whole once the cluster is finalized, and until then readable by the previous release.
+
+use std::net::SocketAddr;
+use std::path::Path;
+
+use mqtt_test_support::broker::{Broker, program};
+use mqtt_test_support::releases::Release;
+use mqtt_test_support::wire::V5;
+use tempfile::tempdir;
+
+use crate::upgrades::nodes::{Alone, FILES};
+use crate::upgrades::{releases, state};
+
+#[test]
+fn k16_a_restored_broker_has_the_wills_and_the_open_exchanges() {
+    let alone = Alone::new(FILES);
+    let broker = alone.start(&program(), tempdir().unwrap());
+    state::store(&broker, alone.address);
+    let _connected = state::connect_with_a_will(alone.address);
+
+    let (_restored, address) = restore(&broker, &program());
+    state::check(address);
+    state::check_will_of_connected(address);
+}
+
+#[test]
+#[ignore = "e2e/test upgrade"]
+fn the_previous_release_restores_the_backup_of_a_cluster_that_is_not_finalized() {
+    let Some(previous) = releases::broker(Release::last().name) else { return };
+    let alone = Alone::new(FILES);
+    let broker = alone.start(&program(), alone.start(&previous, tempdir().unwrap()).kill());
+    state::store(&broker, alone.address);
+    let _connected = state::connect_with_a_will(alone.address);
+
+    let (_restored, address) = restore(&broker, &previous);
+    state::check_messages(address, &mut state::connect(address, &state::session(V5, "sender"), true));
+}
+
+/// A new broker of this program that has restored a backup of `broker`.
+fn restore(broker: &Broker, program: &Path) -> (Broker, SocketAddr) {
+    let folder = tempdir().unwrap();
+    let output = broker.ctl(["backup"]).arg(folder.path().join("backup")).output().unwrap();
+    assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
+    let alone = Alone::new(&format!("{FILES}\nrestore_from: FOLDER/backup"));
+    (alone.start(program, folder), alone.address)
+}
