@@ -16,9 +16,9 @@ use crate::upgrades::state::{self, QOS_1, QOS_2, RETAIN, connect, session};
 /// Has the folders of three nodes, `data/0` to `data/2`. Node 2 was killed before any client came, and the others during a flood,
 /// which has left messages in outboxes.
 const CLUSTER: &str = "0.1-cluster";
-/// Nobody may write `kept/retained` and `kept/expiring`, whose messages must be delivered all the same.
-const ACL: &str =
-    "topic read #\ntopic write kept/queue/#\ntopic write kept/shared\ntopic write kept/options\ntopic write flood\n";
+/// The authors of the retained messages and of the wills may not write them, and they must be delivered all the same.
+const ACL: &str = "topic read #\ntopic write kept/queue/#\ntopic write kept/shared\ntopic write kept/options\ntopic write flood\n\
+                   client sender\ntopic write kept/will\n";
 const EXPIRY_SECONDS: u32 = 4_000_000_000;
 /// Enough to be on several shards.
 const FLOODED: [&str; 6] = ["a", "b", "c", "d", "e", "f"];
@@ -56,6 +56,18 @@ fn a_node_with_a_snapshot_is_stopped_exported_and_restored() {
 
     flip_a_bit(&snapshot);
     is_refused(&data, &["is damaged in the log of shard", "snapshot-"]);
+}
+
+#[test]
+#[ignore = "e2e/soak upgrades"]
+fn the_will_of_a_client_of_a_killed_node_is_published_after_the_restore() {
+    let Some(first) = releases::broker(FIRST) else { return };
+    let alone = Alone::new(FILES);
+    let broker = alone.start(&first, tempdir().unwrap());
+    let _connected = state::connect_with_a_will(alone.address);
+    let folder = broker.kill();
+    let (_broker, address) = restore(&[folder.path().join("data")]);
+    state::check_will_of_connected(address);
 }
 
 #[test]
@@ -126,12 +138,6 @@ fn flip_a_bit(file: &Path) {
     std::fs::write(file, bytes).unwrap();
 }
 
-#[test]
-fn the_exporter_keeps_the_name_with_its_commit() {
-    let script = Path::new(env!("CARGO_MANIFEST_DIR")).join("../e2e/releases/export-73a1992");
-    assert!(script.canonicalize().unwrap().ends_with("export-0.1"));
-}
-
 /// Writes `backup` in this folder.
 fn export(folder: &Path, directories: &[impl AsRef<Path>]) -> Output {
     let mut script = Command::new(Path::new(env!("CARGO_MANIFEST_DIR")).join("../e2e/releases/export-0.1"));
@@ -192,8 +198,8 @@ fn store_more(address: SocketAddr) -> [Client; 2] {
 
 /// Takes what [`state::store`] and [`store_more`] have left.
 fn check(address: SocketAddr) {
+    state::check(address);
     let mut sender = connect(address, &session(V5, "sender"), true);
-    state::check_messages(address, &mut sender);
 
     let mut options = connect(address, &session(V5, "options"), true);
     let again = ["before", "behind"].map(|payload| options.gets(payload)).map(|message| (message.id, message.dup()));

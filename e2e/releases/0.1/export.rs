@@ -19,6 +19,9 @@ use crate::replication::replay::{Voters, last_position, replay};
 use crate::shard::{Shard, records, settlement};
 use directory::Directory;
 
+/// The kinds of lines that the end of a backup does not count.
+const UNCOUNTED: [&str; 2] = ["exchange", "will"];
+
 /// The arguments of `mqtt-broker export`.
 #[derive(Clone, Debug, clap::Args)]
 pub struct Arguments {
@@ -128,8 +131,8 @@ fn write(control: &Control, time_ms: u64, shards: &[Shard]) -> io::Result<()> {
     line(json!({"header": {"release": "0.1", "time_ms": time_ms, "cluster": cluster, "shards": control.shards}}))?;
     let mut count = 0_u64;
     for record in shards.iter().flat_map(records::of_shard) {
+        count += u64::from(UNCOUNTED.iter().all(|kind| record.get(kind).is_none()));
         line(record)?;
-        count += 1;
     }
     line(json!({"end": {"records": count}}))?;
     output.flush()

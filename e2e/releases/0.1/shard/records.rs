@@ -12,18 +12,34 @@ use super::session::Session;
 use crate::message::Message;
 use crate::share::Member;
 
-/// Sessions with their subscriptions and queues, retained messages, and messages of shared subscriptions that are in no queue.
+/// Sessions with their subscriptions, exchanges and queues, retained messages, messages of shared subscriptions that are in no queue,
+/// and wills.
 pub fn of_shard(shard: &Shard) -> impl Iterator<Item = Value> + '_ {
     let mut sessions: Vec<&Session> = shard.sessions.values().collect();
     sessions.sort_by_key(|session| &session.client_id);
-    // This release stored no authors. With a publisher, a retained message would count as an anonymous client's, and an access
-    // list would withhold it.
-    let retained = shard.retained.all().into_iter().map(|retained| Message { publisher: "".into(), ..retained });
-    let retained = retained.map(|retained| json!({"retained": {"message": message(&retained)}}));
+    let retained = shard.retained.all().into_iter();
+    let retained = retained.map(|retained| json!({"retained": {"message": without_publisher(&retained)}}));
     let strays = shard.strays.messages.values();
     let strays =
         strays.map(|stray| json!({"unassigned": {"shared": shared_subscription(stray), "message": message(stray)}}));
-    sessions.into_iter().flat_map(of_session).chain(retained).chain(strays)
+    sessions.into_iter().flat_map(of_session).chain(retained).chain(strays).chain(wills(shard))
+}
+
+/// Each will has the rest of its delay, and one that is due the rest of its expiry.
+fn wills(shard: &Shard) -> impl Iterator<Item = Value> + '_ {
+    let seconds_until = |at_ms: u64| at_ms.saturating_sub(shard.now_ms()).div_ceil(1000) as u32;
+    let due = shard.wills.due.iter().map(move |(key, will)| (key, will, 0, will.expires_at_ms.map(seconds_until)));
+    let waiting = shard.wills.waiting.iter();
+    let waiting = waiting.map(move |(key, will)| (key, &will.message, seconds_until(will.due_ms), will.expiry_seconds));
+    due.chain(waiting).map(|((client_id, _), message, delay_seconds, expiry_seconds)| {
+        let will = json!({
+            "client_id": client_id,
+            "message": without_publisher(message),
+            "delay_seconds": delay_seconds,
+            "expiry_seconds": expiry_seconds,
+        });
+        json!({"will": without_nulls(will)})
+    })
 }
 
 /// It has no owner, since any user could take it.
@@ -42,11 +58,13 @@ fn of_session(session: &Session) -> impl Iterator<Item = Value> + '_ {
         });
         json!({"subscription": without_nulls(subscription)})
     });
+    // The outboxes are delivered, so every receiver has the messages of these exchanges.
+    let exchanges = lasting.exchanges.keys().map(|packet_id| json!({"exchange": {"packet_id": packet_id}}));
     let items = (first..).zip(lasting.queue.items()).filter_map(|(number, item)| Some((number, item.as_ref()?)));
     let last_received = items.clone().filter(|(_, item)| item.received).map(|(number, _)| number).last();
     let sent_to = lasting.sent_to.max(last_received.unwrap_or(0));
     let queue = items.map(move |(number, item)| queued(item, (number <= sent_to).then_some(number)));
-    once(head).chain(subscriptions).chain(queue)
+    once(head).chain(subscriptions).chain(exchanges).chain(queue)
 }
 
 /// `number` is that under which it may have been sent.
@@ -74,6 +92,12 @@ fn message(message: &Message) -> Value {
         "expires_at_ms": message.expires_at_ms,
         "publisher": (!message.publisher.is_empty()).then_some(&message.publisher),
     }))
+}
+
+/// This release stored no authors. With a publisher, a retained message or a will would count as an anonymous client's, and an access
+/// list would withhold it.
+fn without_publisher(stored: &Message) -> Value {
+    message(&Message { publisher: "".into(), ..stored.clone() })
 }
 
 fn shared_subscription(message: &Message) -> Option<&str> {

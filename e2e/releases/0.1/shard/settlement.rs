@@ -1,5 +1,5 @@
 //! What a restart of the whole cluster would do to its shards, by the commands that their leaders would propose: connections end,
-//! loans return, and outboxes are delivered. Wills are not published, since a backup has none.
+//! loans return, and outboxes are delivered. The wills of those connections become due or wait, and the restored cluster publishes them.
 
 use std::collections::BTreeSet;
 
