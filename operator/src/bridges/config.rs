@@ -1,10 +1,11 @@
 //! The configuration of `mqtt-bridge` for a resource, and the keys of Secrets that it names as files. Pure.
 //!
-//! The sides have the same fields in both, except that each `xSecret` becomes an `xFile`. The operator chooses every path, and the pod has
-//! no other files than these and its image.
+//! Both have the keys of `mqtt_settings::bridge`, so only each `xSecret` has to become an `xFile`. The operator chooses every path, and the
+//! pod has no other files than these and its image.
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use mqtt_settings::{bridge::http::Format, secrets::CertificateSecret};
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 
@@ -12,7 +13,7 @@ use super::{
     connection::{Connection, Login},
     names::BridgeNames,
 };
-use crate::resources::{CA_KEY, CertificateSecret, MqttBridgeSpec, SecretKey, Side, TOKEN_KEY, URL_KEY};
+use crate::resources::{CA_KEY, MqttBridgeSpec, SecretKey, Side, TOKEN_KEY, URL_KEY};
 
 /// Where the configuration and the credentials are mounted.
 pub(super) const FOLDER: &str = "/etc/mqtt-bridge";
@@ -54,11 +55,10 @@ struct Mounts(Vec<SecretFile>);
 impl Config {
     pub(super) fn of(input: &Input<'_>) -> Self {
         let (Input { spec, side, names, queue, .. }, mut mounts) = (input, Mounts::default());
-        let mut content = json!({
-            "name": names.in_broker,
-            "broker": broker(input, &mut mounts),
-            "metrics": { "listen": input.metrics_address },
-        });
+        let mut content = json!(spec.handling);
+        content["name"] = json!(names.in_broker);
+        content["broker"] = broker(input, &mut mounts);
+        content["metrics"] = json!({ "listen": input.metrics_address });
         let (kind, mut section) = other_side(input);
         mounts.replace_secrets(&mut section, kind);
         if side.is_inbound() {
@@ -66,20 +66,6 @@ impl Config {
         } else {
             content["from"] = json!({ "queue": queue, "group": names.group });
             content["to"] = json!({ kind: section });
-        }
-        for (key, value) in [
-            ("where", &spec.condition),
-            ("each", &spec.each),
-            ("onMissingPosition", &spec.on_missing_position),
-            ("onUnknownError", &spec.on_unknown_error),
-            ("onEqualRefusals", &spec.on_equal_refusals),
-        ] {
-            if let Some(value) = value {
-                content[key] = json!(value);
-            }
-        }
-        if let Some(keeps_nan) = spec.keep_nan {
-            content["keepNan"] = json!(keeps_nan);
         }
         Self { content, secret_files: mounts.0 }
     }
@@ -118,7 +104,9 @@ fn other_side(Input { side, names, .. }: &Input<'_>) -> (&'static str, Value) {
     let (kind, mut section, key, default) = match side {
         Side::ToPostgres(to) => ("postgres", json!(to), "table", quoted),
         Side::ToMqtt(to) => ("mqtt", json!(to), "clientId", id),
-        Side::ToHttp(to) => ("http", json!(to), "measurement", quoted.filter(|_| to.is_line_protocol())),
+        Side::ToHttp(to) => {
+            ("http", json!(to), "measurement", quoted.filter(|_| to.format == Some(Format::LineProtocol)))
+        }
         Side::ToKafka(to) => ("kafka", json!(to), "topic", queue.filter(|_| to.topic_from.is_none())),
         Side::FromMqtt(from) => ("mqtt", json!(from), "clientId", id),
         Side::FromKafka(from) => ("kafka", json!(from), "group", id),

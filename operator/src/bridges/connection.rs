@@ -1,12 +1,14 @@
 //! Where and as whom a bridge connects to its broker. Pure.
 
+use mqtt_settings::bridge::resource::BridgeConnection;
+
 use crate::{
     broker::{
         listeners::{Listeners, Served},
         names::Names,
     },
     kubernetes::readiness::Verdict,
-    resources::{BridgeConnection, ClientCertificates, MqttBroker},
+    resources::{ClientCertificates, MqttBroker},
     users,
 };
 

@@ -4,7 +4,9 @@
 
 use std::collections::BTreeSet;
 
-use crate::resources::{KafkaSource, Side, Subscription};
+use mqtt_settings::bridge::resource::{KafkaSource, Subscription};
+
+use crate::resources::Side;
 
 pub(super) fn published(side: Side<'_>) -> BTreeSet<String> {
     let (filters, prefix) = match side {

@@ -1,19 +1,19 @@
-//! The `MqttBridge` resource: carries messages between a broker and another system. Its fields are those of the configuration of
-//! `mqtt-bridge`, with Secrets in place of files. Deliberately absent: what becomes of it (`bridges`).
-
-mod http;
-mod kafka;
-mod mqtt;
-mod postgres;
-mod schema;
+//! The `MqttBridge` resource: carries messages between a broker and another system. The fields that it shares with the configuration
+//! of `mqtt-bridge` are declared in `mqtt_settings::bridge`. Deliberately absent: what becomes of it (`bridges`).
 
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{Condition, Time};
 use kube::{CustomResource, KubeSchema};
+use mqtt_settings::bridge::{
+    kafka::options,
+    resource::{
+        BridgeConnection, BridgeTarget, Handling, HttpTarget, KafkaSource, KafkaTarget, MqttSource, MqttTarget,
+        PostgresTarget,
+    },
+};
 use serde::{Deserialize, Serialize};
 
-pub(crate) use self::{http::*, kafka::*, mqtt::*, postgres::*, schema::*};
 use super::{
-    BrokerRef, PodTemplate, Resources, SecretKey,
+    BrokerRef, PodTemplate, Resources,
     status::{conditions, time},
 };
 
@@ -86,43 +86,13 @@ pub(crate) struct MqttBridgeSpec {
     /// What the bridge reads: from the broker `filters`, or `queue` and `group`; into the broker `mqtt` or `kafka`.
     pub from: BridgeSource,
 
-    /// A CEL expression, such as `has(json.temp)`. Messages for which it is false are acknowledged and not written. Unset: all are written.
-    #[serde(default, rename = "where", skip_serializing_if = "Option::is_none")]
-    #[schemars(length(min = 1, max = 4096))]
-    pub condition: Option<String>,
-
-    /// A CEL expression that gives a list, such as `json.readings`. Each element becomes a row, a record or a line, and is the variable `item`. Unset: each message becomes one.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    #[schemars(schema_with = "schema::expression")]
-    pub each: Option<String>,
-
     /// Where the bridge writes what it reads from the broker. Unset with `from.mqtt` and `from.kafka`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub to: Option<BridgeTarget>,
 
-    /// What the bridge does if PostgreSQL or Kafka has no position for a group that has committed before, as with a new table. `stop`
-    /// waits for the position or a seek. `replay` writes the messages from where the group began, even if the target has them. Defaults to
-    /// `stop`. Needs an image of 0.6.0 or later.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    #[schemars(extend("enum" = ["stop", "replay"]))]
-    pub on_missing_position: Option<String>,
-
-    /// What becomes of a message that the target refuses with an unknown error, such as HTTP 500. `reject` makes it a dead letter if the
-    /// target accepts a later one. With `wait`, it holds up its partition. Defaults to `reject`. Needs an image of 0.6.0 or later.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    #[schemars(extend("enum" = ["reject", "wait"]))]
-    pub on_unknown_error: Option<String>,
-
-    /// What becomes of many messages that are refused alike, if the group has no dead-letter queue or the table no partition for them.
-    /// With `wait`, they wait for a repair. `reject` rejects each of them. Defaults to `wait`. Needs an image of 0.7.0 or later.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    #[schemars(extend("enum" = ["wait", "reject"]))]
-    pub on_equal_refusals: Option<String>,
-
-    /// Whether NaN and the infinities stay what they are, instead of being read as null. Defaults to false. Needs an image of 0.7.0 or
-    /// later.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub keep_nan: Option<bool>,
+    /// What becomes of the messages.
+    #[serde(flatten)]
+    pub handling: Handling,
 
     /// Tells the bridge, at the other side, from bridges of the same name that other brokers have. It becomes part of `status.remoteId` and
     /// of the bridge's name. With MQTT and Kafka, it defaults to a hash of the id of the broker's cluster.
@@ -140,44 +110,6 @@ pub(crate) struct MqttBridgeSpec {
     #[serde(default, skip_serializing_if = "super::is_default")]
     #[schemars(schema_with = "PodTemplate::bridge_schema")]
     pub pod_template: PodTemplate,
-}
-
-/// How a bridge connects to its broker.
-#[derive(Serialize, Deserialize, KubeSchema, Clone, Debug, Default, PartialEq)]
-#[x_kube(
-    validation = Rule::new("has(self.user) || !has(self.passwordSecret)").message("broker.passwordSecret needs broker.user: set it")
-)]
-#[serde(rename_all = "camelCase")]
-pub(crate) struct BridgeConnection {
-    /// `mqtt://HOST:PORT` or `mqtts://HOST:PORT`, as for a certificate that does not name the Service. Defaults to the Service of a
-    /// listener.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    #[schemars(length(min = 1, max = 512))]
-    #[x_kube(
-        validation = Rule::new("self.matches('^mqtts?://[^@/]+$')")
-            .message("broker.url must be mqtt://HOST:PORT or mqtts://HOST:PORT, without credentials")
-    )]
-    pub url: Option<String>,
-
-    /// A user that the broker has already. It must be allowed to read the queue's filters, and to publish to the bridge's
-    /// `status.statusTopic`, to `rejected` below that, and to the topics of inbound messages. The operator then makes no `MqttUser`.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    #[schemars(length(min = 1, max = 128))]
-    pub user: Option<String>,
-
-    /// Secret with the password of `user`. `key` defaults to `password`.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub password_secret: Option<SecretKey>,
-
-    /// Secret with the certificate authority of the broker (PEM). `key` defaults to `ca.crt`. Unset: without `url`, the `ca.crt` beside
-    /// the listener's certificate; otherwise those that the system trusts.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub ca_secret: Option<SecretKey>,
-
-    /// Secret with the bridge's certificate and private key, for a listener with `tls.clientCA`. The operator then makes no
-    /// `MqttUser`.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub certificate_secret: Option<CertificateSecret>,
 }
 
 /// What a bridge reads.
@@ -217,30 +149,6 @@ pub(crate) struct BridgeSource {
     /// Topics of Kafka, whose records the bridge publishes to the broker.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub kafka: Option<KafkaSource>,
-}
-
-/// Where a bridge writes.
-#[derive(Serialize, Deserialize, KubeSchema, Clone, Debug, PartialEq)]
-#[x_kube(
-    validation = Rule::new("[has(self.postgres), has(self.mqtt), has(self.http), has(self.kafka)].exists_one(set, set)")
-        .message("to needs exactly one of postgres, mqtt, http and kafka")
-)]
-pub(crate) struct BridgeTarget {
-    /// A table of PostgreSQL.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub postgres: Option<PostgresTarget>,
-
-    /// Another MQTT broker.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub mqtt: Option<MqttTarget>,
-
-    /// An HTTP server.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub http: Option<HttpTarget>,
-
-    /// A topic of Kafka.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub kafka: Option<KafkaTarget>,
 }
 
 /// The system at the other end of a bridge.
@@ -353,6 +261,16 @@ impl Side<'_> {
 
     pub(crate) fn is_kafka(self) -> bool {
         matches!(self, Self::ToKafka(_) | Self::FromKafka(_))
+    }
+
+    /// The first of Kafka's `options` that a resource may not set.
+    pub(crate) fn forbidden_option(&self) -> Option<&String> {
+        let (written, own) = match self {
+            Self::ToKafka(target) => (&target.options, options::OF_PRODUCERS),
+            Self::FromKafka(source) => (&source.options, options::OF_CONSUMERS),
+            Self::ToPostgres(_) | Self::ToMqtt(_) | Self::ToHttp(_) | Self::FromMqtt(_) => return None,
+        };
+        written.keys().find(|name| !options::in_resource(own).any(|allowed| allowed == *name))
     }
 }
 

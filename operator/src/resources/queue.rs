@@ -3,6 +3,7 @@
 
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{Condition, Time};
 use kube::{CustomResource, KubeSchema};
+use mqtt_settings::schema::FILTERS_RULE;
 use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use serde::{Deserialize, Serialize};
 
@@ -257,12 +258,6 @@ pub(crate) struct QueueColumns {
     /// A number, or `unknown`.
     pub members: String,
 }
-
-/// The rule for a list of topic filters, and its message.
-pub(super) const FILTERS_RULE: (&str, &str) = (
-    "self.all(one, one.matches('^(([^/+#]*|[+])/)*([^/+#]*|[+#])$'))",
-    "filters: one is not a topic filter, + stands for one whole level and # for the last ones",
-);
 
 pub(super) fn filters(_: &mut SchemaGenerator) -> Schema {
     json_schema!({

@@ -1,56 +1,10 @@
-//! References to keys of Secrets in the namespace of the resource, and which of them brokers have to mount.
+//! The keys of Secrets that an `MqttBroker` names, and which of them brokers have to mount.
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use kube::KubeSchema;
-use serde::{Deserialize, Serialize};
+pub(crate) use mqtt_settings::secrets::{CA_KEY, JWKS_KEY, SecretKey, SourceSecret, TOKEN_KEY};
 
 use super::{AuthSource, Jwt, MqttBrokerSpec, Provisioning, URL_KEY};
-
-/// Key of a certificate authority, unless the resource names another.
-pub(crate) const CA_KEY: &str = "ca.crt";
-/// The same of the public keys of an issuer.
-pub(crate) const JWKS_KEY: &str = "jwks.json";
-/// The same of a token.
-pub(crate) const TOKEN_KEY: &str = "token";
-
-/// A key of a Secret.
-#[derive(Serialize, Deserialize, KubeSchema, Clone, Debug, PartialEq)]
-pub(crate) struct SecretKey {
-    /// Name of the Secret.
-    #[schemars(length(min = 1, max = 253))]
-    pub name: String,
-    /// Key in the Secret.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    #[schemars(length(min = 1, max = 253))]
-    pub key: Option<String>,
-}
-
-/// A key of a Secret. Brokers read a new value without a restart.
-#[derive(Serialize, Deserialize, KubeSchema, Clone, Debug, PartialEq)]
-#[serde(rename_all = "camelCase")]
-pub(crate) struct SourceSecret {
-    /// Name of the Secret.
-    #[schemars(length(min = 1, max = 253))]
-    pub secret_name: String,
-
-    /// Key in the Secret.
-    #[schemars(length(min = 1, max = 253))]
-    pub key: String,
-}
-
-impl SourceSecret {
-    pub(crate) fn name_and_key(&self) -> (&str, &str) {
-        (&self.secret_name, &self.key)
-    }
-}
-
-impl SecretKey {
-    /// The name of the Secret, and the key, which is `default` if none is named.
-    pub(crate) fn or<'a>(&'a self, default: &'a str) -> (&'a str, &'a str) {
-        (&self.name, self.key.as_deref().unwrap_or(default))
-    }
-}
 
 impl MqttBrokerSpec {
     /// The Secrets that the resource names, with the keys that the brokers need.

@@ -1,12 +1,11 @@
 //! The configuration as it is meant. Everything that can be checked without a file or a server is checked here.
 
-mod columns;
 mod credential;
 mod error;
-mod file;
 mod http;
 mod kafka;
 mod mqtt;
+mod postgres;
 
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
@@ -14,14 +13,14 @@ use std::path::{Path, PathBuf};
 use anyhow::{Context as _, Result, anyhow, bail, ensure};
 use mqtt_runtime::limits::CONFIG_BYTES_MAX;
 use mqtt_runtime::{bounded_file, yaml_limits};
+pub(crate) use mqtt_settings::bridge::{OnEqualRefusals, OnMissingPosition, OnUnknownError};
+use mqtt_settings::bridge::{Pairs, file};
 
 pub(crate) use self::credential::Credential;
 pub(crate) use self::error::suggestion;
-pub(crate) use self::file::{OnEqualRefusals, OnMissingPosition, OnUnknownError};
 use crate::broker::{Broker, TlsFiles};
 use crate::http::Format;
 use crate::mapping::{Expression, Selection};
-use crate::postgres::{self, OnConflict, TableName, Update};
 
 /// What every bridge has, whatever its target.
 pub(crate) struct Config {
@@ -40,7 +39,7 @@ pub(crate) struct Config {
 
 /// The other side and its settings.
 pub(crate) enum Destination {
-    Postgres(postgres::Settings),
+    Postgres(crate::postgres::Settings),
     Http(Box<crate::http::Settings>),
     Mqtt(crate::mqtt::Settings),
     FromMqtt(crate::mqtt::Settings),
@@ -60,21 +59,12 @@ impl Config {
     /// Relative paths begin at `folder`.
     fn parse(text: &str, folder: &Path) -> Result<(Config, Destination)> {
         yaml_limits::check(text).map_err(|excess| anyhow!(excess.what))?;
-        let file::File {
-            name,
-            broker,
-            from,
-            condition,
-            each,
-            to,
-            on_missing_position,
-            on_unknown_error,
-            on_equal_refusals,
-            keep_nan,
-            metrics,
-        } = serde_yaml::from_str(text).map_err(|failure| anyhow!(error::explain(&failure, text)))?;
+        let file::File { name, broker, from, to, metrics, handling } =
+            serde_yaml::from_str(text).map_err(|failure| anyhow!(error::explain(&failure, text)))?;
+        let file::Handling { condition, each, on_missing_position, on_unknown_error, on_equal_refusals, keep_nan } =
+            handling;
         let name = name.map(|name| level("name", name)).transpose()?;
-        let (name, queue, group, destination) = if from.is_inbound() {
+        let (name, queue, group, destination) = if from.mqtt.is_some() || from.kafka.is_some() {
             ensure!(to.is_none(), "to: an inbound bridge publishes to `broker`: remove `to`");
             ensure!(condition.is_none(), "where: only a bridge from a queue has a condition: remove it");
             ensure!(each.is_none(), "each: only a bridge from a queue splits messages: remove it");
@@ -187,13 +177,13 @@ impl Destination {
 }
 
 /// The settings of the one target in `to`.
-fn target(to: Option<file::Destination>, name: &str, queue: &str, folder: &Path) -> Result<Destination> {
-    let file::Destination { postgres, http, mqtt, kafka } = to.context("missing key `to`; add it")?;
+fn target(to: Option<file::BridgeTarget>, name: &str, queue: &str, folder: &Path) -> Result<Destination> {
+    let file::BridgeTarget { postgres, http, mqtt, kafka } = to.context("missing key `to`; add it")?;
     let targets = [
-        postgres.map(|section| postgres_settings(section, queue, folder).map(Destination::Postgres)),
-        http.map(|section| section.settings(queue, folder).map(Box::new).map(Destination::Http)),
-        mqtt.map(|section| section.outbound(name, folder).map(Destination::Mqtt)),
-        kafka.map(|section| section.settings(queue, folder).map(Box::new).map(Destination::Kafka)),
+        postgres.map(|section| postgres::settings(section, queue, folder).map(Destination::Postgres)),
+        http.map(|section| http::settings(section, queue, folder).map(Box::new).map(Destination::Http)),
+        mqtt.map(|section| mqtt::outbound(section, name, folder).map(Destination::Mqtt)),
+        kafka.map(|section| kafka::outbound(section, queue, folder).map(Box::new).map(Destination::Kafka)),
     ];
     only(targets).context("to: write exactly one of `postgres`, `kafka`, `mqtt` and `http`; a bridge has one target")?
 }
@@ -202,8 +192,8 @@ fn target(to: Option<file::Destination>, name: &str, queue: &str, folder: &Path)
 fn source(from: file::Origin, name: &str, folder: &Path) -> Result<Destination> {
     let file::Origin { queue, group, mqtt, kafka } = from;
     let sources = [
-        mqtt.map(|section| section.inbound(name, folder).map(Destination::FromMqtt)),
-        kafka.map(|section| section.settings(name, folder).map(Destination::FromKafka)),
+        mqtt.map(|section| mqtt::inbound(section, name, folder).map(Destination::FromMqtt)),
+        kafka.map(|section| kafka::inbound(section, name, folder).map(Destination::FromKafka)),
     ];
     let source = only(sources).filter(|_| queue.is_none() && group.is_none());
     source.context("from: write `queue` and `group`, or `mqtt`, or `kafka`; a bridge has one source")?
@@ -229,60 +219,34 @@ fn listen_address(text: &str) -> Result<SocketAddr> {
 fn broker_settings(
     key: &'static str,
     password_key: &'static str,
-    broker: file::Broker,
+    broker: file::BridgeConnection,
     folder: &Path,
 ) -> Result<Broker> {
-    let file::Broker { url, user, password, password_file, ca_file, cert_file, key_file } = broker;
-    let beside = |path: PathBuf| folder.join(path);
-    let client = match (cert_file, key_file) {
-        (Some(cert_file), Some(key_file)) => Some((beside(cert_file), beside(key_file))),
-        (None, None) => None,
-        _ => bail!("{key}.certFile and {key}.keyFile belong together: set both or neither"),
-    };
-    let password = Credential::either(password_key, password, password_file.map(beside))?;
-    Broker::new(key, &url, user, password, TlsFiles { ca_file: ca_file.map(beside), client })
+    let file::BridgeConnection { url, user, password, password_file, ca_file, cert_file, key_file } = broker;
+    let tls = tls_files(key, [ca_file, cert_file, key_file], folder)?;
+    let password = Credential::either(password_key, password, password_file.map(|path| folder.join(path)))?;
+    Broker::new(key, &url, user, password, tls)
 }
 
-fn postgres_settings(postgres: file::Postgres, queue: &str, folder: &Path) -> Result<postgres::Settings> {
-    let file::Postgres {
-        url,
-        url_file,
-        password_file,
-        ca_file,
-        table,
-        columns,
-        on_conflict,
-        conflict_key,
-        latest_by,
-        keep_omitted,
-    } = postgres;
-    let beside = |path: PathBuf| folder.join(path);
-    let url = Credential::either("to.postgres.url", url, url_file.map(beside))?;
-    let login = postgres::Login {
-        url: url.context("to.postgres: add `url` or `urlFile`")?,
-        password: Credential::either("to.postgres.password", None, password_file.map(beside))?,
-        ca_file: ca_file.map(beside),
-    };
-    // A file may appear or be corrected later.
-    if matches!(login.url, Credential::Written(_)) {
-        login.url_without_password_file()?;
+/// The keys `caFile`, `certFile` and `keyFile` of a section.
+fn tls_files(section: &str, files: [Option<PathBuf>; 3], folder: &Path) -> Result<TlsFiles> {
+    let [ca_file, cert_file, key_file] = files.map(|file| file.map(|path| folder.join(path)));
+    ensure!(
+        cert_file.is_some() == key_file.is_some(),
+        "{section}.certFile and {section}.keyFile belong together: set both or neither"
+    );
+    Ok(TlsFiles { ca_file, client: cert_file.zip(key_file) })
+}
+
+/// Errors name the expressions as keys of `section`.
+fn compile_all(section: &str, Pairs(written): Pairs) -> Result<Vec<(String, Expression)>> {
+    let mut compiled: Vec<(String, Expression)> = Vec::new();
+    for (name, source) in written {
+        let key = format!("{section}.{name}");
+        ensure!(compiled.iter().all(|(earlier, _)| *earlier != name), "{key} is there twice: remove one");
+        compiled.push((name, Expression::compile(&source).context(key)?));
     }
-    let table = table.map(|table| TableName::parse(&table).context("to.postgres.table")).transpose()?;
-    let columns = columns.map(columns::Columns::compile).transpose()?;
-    let on_conflict = match on_conflict {
-        Some(file::OnConflict::Update) => OnConflict::Update(Update {
-            key: conflict_key.unwrap_or_default(),
-            latest_by,
-            keeps_omitted: keep_omitted.unwrap_or_default(),
-        }),
-        _ if conflict_key.is_some() || latest_by.is_some() => {
-            bail!("to.postgres: conflictKey and latestBy need `onConflict: update`")
-        }
-        _ if keep_omitted == Some(true) => bail!("to.postgres: keepOmitted needs `onConflict: update`"),
-        Some(file::OnConflict::Ignore) => OnConflict::Ignore,
-        Some(file::OnConflict::Reject) | None => OnConflict::Reject,
-    };
-    Ok(postgres::Settings { login, table: table.unwrap_or_else(|| TableName::exactly(queue)), columns, on_conflict })
+    Ok(compiled)
 }
 
 #[cfg(test)]

@@ -1,4 +1,5 @@
 use super::*;
+use crate::postgres::TableName;
 
 const FILE: &str = r#"broker: { url: "mqtt://127.0.0.1", user: ann, password: secret }
 from: { queue: readings, group: sql }
@@ -88,7 +89,7 @@ fn a_mistake_about_another_broker_is_named() {
     assert_eq!(parse(OUT, "version: 3.1.1, addPrefix: site/, inbound: { filters: ['site/cmd/#'] }"), Ok(()));
 }
 
-/// The operator and this program share no types. The operator's tests keep the file current, and see to it that it has every field.
+/// The operator has its own code for credentials and defaults. Its tests keep the file current, and see to it that it has every field.
 #[test]
 fn every_configuration_that_the_operator_writes_is_taken() {
     let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../../../operator/src/bridges/snapshots/configs.yaml");

@@ -8,7 +8,7 @@ key: levels[1]
 "#;
 
 fn outbound(text: &str) -> Result<Outbound> {
-    serde_yaml::from_str::<ToKafka>(text)?.settings("readings", Path::new("/etc"))
+    super::outbound(serde_yaml::from_str(text)?, "readings", Path::new("/etc"))
 }
 
 #[test]
