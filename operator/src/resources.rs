@@ -4,7 +4,6 @@
 //! absent: everything that the operator finds out itself (`status`).
 
 mod access;
-mod auth_sources;
 mod availability;
 mod backup;
 mod backup_job;
@@ -19,7 +18,6 @@ mod inherited_metadata;
 mod issuer;
 mod listeners;
 mod load_balancers;
-mod login;
 mod monitoring;
 mod network;
 mod pod_template;
@@ -35,10 +33,10 @@ mod upgrade;
 mod user;
 
 pub(crate) use self::{
-    access::*, auth_sources::*, availability::*, backup::*, backup_job::*, behaviour::*, bridge::*, config::*,
-    confinement::*, devices::*, inherited_metadata::*, issuer::*, listeners::*, login::*, monitoring::*, network::*,
-    pod_template::*, provisioning::Provisioning, queue::*, rebalance::*, secret_key::*, spread::*, status::*,
-    storage::*, upgrade::*, user::*,
+    access::*, availability::*, backup::*, backup_job::*, behaviour::*, bridge::*, config::*, confinement::*,
+    devices::*, inherited_metadata::*, issuer::*, listeners::*, monitoring::*, network::*, pod_template::*,
+    provisioning::Provisioning, queue::*, rebalance::*, secret_key::*, spread::*, status::*, storage::*, upgrade::*,
+    user::*,
 };
 pub use definitions::{crds, listener_policy};
 

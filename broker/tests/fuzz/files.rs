@@ -189,14 +189,14 @@ fn placeholders() {
         "x eyJhbGciOjF9.e30.a",
     ];
     fuzz("placeholders", seeds.map(|seed| seed.as_bytes().to_vec()).to_vec(), |bytes| {
-        use mqtt_auth::sources::{postgres::PostgresSettings, without_token};
+        use mqtt_auth::sources::{postgres, without_token};
         use serde_json::{from_value, json};
 
         let text = String::from_utf8_lossy(bytes);
         assert!([&*text, "(a token)"].contains(&without_token(&text)));
         let _ = mqtt_auth::Rules::of_settings(&[from_value(json!({"permission": "deny", "topics": [text]})).unwrap()]);
-        let _ = from_value::<PostgresSettings>(json!({"url_file": "u", "format": "go_auth", "topics_query": text}))
-            .unwrap()
-            .validate();
+        let _ = postgres::validate(
+            &from_value(json!({"url_file": "u", "format": "go_auth", "topics_query": text})).unwrap(),
+        );
     });
 }

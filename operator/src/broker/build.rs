@@ -5,7 +5,6 @@
 //! (`stateful_set`) or must suit older pods (`config_map`, `services`, `network_policy`).
 
 mod auth_section;
-mod auth_sources;
 mod certificates;
 mod config_map;
 mod devices;

@@ -2,10 +2,11 @@
 //! content comes from people or other programs, except where the operator makes the users.
 
 use kube::KubeSchema;
+use mqtt_settings::sources::resource::{AuthSource, Jwt, LoginServer, Permission};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::{AuthSource, ConfinedNamespace, Decision, DeniedWill, Devices, Jwt, LoginServer, Provisioning};
+use super::{ConfinedNamespace, Devices, Provisioning};
 
 /// Authentication and authorization of clients.
 #[derive(Serialize, Deserialize, KubeSchema, Clone, Debug, Default, PartialEq)]
@@ -95,7 +96,7 @@ pub(crate) struct Auth {
     /// What holds for a topic that no rule and no source decides. `Allow` also applies to `MqttUser`s, and to topics that begin with `$`.
     /// With `sources`, it defaults to `Deny`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub no_match: Option<Decision>,
+    pub no_match: Option<Permission>,
 
     /// Disconnect a client that is denied a topic. Defaults to false.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -175,6 +176,12 @@ pub(crate) struct AclsSecret {
     #[serde(default = "default_acls_key")]
     #[schemars(length(min = 1, max = 253))]
     pub key: String,
+}
+
+#[derive(Serialize, Deserialize, JsonSchema, Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum DeniedWill {
+    Refuse,
+    Drop,
 }
 
 impl Auth {

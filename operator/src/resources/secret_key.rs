@@ -2,9 +2,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-pub(crate) use mqtt_settings::secrets::{CA_KEY, JWKS_KEY, SecretKey, SourceSecret, TOKEN_KEY};
+use mqtt_settings::render::secrets;
+pub(crate) use mqtt_settings::secrets::{CA_KEY, SecretKey, SourceSecret, TOKEN_KEY};
 
-use super::{AuthSource, Jwt, MqttBrokerSpec, Provisioning, URL_KEY};
+use super::{MqttBrokerSpec, Provisioning, URL_KEY};
 
 impl MqttBrokerSpec {
     /// The Secrets that the resource names, with the keys that the brokers need.
@@ -20,23 +21,18 @@ impl MqttBrokerSpec {
             named.entry(name.clone()).or_default().insert(key.to_owned());
         }
         let url = self.database().map(|(database, _)| database.url_secret.or(URL_KEY));
-        for (name, key) in self.mounted_secrets().chain(url) {
-            named.entry(name.to_owned()).or_default().insert(key.to_owned());
+        for (name, key) in self.mounted_secrets().into_iter().chain(secrets(&url)) {
+            named.entry(name).or_default().insert(key);
         }
         named
     }
 
     /// The Secrets that brokers read files from for logins and for their database, with the key of each file.
-    pub(crate) fn mounted_secrets(&self) -> impl Iterator<Item = (&str, &str)> {
-        let jwt = self.auth.jwt.iter().flat_map(Jwt::secrets);
-        let sources = self.auth.sources.iter().flat_map(AuthSource::secrets);
-        let http = self.auth.http.iter().flat_map(|one| [(&one.ca_secret, CA_KEY), (&one.token_secret, TOKEN_KEY)]);
-        let database = self.database().map(|(database, _)| (&database.ca_secret, CA_KEY));
-        let provisioning = self.auth.provisioning.iter().flat_map(Provisioning::secrets);
-        http.chain(database)
-            .filter_map(|(secret, key)| Some(secret.as_ref()?.or(key)))
-            .chain(jwt)
-            .chain(sources)
-            .chain(provisioning)
+    pub(crate) fn mounted_secrets(&self) -> Vec<(String, String)> {
+        let auth = &self.auth;
+        let database = self.database().and_then(|(database, _)| database.ca_secret.as_ref()).map(|ca| ca.or(CA_KEY));
+        let provisioning = Vec::from_iter(auth.provisioning.iter().flat_map(Provisioning::secrets));
+        [secrets(&auth.http), secrets(&database), secrets(&auth.jwt), secrets(&auth.sources), secrets(&provisioning)]
+            .concat()
     }
 }

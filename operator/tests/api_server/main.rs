@@ -90,7 +90,7 @@ fn sources_are_checked_and_reach_the_configuration_whole() {
     // Without `--server-side`, the definition must fit into an annotation.
     server.run("kubectl apply -f crds/mqttbrokers.yaml");
     let yaml = |text: &str| serde_yaml::from_str::<Value>(text).unwrap();
-    let manifest = resource("ns", &yaml(include_str!("../../src/broker/build/auth_sources/spec.yaml")));
+    let manifest = resource("ns", &yaml(include_str!("../../src/broker/build/auth_section/sources.yaml")));
     server.until("the new definition is served", || server.apply("--server-side", &manifest).map(drop));
     server.start_operator();
     has_status(&server, "ns");

@@ -16,8 +16,8 @@ pub mod rules;
 mod settings;
 pub mod stored;
 mod subject;
-mod template;
 mod topics;
+mod values;
 
 use std::any::Any;
 use std::fmt;
@@ -26,16 +26,16 @@ use std::sync::{Arc, Once};
 
 use anyhow::Result;
 use futures_util::future::LocalBoxFuture;
+pub(crate) use mqtt_settings::template::{Placeholder, Scope, Template};
 
 pub use self::executor::ask_on_this_thread;
 pub use self::gate::{Gate, Outage, SourceStatus, Unavailable};
 pub use self::login::{Attempt, LoginReply, Purpose};
 pub use self::settings::{AccessSettings, Kind, Options, SourceSettings, check_web_address, read_secret};
 pub use self::subject::{CertificateNames, Subject, user_of_token, without_token};
-pub(crate) use self::template::{Placeholder, Values};
-pub use self::template::{Scope, Template};
 pub(crate) use self::topics::Remote;
 pub use self::topics::{Check, Decisions};
+pub(crate) use self::values::Values;
 use crate::{Issuer, Rules, Ruling};
 
 /// Decides about logins, about topics, or about both.

@@ -1,4 +1,4 @@
-//! The settings that a resource shares with the configuration file of a program: those of the [`bridge`].
+//! The settings that a resource shares with the configuration file of a program: those of the [`bridge`], and of the [`sources`] of logins.
 //!
 //! Each is declared once, in a module with the attribute [`mqtt_settings_macro::forms`], which explains the marks. That gives two types
 //! of the same name. The one in `resource` has a Secret for each credential, and the one in `file` has a path.
@@ -6,9 +6,12 @@
 //! Deliberately absent: Kubernetes' types, I/O, and the checks of values, which belong to the code that uses them.
 
 pub mod bridge;
+pub mod sources;
 
+pub mod render;
 pub mod schema;
 pub mod secrets;
+pub mod template;
 
 #[cfg(test)]
 mod tests;

@@ -160,7 +160,7 @@ fn content(input: &BuildInput<'_>) -> BTreeMap<String, Value> {
         admin["tls"] = json!({ "listen": listen_on.at(ADMIN_TLS_PORT), "cert_file": cert_file, "key_file": key_file });
         let provisioners = provisioning.provisioners.iter().map(|one| {
             let mut entry =
-                json!({ "name": one.name, "token_file": auth_section::file(&one.token), "roles": one.roles });
+                json!({ "name": one.name, "token_file": auth_section::render(&one.token), "roles": one.roles });
             if let Some(prefixes) = &one.name_prefixes {
                 entry["name_prefixes"] = json!(prefixes);
             }

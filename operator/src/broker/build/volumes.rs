@@ -108,7 +108,7 @@ fn secrets(input: &BuildInput<'_>) -> Vec<(String, String, String)> {
         .into_iter()
         .chain(named.into_iter().flatten())
         .chain(numbered("tls", TLS_DIR, certificates(spec)))
-        .chain(numbered("secret", SECRETS_DIR, spec.mounted_secrets().map(|(name, _)| name).collect()))
+        .chain(numbered("secret", SECRETS_DIR, spec.mounted_secrets().iter().map(|(name, _)| name.as_str()).collect()))
         .collect()
 }
 

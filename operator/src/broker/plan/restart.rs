@@ -40,7 +40,7 @@ pub(crate) fn hash(
     };
     // Brokers read the settings of these again, but pods can't mount another Secret, and a broker without a password file asks at its
     // start only whether there are users.
-    let mounted: BTreeSet<&str> = spec.mounted_secrets().map(|(name, _)| name).collect();
+    let mounted: BTreeSet<String> = spec.mounted_secrets().into_iter().map(|(name, _)| name).collect();
     let folders: Vec<_> = spec.secret_folders().collect();
     let only_login = spec.auth.has_other_logins() && !spec.auth.makes_users() && spec.auth.passwords.is_none();
     // Brokers follow the size while they run.

@@ -3,10 +3,11 @@
 use std::{collections::BTreeSet, net::IpAddr};
 
 use http::Uri;
+use mqtt_settings::sources::resource::{AuthSource, HttpSettings, PostgresSettings};
 use serde_json::json;
 
 use super::login::{check_issuer, check_url};
-use crate::resources::{Auth, AuthSource, HttpSource, PostgresSource};
+use crate::resources::Auth;
 
 /// Bytes of all sources as JSON. During a roll, the ConfigMap's 1 MiB holds a configuration file for each pod template.
 const BYTES_MAX: usize = 128 << 10;
@@ -48,7 +49,7 @@ pub(super) fn check(auth: &Auth, report: &mut impl FnMut(&str, String)) {
     }
 }
 
-fn check_http(field: &str, http: &HttpSource, report: &mut impl FnMut(&str, String)) {
+fn check_http(field: &str, http: &HttpSettings, report: &mut impl FnMut(&str, String)) {
     if http.login.is_none() && http.topics.is_none() {
         report(field, "needs a request: set login or topics".to_owned());
     }
@@ -61,7 +62,7 @@ fn check_http(field: &str, http: &HttpSource, report: &mut impl FnMut(&str, Stri
     }
 }
 
-fn check_postgres(field: &str, postgres: &PostgresSource, report: &mut impl FnMut(&str, String)) {
+fn check_postgres(field: &str, postgres: &PostgresSettings, report: &mut impl FnMut(&str, String)) {
     if postgres.url.is_some() == postgres.url_from.is_some() {
         report(field, "must say where the database is: set either url or urlFrom".to_owned());
     }

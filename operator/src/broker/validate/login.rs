@@ -2,7 +2,9 @@
 
 use std::collections::BTreeSet;
 
-use crate::resources::{Algorithm, Auth, Jwt};
+use mqtt_settings::sources::{Algorithm, resource::Jwt};
+
+use crate::resources::Auth;
 
 pub(super) fn check(auth: &Auth, report: &mut impl FnMut(&str, String)) {
     if let Some(provisioning) = &auth.provisioning {

@@ -7,7 +7,7 @@ use serde_json::Value;
 
 use super::{Conditions, Matching, PUBLISH, Rule, Rules, SUBSCRIBE, Topics, is_filter};
 use crate::limits::SOURCE_RULES_MAX;
-use crate::sources::rules::{Permission, RuleAction, RuleSettings, texts};
+use crate::sources::rules::{Permission, RuleAction, RuleSettings, rule_of_json, texts};
 use crate::sources::{Scope, Template};
 
 /// Collects rules, and numbers them as they are written. One with several topics becomes several of the list.
@@ -57,7 +57,7 @@ impl EmqxRules {
             }
             _ => {
                 let mut rules = acl.as_array().context("it is no list of rules")?.iter();
-                rules.try_for_each(|rule| self.push(&RuleSettings::of_json(rule, ignored_fields)?))
+                rules.try_for_each(|rule| self.push(&rule_of_json(rule, ignored_fields)?))
             }
         }
     }

@@ -15,14 +15,15 @@ use futures_util::future::LocalBoxFuture;
 use hyper::StatusCode;
 use mqtt_http::HttpClient;
 use mqtt_runtime::pem;
+use mqtt_settings::sources::Field;
+pub use mqtt_settings::sources::file::{Encoding, Format, HttpSettings, Method, RequestSettings};
 use rustls::RootCertStore;
 use rustls::sign::SingleCertAndKey;
 
 use self::request::{Rendered, Secrets};
-pub use self::settings::{Encoding, Field, Format, HttpSettings, Method, RequestSettings};
+pub use self::settings::validate;
 use super::gate::{Answer, Answered, Failure};
-use super::template::Placeholder;
-use super::{Attempt, Check, Gate, LoginReply, Options, Role, Source, Unavailable, Values, read_secret};
+use super::{Attempt, Check, Gate, LoginReply, Options, Placeholder, Role, Source, Unavailable, Values, read_secret};
 use crate::limits::SOURCE_ANSWER_BYTES_MAX;
 use crate::{Action, Ruling};
 

@@ -10,14 +10,15 @@ use std::sync::Arc;
 
 use anyhow::{Context as _, Result};
 use futures_util::future::LocalBoxFuture;
+pub use mqtt_settings::sources::file::{
+    HashAlgorithm, HashFunction, HashSettings, Layout, PostgresSettings, SaltEncoding, SaltPosition,
+};
 
 use self::hashes::StoredPassword;
 use self::pool::Pool;
 use self::query::Query;
 use self::rows::Row;
-pub use self::settings::{
-    HashAlgorithm, HashFunction, HashSettings, Layout, PostgresSettings, SaltEncoding, SaltPosition,
-};
+pub use self::settings::validate;
 use super::gate::{Answer, Answered, Failure};
 use super::rules::is_true;
 use super::{Attempt, Check, Gate, LoginReply, Options, Placeholder, Role, Source, Unavailable, Values};
@@ -92,14 +93,14 @@ impl Source for Postgres {
     }
 
     fn reload(&self) -> Result<()> {
-        self.pool.set_url(self.settings.read_url()?);
+        self.pool.set_url(settings::read_url(&self.settings)?);
         Ok(())
     }
 }
 
 impl Postgres {
     pub(super) fn new(settings: PostgresSettings, options: Options) -> Result<Postgres> {
-        let [login, superuser, topics] = settings.queries()?;
+        let [login, superuser, topics] = settings::queries(&settings)?;
         Ok(Postgres {
             settings,
             login,

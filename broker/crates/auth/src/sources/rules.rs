@@ -3,9 +3,9 @@
 mod settings;
 
 use futures_util::future::LocalBoxFuture;
+pub use mqtt_settings::sources::file::{Permission, RuleAction, RuleSettings};
 
-pub use self::settings::{Permission, RuleAction, RuleSettings};
-pub(crate) use self::settings::{is_true, texts};
+pub(crate) use self::settings::{is_true, rule_of_json, texts};
 use super::{Check, Gate, Role, Source, Unavailable};
 use crate::{Rules, Ruling};
 

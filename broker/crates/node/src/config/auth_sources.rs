@@ -3,12 +3,12 @@
 use std::time::Duration;
 
 use mqtt_auth::limits::SOURCES_MAX;
-use mqtt_auth::sources::{AccessSettings, Kind, Options, SourceSettings};
+use mqtt_auth::sources::{AccessSettings, Kind, Options, SourceSettings, http, postgres};
 use mqtt_auth::{IssuerSettings, Rules};
+use mqtt_settings::sources::file::{AuthSource, OnDeny, WithoutAnswer};
 
 use super::login::{
-    self, CACHE_SECONDS_DEFAULT, CACHE_SECONDS_MAX, KNOWN_SECONDS_DEFAULT, KNOWN_SECONDS_MAX, TIMEOUT_MS_MIN,
-    is_second, within,
+    self, CACHE_SECONDS_DEFAULT, CACHE_SECONDS_MAX, KNOWN_SECONDS_DEFAULT, KNOWN_SECONDS_MAX, TIMEOUT_MS_MIN, within,
 };
 use super::{Config, ConfigError, file};
 
@@ -111,16 +111,16 @@ fn is_password_file(source: &SourceSettings) -> bool {
 
 fn options(
     key: &dyn Fn(&str) -> String,
-    file: &file::AuthSource,
+    file: &AuthSource,
     ignored_rule_fields: Vec<String>,
 ) -> Result<Options, ConfigError> {
     let number = |name, value: Option<u64>, default, min, max| within(&key(name), value.unwrap_or(default), min, max);
     let seconds = |name, value, default, min, max| number(name, value, default, min, max).map(Duration::from_secs);
     let requests = if file.postgres.is_some() { DATABASE_CONNECTIONS_DEFAULT } else { REQUESTS_DEFAULT };
     let known = seconds("known_seconds", file.known_seconds, KNOWN_SECONDS_DEFAULT, 1, KNOWN_SECONDS_MAX)?;
-    let allows_known = is_second(&key("without_answer"), file.without_answer.clone(), ["refuse", "allow_known"])?;
+    let allows_known = file.without_answer == Some(WithoutAnswer::AllowKnown);
     Ok(Options {
-        stops_at_denial: !is_second(&key("on_deny"), file.on_deny.clone(), ["stop", "continue"])?,
+        stops_at_denial: file.on_deny != Some(OnDeny::Continue),
         timeout: Duration::from_millis(number(
             "timeout_ms",
             file.timeout_ms,
@@ -142,11 +142,11 @@ fn options(
     })
 }
 
-fn kind(key: &dyn Fn(&str) -> String, file: file::AuthSource) -> Result<Kind, ConfigError> {
+fn kind(key: &dyn Fn(&str) -> String, file: AuthSource) -> Result<Kind, ConfigError> {
     let jwt = file.jwt.map(|jwt| login::issuer(&|name| key(&format!("jwt.{name}")), jwt)).transpose()?;
     let kinds = [
-        file.http.map(|server| (server.validate(), Kind::Http(server.into()))),
-        file.postgres.map(|database| (database.validate(), Kind::Postgres(database.into()))),
+        file.http.map(|server| (http::validate(&server), Kind::Http(server.into()))),
+        file.postgres.map(|database| (postgres::validate(&database), Kind::Postgres(database.into()))),
         file.rules.map(|rules| (Rules::of_settings(&rules).map(drop), Kind::Rules(rules))),
         file.password_file.map(|file| (Ok(()), Kind::PasswordFile(file.superusers.unwrap_or_default()))),
         jwt.map(|issuer| (Ok(()), Kind::Jwt(issuer.into()))),
@@ -160,5 +160,13 @@ fn kind(key: &dyn Fn(&str) -> String, file: file::AuthSource) -> Result<Kind, Co
             name,
             "give the source just one of http, postgres, jwt, password_file and rules",
         )),
+    }
+}
+
+/// Whether a key has the second of two words. The first is its default.
+fn is_second(key: &str, value: Option<String>, [first, second]: [&str; 2]) -> Result<bool, ConfigError> {
+    match value.as_deref().unwrap_or(first) {
+        word if word == first || word == second => Ok(word == second),
+        other => Err(ConfigError::value(key, format!("{other:?}"), &format!("choose {first} or {second}"))),
     }
 }

@@ -15,7 +15,7 @@ use mqtt_shard::space::quota::Quota;
 use mqtt_shard::{Overflow, QueueClass, ShardLimits};
 use serde::Deserialize;
 
-pub use self::auth::{Auth, AuthSource, Devices, Jwt, LoginServer, PasswordFileSource};
+pub use self::auth::{Auth, Devices};
 use super::error::ConfigError;
 use crate::limits::{ClientLimits, LARGEST_PACKET_BYTES};
 use crate::log_format::LogFormat;

@@ -2,10 +2,12 @@
 
 use std::time::Duration;
 
-use mqtt_auth::sources::{Scope, check_web_address};
+use mqtt_auth::sources::check_web_address;
 use mqtt_auth::{Algorithm, AlgorithmFamily, IssuerSettings, KeySource, LoginServerSettings, Waivers};
+use mqtt_settings::sources::file::{self, LoginFormat, TokenFrom, TokenUserFrom, WithoutAnswer};
+use mqtt_settings::template::Scope;
 
-use super::{ConfigError, file};
+use super::ConfigError;
 
 const REFRESH_SECONDS_DEFAULT: u64 = 300;
 const REFRESH_SECONDS_MIN: u64 = 10;
@@ -65,8 +67,8 @@ pub(super) fn issuer(key: &dyn Fn(&str) -> String, file: file::Jwt) -> Result<Is
         known_users: file.known_users.unwrap_or(false),
         clock_skew: Duration::from_secs(within(&key("clock_skew_seconds"), clock_skew, 0, CLOCK_SKEW_SECONDS_MAX)?),
         waivers,
-        is_token_in_username: is_second(&key("token_from"), file.token_from, ["password", "username"])?,
-        is_user_of_connect: is_second(&key("user_from"), file.user_from, ["claim", "connect"])?,
+        is_token_in_username: file.token_from == Some(TokenFrom::Username),
+        is_user_of_connect: file.user_from == Some(TokenUserFrom::Connect),
         claims: file.claims.unwrap_or_default(),
         publish_claim: file.publish_claim,
         subscribe_claim: file.subscribe_claim,
@@ -128,8 +130,8 @@ pub(super) fn server(
         patience: Duration::from_millis(within("auth.http.timeout_ms", timeout_ms, TIMEOUT_MS_MIN, TIMEOUT_MS_MAX)?),
         remembered: Duration::from_secs(within("auth.http.cache_seconds", cache_seconds, 0, CACHE_SECONDS_MAX)?),
         known_age_max: Duration::from_secs(within("auth.http.known_seconds", known_seconds, 1, KNOWN_SECONDS_MAX)?),
-        allows_known: is_second("auth.http.without_answer", file.without_answer, ["refuse", "allow_known"])?,
-        is_for_emqx: is_second("auth.http.format", file.format, ["native", "emqx"])?,
+        allows_known: file.without_answer == Some(WithoutAnswer::AllowKnown),
+        is_for_emqx: file.format == Some(LoginFormat::Emqx),
         ignored_rule_fields,
         url: web_address("auth.http.url", file.url, file.allow_plain_http)?,
         ca_file: file.ca_file,
@@ -142,14 +144,6 @@ pub(super) fn within(key: &str, value: u64, min: u64, max: u64) -> Result<u64, C
         .contains(&value)
         .then_some(value)
         .ok_or_else(|| ConfigError::value(key, value, &format!("choose from {min} to {max}")))
-}
-
-/// Whether a key has the second of two words. The first is its default.
-pub(super) fn is_second(key: &str, value: Option<String>, [first, second]: [&str; 2]) -> Result<bool, ConfigError> {
-    match value.as_deref().unwrap_or(first) {
-        word if word == first || word == second => Ok(word == second),
-        other => Err(ConfigError::value(key, format!("{other:?}"), &format!("choose {first} or {second}"))),
-    }
 }
 
 fn web_address(key: &str, url: String, allow_plain_http: Option<bool>) -> Result<String, ConfigError> {

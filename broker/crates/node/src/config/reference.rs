@@ -13,11 +13,14 @@ const FILE_SOURCE: &str = include_str!("file.rs");
 const QUEUES_SOURCE: &str = include_str!("../../../shard/src/queue_policy.rs");
 const QUOTAS_SOURCE: &str = include_str!("../../../shard/src/space/quota/settings.rs");
 const LISTENER_SOURCE: &str = include_str!("../../../frontend/src/listener/settings.rs");
-const AUTH_SOURCES: [&str; 4] = [
+const AUTH_SOURCES: [&str; 7] = [
     include_str!("file/auth.rs"),
-    include_str!("../../../auth/src/sources/http/settings.rs"),
-    include_str!("../../../auth/src/sources/postgres/settings.rs"),
-    include_str!("../../../auth/src/sources/rules/settings.rs"),
+    include_str!("../../../settings/src/sources.rs"),
+    include_str!("../../../settings/src/sources/http.rs"),
+    include_str!("../../../settings/src/sources/jwt.rs"),
+    include_str!("../../../settings/src/sources/login_server.rs"),
+    include_str!("../../../settings/src/sources/postgres.rs"),
+    include_str!("../../../settings/src/sources/rules.rs"),
 ];
 const LIMITS_SOURCE: &str = include_str!("../../../auth/src/limits.rs");
 const RELOAD_SOURCE: &str = include_str!("../reload/changes.rs");
@@ -51,13 +54,17 @@ impl Key {
 /// The fields of a struct in a source file: name, type and lines of the doc comment.
 fn fields(source: &str, name: &str) -> Vec<(String, String, Vec<String>)> {
     let start = source.find(&format!(" struct {name} {{\n")).unwrap_or_else(|| panic!("no struct {name}"));
-    let body = &source[start..];
-    let body = &body[..body.find("\n}").unwrap()];
-    let (mut fields, mut doc) = (Vec::new(), Vec::new());
-    for line in body.lines().skip(1).map(str::trim) {
-        if let Some(line) = line.strip_prefix("///") {
+    let (mut fields, mut doc, mut in_file) = (Vec::new(), Vec::new(), None);
+    for line in source[start..].lines().skip(1).map(str::trim).take_while(|line| *line != "}") {
+        if line == "///" {
+            // The paragraph so far describes the field of the resource.
+            doc.clear();
+        } else if let Some(line) = line.strip_prefix("///") {
             doc.push(line.trim().to_owned());
-        } else if let Some((name, kind)) = line.strip_prefix("pub ").and_then(|line| line.split_once(": ")) {
+        } else if let Some(key) = line.strip_prefix("#[file(").and_then(|line| line.strip_suffix(")]")) {
+            in_file = key.trim_start_matches("#[serde(default)] ").split_once(": ");
+        } else if let Some(declared) = line.strip_prefix("pub ").and_then(|line| line.split_once(": ")) {
+            let (name, kind) = in_file.take().unwrap_or(declared);
             fields.push((name.to_owned(), kind.trim_end_matches(',').to_owned(), std::mem::take(&mut doc)));
         }
     }
@@ -229,7 +236,7 @@ fn every_key_has_a_meaning_and_says_the_truth_about_reloading() {
         let required = key.default.as_deref() == Some("required");
         assert!(
             key.section || required || key.default.is_some(),
-            "{}: add a line `Default: …` to its doc comment in config/file.rs",
+            "{}: add a line `Default: …` to its doc comment",
             key.path
         );
     }

@@ -12,8 +12,7 @@ use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use serde_json::{Map, Value};
 
 use super::{Encoding, Field, Format, HttpSettings, Method, RequestSettings};
-use crate::sources::Values;
-use crate::sources::template::Placeholder;
+use crate::sources::{Placeholder, Values};
 
 /// All but the unreserved characters of RFC 3986.
 const ESCAPED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_').remove(b'~');
@@ -66,7 +65,7 @@ impl<'a> Rendered<'a> {
         let mut headers = Vec::from_iter(
             defaults.into_iter().filter_map(|(name, value)| Some((name, HeaderValue::from_static(value?)))),
         );
-        let written = server.headers.iter().map(|(name, template)| (name, Some(template.render(values))));
+        let written = server.headers.iter().map(|(name, template)| (name, Some(values.render(template))));
         for (name, value) in
             written.chain(server.header_files.iter().map(|(name, path)| (name, secrets.get(path).map(Into::into))))
         {
@@ -109,8 +108,8 @@ fn render_object(fields: &BTreeMap<String, Field>, values: Values<'_>) -> Map<St
 fn render(field: &Field, values: Values<'_>) -> Value {
     match field {
         // mosquitto-go-auth sends a number, and EMQX only texts.
-        Field::Text(text) if text.is_only(&Placeholder::Acc) => text.render(values).parse::<u8>().ok().into(),
-        Field::Text(text) => text.render(values).into(),
+        Field::Text(text) if text.is_only(&Placeholder::Acc) => values.render(text).parse::<u8>().ok().into(),
+        Field::Text(text) => values.render(text).into(),
         Field::List(fields) => fields.iter().map(|field| render(field, values)).collect(),
         Field::Object(fields) => render_object(fields, values).into(),
         Field::Constant(value) => value.clone(),

@@ -7,8 +7,7 @@ use anyhow::{Context as _, Result, ensure};
 
 use super::Layout;
 use crate::limits::SOURCE_RULES_MAX;
-use crate::sources::template::Placeholder;
-use crate::sources::{Scope, Values};
+use crate::sources::{Placeholder, Scope, Values};
 
 pub(crate) struct Query {
     /// Its key in the configuration.

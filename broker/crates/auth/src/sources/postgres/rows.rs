@@ -6,7 +6,7 @@ use serde_json::{Map, Value};
 use super::Layout;
 use crate::limits::SOURCE_RULES_MAX;
 use crate::rules::EmqxRules;
-use crate::sources::rules::{Permission, RuleAction, RuleSettings};
+use crate::sources::rules::{Permission, RuleAction, RuleSettings, rule_of_json};
 use crate::{Granted, Rules};
 
 pub(super) struct Row {
@@ -64,7 +64,7 @@ fn add_emqx(rules: &mut EmqxRules, row: &Row) -> Result<()> {
         (name.to_owned(), value.as_str().map(|text| text.trim_end_matches(' ').into()).unwrap_or(value))
     };
     let rule: Value = ["permission", "action", "topic", "qos", "retain"].into_iter().map(column).collect();
-    let added = RuleSettings::of_json(&rule, &[]).and_then(|rule| rules.push(&rule));
+    let added = rule_of_json(&rule, &[]).and_then(|rule| rules.push(&rule));
     // An outer join gives a row of nulls to a user without rules.
     if rule["permission"] == "allow" || rule["permission"].is_null() && rule["topic"].is_null() {
         leave_out_if_invalid(added);

@@ -1,132 +1,36 @@
-//! A rule as it is written: strictly in the configuration, and in the looser forms that servers and tables for EMQX have.
-
-use std::collections::BTreeMap;
+//! Reads a rule in the loose forms that servers and tables for EMQX have.
 
 use anyhow::{Context as _, Result, bail, ensure};
-use serde::Deserialize;
+use serde::Deserialize as _;
 use serde_json::Value;
+
+use super::{Permission, RuleAction, RuleSettings};
 
 /// Fields of a rule that only describe it.
 const ANNOTATIONS: [&str; 3] = ["id", "comment", "description"];
 
-/// An element of `auth.sources[].rules`.
-#[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
-#[serde(deny_unknown_fields)]
-pub struct RuleSettings {
-    /// What the rule does: `allow` or `deny`.
-    /// Default: required.
-    /// Reload: yes.
-    pub permission: Permission,
-    /// What it is about: `publish`, `subscribe` or `all`.
-    /// Default: `all`.
-    /// Reload: yes.
-    #[serde(default)]
-    pub action: RuleAction,
-    /// Topic filters, with placeholders. `eq FILTER` is about just that text.
-    /// Default: every topic, also those that begin with `$`.
-    /// Reload: yes.
-    pub topics: Option<Vec<String>>,
-    /// The rule applies only to this user name.
-    /// Default: none.
-    /// Reload: yes.
-    pub username: Option<String>,
-    /// The rule applies only to this client id.
-    /// Default: none.
-    /// Reload: yes.
-    pub clientid: Option<String>,
-    /// The rule applies only if this regular expression matches a part of the user name.
-    /// Default: none.
-    /// Reload: yes.
-    pub username_re: Option<String>,
-    /// The same for the client id.
-    /// Default: none.
-    /// Reload: yes.
-    pub clientid_re: Option<String>,
-    /// The rule applies only to clients with one of these addresses or networks.
-    /// Default: none.
-    /// Reload: yes.
-    pub ipaddr: Option<Vec<String>>,
-    /// The rule applies only to clients whose login has brought these attributes.
-    /// Default: none.
-    /// Reload: yes.
-    pub client_attrs: Option<BTreeMap<String, String>>,
-    /// The rule applies only to these levels of QoS.
-    /// Default: all.
-    /// Reload: yes.
-    pub qos: Option<Vec<u8>>,
-    /// Of messages, the rule applies only to those with this RETAIN flag.
-    /// Default: both.
-    /// Reload: yes.
-    pub retain: Option<bool>,
-}
-
-/// What a rule does.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize)]
-#[serde(rename_all = "lowercase")]
-pub enum Permission {
-    /// It allows.
-    Allow,
-    /// It denies.
-    Deny,
-}
-
-/// What a rule is about.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize)]
-#[serde(rename_all = "lowercase")]
-pub enum RuleAction {
-    /// Messages and wills.
-    #[serde(alias = "pub")]
-    Publish,
-    /// Subscriptions.
-    #[serde(alias = "sub")]
-    Subscribe,
-    /// Both.
-    #[default]
-    All,
-}
-
-impl RuleSettings {
-    /// A rule without conditions.
-    pub(crate) fn new(permission: Permission, action: RuleAction, topics: Option<Vec<String>>) -> RuleSettings {
-        let (username, clientid, username_re, clientid_re, ipaddr, client_attrs, qos, retain) = Default::default();
-        RuleSettings {
-            permission,
-            action,
-            topics,
-            username,
-            clientid,
-            username_re,
-            clientid_re,
-            ipaddr,
-            client_attrs,
-            qos,
-            retain,
+/// Reads a rule for EMQX. An unknown field may be a condition: a `deny` with one applies always, and an `allow` is an error.
+pub(crate) fn rule_of_json(json: &Value, ignored_fields: &[String]) -> Result<RuleSettings> {
+    let permission = Permission::deserialize(&json["permission"]).context("`permission` of a rule")?;
+    let action = RuleAction::deserialize(&json["action"]).context("`action` of a rule")?;
+    let topics = texts(&json["topic"])?.or(texts(&json["topics"])?).context("a rule has no `topic`")?;
+    let mut rule = RuleSettings::new(permission, action, Some(topics));
+    for (name, value) in json.as_object().into_iter().flatten().filter(|(_, value)| !value.is_null()) {
+        let text = || Option::<String>::deserialize(value).with_context(|| format!("`{name}` of a rule"));
+        match name.as_str() {
+            "permission" | "action" | "topic" | "topics" => {}
+            "qos" => rule.qos = qos_levels(value)?,
+            "retain" => rule.retain = retain_flag(value)?,
+            "username_re" => rule.username_re = text()?,
+            "clientid_re" => rule.clientid_re = text()?,
+            "ipaddr" => rule.ipaddr = texts(value)?,
+            other => ensure!(
+                permission == Permission::Deny || ANNOTATIONS.contains(&other) || ignored_fields.contains(name),
+                "the broker does not evaluate {name:?} of a rule; if it is no condition, list it in auth.ignored_rule_fields"
+            ),
         }
     }
-
-    /// Reads a rule for EMQX. An unknown field may be a condition: a `deny` with one applies always, and an `allow` is an error.
-    pub(crate) fn of_json(json: &Value, ignored_fields: &[String]) -> Result<RuleSettings> {
-        let permission = Permission::deserialize(&json["permission"]).context("`permission` of a rule")?;
-        let action = RuleAction::deserialize(&json["action"]).context("`action` of a rule")?;
-        let topics = texts(&json["topic"])?.or(texts(&json["topics"])?).context("a rule has no `topic`")?;
-        let mut rule = RuleSettings::new(permission, action, Some(topics));
-        for (name, value) in json.as_object().into_iter().flatten().filter(|(_, value)| !value.is_null()) {
-            let text = || Option::<String>::deserialize(value).with_context(|| format!("`{name}` of a rule"));
-            match name.as_str() {
-                "permission" | "action" | "topic" | "topics" => {}
-                "qos" => rule.qos = qos_levels(value)?,
-                "retain" => rule.retain = retain_flag(value)?,
-                "username_re" => rule.username_re = text()?,
-                "clientid_re" => rule.clientid_re = text()?,
-                "ipaddr" => rule.ipaddr = texts(value)?,
-                other => ensure!(
-                    permission == Permission::Deny || ANNOTATIONS.contains(&other) || ignored_fields.contains(name),
-                    "the broker does not evaluate {name:?} of a rule; if it is no condition, list it in auth.ignored_rule_fields"
-                ),
-            }
-        }
-        Ok(rule)
-    }
+    Ok(rule)
 }
 
 /// Servers pass on what their database has, so EMQX takes these too.

@@ -6,9 +6,6 @@ use std::fmt;
 use anyhow::{Context as _, Result, bail};
 use serde::Deserialize;
 
-use super::Subject;
-use crate::{Action, TopicRequest};
-
 /// A parsed text.
 #[derive(Clone, Default, PartialEq, Eq, Deserialize)]
 #[serde(try_from = "String")]
@@ -22,7 +19,8 @@ enum Part {
 
 /// Stands for a value of the client or of its request.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum Placeholder {
+#[expect(missing_docs, reason = "`NAMES` has the name of each")]
+pub enum Placeholder {
     /// `%u`: the user as the broker knows it, whatever name its CONNECT had.
     User,
     Username,
@@ -55,14 +53,6 @@ pub enum Scope {
     Login,
     /// Also a topic, and what the client wants with it.
     Topic,
-}
-
-/// The values for placeholders.
-#[derive(Clone, Copy)]
-pub(crate) struct Values<'a> {
-    pub subject: &'a Subject,
-    pub password: Option<&'a str>,
-    pub request: Option<TopicRequest<'a>>,
 }
 
 /// Most texts fit into one allocation of this size.
@@ -117,7 +107,7 @@ impl Template {
     }
 
     /// Parses a text in which `%u` stands for the user, and `%c` for the client id.
-    pub(crate) fn of_pattern(mut text: &str) -> Template {
+    pub fn of_pattern(mut text: &str) -> Template {
         let mut parts = Vec::new();
         while let Some(at) = text.find("%u").into_iter().chain(text.find("%c")).min() {
             let placeholder = if text[at..].starts_with("%u") { Placeholder::User } else { Placeholder::ClientId };
@@ -128,38 +118,36 @@ impl Template {
         Template(parts.into())
     }
 
-    pub(crate) fn literal(text: &str) -> Template {
+    /// A text in which nothing is a placeholder.
+    pub fn literal(text: &str) -> Template {
         Template([Part::Text(text.into())].into())
     }
 
-    pub(crate) fn placeholders(&self) -> impl Iterator<Item = &Placeholder> {
+    /// Its placeholders, in order.
+    pub fn placeholders(&self) -> impl Iterator<Item = &Placeholder> {
         self.0
             .iter()
             .filter_map(|part| if let Part::Placeholder(placeholder) = part { Some(placeholder) } else { None })
     }
 
-    pub(crate) fn has_username(&self) -> bool {
+    /// Whether it has `${username}`.
+    pub fn has_username(&self) -> bool {
         self.placeholders().any(|placeholder| *placeholder == Placeholder::Username)
     }
 
     /// Whether the text is this placeholder and nothing else.
-    pub(crate) fn is_only(&self, placeholder: &Placeholder) -> bool {
+    pub fn is_only(&self, placeholder: &Placeholder) -> bool {
         matches!(&*self.0, [Part::Placeholder(only)] if only == placeholder)
     }
 
-    /// The text with these values. A missing one is empty.
-    pub(crate) fn render(&self, values: Values<'_>) -> Cow<'_, str> {
-        self.render_with(|placeholder| Some(values.get(placeholder).unwrap_or_default())).unwrap_or_default()
-    }
-
     /// The text with the values of a function; `None` if one is missing.
-    pub(crate) fn render_with<'v>(&self, value: impl Fn(&Placeholder) -> Option<Cow<'v, str>>) -> Option<Cow<'_, str>> {
+    pub fn render_with<'v>(&self, value: impl Fn(&Placeholder) -> Option<Cow<'v, str>>) -> Option<Cow<'_, str>> {
         self.render_in_order(|placeholder, _| value(placeholder))
     }
 
     /// Like [`Template::render_with`], with a function that also gets the text before each placeholder.
     #[inline]
-    pub(crate) fn render_in_order<'v>(
+    pub fn render_in_order<'v>(
         &self,
         value: impl Fn(&Placeholder, &str) -> Option<Cow<'v, str>>,
     ) -> Option<Cow<'_, str>> {
@@ -177,7 +165,7 @@ impl Template {
     }
 
     /// The text with the same value for each placeholder.
-    pub(crate) fn example(&self, value: &str) -> Cow<'_, str> {
+    pub fn example(&self, value: &str) -> Cow<'_, str> {
         self.render_with(|_| Some(value.into())).unwrap_or_default()
     }
 }
@@ -198,7 +186,11 @@ impl fmt::Debug for Template {
 }
 
 impl Placeholder {
-    pub(crate) fn named(name: &str) -> Result<Placeholder> {
+    /// The placeholder of this name.
+    ///
+    /// # Errors
+    /// Lists the names, if there is none.
+    pub fn named(name: &str) -> Result<Placeholder> {
         if let Some(attribute) = name.strip_prefix("client_attrs.") {
             return Ok(Placeholder::Attribute(attribute.into()));
         }
@@ -209,7 +201,11 @@ impl Placeholder {
         })
     }
 
-    pub(crate) fn check(&self, scope: Scope) -> Result<()> {
+    /// Checks that it has a value in a scope.
+    ///
+    /// # Errors
+    /// Says where it has one.
+    pub fn check(&self, scope: Scope) -> Result<()> {
         match NAMES.iter().find(|(_, known, needed)| known == self && *needed != scope) {
             Some((name, _, Scope::Login)) => bail!("${{{name}}} has a value only in a login; remove it here"),
             Some((name, _, Scope::Topic)) => {
@@ -217,44 +213,5 @@ impl Placeholder {
             }
             _ => Ok(()),
         }
-    }
-}
-
-impl<'a> Values<'a> {
-    pub(crate) fn of(subject: &'a Subject) -> Values<'a> {
-        Values { subject, password: None, request: None }
-    }
-
-    pub(crate) fn get(self, placeholder: &Placeholder) -> Option<Cow<'a, str>> {
-        let Values { subject, password, request } = self;
-        let by_action = |publish: &'static str, subscribe, read| {
-            request.map(|request| match request.action {
-                Action::Publish => publish,
-                Action::Subscribe | Action::Join => subscribe,
-                Action::Read | Action::Receive => read,
-            })
-        };
-        Some(match placeholder {
-            Placeholder::User => subject.user.as_deref()?.into(),
-            Placeholder::Username => subject.username.as_deref()?.into(),
-            Placeholder::ClientId => (&*subject.client_id).into(),
-            Placeholder::PeerHost => subject.ip()?.to_string().into(),
-            Placeholder::PeerPort => subject.address?.port().to_string().into(),
-            Placeholder::PeerName => subject.address?.to_string().into(),
-            Placeholder::CommonName => subject.certificate.as_ref()?.common_name.as_str().into(),
-            Placeholder::CertificateSubject => subject.certificate.as_ref()?.subject.as_str().into(),
-            Placeholder::ProtocolName => if subject.protocol_level == 3 { "MQIsdp" } else { "MQTT" }.into(),
-            Placeholder::ProtocolLevel => subject.protocol_level.to_string().into(),
-            Placeholder::Mountpoint => "".into(),
-            Placeholder::Zone => "default".into(),
-            Placeholder::Attribute(name) => subject.attribute(name)?.into(),
-            Placeholder::Password => password?.into(),
-            Placeholder::Topic => request?.topic.into(),
-            Placeholder::Action => by_action("publish", "subscribe", "subscribe")?.into(),
-            Placeholder::Access => by_action("2", "1", "1")?.into(),
-            Placeholder::Acc => by_action("2", "4", "1")?.into(),
-            Placeholder::Qos => (request?.qos as u8).to_string().into(),
-            Placeholder::Retain => request?.retain.to_string().into(),
-        })
     }
 }

@@ -2,14 +2,14 @@
 
 use std::collections::BTreeSet;
 
-use serde_json::json;
+use serde_json::{Value, json};
 
 use crate::{
     broker::build::{config_map::SECRETS_DIR, config_text, tests::assert_snapshot},
     fixtures::{Draft, valid},
 };
 
-const SPEC: &str = include_str!("spec.yaml");
+const SPEC: &str = include_str!("sources.yaml");
 
 #[test]
 fn every_field_of_a_source_arrives() {
@@ -53,5 +53,35 @@ fn the_operators_rules_leave_anonymous_clients_to_the_sources() {
         let acls = std::str::from_utf8(&files["acls"].0).unwrap();
         assert_eq!(acls.starts_with("user mqtt\n"), !is_open, "{acls}");
         assert!(!acls.contains("deny") && !acls.contains("pattern"), "{acls}");
+    }
+}
+
+#[test]
+fn tokens_and_a_login_server_reach_the_brokers_beside_the_users_with_passwords() {
+    let spec = "{auth: {
+        aclMode: Strict, ignoredRuleFields: [created_at],
+        jwt: [{issuer: 'https://a/', audience: [mqtt], jwksSecret: {name: keys}, algorithms: [EdDSA], rulesClaim: mqtt,
+               audienceClaim: azp},
+              {issuer: b, audience: [mqtt], jwksUrl: 'https://b/keys', caSecret: {name: b, key: root}, refreshSeconds: 60}],
+        http: {url: 'https://accounts/', tokenSecret: {name: accounts}, cacheSeconds: 0, withoutAnswer: AllowKnown,
+               knownSeconds: 600}}}";
+    let built = Draft::of(spec).build();
+    let config: Value = serde_yaml::from_str(config_text(&built.config_map).unwrap()).unwrap();
+    let expected = json!({
+        "password_file": "/etc/mqtt-broker/users/passwords", "acl_file": "/etc/mqtt-broker/users/acls",
+        "acl_mode": "strict", "ignored_rule_fields": ["created_at"],
+        "jwt": [
+            {"issuer": "https://a/", "audience": ["mqtt"], "jwks_file": "/etc/mqtt-broker/secrets/keys/jwks.json",
+             "algorithms": ["EdDSA"], "rules_claim": "mqtt", "audience_claim": "azp"},
+            {"issuer": "b", "audience": ["mqtt"], "jwks_url": "https://b/keys", "jwks_refresh_seconds": 60,
+             "jwks_ca_file": "/etc/mqtt-broker/secrets/b/root"},
+        ],
+        "http": {"url": "https://accounts/", "token_file": "/etc/mqtt-broker/secrets/accounts/token",
+                 "cache_seconds": 0, "without_answer": "allow_known", "known_seconds": 600},
+    });
+    assert_eq!(config["auth"], expected);
+    let set = serde_yaml::to_string(&built.stateful_set).unwrap();
+    for secret in ["keys", "b", "accounts"] {
+        assert!(set.contains(&format!("mountPath: /etc/mqtt-broker/secrets/{secret}\n")), "{secret}: {set}");
     }
 }
