@@ -152,7 +152,7 @@ spec:
                     type: object
                 type: object
               encryption:
-                description: Encrypts with age, to `recipients`, to `identity`, or to both. With brokers before release 0.4, no backup is written.
+                description: Encrypts with age, to `recipients`, to `identity`, or to both.
                 minProperties: 1
                 nullable: true
                 properties:
@@ -746,7 +746,7 @@ spec:
                     type: object
                 type: object
               encryption:
-                description: Encrypts with age, to `recipients`, to `identity`, or to both. With brokers before release 0.4, no backup is written.
+                description: Encrypts with age, to `recipients`, to `identity`, or to both.
                 minProperties: 1
                 nullable: true
                 properties:
@@ -1724,15 +1724,13 @@ spec:
                 - message: idSuffix may have only small letters, digits and '-'
                   rule: self.matches('^[a-z0-9-]+$')
               keepNan:
-                description: |-
-                  Whether NaN and the infinities stay what they are, instead of being read as null. Defaults to false. Needs an image of 0.7.0 or
-                  later.
+                description: Whether NaN and the infinities stay what they are, instead of being read as null. Defaults to false.
                 nullable: true
                 type: boolean
               onEqualRefusals:
                 description: |-
                   What becomes of many messages that are refused alike, if the group has no dead-letter queue or the table no partition for them.
-                  With `wait`, they wait for a repair. `reject` rejects each of them. Defaults to `wait`. Needs an image of 0.7.0 or later.
+                  With `wait`, they wait for a repair. `reject` rejects each of them. Defaults to `wait`.
                 enum:
                 - wait
                 - reject
@@ -1742,7 +1740,7 @@ spec:
                 description: |-
                   What the bridge does if PostgreSQL or Kafka has no position for a group that has committed before, as with a new table. `stop`
                   waits for the position or a seek. `replay` writes the messages from where the group began, even if the target has them. Defaults to
-                  `stop`. Needs an image of 0.6.0 or later.
+                  `stop`.
                 enum:
                 - stop
                 - replay
@@ -1751,7 +1749,7 @@ spec:
               onUnknownError:
                 description: |-
                   What becomes of a message that the target refuses with an unknown error, such as HTTP 500. `reject` makes it a dead letter if the
-                  target accepts a later one. With `wait`, it holds up its partition. Defaults to `reject`. Needs an image of 0.6.0 or later.
+                  target accepts a later one. With `wait`, it holds up its partition. Defaults to `reject`.
                 enum:
                 - reject
                 - wait
@@ -2070,7 +2068,7 @@ spec:
                       elementTag:
                         description: |-
                           For `lineProtocol`: the tag that has the index of an element of `each` which would replace an earlier one of its message. With an
-                          empty name, elements can replace each other. Defaults to `element`. Needs an image of 0.7.0 or later.
+                          empty name, elements can replace each other. Defaults to `element`.
                         maxLength: 256
                         nullable: true
                         type: string
@@ -2186,7 +2184,7 @@ spec:
                         maxProperties: 200
                         type: object
                       textFields:
-                        description: 'For `lineProtocol`: the fields that take every value as a text, such as serial numbers. Needs an image of 0.7.0 or later.'
+                        description: 'For `lineProtocol`: the fields that take every value as a text, such as serial numbers.'
                         items:
                           maxLength: 256
                           minLength: 1
@@ -2208,7 +2206,7 @@ spec:
                       typeSuffixes:
                         description: |-
                           For `lineProtocol`: whether a text goes into the field `NAME_text` and a truth value into `NAME_bool`, unless the type of the field
-                          is declared. Defaults to true. Needs an image of 0.7.0 or later.
+                          is declared. Defaults to true.
                         nullable: true
                         type: boolean
                       url:
@@ -3239,8 +3237,7 @@ spec:
                   ignoredRuleFields:
                     description: |-
                       Fields that are ignored in the rules of `http` with the format `Emqx`, beside `id`, `comment` and `description`. Any other unknown
-                      field in a rule that allows fails the login. Do not list a condition such as `ipaddr`: its rule would always apply. Needs brokers of
-                      0.6.0 or later.
+                      field in a rule that allows fails the login. Do not list a condition such as `ipaddr`: its rule would always apply.
                     items:
                       maxLength: 128
                       minLength: 1
@@ -3702,7 +3699,7 @@ spec:
                   sources:
                     description: |-
                       Back ends that decide about logins and topics, in the order in which they are asked. They also decide the topics of anonymous
-                      clients. Needs brokers of 0.6.0 or later.
+                      clients.
                     items:
                       description: A source of logins, of rights to topics, or of both.
                       properties:
@@ -3757,7 +3754,7 @@ spec:
                             errorPagesDeny:
                               description: |-
                                 With the format `Emqx`, take a 404 or an HTML page in answer to a check of a topic as the server's answer, instead of as an outage.
-                                Defaults to false. Needs brokers of 0.7.0 or later.
+                                Defaults to false.
                               nullable: true
                               type: boolean
                             format:
@@ -4530,7 +4527,7 @@ spec:
                   suspensionSeconds:
                     description: |-
                       For how long a stored subscription that has lost its right keeps its messages, so that a revert loses nothing. With 0, it ends at
-                      once. Defaults to 86400. Needs brokers of 0.7.0 or later.
+                      once. Defaults to 86400.
                     format: int32
                     maximum: 31536000.0
                     minimum: 0.0
@@ -5758,9 +5755,7 @@ spec:
                     nullable: true
                     type: array
                   emqxEvents:
-                    description: |-
-                      Also publish connects and disconnects on the `$SYS` topics of EMQX, and in its shape. Defaults to false. Needs brokers of 0.6.0 or
-                      later.
+                    description: Also publish connects and disconnects on the `$SYS` topics of EMQX, and in its shape. Defaults to false.
                     nullable: true
                     type: boolean
                   enabled:

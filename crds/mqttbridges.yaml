@@ -510,15 +510,13 @@ spec:
                 - message: idSuffix may have only small letters, digits and '-'
                   rule: self.matches('^[a-z0-9-]+$')
               keepNan:
-                description: |-
-                  Whether NaN and the infinities stay what they are, instead of being read as null. Defaults to false. Needs an image of 0.7.0 or
-                  later.
+                description: Whether NaN and the infinities stay what they are, instead of being read as null. Defaults to false.
                 nullable: true
                 type: boolean
               onEqualRefusals:
                 description: |-
                   What becomes of many messages that are refused alike, if the group has no dead-letter queue or the table no partition for them.
-                  With `wait`, they wait for a repair. `reject` rejects each of them. Defaults to `wait`. Needs an image of 0.7.0 or later.
+                  With `wait`, they wait for a repair. `reject` rejects each of them. Defaults to `wait`.
                 enum:
                 - wait
                 - reject
@@ -528,7 +526,7 @@ spec:
                 description: |-
                   What the bridge does if PostgreSQL or Kafka has no position for a group that has committed before, as with a new table. `stop`
                   waits for the position or a seek. `replay` writes the messages from where the group began, even if the target has them. Defaults to
-                  `stop`. Needs an image of 0.6.0 or later.
+                  `stop`.
                 enum:
                 - stop
                 - replay
@@ -537,7 +535,7 @@ spec:
               onUnknownError:
                 description: |-
                   What becomes of a message that the target refuses with an unknown error, such as HTTP 500. `reject` makes it a dead letter if the
-                  target accepts a later one. With `wait`, it holds up its partition. Defaults to `reject`. Needs an image of 0.6.0 or later.
+                  target accepts a later one. With `wait`, it holds up its partition. Defaults to `reject`.
                 enum:
                 - reject
                 - wait
@@ -856,7 +854,7 @@ spec:
                       elementTag:
                         description: |-
                           For `lineProtocol`: the tag that has the index of an element of `each` which would replace an earlier one of its message. With an
-                          empty name, elements can replace each other. Defaults to `element`. Needs an image of 0.7.0 or later.
+                          empty name, elements can replace each other. Defaults to `element`.
                         maxLength: 256
                         nullable: true
                         type: string
@@ -972,7 +970,7 @@ spec:
                         maxProperties: 200
                         type: object
                       textFields:
-                        description: 'For `lineProtocol`: the fields that take every value as a text, such as serial numbers. Needs an image of 0.7.0 or later.'
+                        description: 'For `lineProtocol`: the fields that take every value as a text, such as serial numbers.'
                         items:
                           maxLength: 256
                           minLength: 1
@@ -994,7 +992,7 @@ spec:
                       typeSuffixes:
                         description: |-
                           For `lineProtocol`: whether a text goes into the field `NAME_text` and a truth value into `NAME_bool`, unless the type of the field
-                          is declared. Defaults to true. Needs an image of 0.7.0 or later.
+                          is declared. Defaults to true.
                         nullable: true
                         type: boolean
                       url:

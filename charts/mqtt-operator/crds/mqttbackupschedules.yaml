@@ -141,7 +141,7 @@ spec:
                     type: object
                 type: object
               encryption:
-                description: Encrypts with age, to `recipients`, to `identity`, or to both. With brokers before release 0.4, no backup is written.
+                description: Encrypts with age, to `recipients`, to `identity`, or to both.
                 minProperties: 1
                 nullable: true
                 properties:

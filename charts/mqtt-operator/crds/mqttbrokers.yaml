@@ -346,8 +346,7 @@ spec:
                   ignoredRuleFields:
                     description: |-
                       Fields that are ignored in the rules of `http` with the format `Emqx`, beside `id`, `comment` and `description`. Any other unknown
-                      field in a rule that allows fails the login. Do not list a condition such as `ipaddr`: its rule would always apply. Needs brokers of
-                      0.6.0 or later.
+                      field in a rule that allows fails the login. Do not list a condition such as `ipaddr`: its rule would always apply.
                     items:
                       maxLength: 128
                       minLength: 1
@@ -809,7 +808,7 @@ spec:
                   sources:
                     description: |-
                       Back ends that decide about logins and topics, in the order in which they are asked. They also decide the topics of anonymous
-                      clients. Needs brokers of 0.6.0 or later.
+                      clients.
                     items:
                       description: A source of logins, of rights to topics, or of both.
                       properties:
@@ -864,7 +863,7 @@ spec:
                             errorPagesDeny:
                               description: |-
                                 With the format `Emqx`, take a 404 or an HTML page in answer to a check of a topic as the server's answer, instead of as an outage.
-                                Defaults to false. Needs brokers of 0.7.0 or later.
+                                Defaults to false.
                               nullable: true
                               type: boolean
                             format:
@@ -1637,7 +1636,7 @@ spec:
                   suspensionSeconds:
                     description: |-
                       For how long a stored subscription that has lost its right keeps its messages, so that a revert loses nothing. With 0, it ends at
-                      once. Defaults to 86400. Needs brokers of 0.7.0 or later.
+                      once. Defaults to 86400.
                     format: int32
                     maximum: 31536000.0
                     minimum: 0.0
@@ -2865,9 +2864,7 @@ spec:
                     nullable: true
                     type: array
                   emqxEvents:
-                    description: |-
-                      Also publish connects and disconnects on the `$SYS` topics of EMQX, and in its shape. Defaults to false. Needs brokers of 0.6.0 or
-                      later.
+                    description: Also publish connects and disconnects on the `$SYS` topics of EMQX, and in its shape. Defaults to false.
                     nullable: true
                     type: boolean
                   enabled:

@@ -80,14 +80,13 @@ pub(crate) struct Auth {
     pub http: Option<LoginServer>,
 
     /// Fields that are ignored in the rules of `http` with the format `Emqx`, beside `id`, `comment` and `description`. Any other unknown
-    /// field in a rule that allows fails the login. Do not list a condition such as `ipaddr`: its rule would always apply. Needs brokers of
-    /// 0.6.0 or later.
+    /// field in a rule that allows fails the login. Do not list a condition such as `ipaddr`: its rule would always apply.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 64), inner(length(min = 1, max = 128)))]
     pub ignored_rule_fields: Option<Vec<String>>,
 
     /// Back ends that decide about logins and topics, in the order in which they are asked. They also decide the topics of anonymous
-    /// clients. Needs brokers of 0.6.0 or later.
+    /// clients.
     // An atomic list, since a merge by name would not keep the order.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 16))]
@@ -103,7 +102,7 @@ pub(crate) struct Auth {
     pub disconnect_on_denial: Option<bool>,
 
     /// For how long a stored subscription that has lost its right keeps its messages, so that a revert loses nothing. With 0, it ends at
-    /// once. Defaults to 86400. Needs brokers of 0.7.0 or later.
+    /// once. Defaults to 86400.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 0, max = 31_536_000))]
     pub suspension_seconds: Option<i32>,

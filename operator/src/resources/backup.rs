@@ -67,7 +67,7 @@ pub(crate) struct MqttBackupSpec {
     #[schemars(range(min = 1, max = 604800))]
     pub timeout_seconds: i32,
 
-    /// Encrypts with age, to `recipients`, to `identity`, or to both. With brokers before release 0.4, no backup is written.
+    /// Encrypts with age, to `recipients`, to `identity`, or to both.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub encryption: Option<Encryption>,
 
@@ -143,7 +143,7 @@ pub(crate) struct MqttBackupScheduleSpec {
     #[schemars(range(min = 1, max = 604800))]
     pub timeout_seconds: i32,
 
-    /// Encrypts with age, to `recipients`, to `identity`, or to both. With brokers before release 0.4, no backup is written.
+    /// Encrypts with age, to `recipients`, to `identity`, or to both.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub encryption: Option<Encryption>,
 

@@ -337,8 +337,7 @@ pub(crate) struct Presence {
     #[schemars(range(min = 0, max = 4_294_967_295_i64))]
     pub offline_expiry_seconds: Option<i64>,
 
-    /// Also publish connects and disconnects on the `$SYS` topics of EMQX, and in its shape. Defaults to false. Needs brokers of 0.6.0 or
-    /// later.
+    /// Also publish connects and disconnects on the `$SYS` topics of EMQX, and in its shape. Defaults to false.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub emqx_events: Option<bool>,
 }

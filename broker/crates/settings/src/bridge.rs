@@ -70,22 +70,21 @@ mod declaration {
 
         /// What the bridge does if PostgreSQL or Kafka has no position for a group that has committed before, as with a new table. `stop`
         /// waits for the position or a seek. `replay` writes the messages from where the group began, even if the target has them. Defaults to
-        /// `stop`. Needs an image of 0.6.0 or later.
+        /// `stop`.
         #[schemars(with = "OnMissingPosition", extend("nullable" = true))]
         pub on_missing_position: Option<OnMissingPosition>,
 
         /// What becomes of a message that the target refuses with an unknown error, such as HTTP 500. `reject` makes it a dead letter if the
-        /// target accepts a later one. With `wait`, it holds up its partition. Defaults to `reject`. Needs an image of 0.6.0 or later.
+        /// target accepts a later one. With `wait`, it holds up its partition. Defaults to `reject`.
         #[schemars(with = "OnUnknownError", extend("nullable" = true))]
         pub on_unknown_error: Option<OnUnknownError>,
 
         /// What becomes of many messages that are refused alike, if the group has no dead-letter queue or the table no partition for them.
-        /// With `wait`, they wait for a repair. `reject` rejects each of them. Defaults to `wait`. Needs an image of 0.7.0 or later.
+        /// With `wait`, they wait for a repair. `reject` rejects each of them. Defaults to `wait`.
         #[schemars(with = "OnEqualRefusals", extend("nullable" = true))]
         pub on_equal_refusals: Option<OnEqualRefusals>,
 
-        /// Whether NaN and the infinities stay what they are, instead of being read as null. Defaults to false. Needs an image of 0.7.0 or
-        /// later.
+        /// Whether NaN and the infinities stay what they are, instead of being read as null. Defaults to false.
         pub keep_nan: Option<bool>,
     }
 

@@ -227,7 +227,7 @@ pub struct Presence {
     /// Reload: yes.
     pub offline_expiry_seconds: Option<u64>,
     /// Also publish the start and the end of each connection as EMQX does, on `$SYS/brokers/NODE/clients/ID/connected` and
-    /// `…/disconnected`. The events begin at cluster version 7.
+    /// `…/disconnected`.
     /// Default: `false`.
     /// Reload: yes.
     pub emqx_events: Option<bool>,

@@ -108,15 +108,15 @@ mod declaration {
         pub time: Option<String>,
 
         /// For `lineProtocol`: the tag that has the index of an element of `each` which would replace an earlier one of its message. With an
-        /// empty name, elements can replace each other. Defaults to `element`. Needs an image of 0.7.0 or later.
+        /// empty name, elements can replace each other. Defaults to `element`.
         #[schemars(length(max = 256))]
         pub element_tag: Option<String>,
 
         /// For `lineProtocol`: whether a text goes into the field `NAME_text` and a truth value into `NAME_bool`, unless the type of the field
-        /// is declared. Defaults to true. Needs an image of 0.7.0 or later.
+        /// is declared. Defaults to true.
         pub type_suffixes: Option<bool>,
 
-        /// For `lineProtocol`: the fields that take every value as a text, such as serial numbers. Needs an image of 0.7.0 or later.
+        /// For `lineProtocol`: the fields that take every value as a text, such as serial numbers.
         #[serde(default, skip_serializing_if = "is_empty")]
         #[schemars(with = "Vec<String>", length(max = 1000), inner(length(min = 1, max = 256)))]
         pub text_fields: Option<Vec<String>>,

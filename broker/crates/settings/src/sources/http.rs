@@ -110,7 +110,7 @@ mod declaration {
         pub check_read: Option<bool>,
 
         /// With the format `Emqx`, take a 404 or an HTML page in answer to a check of a topic as the server's answer, instead of as an outage.
-        /// Defaults to false. Needs brokers of 0.7.0 or later.
+        /// Defaults to false.
         ///
         /// With the format `emqx`, take a 404 or an HTML page as the server's answer to the check of a topic, and not as an outage. A gateway's
         /// mistake then denies topics.
