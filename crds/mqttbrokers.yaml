@@ -1702,6 +1702,17 @@ spec:
                   replication:
                     type: object
                     x-kubernetes-preserve-unknown-fields: true
+                  sessions:
+                    properties:
+                      drop_for_other_receivers:
+                        description: 'Removed: delete it, since it had no effect.'
+                        type: boolean
+                        x-kubernetes-validations:
+                        - message: 'spec.config.sessions.drop_for_other_receivers has been removed: delete it, since it had no effect'
+                          optionalOldSelf: true
+                          rule: oldSelf.hasValue()
+                    type: object
+                    x-kubernetes-preserve-unknown-fields: true
                   storage:
                     type: object
                     x-kubernetes-preserve-unknown-fields: true
@@ -1755,9 +1766,12 @@ spec:
                     nullable: true
                     type: integer
                   awaited_max:
-                    description: 'Deprecated: use `awaitedMax`.'
-                    format: int64
+                    description: 'Removed: write `awaitedMax: VALUE` instead.'
                     type: integer
+                    x-kubernetes-validations:
+                    - message: 'spec.limits.awaited_max has been removed: write `awaitedMax: VALUE` instead'
+                      optionalOldSelf: true
+                      rule: oldSelf.hasValue()
                   congestionMs:
                     description: |-
                       Time that QoS 0 publishers wait for a slow receiver before messages for it are dropped. If a receiver takes nothing for so
@@ -1768,9 +1782,12 @@ spec:
                     nullable: true
                     type: integer
                   congestion_ms:
-                    description: 'Deprecated: use `congestionMs`.'
-                    format: int64
+                    description: 'Removed: write `congestionMs: VALUE` instead.'
                     type: integer
+                    x-kubernetes-validations:
+                    - message: 'spec.limits.congestion_ms has been removed: write `congestionMs: VALUE` instead'
+                      optionalOldSelf: true
+                      rule: oldSelf.hasValue()
                   connectBytesMax:
                     description: |-
                       Largest CONNECT packet, with its will, properties and password; `packetBytesMax` limits it too. A larger one ends the
@@ -1791,9 +1808,12 @@ spec:
                     nullable: true
                     type: integer
                   connect_ms:
-                    description: 'Deprecated: use `connectMs`.'
-                    format: int64
+                    description: 'Removed: write `connectMs: VALUE` instead.'
                     type: integer
+                    x-kubernetes-validations:
+                    - message: 'spec.limits.connect_ms has been removed: write `connectMs: VALUE` instead'
+                      optionalOldSelf: true
+                      rule: oldSelf.hasValue()
                   connectionsMax:
                     description: Connections of one worker. Further ones are closed at once. Defaults to 500000.
                     format: int64
@@ -1802,9 +1822,12 @@ spec:
                     nullable: true
                     type: integer
                   connections_max:
-                    description: 'Deprecated: use `connectionsMax`.'
-                    format: int64
+                    description: 'Removed: write `connectionsMax: VALUE` instead.'
                     type: integer
+                    x-kubernetes-validations:
+                    - message: 'spec.limits.connections_max has been removed: write `connectionsMax: VALUE` instead'
+                      optionalOldSelf: true
+                      rule: oldSelf.hasValue()
                   inFlightMax:
                     description: |-
                       Unacknowledged QoS 1 and 2 messages that the broker sends to a client at a time, unless the client's Receive Maximum is
@@ -1815,9 +1838,12 @@ spec:
                     nullable: true
                     type: integer
                   in_flight_max:
-                    description: 'Deprecated: use `inFlightMax`.'
-                    format: int64
+                    description: 'Removed: write `inFlightMax: VALUE` instead.'
                     type: integer
+                    x-kubernetes-validations:
+                    - message: 'spec.limits.in_flight_max has been removed: write `inFlightMax: VALUE` instead'
+                      optionalOldSelf: true
+                      rule: oldSelf.hasValue()
                   keepAliveSecondsMax:
                     description: |-
                       Longest keep-alive. A 5.0 client that asks for more, or for none, is told this as Server Keep Alive. 0 means no limit.
@@ -1828,9 +1854,12 @@ spec:
                     nullable: true
                     type: integer
                   keep_alive_seconds_max:
-                    description: 'Deprecated: use `keepAliveSecondsMax`.'
-                    format: int64
+                    description: 'Removed: write `keepAliveSecondsMax: VALUE` instead.'
                     type: integer
+                    x-kubernetes-validations:
+                    - message: 'spec.limits.keep_alive_seconds_max has been removed: write `keepAliveSecondsMax: VALUE` instead'
+                      optionalOldSelf: true
+                      rule: oldSelf.hasValue()
                   lingerMs:
                     description: Time that a client has to take the last packet and close the connection. Defaults to 2000.
                     format: int64
@@ -1839,9 +1868,12 @@ spec:
                     nullable: true
                     type: integer
                   linger_ms:
-                    description: 'Deprecated: use `lingerMs`.'
-                    format: int64
+                    description: 'Removed: write `lingerMs: VALUE` instead.'
                     type: integer
+                    x-kubernetes-validations:
+                    - message: 'spec.limits.linger_ms has been removed: write `lingerMs: VALUE` instead'
+                      optionalOldSelf: true
+                      rule: oldSelf.hasValue()
                   memoryBytes:
                     description: |-
                       Memory of the whole broker process, with its socket buffers. From 70 % on, a user who has more than half of the persistent sessions gets no new
@@ -1862,9 +1894,12 @@ spec:
                     nullable: true
                     type: integer
                   output_bytes_max:
-                    description: 'Deprecated: use `outputBytesMax`.'
-                    format: int64
+                    description: 'Removed: write `outputBytesMax: VALUE` instead.'
                     type: integer
+                    x-kubernetes-validations:
+                    - message: 'spec.limits.output_bytes_max has been removed: write `outputBytesMax: VALUE` instead'
+                      optionalOldSelf: true
+                      rule: oldSelf.hasValue()
                   overlappingMax:
                     description: |-
                       Subscriptions of one session that could match the same message. Filters do not count together if they have their wildcards at
@@ -1885,9 +1920,12 @@ spec:
                     nullable: true
                     type: integer
                   packet_bytes_max:
-                    description: 'Deprecated: use `packetBytesMax`.'
-                    format: int64
+                    description: 'Removed: write `packetBytesMax: VALUE` instead, with at most 16777216.'
                     type: integer
+                    x-kubernetes-validations:
+                    - message: 'spec.limits.packet_bytes_max has been removed: write `packetBytesMax: VALUE` instead, with at most 16777216'
+                      optionalOldSelf: true
+                      rule: oldSelf.hasValue()
                   peerBatchesMax:
                     description: Batches of messages on their way from one worker to another. At the limit, publishers wait. Defaults to 64.
                     format: int64
@@ -1896,9 +1934,12 @@ spec:
                     nullable: true
                     type: integer
                   peer_batches_max:
-                    description: 'Deprecated: use `peerBatchesMax`.'
-                    format: int64
+                    description: 'Removed: write `peerBatchesMax: VALUE` instead.'
                     type: integer
+                    x-kubernetes-validations:
+                    - message: 'spec.limits.peer_batches_max has been removed: write `peerBatchesMax: VALUE` instead'
+                      optionalOldSelf: true
+                      rule: oldSelf.hasValue()
                   persistentTopicAliasesMax:
                     description: |-
                       Topic aliases that the client of a persistent session, or one that connects without Clean Start, may use. Some libraries repeat
@@ -1920,9 +1961,12 @@ spec:
                     nullable: true
                     type: integer
                   receive_maximum:
-                    description: 'Deprecated: use `receiveMaximum`.'
-                    format: int64
+                    description: 'Removed: write `receiveMaximum: VALUE` instead.'
                     type: integer
+                    x-kubernetes-validations:
+                    - message: 'spec.limits.receive_maximum has been removed: write `receiveMaximum: VALUE` instead'
+                      optionalOldSelf: true
+                      rule: oldSelf.hasValue()
                   singleUseTopicSeconds:
                     description: |-
                       Time for which the console and the admin API list a single-use topic, such as `replies/7f3a`: no topic with its first level has had
@@ -1957,9 +2001,12 @@ spec:
                     nullable: true
                     type: integer
                   subscriptions_max:
-                    description: 'Deprecated: use `subscriptionsMax`.'
-                    format: int64
+                    description: 'Removed: write `subscriptionsMax: VALUE` instead.'
                     type: integer
+                    x-kubernetes-validations:
+                    - message: 'spec.limits.subscriptions_max has been removed: write `subscriptionsMax: VALUE` instead'
+                      optionalOldSelf: true
+                      rule: oldSelf.hasValue()
                   tcpKeepaliveSeconds:
                     description: |-
                       Silence after which the broker sends TCP keepalive probes to a client that has a Keep Alive of 0. If the client's system answers
@@ -1981,9 +2028,12 @@ spec:
                     nullable: true
                     type: integer
                   topic_aliases_max:
-                    description: 'Deprecated: use `topicAliasesMax`.'
-                    format: int64
+                    description: 'Removed: write `topicAliasesMax: VALUE` instead.'
                     type: integer
+                    x-kubernetes-validations:
+                    - message: 'spec.limits.topic_aliases_max has been removed: write `topicAliasesMax: VALUE` instead'
+                      optionalOldSelf: true
+                      rule: oldSelf.hasValue()
                   waitForSlowSubscribers:
                     description: |-
                       Slow QoS 1 and 2 publishers down for every subscriber that lags, even while other receivers of their messages keep up, and
@@ -2011,21 +2061,25 @@ spec:
                     nullable: true
                     type: integer
                   waiting_bytes_max:
-                    description: 'Deprecated: use `waitingBytesMax`.'
-                    format: int64
+                    description: 'Removed: write `waitingBytesMax: VALUE` instead.'
                     type: integer
+                    x-kubernetes-validations:
+                    - message: 'spec.limits.waiting_bytes_max has been removed: write `waitingBytesMax: VALUE` instead'
+                      optionalOldSelf: true
+                      rule: oldSelf.hasValue()
                   waiting_items_max:
-                    description: 'Deprecated: use `waitingItemsMax`.'
-                    format: int64
+                    description: 'Removed: write `waitingItemsMax: VALUE` instead.'
                     type: integer
+                    x-kubernetes-validations:
+                    - message: 'spec.limits.waiting_items_max has been removed: write `waitingItemsMax: VALUE` instead'
+                      optionalOldSelf: true
+                      rule: oldSelf.hasValue()
                 type: object
               listeners:
                 default:
                 - name: mqtt
                   type: mqtt
-                description: |-
-                  Where clients connect. Defaults to one listener called `mqtt`, of type `mqtt` at port 1883. An object with the keys `mqtt`,
-                  `mqtts`, `ws`, `wss` and `service` is accepted instead of the list, but deprecated.
+                description: Where clients connect. Defaults to one listener called `mqtt`, of type `mqtt` at port 1883.
                 items:
                   description: An address at which clients connect.
                   properties:
@@ -3694,11 +3748,12 @@ spec:
                     nullable: true
                     type: integer
                   dropForOtherReceivers:
-                    description: |-
-                      Has no effect from release 0.7 on, and the brokers log a warning if it is set. In release 0.6, a full session dropped messages of its
-                      own for one that others received, unless this was `false`.
-                    nullable: true
+                    description: 'Removed: delete it, since it had no effect.'
                     type: boolean
+                    x-kubernetes-validations:
+                    - message: 'spec.sessions.dropForOtherReceivers has been removed: delete it, since it had no effect'
+                      optionalOldSelf: true
+                      rule: oldSelf.hasValue()
                   forgottenAfterSeconds:
                     description: |-
                       A session that drops its oldest messages is forgotten when its client has been away for this long, and loses its messages first
@@ -3896,15 +3951,13 @@ spec:
                 - message: 'storage can''t change to another kind of database at once: remove storage, wait until the brokers have moved to volumes, then name the other one'
                   rule: has(self.postgres) == has(oldSelf.postgres)
               tls:
-                description: 'Deprecated: the certificate of `listeners` as an object. Use `listeners[].tls`.'
-                properties:
-                  secretName:
-                    maxLength: 253
-                    minLength: 1
-                    type: string
-                required:
-                - secretName
+                description: 'Removed: write `tls: VALUE` in each element of listeners that has the type mqtts or wss.'
                 type: object
+                x-kubernetes-preserve-unknown-fields: true
+                x-kubernetes-validations:
+                - message: 'spec.tls has been removed: write `tls: VALUE` in each element of listeners that has the type mqtts or wss'
+                  optionalOldSelf: true
+                  rule: oldSelf.hasValue()
               upgrade:
                 description: Rollback of a roll that fails, and finalization of an upgrade of the brokers.
                 properties:

@@ -73,7 +73,7 @@ struct Arguments {
     metrics_from: Vec<String>,
 
     /// The operator's own namespace, where its Lease is.
-    #[arg(long, alias = "lease-namespace", env = "POD_NAMESPACE")]
+    #[arg(long, env = "POD_NAMESPACE")]
     namespace: Option<String>,
 
     /// Name of the Lease by which one of several operators leads. Operators for different namespaces need different ones.
@@ -106,6 +106,8 @@ enum Command {
 
 #[tokio::main(flavor = "current_thread")]
 async fn main() -> anyhow::Result<()> {
+    let is_removed = |word: std::ffi::OsString| word.to_string_lossy().split('=').next() == Some("--lease-namespace");
+    anyhow::ensure!(!std::env::args_os().any(is_removed), "--lease-namespace has been removed; write --namespace");
     let arguments = Arguments::parse();
     if let Some(Command::Crd { plural }) = arguments.command {
         let crds = mqtt_operator::crds()?.into_iter().filter(|(name, _)| plural.as_ref().is_none_or(|one| one == name));

@@ -12,7 +12,6 @@ mod bridge;
 mod config;
 mod confinement;
 mod definitions;
-pub(crate) mod deprecated;
 mod devices;
 mod inherited_metadata;
 mod issuer;
@@ -24,6 +23,7 @@ mod pod_template;
 mod provisioning;
 mod queue;
 mod rebalance;
+pub(crate) mod removed;
 mod secret_key;
 pub(crate) mod size;
 mod spread;
@@ -176,8 +176,7 @@ pub(crate) struct MqttBrokerSpec {
     #[serde(default, skip_serializing_if = "is_default")]
     pub upgrade: Upgrade,
 
-    /// Where clients connect. Defaults to one listener called `mqtt`, of type `mqtt` at port 1883. An object with the keys `mqtt`,
-    /// `mqtts`, `ws`, `wss` and `service` is accepted instead of the list, but deprecated.
+    /// Where clients connect. Defaults to one listener called `mqtt`, of type `mqtt` at port 1883.
     #[serde(default = "listeners::default_listeners")]
     #[schemars(length(min = 1, max = 16))]
     #[x_kube(

@@ -262,8 +262,8 @@ fn a_session_that_release_0_5_stored_under_a_token_belongs_to_the_user_of_that_t
     let (web, plan, first) = (free_address(), Plan::new(1), token("ann", "first"));
     let (server, address) = (Server::start(web), plan.addresses[0]);
     let auth = format!("auth: {{ http: {{ url: 'http://{web}/', cache_seconds: 0 }} }}");
-    let config = format!("{}  initial_version: 7\ndata_dir: FOLDER/data\n{auth}", plan.config(0, 1));
-    let broker = Broker::start(tempfile::tempdir().unwrap(), &config);
+    let config = format!("{}data_dir: FOLDER/data\n{auth}", plan.config(0, 1));
+    let broker = Broker::start_at_version(tempfile::tempdir().unwrap(), &config, 7);
     let dial = |client_id: &str, token: &str| {
         let (user, password) = (Some(token.into()), Some("any".into()));
         mqtt_test_support::client::dial(address, &Connect { user, password, ..Connect::kept(V5, client_id) })

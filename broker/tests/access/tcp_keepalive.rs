@@ -79,8 +79,11 @@ fn only_a_device_without_a_keep_alive_is_probed_and_a_reload_turns_that_off() {
     assert_eq!([0, 3600].map(gets_probes), [true, false]);
 
     let config = std::fs::read_to_string(broker.path("broker.yaml")).unwrap();
-    std::fs::write(broker.path("broker.yaml"), config + "tcp_keepalive_seconds: 0\ntrusted_proxies: [10.0.0.5]\n")
-        .unwrap();
+    std::fs::write(
+        broker.path("broker.yaml"),
+        config + "limits: { tcp_keepalive_seconds: 0 }\ntrusted_proxies: [10.0.0.5]\n",
+    )
+    .unwrap();
     let (_, report) = broker.call("POST /api/v1/reload", "");
     assert_eq!(report["restart_needed"], serde_json::json!(["trusted_proxies"]), "{report}");
     broker.until("new connections get no probes", || !gets_probes(0));

@@ -1,4 +1,5 @@
-//! The recorded interface, `interface.txt`, may only grow. `UPDATE_INTERFACE=1` adds new entries and never removes one.
+//! The recorded interface, `interface.txt`, may lose an entry only if `CHANGELOG.md` names it. `UPDATE_INTERFACE=1` adds new entries, and
+//! removes those.
 
 mod plugin;
 mod programs;
@@ -10,11 +11,13 @@ use std::io::Write as _;
 use std::path::PathBuf;
 use std::process::Command;
 
-use mqtt_test_support::interface::{Interface, RECORD, in_repository, is_of_bridge, read};
+use mqtt_test_support::interface::{
+    Interface, RECORD, assert_changelog_names, in_repository, is_of_bridge, read, unnamed,
+};
 use mqtt_test_support::releases::{Release, check_version};
 
 #[test]
-fn the_recorded_interface_only_grows() {
+fn the_recorded_interface_loses_only_what_the_changelog_names() {
     let mut interface = Interface::default();
     programs::add(&mut interface);
     plugin::add(&mut interface);
@@ -26,7 +29,7 @@ fn the_recorded_interface_only_grows() {
 /// The test above would not notice an entry that is removed from both the product and the record.
 #[test]
 #[ignore = "e2e/test upgrade"]
-fn the_record_has_every_entry_of_the_last_release() {
+fn the_record_has_every_entry_of_the_last_release_unless_the_changelog_names_it() {
     let (release, record) = (Release::last(), read(RECORD));
     let history = std::env::var_os("MQTT_HISTORY").map_or_else(|| in_repository("."), PathBuf::from);
     let git = |arguments: [&str; 2]| Command::new("git").current_dir(&history).args(arguments).output().unwrap();
@@ -40,7 +43,17 @@ fn the_record_has_every_entry_of_the_last_release() {
     assert!(!released.is_empty(), "release {} has no {RECORD}", release.name);
     let recorded: BTreeSet<&str> = record.lines().collect();
     let gone: Vec<&str> = released.lines().filter(|line| !line.starts_with('#') && !recorded.contains(line)).collect();
-    assert!(gone.is_empty(), "{RECORD} has lost these entries of release {}:\n{}", release.name, gone.join("\n"));
+    assert_changelog_names(&gone);
+}
+
+#[test]
+fn the_changelog_names_an_entry_by_its_last_words_in_backticks() {
+    let changes = "| `spec.tls`, `ctl top --sort`, `mqtt_old`, `limits` or `seconds` | plain | `a.b: 1` |";
+    let named =
+        ["resource K v1 spec.tls", "resource K v1 spec.tls.name", "flag p ctl top --sort", "metric mqtt_old gauge"];
+    let others =
+        ["resource K v1 spec.tls2", "flag p ctl list --sort", "key limits.stall_seconds", "key plain", "key a.b"];
+    assert_eq!(unnamed(&[&named[..], &others].concat(), changes), others);
 }
 
 #[test]

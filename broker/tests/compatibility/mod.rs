@@ -4,6 +4,7 @@
 mod admin;
 mod interface;
 mod settings;
+mod upgrade_steps;
 
 use std::io::Write as _;
 use std::net::SocketAddr;

@@ -126,8 +126,8 @@ fn k14_leftover_sessions_over_the_floor_drop_and_stop_no_live_client() {
 
 #[test]
 #[ignore = "e2e/test processes"]
-fn k14_sessions_below_the_floor_lose_nothing_for_a_live_receiver_whatever_is_set() {
-    let cluster = start_with_old_pods(1, &format!("{HIGHEST_FLOOR}\nsessions: {{ drop_for_other_receivers: true }}"));
+fn k14_sessions_below_the_floor_lose_nothing_for_a_live_receiver() {
+    let cluster = start_with_old_pods(1, HIGHEST_FLOOR);
     let (address, broker) = (cluster.addresses[0], &cluster.brokers[0]);
     fill(address, &["telemetry/old".to_owned()]);
     let _live = subscribed(address, &Connect::kept(V5, "live"), "telemetry/#", 1);
@@ -135,8 +135,6 @@ fn k14_sessions_below_the_floor_lose_nothing_for_a_live_receiver_whatever_is_set
     assert_eq!(dropped(broker, "old-pod-"), 0);
     let health = broker.ask("GET /api/v1/health");
     assert!(health.contains("Publishers are refused for session"), "{health}");
-    let log = std::fs::read_to_string(broker.path("log")).unwrap();
-    assert!(log.contains("sessions.drop_for_other_receivers: true: has no effect"), "{log}");
 }
 
 #[test]

@@ -148,9 +148,8 @@ fn access_rules_choose_the_events_of_a_reader() {
 #[ignore = "e2e/test processes"]
 fn events_begin_when_the_upgrade_is_finalized_and_an_assigned_client_id_leaves_no_state() {
     let plan = Plan::new(1);
-    let config =
-        format!("{}  initial_version: 6\ndata_dir: FOLDER/data\npresence: {{ emqx_events: true }}", plan.config(0, 1));
-    let (broker, address) = (&Broker::start(tempfile::tempdir().unwrap(), &config), plan.addresses[0]);
+    let config = format!("{}data_dir: FOLDER/data\npresence: {{ emqx_events: true }}", plan.config(0, 1));
+    let (broker, address) = (&Broker::start_at_version(tempfile::tempdir().unwrap(), &config, 6), plan.addresses[0]);
     let mut watcher = subscriber(address, &Connect::clean(V5, ""), FILTER);
     device(address, 0).disconnect();
     let _stays = device(address, 1);

@@ -57,7 +57,7 @@ fn retained_messages_that_fill_a_store_are_named_and_refused_and_cost_nobody_a_m
 #[ignore = "e2e/test processes"]
 fn sessions_of_a_sixteenth_drop_unless_the_floor_is_raised() {
     const SESSIONS: usize = 16;
-    for (setting, drops) in [("", true), ("drop_floor_percent: 12.5", false)] {
+    for (setting, drops) in [("", true), ("queues: { drop_floor_percent: 12.5 }", false)] {
         let cluster = Cluster::start(1, &format!("{SMALL_STORE}\n{setting}"));
         let (address, broker) = (cluster.addresses[0], &cluster.brokers[0]);
         let names = Vec::from_iter((0..SESSIONS).map(|number| format!("device-{number}")));

@@ -24,7 +24,7 @@ const ROWS: [Row; 10] = [
 ];
 
 fn with_jobs() -> Scene {
-    let scene = Scene::configured("consumer_stall_seconds: 1");
+    let scene = Scene::configured("queues: { consumer_stall_seconds: 1 }");
     declare(&scene.broker, "dead", json!({ "dead_letters": true }));
     let group = json!({ "name": "g", "dead_letter_queue": "dead", "ack_timeout_seconds": 1, "deliveries_max": 1000 });
     declare(&scene.broker, "jobs", json!({ "filters": ["jobs/#"], "groups": [group] }));
@@ -149,7 +149,7 @@ fn a_client_that_leaves_at_the_same_message_again_and_again_is_stalled() {
 #[test]
 #[ignore = "e2e/test processes"]
 fn k13_a_namespace_that_retains_thousands_of_statuses_hides_no_other_bridge() {
-    let scene = Scene::configured("consumer_stall_seconds: 1");
+    let scene = Scene::configured("queues: { consumer_stall_seconds: 1 }");
     let mut flooder = scene.connect(&Connect::clean(V5, "flooder"));
     for batch in 0..150 {
         let topics = (0..100).map(|number| format!("$bridges/lab.{batch}{number:02}"));

@@ -59,7 +59,7 @@ impl Drop for Prometheus {
 #[ignore = "e2e/soak prometheus"]
 fn every_panel_has_data_and_the_alert_fires_for_broken_consumers() {
     let scene = Scene::configured(
-        "consumer_stall_seconds: 1\nquotas: [{ name: lab, bytes_max: 1000000, queue_prefixes: [jobs] }]",
+        "queues: { consumer_stall_seconds: 1 }\nquotas: [{ name: lab, bytes_max: 1000000, queue_prefixes: [jobs] }]",
     );
     declare(
         &scene.broker,

@@ -80,8 +80,8 @@ fn a_restored_session_gets_the_rights_of_the_new_cluster_when_its_client_returns
 fn after_an_upgrade_a_partly_readable_subscription_is_not_suspended() {
     let (folder, plan) = (tempfile::tempdir().unwrap(), Plan::new(1));
     let acl = acl_setting(&folder, "acl", ACL);
-    let config = format!("{}  initial_version: 5\ndata_dir: FOLDER/data\n{acl}", plan.config(0, 1));
-    let (broker, address) = (&Broker::start(tempfile::tempdir().unwrap(), &config), plan.addresses[0]);
+    let config = format!("{}data_dir: FOLDER/data\n{acl}", plan.config(0, 1));
+    let (broker, address) = (&Broker::start_at_version(tempfile::tempdir().unwrap(), &config, 5), plan.addresses[0]);
     subscriber(address, &Connect::kept(V5, "absent"), "plant/#").disconnect();
     assert_eq!(growth(broker, address, "absent"), 2);
     let mut staying = subscriber(address, &Connect::kept(V5, "connected"), "plant/#");

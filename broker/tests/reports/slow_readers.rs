@@ -430,7 +430,7 @@ fn a_publisher_waits_for_subscribers_that_all_pause_on_three_nodes() {
 #[test]
 #[ignore = "e2e/test processes"]
 fn a_setting_has_a_publisher_wait_for_one_of_two_subscribers() {
-    let configuration = format!("{NO_STALL}\nwait_for_slow_subscribers: true");
+    let configuration = NO_STALL.replace(" }", ", wait_for_slow_subscribers: true }");
     undisturbed(1, &configuration, |brokers| the_publisher_waits(brokers, false));
 }
 

@@ -57,6 +57,7 @@ fn is_upgraded(release: Release, previous: &Path) {
     let mut cluster = Cluster { release, nodes: Nodes::new(NODES), brokers: Vec::new() };
     cluster.brokers = (0..NODES).map(|number| cluster.spawn(number, previous, tempdir().unwrap())).collect();
     cluster.until_whole();
+    cluster.brokers[0].until_version(release.cluster_version);
     let address = cluster.nodes.clients[0];
     let declaration = r#"{"filters": ["jobs/#"], "groups": [{"name": "workers"}]}"#;
     assert_eq!(cluster.brokers[0].call(&format!("PUT {QUEUE}"), declaration).1["ready"], true);
@@ -112,11 +113,9 @@ struct Cluster {
 
 impl Cluster {
     fn spawn(&self, number: usize, program: &Path, folder: TempDir) -> Broker {
-        let version = self.release.cluster_version;
-        let settings = format!(
-            "  initial_version: {version}\nreplication: {{ shards: 4 }}\nstorage: {{ size_bytes: {STORE_BYTES} }}"
-        );
-        self.nodes.spawn(number, program, folder, NODES, &settings)
+        let settings = format!("replication: {{ shards: 4 }}\nstorage: {{ size_bytes: {STORE_BYTES} }}");
+        let config = self.nodes.config(number, NODES, &settings);
+        Broker::spawn_at_version(program, folder, &config, self.release.cluster_version)
     }
 
     fn restart(&mut self, number: usize) {

@@ -60,15 +60,19 @@ impl Nodes {
     /// Starts a node that has the first `known` nodes as its peers, with `more` lines of configuration. Indented ones continue
     /// `cluster`.
     pub(crate) fn spawn(&self, number: usize, program: &Path, folder: TempDir, known: usize, more: &str) -> Broker {
+        Broker::spawn_program(program, folder, &self.config(number, known, more))
+    }
+
+    /// The configuration of such a node.
+    pub(crate) fn config(&self, number: usize, known: usize, more: &str) -> String {
         let (pki, own, listeners) = (self.pki.path().display(), self.peers[number], listeners(self.clients[number]));
         let peers: Vec<String> = self.peers[..known].iter().map(|peer| format!("\"{peer}\"")).collect();
-        let config = format!(
+        format!(
             "node: {{ name: node-{number}, workers: 1 }}\n{FILES}\n{listeners}\n\
              cluster:\n  listen: \"{own}\"\n  advertise: \"{own}\"\n  peers: [{}]\n  bootstrap: node-0\n  \
              tls: {{ ca_file: {pki}/authority.crt, cert_file: {pki}/node.crt, key_file: {pki}/node.key }}\n{more}",
             peers.join(", "),
-        );
-        Broker::spawn_program(program, folder, &config)
+        )
     }
 }
 

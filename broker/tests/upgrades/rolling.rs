@@ -275,9 +275,8 @@ fn snapshots_travel(release: Release) {
         |number, program: &Path, more: &str| ready(nodes.spawn(number, program, tempdir().unwrap(), number + 1, more));
 
     // In a small store, this build soon makes snapshots, and purges what they cover.
-    let founder =
-        format!("  initial_version: {}\n{ONE_REPLICA}\nstorage: {{ size_bytes: 16777216 }}", release.cluster_version);
-    let first = start(0, &program(), &founder);
+    let founder = nodes.config(0, 1, &format!("{ONE_REPLICA}\nstorage: {{ size_bytes: 16777216 }}"));
+    let first = Broker::start_at_version(tempdir().unwrap(), &founder, release.cluster_version);
     state::store(&first, nodes.clients[0]);
     (0..2).for_each(|_| write_until_snapshot(&first, nodes.clients[0]));
 

@@ -19,8 +19,8 @@ spec:
       resources:
       - mqttbrokers
   validations:
-  - expression: variables.isList || type(variables.listeners) == map && variables.listeners.all(key, key in ["mqtt","mqtts","ws","wss","service"])
-    message: 'listeners must be a list, such as [{name: mqtt, type: mqtt}]'
+  - expression: variables.isList
+    message: 'listeners must be a list: in place of `{mqtt: {port: 1883}, mqtts: {}}`, write `[{name: mqtt, type: mqtt, port: 1883}, {name: mqtts, type: mqtts, tls: {secretName: NAME}}]`, and move `listeners.service` to `service`'
   - expression: '!variables.isList || size(variables.listeners.map(one, one.filter(key, !(key in ["allowAnonymous","bytesPerSecond","connectionsMax","connectionsPerSecond","from","messagesPerSecond","name","nodePort","origins","port","proxyProtocol","service","tls","trustedProxies","type"]))).filter(keys, size(keys) > 0)) == 0'
     message: 'listeners: one has an unknown field, correct its name or place'
     messageExpression: '''listeners: unknown field '' + string(variables.listeners.map(one, one.filter(key, !(key in ["allowAnonymous","bytesPerSecond","connectionsMax","connectionsPerSecond","from","messagesPerSecond","name","nodePort","origins","port","proxyProtocol","service","tls","trustedProxies","type"]))).filter(keys, size(keys) > 0)[0][0]) + '', correct its name or place'''

@@ -328,16 +328,24 @@ fn every_reason_says_what_it_means_and_what_to_do() {
     assert!(missing.is_empty(), "docs/src/operating/conditions.md has no row that explains {missing:?}");
 }
 
+fn is_removed(field: &Value) -> bool {
+    field["description"].as_str().is_some_and(|words| words.starts_with("Removed:"))
+}
+
 /// Adds a row for each field of a schema.
 fn rows(schema: &Value, above: &str, out: &mut String) {
     let Some(properties) = schema["properties"].as_object() else { return };
     let required: Vec<&str> = schema["required"].as_array().into_iter().flatten().filter_map(Value::as_str).collect();
     for (name, field) in properties {
-        if field["description"].is_null() && field["properties"].is_null() && above.contains("config.") {
+        let has_no_other = |fields: &serde_json::Map<String, Value>| fields.values().all(is_removed);
+        if field["description"].is_null()
+            && field["properties"].as_object().is_none_or(has_no_other)
+            && above.contains("config.")
+        {
             // This field exists only so that a rule can refuse it.
             continue;
         }
-        if field["description"].as_str().is_some_and(|words| words.starts_with("Deprecated:")) {
+        if is_removed(field) {
             continue;
         }
         let list = field["items"].is_object();

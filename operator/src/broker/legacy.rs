@@ -4,7 +4,7 @@
 //! saved in the cluster record, and used whenever the resource has the image of that time: the cluster keeps running and scales, and a
 //! roll to another image can be taken back. No claim of such a cluster is deleted.
 //!
-//! Deliberately absent: a migration of the data, and the resource's fields of that release (`api::deprecated`).
+//! Deliberately absent: a migration of the data.
 
 use std::fmt::Debug;
 

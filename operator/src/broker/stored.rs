@@ -1,5 +1,5 @@
 //! An `MqttBroker` as the API server holds it. This operator may be unable to read it: the schema of a newer version allows other
-//! values, and `spec.config` may be nested deeper than a JSON parser follows.
+//! values, that of an older one had fields that are removed, and `spec.config` may be nested deeper than a JSON parser follows.
 //!
 //! Reading never fails, so that one such resource does not end the watch on all others. Deliberately absent: what is done about a
 //! resource that can't be read (see `reconcile`).
@@ -10,11 +10,11 @@ use k8s_openapi::{
     NamespaceResourceScope,
     apimachinery::pkg::apis::meta::v1::{Condition, ObjectMeta, Time},
 };
-use kube::{Resource, core::object::HasSpec};
-use serde::{Deserialize, Deserializer, de::DeserializeOwned};
+use kube::Resource;
+use serde::{Deserialize, Deserializer};
 use serde_json::{Value, json, value::RawValue};
 
-use crate::resources::{MqttBroker, deprecated};
+use crate::resources::{MqttBroker, MqttBrokerSpec, removed};
 
 /// A resource that was read, or why it can't be.
 #[derive(Clone, Debug)]
@@ -38,30 +38,30 @@ pub(crate) struct Unreadable {
 
 impl<'de> Deserialize<'de> for Stored {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        Ok(read::<MqttBroker, D>(deserializer)?.map_or_else(Self::Unreadable, Self::Readable))
+        // The text is only scanned for its end, which takes no recursion.
+        let text = Box::<RawValue>::deserialize(deserializer)?;
+        Ok(match read(text.get()) {
+            Ok(broker) => Self::Readable(Arc::new(broker)),
+            Err(why) => Self::Unreadable(Arc::new(Unreadable::read(text.get(), why))),
+        })
     }
 }
 
-/// Reads a resource. The outer error is for text that is not JSON.
-pub(crate) fn read<'de, K, D>(deserializer: D) -> Result<Result<Arc<K>, Arc<Unreadable>>, D::Error>
-where
-    K: HasSpec<Spec: DeserializeOwned> + DeserializeOwned,
-    D: Deserializer<'de>,
-{
-    // The text is only scanned for its end, which takes no recursion.
-    let text = Box::<RawValue>::deserialize(deserializer)?;
-    let resource = serde_json::from_str(text.get()).and_then(translated);
-    Ok(resource.map(Arc::new).map_err(|error| Arc::new(Unreadable::read::<K::Spec>(text.get(), &error))))
-}
-
-/// The resource, with its deprecated fields in their current form.
-fn translated<K: DeserializeOwned>(mut resource: Value) -> Result<K, serde_json::Error> {
-    resource.get_mut("spec").map_or(Ok(()), deprecated::translate)?;
-    serde_json::from_value(resource)
+/// The resource, or why it can't be read. Parsing alone would ignore a removed field.
+fn read(text: &str) -> Result<MqttBroker, String> {
+    let explain = |error| {
+        let spec = serde_json::from_str::<Parts<'_>>(text).unwrap_or_default().spec;
+        spec.and_then(|spec| fault(spec.get())).unwrap_or_else(|| in_words("the resource", &error))
+    };
+    let resource: Value = serde_json::from_str(text).map_err(explain)?;
+    match removed::steps(&resource["spec"]) {
+        Some(steps) => Err(steps),
+        None => serde_json::from_value(resource).map_err(explain),
+    }
 }
 
 impl Unreadable {
-    fn read<Spec: DeserializeOwned>(text: &str, error: &serde_json::Error) -> Self {
+    fn read(text: &str, why: String) -> Self {
         let parts: Parts<'_> = serde_json::from_str(text).unwrap_or_default();
         let Identity {
             name,
@@ -87,10 +87,7 @@ impl Unreadable {
                 ..ObjectMeta::default()
             },
             conditions: conditions.unwrap_or_default().conditions,
-            why: parts
-                .spec
-                .and_then(|spec| fault::<Spec>(spec.get()))
-                .unwrap_or_else(|| in_words("the resource", error)),
+            why,
         }
     }
 }
@@ -127,7 +124,7 @@ struct StatusConditions {
 }
 
 /// The first field of a spec that can't be read, with the reason. Every field has a default, so each can be tried alone.
-fn fault<Spec: DeserializeOwned>(spec: &str) -> Option<String> {
+fn fault(spec: &str) -> Option<String> {
     let fields: BTreeMap<Cow<'_, str>, &RawValue> = serde_json::from_str(spec).ok()?;
     fields.iter().find_map(|(name, text)| {
         let field = format!("spec.{name}");
@@ -135,8 +132,7 @@ fn fault<Spec: DeserializeOwned>(spec: &str) -> Option<String> {
             Ok(value) => value,
             Err(error) => return Some(in_words(&field, &error)),
         };
-        let mut spec = json!({ name.as_ref(): value });
-        let read = deprecated::translate(&mut spec).and_then(|()| serde_json::from_value::<Spec>(spec));
+        let read = serde_json::from_value::<MqttBrokerSpec>(json!({ name.as_ref(): value }));
         read.err().map(|error| in_words(&field, &error))
     })
 }
@@ -220,6 +216,12 @@ mod tests {
             (
                 r#"{"replicas":3,"imagePullPolicy":"Sometimes"}"#,
                 "spec.imagePullPolicy can't be read by this version of the operator (unknown variant `Sometimes`, expected one of `Always`, `IfNotPresent`, `Never`): correct it, or upgrade the operator",
+            ),
+            (
+                r#"{"limits":{"linger_ms":100},"sessions":{"dropForOtherReceivers":false},"tls":{"secretName":"a"}}"#,
+                "spec.tls has been removed: write `tls: {\"secretName\":\"a\"}` in each element of listeners that has the type mqtts or wss; \
+                 spec.sessions.dropForOtherReceivers has been removed: delete it, since it had no effect; \
+                 spec.limits.linger_ms has been removed: write `lingerMs: 100` instead",
             ),
         ];
         for (spec, why) in rows {

@@ -302,11 +302,6 @@ pub(crate) struct Sessions {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 0, max = 4_294_967_295_i64))]
     pub forgotten_after_seconds: Option<i64>,
-
-    /// Has no effect from release 0.7 on, and the brokers log a warning if it is set. In release 0.6, a full session dropped messages of its
-    /// own for one that others received, unless this was `false`.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub drop_for_other_receivers: Option<bool>,
 }
 
 /// The retained state of each client on `$SYS/presence/CLIENT_ID`. A change reaches the brokers while they run.

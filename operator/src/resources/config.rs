@@ -1,5 +1,7 @@
 //! `spec.config`: the keys that it may not have, and those that it may have in two places.
 
+use std::collections::BTreeMap;
+
 use schemars::{Schema, SchemaGenerator, json_schema};
 use serde_json::{Map, Value, json};
 
@@ -9,7 +11,7 @@ use super::MqttBrokerSpec;
 pub(crate) const RESERVED_CONFIG_KEYS: [&str; 10] =
     ["node", "data_dir", "storage", "listeners", "auth", "admin", "cluster", "replication", "limits", "queues"];
 
-/// A key that release 0.5 reads only at the top of the configuration file, and later releases also in a section.
+/// A key that `spec.config` may have at its top or in a section. Brokers read it only in the section.
 pub(crate) struct MovedKey {
     /// Its section, in the file and in the resource.
     pub section: &'static str,
@@ -54,6 +56,17 @@ impl MovedKey {
             .into_iter()
             .filter_map(|(path, value)| Some((path, value.filter(|value| !value.is_null())?.clone())))
             .collect()
+    }
+}
+
+/// Moves such keys from the top of a configuration file to where brokers read them.
+pub(crate) fn move_into_sections(file: &mut BTreeMap<String, Value>) {
+    for MovedKey { section, key, .. } in MOVED_KEYS {
+        if let Some(value) = file.remove(key).filter(|value| !value.is_null())
+            && let Value::Object(keys) = file.entry(section.to_owned()).or_insert_with(|| json!({}))
+        {
+            keys.insert(key.to_owned(), value);
+        }
     }
 }
 

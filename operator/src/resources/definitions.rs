@@ -1,8 +1,8 @@
 //! The CustomResourceDefinitions, and the admission policy with the rules of `spec.listeners`.
 //!
-//! `listeners` is a list or, as in release 0.1, an object, so its schema has no type. The API server still checks, defaults and
-//! explains the elements of a list, but the CEL of a definition can't see a field without a type. Those rules move to a
-//! ValidatingAdmissionPolicy.
+//! A stored resource may have `listeners` as an object, which the API server would prune if the schema said that it is a list. So that schema
+//! has no type. The API server still checks, defaults and explains the elements of a list, but the CEL of a definition can't see a field
+//! without a type. Those rules move to a ValidatingAdmissionPolicy, which also refuses the object.
 //!
 //! Deliberately absent: a typed `v1beta1` beside `v1alpha1`. `kubectl` would prefer it, and without a conversion webhook `kubectl scale`,
 //! `label` and `patch` then fail for a resource with the object, or erase its field managers.
@@ -15,7 +15,7 @@ use kube::{CustomResourceExt, Resource};
 use serde::{Serialize, de::DeserializeOwned, ser::Error as _};
 use serde_json::{Value, json};
 
-use super::{MqttBackup, MqttBackupSchedule, MqttBridge, MqttBroker, MqttQueue, MqttUser, deprecated};
+use super::{MqttBackup, MqttBackupSchedule, MqttBridge, MqttBroker, MqttQueue, MqttUser, removed};
 
 const POLICY_NAME: &str = "listeners.mqttbroker.dev";
 const RULES: &str = "x-kubernetes-validations";
@@ -68,7 +68,7 @@ fn yaml<K: Serialize + DeserializeOwned>(object: Value) -> Result<String, serde_
     serde_yaml::to_string(&serde_json::from_value::<K>(object).map_err(serde_yaml::Error::custom)?)
 }
 
-/// The definition of `MqttBroker` that also takes the deprecated fields, and the validations of the policy.
+/// The definition of `MqttBroker` that also knows the removed fields, and the validations of the policy.
 fn brokers() -> (Value, Vec<Value>) {
     let mut crd = json!(MqttBroker::crd());
     let root = &mut crd["spec"]["versions"][0]["schema"]["openAPIV3Schema"];
@@ -87,38 +87,21 @@ fn brokers() -> (Value, Vec<Value>) {
             rules.push(rule);
         }
     }
-    add_deprecated_fields(&mut root["properties"]["spec"]["properties"]);
+    removed::declare(&mut root["properties"]["spec"]);
     validations.extend(rules.into_iter().map(|Rule { expression, message }| {
         json!({ "expression": format!("!variables.isList || {expression}"), "message": message })
     }));
     (crd, validations)
 }
 
-fn add_deprecated_fields(spec: &mut Value) {
-    spec["tls"] = json!({
-        "description": "Deprecated: the certificate of `listeners` as an object. Use `listeners[].tls`.",
-        "type": "object",
-        "required": ["secretName"],
-        "properties": { "secretName": { "type": "string", "minLength": 1, "maxLength": 253 } },
-    });
-    for (key, successor) in deprecated::LIMITS {
-        let description = format!("Deprecated: use `{successor}`.");
-        spec["limits"]["properties"][key] = json!({ "description": description, "type": "integer", "format": "int64" });
-    }
-}
-
 /// The checks that the API server makes by itself where a list has a type and is merged by name.
 fn structure_validations(listeners: &Value) -> Vec<Value> {
     let fields = listeners["items"]["properties"].as_object().into_iter().flatten();
     let fields = json!(fields.map(|(name, _)| name).collect::<Vec<_>>());
-    let keys = json!(deprecated::LISTENER_KEYS);
     let unknown =
         format!("variables.listeners.map(one, one.filter(key, !(key in {fields}))).filter(keys, size(keys) > 0)");
     vec![
-        json!({
-            "expression": format!("variables.isList || type(variables.listeners) == map && variables.listeners.all(key, key in {keys})"),
-            "message": "listeners must be a list, such as [{name: mqtt, type: mqtt}]",
-        }),
+        json!({ "expression": "variables.isList", "message": removed::LISTENERS_AS_OBJECT }),
         json!({
             "expression": format!("!variables.isList || size({unknown}) == 0"),
             "message": "listeners: one has an unknown field, correct its name or place",

@@ -10,6 +10,7 @@ mod endurance;
 mod log_levels;
 mod many_users;
 mod process;
+mod removed_names;
 mod server;
 mod survival;
 mod version;
@@ -45,7 +46,20 @@ fn is_upgraded(name: &str) {
     upgrade_as_the_manual_says(&server);
     still_applies_and_scales(&server, &manifest);
     let map = objects(&release, "full.yaml").into_iter().find(|object| object["kind"] == "ConfigMap").unwrap();
-    assert_eq!(config(&server, "ns"), map["data"]["config.yaml"]);
+    let [written, mut released] = [&*config(&server, "ns"), map["data"]["config.yaml"].as_str().unwrap()]
+        .map(|text| serde_yaml::from_str::<Value>(text).unwrap());
+    // Releases 0.6 and 0.7 wrote these keys at the top, and read them in their sections too.
+    for (section, key) in [
+        ("queues", "consumer_stall_seconds"),
+        ("queues", "drop_floor_percent"),
+        ("limits", "tcp_keepalive_seconds"),
+        ("limits", "wait_for_slow_subscribers"),
+    ] {
+        if let Some(value) = released.as_object_mut().unwrap().remove(key) {
+            released[section][key] = value;
+        }
+    }
+    assert_eq!(written, released);
     a_list_of_listeners_is_explained_and_checked(&server);
     for resource in mqtt_test_support::resources::of_release(name) {
         server.apply("--dry-run=server", &resource).unwrap();
@@ -74,8 +88,12 @@ fn the_first_release_is_upgraded_and_its_cluster_keeps_running() {
     upgrade_as_the_manual_says(&server);
     server.start_operator();
 
+    removed_names::a_stored_resource_waits_for_its_correction(&server, &manifest);
+    let manifest = removed_names::corrected(manifest);
+    server.apply("--server-side", &manifest).unwrap();
     still_applies_and_scales(&server, &manifest);
-    deprecated_fields_take_effect(&server);
+    the_corrected_fields_take_effect(&server);
+    removed_names::a_cluster_is_left_alone_until_its_listeners_are_a_list(&server, &before);
     the_cluster_is_kept(&server, &before);
     a_roll_can_be_taken_back(&server, &before);
     a_new_resource_is_closed_and_takes_the_former_numbers(&server);
@@ -127,8 +145,11 @@ fn upgrade_as_the_manual_says(server: &Server) {
     server.run(&format!("TAG=next\n{commands}"));
     let operator = server.get("deployment/mqtt-operator -n mqtt-operator");
     assert_eq!(operator["spec"]["template"]["spec"]["containers"][0]["image"], "registry.example/mqtt-operator:next");
-    let both_forms = resource("new", &json!({"listeners": {"ws": {}}, "upgrade": {"finalize": "Manual"}}));
-    server.until("the new definition is served", || server.apply("--dry-run=server", &both_forms).map(drop));
+    let removed = resource("new", &json!({"limits": {"linger_ms": 100}}));
+    server.until("the new definition is served", || match server.apply("--dry-run=server", &removed) {
+        Err(said) if said.contains("spec.limits.linger_ms has been removed: write `lingerMs: VALUE`") => Ok(()),
+        other => Err(format!("{other:?}")),
+    });
 }
 
 fn still_applies_and_scales(server: &Server, manifest: &Value) {
@@ -157,6 +178,7 @@ fn a_list_of_listeners_is_explained_and_checked(server: &Server) {
         ("[{name: a, type: mqtt, port: 70000}]", "less than or equal to 65535"),
         ("[{type: mqtt}]", "name: Required value"),
         ("{name: a, type: mqtt}", "listeners must be a list"),
+        ("{mqtt: {port: 1883}}", "listeners must be a list: in place of"),
         ("1883", "listeners must be a list"),
     ] {
         let wrong = resource("new", &json!({"listeners": serde_yaml::from_str::<Value>(listeners).unwrap()}));
@@ -167,7 +189,7 @@ fn a_list_of_listeners_is_explained_and_checked(server: &Server) {
     }
 }
 
-fn deprecated_fields_take_effect(server: &Server) {
+fn the_corrected_fields_take_effect(server: &Server) {
     let service = server.get("service/mqtt -n full");
     let ports: Vec<&Value> = service["spec"]["ports"].as_array().unwrap().iter().map(|port| &port["port"]).collect();
     assert_eq!(ports, [11883, 8883, 80, 443]);
@@ -175,7 +197,8 @@ fn deprecated_fields_take_effect(server: &Server) {
     assert_eq!(service["metadata"]["annotations"]["example.com/pool"], "a");
     assert_eq!(server.get("poddisruptionbudget/mqtt -n full")["spec"]["maxUnavailable"], 1);
 
-    server.run(r#"kubectl patch mqb/mqtt -n full --type=merge -p '{"spec":{"listeners":{"ws":null},"log":{"format":"Json"}}}'"#);
+    let edit = json!([{"op": "remove", "path": "/spec/listeners/2"}, {"op": "add", "path": "/spec/log", "value": {"format": "Json"}}]);
+    server.run(&format!("kubectl patch mqb/mqtt -n full --type=json -p '{edit}'"));
     has_status(server, "full");
     let config: Value = serde_yaml::from_str(&config(server, "full")).unwrap();
     assert_eq!(config["listeners"].as_array().unwrap().len(), 3);
@@ -243,7 +266,7 @@ fn the_cluster_is_kept(server: &Server, before: &Pods) {
     assert_eq!(selected, "pod/mqtt-0\npersistentvolumeclaim/data-mqtt-0\n");
     has_events(server, "ns", &["StaysOpen", "LegacyBrokers", "MetricsBlocked"]);
 
-    server.run(r#"kubectl patch mqb/mqtt -n ns --type=merge -p '{"spec":{"limits":{"linger_ms":100}}}'"#);
+    server.run(r#"kubectl patch mqb/mqtt -n ns --type=merge -p '{"spec":{"limits":{"lingerMs":100}}}'"#);
     let status = current_status(server, "ns").to_string();
     assert!(status.contains("which this operator only scales"), "{status}");
     server.run(r#"kubectl patch mqb/mqtt -n ns --type=merge -p '{"spec":{"limits":null}}'"#);
@@ -275,7 +298,12 @@ fn a_roll_can_be_taken_back(server: &Server, before: &Pods) {
 }
 
 fn a_new_resource_is_closed_and_takes_the_former_numbers(server: &Server) {
-    server.apply("", &resource("new", &json!({"replicas": 99, "listeners": {"mqtt": {"port": 1}}}))).unwrap();
+    server
+        .apply(
+            "",
+            &resource("new", &json!({"replicas": 99, "listeners": [{"name": "mqtt", "type": "mqtt", "port": 1}]})),
+        )
+        .unwrap();
     has_status(server, "new");
     assert!(config(server, "new").contains("allow_anonymous: false"));
     assert_eq!(server.get("statefulset/mqtt -n new")["spec"]["replicas"], 64);

@@ -6,6 +6,7 @@ mod http;
 mod kafka;
 mod mqtt;
 mod postgres;
+mod upgrade_steps;
 
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
@@ -53,7 +54,9 @@ impl Config {
         let text = bounded_file::read_to_string(path, CONFIG_BYTES_MAX).map_err(|error| {
             anyhow!("cannot read the configuration file {}: {error}; check --config", path.display())
         })?;
-        Config::parse(&text, path.parent().unwrap_or(Path::new(""))).with_context(|| path.display().to_string())
+        let folder = path.parent().unwrap_or(Path::new(""));
+        upgrade_steps::CHANGES.check(path, &text, folder)?;
+        Config::parse(&text, folder).with_context(|| path.display().to_string())
     }
 
     /// Relative paths begin at `folder`.
@@ -116,15 +119,6 @@ impl Config {
 }
 
 impl Destination {
-    /// Fails for an expression about an element if there are none. Only `--check` asks, since earlier releases start with one.
-    pub(crate) fn check_elements(&self, selection: &Selection) -> Result<()> {
-        let found = self.expressions().into_iter().find(|(_, expression)| expression.needs_element());
-        match found.filter(|_| selection.each.is_none()) {
-            Some((key, _)) => bail!("{key}: `item` and `index` need the key `each`; add it, or use `json`"),
-            None => Ok(()),
-        }
-    }
-
     /// The expressions of a target, each with its key.
     fn expressions(&self) -> Vec<(String, &Expression)> {
         fn one<'a>(key: &str, expression: Option<&'a Expression>) -> Vec<(String, &'a Expression)> {

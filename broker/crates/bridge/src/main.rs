@@ -112,9 +112,6 @@ async fn start(arguments: &Arguments) -> Result<()> {
     if config.keeps_nan {
         mapping::keep_nan();
     }
-    if arguments.check {
-        destination.check_elements(&config.selection)?;
-    }
     match destination {
         Destination::Postgres(settings) => run(arguments, Postgres::new(settings, &config), config, signals).await,
         Destination::Http(settings) => run(arguments, Http::new(*settings), config, signals).await,

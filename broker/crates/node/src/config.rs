@@ -9,14 +9,12 @@ mod admin_access;
 mod auth_sources;
 mod credentials;
 mod devices;
-mod earlier_names;
 mod error;
 pub mod file;
 pub(crate) mod flags;
 mod listen;
 mod login;
 mod otel_variables;
-mod place;
 mod presence;
 mod proxies;
 pub(crate) mod source;
@@ -35,7 +33,6 @@ use mqtt_cluster::node::api::{DropFloor, SpaceSettings};
 pub use mqtt_frontend::listener::settings::{
     CertificateFiles, ClientCertificates, Listen, ListenTls, Network, TlsVersion, UserFrom,
 };
-use mqtt_model::cluster_version::ClusterVersion;
 use mqtt_model::shared_subscription::Strategy;
 use mqtt_runtime::credential_variables::{ADMIN_TOKEN, Secret};
 use mqtt_runtime::{spans, yaml_limits};
@@ -46,13 +43,15 @@ use rustls_pki_types::ServerName;
 pub use storage::StorageSize;
 
 pub use self::credentials::{Credentials, PASSWORD_VERBATIM, User};
-pub use self::earlier_names::EarlierNames;
 use self::otel_variables::Variables;
 pub use self::source::{Source, Stamp};
 use crate::config::flags::Run;
 use crate::limits::{self, ANY_PEER_NAME, ClientLimits};
 use crate::log_format::LogFormat;
+use crate::upgrade_steps::CHANGES;
 
+/// What errors call a configuration that has no file.
+const UNNAMED: &str = "configuration";
 /// Number of shards of a new cluster.
 const SHARDS_DEFAULT: u16 = 16;
 /// How long a replica may be missing before its shard gets another one.
@@ -88,8 +87,6 @@ const LISTEN_DEFAULT: &str = "mqtt://127.0.0.1:1883";
 pub struct Config {
     /// The file that was read; `None`: there is none.
     pub source: Option<Source>,
-    /// The keys that the file has under their earlier names.
-    pub earlier_names: EarlierNames,
     /// Unique within the cluster.
     pub node_name: String,
     /// Where it runs; empty: nobody knows.
@@ -162,8 +159,6 @@ pub struct Config {
     pub consumer_stall: ConsumerStall,
     /// Who loses messages when space is short.
     pub space: SpaceSettings,
-    /// `sessions.drop_for_other_receivers`, which only causes a warning.
-    pub drop_for_other_receivers: Option<bool>,
     /// Limits on what teams store.
     pub quotas: Quotas,
     /// Seconds for which a replica may be missing before its shard gets another one.
@@ -241,8 +236,6 @@ pub struct Peers {
     pub bootstrap: Option<String>,
     /// The node may found the cluster only while this file exists.
     pub bootstrap_marker: Option<PathBuf>,
-    /// The cluster version, if this node founds the cluster.
-    pub initial_version: ClusterVersion,
     /// CA certificates of the peers (PEM).
     pub ca_file: PathBuf,
     /// Certificate of this node (PEM).
@@ -294,9 +287,12 @@ impl Config {
     /// Loads the configuration from the command line, the environment (both in `run`) and the file.
     ///
     /// # Errors
-    /// The first error, with its place and remedy.
+    /// All steps that a configuration of the previous release needs, or else the first error, each with its place and remedy.
     pub fn load(run: &Run) -> Result<Config, ConfigError> {
-        let Some(path) = &run.config else { return Config::validate(file::File::default(), run) };
+        let Some(path) = &run.config else {
+            CHANGES.check(Path::new(UNNAMED), "", run).map_err(ConfigError::Outdated)?;
+            return Config::validate(file::File::default(), run);
+        };
         let (source, text) = Source::read(path)?;
         Ok(Config { source: Some(source), ..Config::read(path, &text, run)? })
     }
@@ -306,7 +302,7 @@ impl Config {
     /// # Errors
     /// Like [`Config::load`].
     pub fn check(run: &Run, text: &str) -> Result<Config, ConfigError> {
-        Config::read(run.config.as_deref().unwrap_or(Path::new("configuration")), text, run)
+        Config::read(run.config.as_deref().unwrap_or(Path::new(UNNAMED)), text, run)
     }
 
     /// Whether the broker has passwords of its own.
@@ -333,15 +329,12 @@ impl Config {
     }
 
     fn read(path: &Path, text: &str, run: &Run) -> Result<Config, ConfigError> {
+        CHANGES.check(path, text, run).map_err(ConfigError::Outdated)?;
         Config::validate(parse(path, text)?, run).map_err(|error| error.at(path, text))
     }
 
-    fn validate(mut file: file::File, run: &Run) -> Result<Config, ConfigError> {
-        let earlier_names = EarlierNames::resolve(&mut file)?;
-        match Config::new(file, run, &Credentials::of_process(), &Variables::of_process()) {
-            Ok(config) => Ok(Config { earlier_names, ..config }),
-            Err(error) => Err(earlier_names.rename(error)),
-        }
+    fn validate(file: file::File, run: &Run) -> Result<Config, ConfigError> {
+        Config::new(file, run, &Credentials::of_process(), &Variables::of_process())
     }
 
     fn new(file: file::File, run: &Run, credentials: &Credentials, otel: &Variables) -> Result<Config, ConfigError> {
@@ -369,7 +362,6 @@ impl Config {
         let node_name = node_name(run.node_name.as_deref(), node.name)?;
         let config = Config {
             source: None,
-            earlier_names: EarlierNames::default(),
             zone: zone(run.zone.as_deref(), node.zone)?,
             workers: workers(run.workers, node.workers)?,
             queue_memory_bytes: queue_memory_bytes(node.queue_memory_bytes)?,
@@ -427,7 +419,6 @@ impl Config {
                 floor: queues.drop_floor_percent.map(drop_floor).transpose()?,
                 forgotten_after_seconds: sessions.forgotten_after_seconds.map(forgotten_after_seconds).transpose()?,
             },
-            drop_for_other_receivers: sessions.drop_for_other_receivers,
             queues: queue_policy(queues)?,
             quotas: Quotas::new(file.quotas.unwrap_or_default())
                 .map_err(|error| ConfigError::value(&error.key, &error.value, &error.remedy))?,
@@ -455,7 +446,6 @@ impl Config {
             shared_subscriptions: strategy(file.shared_subscriptions.and_then(|shared| shared.strategy))?,
         };
         config.check_restore()?;
-        config.check_initial_queues()?;
         Ok(config)
     }
 
@@ -471,20 +461,6 @@ impl Config {
             }
             _ => Ok(()),
         }
-    }
-
-    /// Checks that a cluster of the initial version can have the limits of queues.
-    fn check_initial_queues(&self) -> Result<(), ConfigError> {
-        let Some(version) = self.cluster.as_ref().map(|peers| peers.initial_version) else { return Ok(()) };
-        if !version.has_restores() && (self.restore_from.is_some() || self.awaits_restore) {
-            let needed = ClusterVersion::first_with(ClusterVersion::has_restores);
-            let remedy = format!("a restore needs version {needed}; leave it out");
-            return Err(ConfigError::value("cluster.initial_version", version, &remedy));
-        }
-        self.queues.clone().for_version(version).map(drop).map_err(|error| {
-            let remedy = format!("{}, and remove cluster.initial_version", error.remedy);
-            ConfigError::value(&error.key, &error.value, &remedy)
-        })
     }
 }
 
@@ -545,14 +521,6 @@ fn interval(key: &str, value: Option<u64>, default: u64) -> Result<Option<u64>, 
             Err(ConfigError::value(key, seconds, &remedy))
         }
     }
-}
-
-fn initial_version(number: Option<u64>) -> Result<ClusterVersion, ConfigError> {
-    let Some(number) = number else { return Ok(ClusterVersion::NEWEST) };
-    u8::try_from(number).ok().and_then(ClusterVersion::from_number).ok_or_else(|| {
-        let remedy = format!("choose from {} to {}", ClusterVersion::OLDEST, ClusterVersion::NEWEST);
-        ConfigError::value("cluster.initial_version", number, &remedy)
-    })
 }
 
 /// Checks that a value is between 1 and `max`.
@@ -715,7 +683,6 @@ fn peers(flag: Option<String>, node_name: &str, file: file::Cluster) -> Result<P
         peers: file.peers,
         bootstrap: file.bootstrap,
         bootstrap_marker: file.bootstrap_marker,
-        initial_version: initial_version(file.initial_version)?,
         ca_file: file.tls.ca_file,
         cert_file: own(file.tls.cert_file),
         key_file: own(file.tls.key_file),

@@ -441,6 +441,12 @@ fn policy(config: &Config) -> Result<Policy> {
     })
 }
 
+/// The version at which a test has this node found its cluster. Release builds found only the newest.
+fn version_of_tests() -> Option<ClusterVersion> {
+    let number = std::env::var("MQTT_TEST_CLUSTER_VERSION").ok().filter(|_| cfg!(debug_assertions))?;
+    ClusterVersion::from_number(number.parse().ok()?)
+}
+
 fn peer_files(peers: &Peers) -> TlsFiles {
     TlsFiles { ca_file: peers.ca_file.clone(), cert_file: peers.cert_file.clone(), key_file: peers.key_file.clone() }
 }
@@ -525,7 +531,7 @@ fn cluster_config(config: &Config, store: Store, shared: Shared) -> ClusterConfi
         }),
         is_memory_scarce: Box::new(move || memory.is_shared_out()),
         is_removed_user: removed_users(config, auth.clone()),
-        initial_version: peers.map_or(ClusterVersion::NEWEST, |peers| peers.initial_version),
+        initial_version: version_of_tests().unwrap_or(ClusterVersion::NEWEST),
         congestion: Box::new(move || Duration::from_millis(auth.limits().stall_ms)),
         thread_times: Box::new(event_loop::thread_times),
         shards: config.shards,

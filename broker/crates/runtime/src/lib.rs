@@ -24,5 +24,7 @@ pub mod stop_signals;
 pub mod terminal;
 #[cfg(any(test, feature = "test-util"))]
 pub mod testing;
+pub mod upgrade_steps;
 pub mod x509;
 pub mod yaml_limits;
+pub mod yaml_lines;

@@ -57,7 +57,10 @@ fn add_fields(interface: &mut Interface, document: &Value, schema: &Value, path:
         add_fields(interface, document, choice, path);
     }
     let separator = if path.ends_with(' ') { "" } else { "." };
-    let fields = members(&schema["properties"]).map(|(name, field)| (format!("{path}{separator}{name}"), field));
+    // A definition declares a removed field only to refuse it.
+    let is_removed = |field: &Value| field["description"].as_str().is_some_and(|words| words.starts_with("Removed:"));
+    let fields = members(&schema["properties"]).filter(|(_, field)| !is_removed(field));
+    let fields = fields.map(|(name, field)| (format!("{path}{separator}{name}"), field));
     let elements = schema.get("items").map(|element| (format!("{path}[]"), element));
     for (path, field) in fields.chain(elements) {
         add_fields(interface, document, field, &path);

@@ -66,6 +66,13 @@ impl Broker {
         Broker::spawn_by(command, folder, config).ready()
     }
 
+    /// The same for a broker that founds its cluster at an older version.
+    pub fn start_at_version(folder: tempfile::TempDir, config: &str, version: u8) -> Broker {
+        let broker = Broker::spawn_at_version(&program(), folder, config, version).ready();
+        broker.until_version(version);
+        broker
+    }
+
     /// The same with a hard limit of file descriptors, and a lower soft one that the broker has to raise.
     pub fn start_limited(folder: tempfile::TempDir, config: &str, descriptors: u32) -> Broker {
         let mut command = Command::new("prlimit");
@@ -81,6 +88,14 @@ impl Broker {
     /// The same with another program, such as that of a release.
     pub fn spawn_program(program: &Path, folder: tempfile::TempDir, config: &str) -> Broker {
         Broker::spawn_by(Command::new(program), folder, config)
+    }
+
+    /// The same for a node that may found its cluster at this version. Only a build with debug assertions obeys, and any other program
+    /// founds the newest version that it knows.
+    pub fn spawn_at_version(program: &Path, folder: tempfile::TempDir, config: &str, version: u8) -> Broker {
+        let mut command = Command::new(program);
+        command.env("MQTT_TEST_CLUSTER_VERSION", version.to_string());
+        Broker::spawn_by(command, folder, config)
     }
 
     fn spawn_by(mut command: Command, folder: tempfile::TempDir, config: &str) -> Broker {
@@ -161,6 +176,14 @@ impl Broker {
     #[track_caller]
     pub fn until_cluster(&self, what: &str, is_met: impl Fn(&Cluster) -> bool) {
         self.until(what, || self.answer(get_cluster()).is_some_and(|cluster| is_met(&cluster)));
+    }
+
+    /// Keeps a test of an older cluster version from passing at the newest.
+    #[track_caller]
+    pub fn until_version(&self, version: u8) {
+        let what =
+            format!("the cluster has version {version}; a build without debug assertions founds only the newest");
+        self.until(&what, || self.call("GET /api/v1/cluster", "").1["cluster_version"] == version);
     }
 
     fn request(&self, line: &str, body: &str) -> Response {

@@ -6,6 +6,8 @@ mod variables;
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
+use crate::releases::Release;
+
 pub const RECORD: &str = "broker/tests/compatibility/interface.txt";
 
 /// What this tree offers.
@@ -33,19 +35,53 @@ impl Interface {
         let recorded: BTreeSet<&str> = entries.into_iter().collect();
         let mut new: Vec<&str> =
             self.entries.iter().map(String::as_str).filter(|entry| !recorded.contains(entry)).collect();
+        let mut gone: Vec<&str> = recorded.iter().copied().filter(|entry| is_own(entry) && !self.has(entry)).collect();
+        assert_changelog_names(&gone);
         if std::env::var_os("UPDATE_INTERFACE").is_some() {
-            let all: BTreeSet<&str> = recorded.iter().copied().chain(new.drain(..)).collect();
+            let all: BTreeSet<&str> =
+                recorded.into_iter().filter(|entry| !gone.contains(entry)).chain(new.drain(..)).collect();
             let text: String = comments.into_iter().chain(all).map(|line| format!("{line}\n")).collect();
             std::fs::write(in_repository(RECORD), text).unwrap();
+            gone.clear();
         }
-        let gone: Vec<&str> = recorded.into_iter().filter(|entry| is_own(entry) && !self.has(entry)).collect();
-        assert!(gone.is_empty(), "users rely on these entries of {RECORD}; restore them:\n{}", gone.join("\n"));
+        assert!(
+            gone.is_empty(),
+            "{RECORD} still has these entries; run this test with UPDATE_INTERFACE=1:\n{}",
+            gone.join("\n")
+        );
         assert!(
             new.is_empty(),
             "{RECORD} lacks these entries; run this test with UPDATE_INTERFACE=1:\n{}",
             new.join("\n")
         );
     }
+}
+
+/// Fails unless the changelog since the last release names each of these entries, which are gone.
+#[track_caller]
+pub fn assert_changelog_names(gone: &[&str]) {
+    let (changelog, last) = (read("CHANGELOG.md"), format!("\n## {}", Release::last().name));
+    let unnamed = unnamed(gone, changelog.split_once(&last).expect("the last release has a section").0);
+    assert!(
+        unnamed.is_empty(),
+        "users rely on these entries of {RECORD}; restore them, or name each in backticks in the newest section of CHANGELOG.md:\n{}",
+        unnamed.join("\n")
+    );
+}
+
+/// The entries that `changes` does not name. Code in backticks names an entry that ends with its words, and all that was below that entry.
+pub fn unnamed<'e>(gone: &[&'e str], changes: &str) -> Vec<&'e str> {
+    let code: Vec<String> = changes.split('`').skip(1).step_by(2).map(|words| format!(" {words}")).collect();
+    let is_named = |entry: &&str| {
+        // The last word of a metric is its type.
+        let name = entry.rsplit_once(' ').filter(|_| entry.starts_with("metric ")).map_or(*entry, |(name, _)| name);
+        code.iter().any(|words| name.ends_with(words))
+    };
+    let named: Vec<&str> = gone.iter().copied().filter(is_named).collect();
+    let covers = |above: &str, entry: &str| {
+        entry.strip_prefix(above).is_some_and(|rest| rest.is_empty() || rest.starts_with(['.', '[', '=', ' ']))
+    };
+    gone.iter().copied().filter(|entry| !named.iter().any(|above| covers(above, entry))).collect()
 }
 
 /// Whether the tests of the bridge check this entry. Cargo builds that program only for them.

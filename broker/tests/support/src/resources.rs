@@ -7,13 +7,18 @@ use serde_json::{Value, json};
 
 const FOLDER: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../../operator/tests/api_server/resources");
 
-/// The kept resources of a release, in the namespace `new`.
+/// The kept resources of a release, in the namespace `new`, after the steps that the changelog asks of their owner.
 pub fn of_release(release: &str) -> Vec<Value> {
     let text = fs::read_to_string(format!("{FOLDER}/{release}.yaml"));
     let text = text.unwrap_or_else(|error| panic!("{error}: run e2e/releases/record {release}"));
     let mut resources: Vec<Value> =
         serde_yaml::Deserializer::from_str(&text).map(|resource| Value::deserialize(resource).unwrap()).collect();
-    resources.iter_mut().for_each(|resource| resource["metadata"]["namespace"] = json!("new"));
+    for resource in &mut resources {
+        resource["metadata"]["namespace"] = json!("new");
+        if let Some(Value::Object(sessions)) = resource.pointer_mut("/spec/sessions") {
+            sessions.remove("dropForOtherReceivers");
+        }
+    }
     resources
 }
 

@@ -26,8 +26,8 @@ use crate::broker_client::QueueLimits;
 use crate::confinement::{self, Confinement};
 use crate::kubernetes::quantity;
 use crate::resources::{
-    CA_KEY, ClientCertificates, Database, ListenerTls, LogFormat, MOVED_KEYS, MqttBrokerSpec, Presence, Sessions,
-    TlsVersion, UserFrom,
+    CA_KEY, ClientCertificates, Database, ListenerTls, LogFormat, MqttBrokerSpec, Presence, Sessions, TlsVersion,
+    UserFrom, move_into_sections,
 };
 use crate::settings::ListenOn;
 
@@ -132,6 +132,7 @@ fn content(input: &BuildInput<'_>) -> BTreeMap<String, Value> {
     }
 
     let mut content: BTreeMap<String, Value> = spec.config.clone().into_iter().collect();
+    move_into_sections(&mut content);
     if let Some((database, _)) = spec.database() {
         content.insert("storage".to_owned(), storage(database, &names.schema()));
     }
@@ -181,23 +182,7 @@ fn content(input: &BuildInput<'_>) -> BTreeMap<String, Value> {
             content.insert(section.to_owned(), Value::Object(merged));
         }
     }
-    write_moved_keys(spec, &mut content);
     content
-}
-
-/// Writes each moved key only at the top, where brokers of release 0.5 read it too.
-fn write_moved_keys(spec: &MqttBrokerSpec, content: &mut BTreeMap<String, Value>) {
-    for moved in MOVED_KEYS {
-        if let Some(Value::Object(section)) = content.get_mut(moved.section) {
-            section.retain(|key, _| key != moved.key);
-            if section.is_empty() {
-                content.remove(moved.section);
-            }
-        }
-        if let Some((_, value)) = moved.settings(spec).pop() {
-            content.insert(moved.key.to_owned(), value);
-        }
-    }
 }
 
 /// The quotas in `spec.config`, and those of the confined namespaces.
@@ -234,10 +219,14 @@ fn behaviour(spec: &MqttBrokerSpec, record: &ClusterRecord) -> [(&'static str, M
         ("bytes_max", bytes_max.map(|max| json!(max))),
         ("classes", (!classes.is_empty()).then(|| json!(classes))),
         ("per_shard", Some(json!(per_shard))),
+        ("consumer_stall_seconds", spec.queues.consumer_stall_seconds.map(Value::from)),
+        ("drop_floor_percent", spec.queues.drop_floor_percent.map(Value::from)),
     ];
+    let mut limits = set([("wait_for_slow_subscribers", spec.limits.wait_for_slow_subscribers.map(Value::from))]);
+    limits.extend(spec.limits.set().map(|(name, value)| (name.to_owned(), json!(value))));
     [
         ("node", set([("queue_memory_bytes", queue_memory(spec).map(|bytes| json!(bytes)))])),
-        ("limits", spec.limits.set().map(|(name, value)| (name.to_owned(), json!(value))).collect()),
+        ("limits", limits),
         ("queues", set(queues)),
         ("sessions", sessions(&spec.sessions)),
         ("presence", presence(&spec.presence)),
@@ -250,7 +239,6 @@ fn sessions(sessions: &Sessions) -> Map<String, Value> {
     set([
         ("absence_seconds_max", sessions.absence_seconds_max.map(Value::from)),
         ("forgotten_after_seconds", sessions.forgotten_after_seconds.map(Value::from)),
-        ("drop_for_other_receivers", sessions.drop_for_other_receivers.map(Value::from)),
     ])
 }
 

@@ -197,20 +197,23 @@ fn metrics_are_open_to_all_namespaces_only_on_request_and_with_a_warning() {
 }
 
 #[test]
-fn a_moved_key_is_written_at_the_top_wherever_the_resource_has_it() {
+fn a_moved_key_is_written_in_its_section_wherever_the_resource_has_it() {
     let config = |spec: &str| -> serde_json::Map<_, _> {
         serde_yaml::from_str(config_text(&Draft::of(spec).build().config_map).unwrap()).unwrap()
     };
     let limits = "tcp_keepalive_seconds: 0, wait_for_slow_subscribers: false";
     let queues = "consumer_stall_seconds: 9, drop_floor_percent: 2.5";
-    let mut expected = config("{}");
-    expected.append(&mut serde_yaml::from_str(&format!("{{{limits}, {queues}}}")).unwrap());
+    let mut expected = serde_json::Value::Object(config("{}"));
+    crate::fixtures::merge(
+        &mut expected,
+        &serde_yaml::from_str(&format!("{{limits: {{{limits}}}, queues: {{{queues}}}}}")).unwrap(),
+    );
     for spec in [
         "{limits: {tcpKeepaliveSeconds: 0, waitForSlowSubscribers: false}, queues: {consumerStallSeconds: 9, dropFloorPercent: 2.5}}",
         &format!("config: {{limits: {{{limits}}}, queues: {{{queues}}}}}"),
         &format!("config: {{{limits}, {queues}}}"),
     ] {
-        assert_eq!(config(spec), expected, "{spec}");
+        assert_eq!(serde_json::Value::Object(config(spec)), expected, "{spec}");
     }
 }
 

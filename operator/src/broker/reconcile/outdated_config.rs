@@ -11,10 +11,10 @@ use serde_json::Value;
 use crate::{
     broker::{build::BuildInput, config_files, names::BROKER_CONTAINER},
     broker_client::BrokerClient,
-    resources::MOVED_KEYS,
+    resources::move_into_sections,
 };
 
-/// The sections that can change without a new pod template, beside the moved keys.
+/// The sections that can change without a new pod template.
 const RELOADABLE: [&str; 9] =
     ["auth", "awaits_restore", "limits", "log", "presence", "queues", "quotas", "sessions", "shared_subscriptions"];
 /// The folder of everything that pods mount from Secrets.
@@ -36,8 +36,10 @@ pub(super) async fn update(map: &mut ConfigMap, input: &BuildInput<'_>, brokers:
         let files =
             parse(config_files::of_pod(map, pod)).zip(parse(config_files::of_template(map, &plan.restart_hash)));
         let Some((mut file, wanted)) = files else { continue };
+        // The operator of 0.7 wrote these keys at the top, where they would contradict a changed section.
+        move_into_sections(&mut file);
         let takes_auth = observed.missing_secrets.is_empty() && can_take_auth(pod, &file, &wanted);
-        for section in RELOADABLE.into_iter().chain(MOVED_KEYS.map(|moved| moved.key)) {
+        for section in RELOADABLE {
             if file.get(section) == wanted.get(section) || section == "auth" && !takes_auth {
                 continue;
             }

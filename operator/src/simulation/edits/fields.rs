@@ -96,6 +96,9 @@ fn read() -> Vec<Field> {
 }
 
 fn add_paths(path: &str, schema: &Value, paths: &mut Vec<String>) {
+    if schema["description"].as_str().is_some_and(|words| words.starts_with("Removed:")) {
+        return;
+    }
     let Some(fields) = schema["properties"].as_object().or(schema["items"]["properties"].as_object()) else {
         return paths.push(path.trim_start_matches('.').to_owned());
     };

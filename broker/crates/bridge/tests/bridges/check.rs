@@ -18,6 +18,24 @@ fn expect(config: &str, words: &str) -> String {
 }
 
 #[test]
+fn a_check_and_a_start_list_all_steps_of_an_upgrade_before_they_connect() {
+    let config = format!(
+        "broker: {{ url: 'mqtt://{0}' }}\nfrom: {{ queue: q, group: g }}\n\
+         to:\n  postgres:\n    url: postgres://{0}/db\n    columns:\n      a: item.a\n      b: json.b\n      c: index\n",
+        mqtt_test_support::broker::free_address()
+    );
+    for flag in ["--check", "--dry-run", ""] {
+        let (is_valid, said) = run(flag, &config);
+        let steps = Vec::from_iter(said.lines().filter(|line| line.contains("add it, as in `each: json.readings`")));
+        assert!(!is_valid && steps.len() == 2, "{flag}: {said}");
+        assert!(
+            steps[0].contains(":7: to.postgres.columns.a: ") && steps[1].contains(":9: to.postgres.columns.c: "),
+            "{said}"
+        );
+    }
+}
+
+#[test]
 #[ignore = "e2e/test databases"]
 fn a_table_that_would_refuse_every_row_fails() {
     let mut scene = Scene::new("--partitions 1");

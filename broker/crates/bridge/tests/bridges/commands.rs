@@ -12,7 +12,7 @@ pub(crate) fn run(flag: &str, config: &str) -> (bool, String) {
     std::fs::write(folder.path().join("bridge.yaml"), config).unwrap();
     std::fs::write(folder.path().join("password"), "right-secret\r\n").unwrap();
     let ran = Command::new(program())
-        .args(flag.split(' '))
+        .args(flag.split_whitespace())
         .arg("--config")
         .arg(folder.path().join("bridge.yaml"))
         .output()

@@ -116,7 +116,7 @@ impl ClusterNode {
         let needed = ClusterVersion::first_with(capability);
         Err(Failure::Final(format!(
             "its {records} need cluster version {needed}, and this cluster has {version}; \
-             empty the data of all nodes, and leave out cluster.initial_version"
+             empty the data of all nodes, and let a node of this release found the cluster"
         )))
     }
 

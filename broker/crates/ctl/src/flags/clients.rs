@@ -37,16 +37,12 @@ pub struct TopArguments {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub enum TopOrder {
     /// Published messages per second
-    #[value(alias = "received_per_second", alias = "messages_per_second")]
     Messages,
     /// Published bytes per second
-    #[value(alias = "bytes_received_per_second", alias = "bytes_per_second")]
     Bytes,
     /// Messages per second to the client
-    #[value(alias = "sent_per_second")]
     Sent,
     /// Bytes per second to the client
-    #[value(alias = "bytes_sent_per_second")]
     BytesSent,
     /// Messages that wait for the client
     Waiting,

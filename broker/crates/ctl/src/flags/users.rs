@@ -12,7 +12,6 @@ use super::{at_least_one, variant};
 #[derive(Clone, Debug, Subcommand)]
 pub enum UserAction {
     /// Create a user, and print its generated password, which is never shown again
-    #[command(alias = "add")]
     Create {
         /// The user name
         name: String,

@@ -4,8 +4,8 @@ use std::fmt::Display;
 use std::io;
 use std::path::Path;
 
-use super::place::line_of;
 use mqtt_runtime::yaml_limits::Excess;
+use mqtt_runtime::yaml_lines::line_of;
 
 /// An error in a configuration.
 #[derive(Debug, thiserror::Error)]
@@ -26,6 +26,9 @@ pub enum ConfigError {
         /// The error, with the allowed names.
         what: String,
     },
+    /// It was written for the previous release; the error lists all steps that it needs.
+    #[error(transparent)]
+    Outdated(anyhow::Error),
     /// The value of a key is invalid.
     #[error("{place}{key}: {value}: {remedy}")]
     Value {

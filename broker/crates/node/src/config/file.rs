@@ -111,23 +111,6 @@ pub struct File {
     pub limits: Option<Limits>,
     /// Shared subscriptions (`$share/NAME/FILTER`).
     pub shared_subscriptions: Option<SharedSubscriptions>,
-    /// The earlier name of [`queues.consumer_stall_seconds`](#queues). If both are set, they must be equal.
-    /// Default: none.
-    /// Reload: yes.
-    pub consumer_stall_seconds: Option<u32>,
-    /// The earlier name of [`queues.drop_floor_percent`](#queues). If both are set, they must be equal.
-    /// Default: none.
-    /// Reload: yes.
-    pub drop_floor_percent: Option<f64>,
-    /// The earlier name of [`limits.tcp_keepalive_seconds`](#limits). If both are set, they must be equal.
-    /// Default: none.
-    /// Range: 0 to 32767.
-    /// Reload: yes.
-    pub tcp_keepalive_seconds: Option<u64>,
-    /// The earlier name of [`limits.wait_for_slow_subscribers`](#limits). If both are set, they must be equal.
-    /// Default: none.
-    /// Reload: yes.
-    pub wait_for_slow_subscribers: Option<bool>,
 }
 
 /// The section `node`.
@@ -193,11 +176,6 @@ pub struct Sessions {
     /// Range: 0 to 4294967295.
     /// Reload: yes.
     pub forgotten_after_seconds: Option<u64>,
-    /// Has no effect, and causes a warning if it is set. In release 0.6, a full session dropped messages of its own for one that others
-    /// received.
-    /// Default: none.
-    /// Reload: yes.
-    pub drop_for_other_receivers: Option<bool>,
 }
 
 /// The section `presence`.
@@ -468,9 +446,6 @@ pub struct Cluster {
     /// File whose existence permits the bootstrap; the node removes it afterwards.
     /// Default: none.
     pub bootstrap_marker: Option<PathBuf>,
-    /// Cluster version of a cluster that this node bootstraps. With an older one, nodes of older releases can join.
-    /// Default: the newest of this release.
-    pub initial_version: Option<u64>,
     /// Certificates of the connections between nodes.
     pub tls: PeerTls,
 }

@@ -68,7 +68,7 @@ pub struct Run {
     /// Number of worker threads [default: one per core]
     #[arg(long, value_name = "N", env = "MQTT_BROKER_WORKERS")]
     pub workers: Option<u16>,
-    /// Check the configuration and the files it names, report the first error, and exit
+    /// Check the configuration and the files it names, report all steps of an upgrade or else the first error, and exit
     #[arg(long)]
     pub check_config: bool,
 }

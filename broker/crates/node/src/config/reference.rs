@@ -249,7 +249,8 @@ fn the_reference_is_generated_from_the_types() {
          <!-- Generated from broker/crates/node/src/config/file.rs and broker/crates/auth/src/limits.rs by `UPDATE_DOCS=1 cargo test --lib config::reference`. -->\n\n\
          The configuration file is YAML; every key is optional unless its default is \"required\". A command-line flag takes\n\
          precedence over its environment variable, which takes precedence over the file; `mqtt-broker --help` lists both.\n\
-         `mqtt-broker --config FILE --check-config` reports the first error with its line, value and remedy.\n\n\
+         `mqtt-broker --config FILE --check-config` reports the first error with its line, value and remedy. For a file of the\n\
+         previous release, it lists [all steps](../versions.md#before-you-upgrade) that the file needs.\n\n\
          On Kubernetes the operator writes this file; see [the resource](resource.md).\n\n\
          *Reload: yes* means that a change takes effect without a restart: within two seconds of the change of a file, on\n\
          SIGHUP, and by `POST /api/v1/reload` of [the admin API](admin-api.md). A change of any other key waits for a restart,\n\

@@ -444,13 +444,20 @@ fn only_the_disk_limits_a_queue_unless_a_key_is_set() {
 }
 
 #[test]
-fn an_older_initial_version_has_its_own_greatest_queue() {
-    let file = |version: u8, queues: &str| {
-        let tls = "tls: {ca_file: a, cert_file: c, key_file: k}";
-        format!("cluster: {{listen: '127.0.0.1:1', initial_version: {version}, {tls}}}\nqueues: {{{queues}}}")
-    };
-    for (version, queues) in [(3, ""), (3, "bytes_max: 134217728"), (4, "bytes_max: 134217729")] {
-        load(&file(version, queues)).unwrap();
+fn the_settings_of_a_node_in_queues_are_no_part_of_the_policy() {
+    let (config, default) =
+        (load("queues: {consumer_stall_seconds: 7, drop_floor_percent: 1.5}").unwrap(), load("").unwrap());
+    assert!(config.consumer_stall != default.consumer_stall && config.space != default.space);
+    assert_eq!(config.queues, default.queues);
+    refused("queues: {drop_floor_percent: 13}", &["queues.drop_floor_percent: 13: choose from 0 to 12.5"]);
+}
+
+#[test]
+fn the_admin_api_has_the_limits_as_numbers() {
+    let set = "limits: {tcp_keepalive_seconds: 7, wait_for_slow_subscribers: true}";
+    for (text, expected) in [("", None), (set, Some(&7))] {
+        let json = serde_json::to_value(load(text).unwrap().limits).unwrap();
+        let limits: std::collections::BTreeMap<String, u64> = serde_json::from_value(json).unwrap();
+        assert_eq!(limits.get("tcp_keepalive_seconds"), expected);
     }
-    refused(&file(3, "bytes_max: 134217729"), &["queues.bytes_max", "allows 134217728", "cluster.initial_version"]);
 }

@@ -51,12 +51,6 @@ impl Config {
                     .to_owned(),
             );
         }
-        if let Some(value) = self.drop_for_other_receivers {
-            warnings.push(format!(
-                "sessions.drop_for_other_receivers: {value}: has no effect, because no queue drops messages for other receivers any \
-                 more; remove it, and see queues.drop_floor_percent for when a full store drops messages"
-            ));
-        }
         warnings
     }
 }

@@ -15,11 +15,9 @@ impl Reloader {
         // Destructured, so that a new key does not compile until it is handled here.
         let Config {
             source,
-            earlier_names,
             trusted_proxies,
             consumer_stall,
             space,
-            drop_for_other_receivers,
             node_name,
             zone,
             workers,
@@ -138,23 +136,19 @@ impl Reloader {
             // A token that is withdrawn must not wait for the restart.
             old.provisioners = new.provisioners;
         }
-        // A key that was removed is named as it was written before.
-        let names_before = mem::replace(&mut old.earlier_names, earlier_names);
-        let named = |key| names_before.as_written(old.earlier_names.as_written(key));
-        take(report, named("queues.drop_floor_percent"), &mut old.space.floor, space.floor);
+        take(report, "queues.drop_floor_percent", &mut old.space.floor, space.floor);
         let forgotten_after_seconds = &mut old.space.forgotten_after_seconds;
         take(report, "sessions.forgotten_after_seconds", forgotten_after_seconds, space.forgotten_after_seconds);
-        take(report, "sessions.drop_for_other_receivers", &mut old.drop_for_other_receivers, drop_for_other_receivers);
-        take(report, named("queues.consumer_stall_seconds"), &mut old.consumer_stall, consumer_stall);
+        take(report, "queues.consumer_stall_seconds", &mut old.consumer_stall, consumer_stall);
         take(
             report,
-            named("limits.tcp_keepalive_seconds"),
+            "limits.tcp_keepalive_seconds",
             &mut old.limits.tcp_keepalive_seconds,
             limits.tcp_keepalive_seconds,
         );
         take(
             report,
-            named("limits.wait_for_slow_subscribers"),
+            "limits.wait_for_slow_subscribers",
             &mut old.limits.wait_for_slow_subscribers,
             limits.wait_for_slow_subscribers,
         );

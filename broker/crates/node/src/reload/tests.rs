@@ -17,7 +17,7 @@ fn reloader(text: &str) -> (Reloader, NamedTempFile) {
 }
 
 #[test]
-fn a_moved_key_is_reloaded_and_reported_as_it_is_written() {
+fn a_reloaded_key_of_queues_or_limits_is_reported_by_its_name() {
     let (mut reloader, file) = reloader("");
     let mut reload = |text: &str| {
         fs::write(&file, text).unwrap();
@@ -34,11 +34,8 @@ fn a_moved_key_is_reloaded_and_reported_as_it_is_written() {
         ("limits", "tcp_keepalive_seconds", "0"),
         ("limits", "wait_for_slow_subscribers", "true"),
     ] {
-        let (earlier, nested) = (format!("{key}: {value}"), format!("{section}: {{{key}: {value}}}"));
-        assert_eq!(
-            [&nested, &earlier, "", &earlier, ""].map(&mut reload),
-            [&format!("{section}.{key}"), "", key, key, key]
-        );
+        let (text, name) = (format!("{section}: {{{key}: {value}}}"), format!("{section}.{key}"));
+        assert_eq!([&text, &text, ""].map(&mut reload), [&name, "", &name]);
     }
 }
 

@@ -26,9 +26,10 @@ fn variables(line: &str) -> Vec<String> {
     let (parts, mut found) = (Vec::from_iter(line.split('"')), Vec::new());
     for [before, name] in parts.as_chunks().0 {
         let is_name = name.split('_').all(|word| !word.is_empty() && word.chars().all(char::is_alphanumeric));
-        // A list of known names does not show that one is read. `…_BREAK` plants bugs in debug builds.
+        // A list of known names does not show that one is read. Only debug builds read `…_BREAK` and `MQTT_TEST_…`.
         let is_read = ["var(", "var_os(", "&str = "].iter().any(|mark| before.ends_with(mark));
-        let is_own = name.starts_with("MQTT_") && is_read && !name.ends_with("_BREAK");
+        let is_own =
+            name.starts_with("MQTT_") && is_read && !name.ends_with("_BREAK") && !name.starts_with("MQTT_TEST_");
         let is_proxy = ["HTTP_PROXY", "HTTPS_PROXY", "NO_PROXY"].contains(&name.to_uppercase().as_str());
         if before.ends_with("of_exporter(") {
             found.extend(["", "TRACES_"].map(|signal| format!("OTEL_EXPORTER_OTLP_{signal}{name}")));

@@ -177,12 +177,12 @@ data:
         ca_file: /etc/mqtt-broker/peer-tls/ca.crt
         cert_file: /etc/mqtt-broker/peer-tls/%n.crt
         key_file: /etc/mqtt-broker/peer.key
-    consumer_stall_seconds: 300
     data_dir: /var/lib/mqtt-broker
-    drop_floor_percent: 2.5
     limits:
       connections_max: 1000
       memory_bytes: 1000000000
+      tcp_keepalive_seconds: 600
+      wait_for_slow_subscribers: true
     listeners:
     - allow_anonymous: false
       bytes_per_second: 1000000
@@ -237,6 +237,8 @@ data:
         name: meters
         overflow: drop_oldest
         user: plant
+      consumer_stall_seconds: 300
+      drop_floor_percent: 2.5
       messages_max: 1000
       overflow: refuse
       per_shard:
@@ -252,8 +254,6 @@ data:
     shared_subscriptions:
       strategy: hash_topic
     sys_interval_seconds: 60
-    tcp_keepalive_seconds: 600
-    wait_for_slow_subscribers: true
   storage-size: |
     10737418240
 metadata:

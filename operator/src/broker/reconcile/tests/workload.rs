@@ -2,6 +2,7 @@
 
 mod budgets;
 mod displaced;
+mod removed_fields;
 mod rollback;
 mod stopped_roll;
 mod volumes;

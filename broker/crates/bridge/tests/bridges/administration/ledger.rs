@@ -2,8 +2,6 @@
 
 use std::process::Command;
 
-use mqtt_test_support::authority::Authority;
-use mqtt_test_support::broker::free_address;
 use mqtt_test_support::servers::programs;
 use serde_json::Value;
 
@@ -190,14 +188,7 @@ fn each_message_ends_once_through_one_act_of_each_kind() {
 #[test]
 #[ignore = "e2e/test databases"]
 fn the_ledger_finds_a_redriven_message_that_is_written_twice() {
-    let pki = tempfile::tempdir().unwrap();
-    Authority::new(pki.path(), "ca").sign("node", &["localhost", "127.0.0.1"]);
-    let (address, pki) = (free_address(), pki.path().display());
-    let cluster = format!(
-        "cluster: {{ listen: \"{address}\", bootstrap: only, initial_version: 5, \
-         tls: {{ ca_file: {pki}/ca.crt, cert_file: {pki}/node.crt, key_file: {pki}/node.key }} }}"
-    );
-    let scene = Scene::configured(&cluster, "--partitions 2 --keep-seconds 3600");
+    let scene = Scene::at_version(5, "--partitions 2 --keep-seconds 3600");
     assert!(run(scene, &[Constrain, Redrive, FailOver]) > 0);
 }
 

@@ -62,6 +62,24 @@ async fn old_pods_keep_a_file_that_they_can_run_and_still_get_reloadable_setting
 }
 
 #[tokio::test]
+async fn no_new_file_has_a_key_that_the_previous_operator_wrote_at_the_top() {
+    for image in ["i", "j"] {
+        let mut stage = with_whole_pods("{image: i, limits: {tcpKeepaliveSeconds: 5}}").await;
+        let mut old = mounted(&stage, 0);
+        old["tcp_keepalive_seconds"] =
+            old.as_object_mut().unwrap().remove("limits").unwrap()["tcp_keepalive_seconds"].take();
+        stage.server.change(CONFIG, |map| map["data"]["config.yaml"] = json!(serde_yaml::to_string(&old).unwrap()));
+
+        change(&mut stage, &format!("{{image: {image}, limits: {{tcpKeepaliveSeconds: 6}}}}")).await;
+        make_pod(&stage, 2, true);
+        for file in [0, 2].map(|ordinal| mounted(&stage, ordinal)) {
+            let places = json!([file["tcp_keepalive_seconds"], file["limits"]["tcp_keepalive_seconds"]]);
+            assert_eq!(places, json!([null, 6]), "{image}");
+        }
+    }
+}
+
+#[tokio::test]
 async fn an_old_pod_is_told_of_no_file_that_it_has_not_mounted_and_loses_none() {
     for auth in ["{http: {url: 'https://a', tokenSecret: {name: new}}}", "{allowAnonymous: true}"] {
         let mut stage = with_whole_pods("{}").await;

@@ -8,7 +8,7 @@ use std::fmt;
 use serde::de::{DeserializeSeed, Deserializer, Error as _, IgnoredAny, MapAccess, SeqAccess, Visitor};
 
 /// The line of the key at `path` (`listeners[1].url`), or of the closest key above it in the file.
-pub(super) fn line_of(text: &str, path: &str) -> Option<usize> {
+pub fn line_of(text: &str, path: &str) -> Option<usize> {
     let steps: Vec<&str> = path.split(['.', '[']).map(|step| step.trim_end_matches(']')).collect();
     (1..=steps.len()).rev().find_map(|count| {
         let stopped = Find(&steps[..count]).deserialize(serde_yaml::Deserializer::from_str(text)).err()?;

@@ -1,0 +1,42 @@
+//! What this release has changed in the configuration and on the command line of the broker. Each change also has a row under
+//! "Upgrading" in `CHANGELOG.md`.
+
+use clap::error::ContextKind;
+use mqtt_runtime::upgrade_steps::Changes;
+
+use crate::config::flags::Run;
+
+pub(crate) const CHANGES: Changes<Run> = Changes {
+    removed_keys: &[
+        ("consumer_stall_seconds", "write `consumer_stall_seconds: VALUE` under `queues:` instead"),
+        ("drop_floor_percent", "write `drop_floor_percent: VALUE` under `queues:` instead"),
+        ("tcp_keepalive_seconds", "write `tcp_keepalive_seconds: VALUE` under `limits:` instead"),
+        ("wait_for_slow_subscribers", "write `wait_for_slow_subscribers: VALUE` under `limits:` instead"),
+        ("sessions.drop_for_other_receivers", "delete it, since it had no effect"),
+        ("cluster.initial_version", "delete it: a cluster that exists keeps its version, and a new one has the newest"),
+    ],
+    rules: &[],
+};
+
+/// Each removed word of `ctl`, between the words before it and its replacement.
+const REMOVED_WORDS: [(&str, &str, &str); 7] = [
+    ("user", "add", "create"),
+    ("top --sort", "received_per_second", "messages"),
+    ("top --sort", "messages_per_second", "messages"),
+    ("top --sort", "bytes_received_per_second", "bytes"),
+    ("top --sort", "bytes_per_second", "bytes"),
+    ("top --sort", "sent_per_second", "sent"),
+    ("top --sort", "bytes_sent_per_second", "bytes-sent"),
+];
+
+/// Names the replacement if the `error` about this process's arguments is due to a removed word.
+pub fn explain(error: clap::Error) -> clap::Error {
+    let refused = error.get(ContextKind::InvalidSubcommand).or(error.get(ContextKind::InvalidValue));
+    let refused = refused.map(ToString::to_string).unwrap_or_default();
+    let is_typed = |before: &str| std::env::args_os().any(|typed| typed.to_str() == before.split(' ').next());
+    let Some((before, _, new)) = REMOVED_WORDS.iter().find(|(before, old, _)| *old == refused && is_typed(before))
+    else {
+        return error;
+    };
+    clap::Error::raw(error.kind(), format!("`ctl {before} {refused}` has been removed; write `ctl {before} {new}`\n"))
+}
