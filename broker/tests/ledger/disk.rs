@@ -153,9 +153,7 @@ pub(crate) async fn a_full_disk_refuses_and_recovers() -> Result<()> {
     nodes[0].until_storage(StorageState::Full).await?;
     for _ in 0..10 {
         ensure!(publisher.publish(PASSING, b"x").await? == ReasonCode::SUCCESS, "what is not stored needs no disk");
-        let Event::Publish { topic, packet_id: _, .. } = timeout(PATIENCE, passing.next()).await?? else {
-            bail!("no message")
-        };
+        let Event::Publish { topic, .. } = timeout(PATIENCE, passing.next()).await?? else { bail!("no message") };
         ensure!(topic == PASSING, "{topic}");
     }
     fs::remove_file(filler)?;

@@ -44,7 +44,7 @@ fn death_of_a_borrower(seed: u64, qos: QoS, heir_stays: bool) {
         let (mut sender, mut receiver, _) = client::connect(&brokers.dial(one), &fallback).await.expect("the fallback");
         sender.subscribe(1, qos, &["$share/g/t"]).await.expect("subscribed");
         assert!(matches!(receiver.next().await, Ok(Event::SubAck { .. })));
-        let mut heir_now = Some((sender, receiver)).filter(|_| heir_stays);
+        let mut heir_now = heir_stays.then_some((sender, receiver));
         let holder = identity("holder", false);
         let (mut sender, mut receiver, _) = client::connect(&brokers.dial(two), &holder).await.expect("the holder");
         sender.subscribe(1, QoS::AtLeastOnce, &["$share/g/t"]).await.expect("subscribed");

@@ -41,7 +41,7 @@ impl Proxy {
                     return;
                 }
                 let closed = followed.closed.load(Ordering::SeqCst);
-                let Some(server) = Some(server).filter(|_| !closed).and_then(|server| TcpStream::connect(server).ok())
+                let Some(server) = (!closed).then_some(server).and_then(|server| TcpStream::connect(server).ok())
                 else {
                     continue;
                 };

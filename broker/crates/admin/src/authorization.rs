@@ -50,7 +50,6 @@ pub(super) async fn authorize(State(shared): State<Arc<Shared>>, mut request: Re
     }
 }
 
-#[expect(clippy::result_large_err, reason = "the error is the answer")]
 fn caller(shared: &Shared, request: &Request) -> Result<Caller, Response> {
     let tokens = (shared.node.tokens)();
     let reads = matches!(*request.method(), Method::GET | Method::HEAD);

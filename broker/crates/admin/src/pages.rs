@@ -18,7 +18,6 @@ pub(super) fn size(limit: Option<usize>) -> Option<usize> {
 }
 
 /// Where a page begins, and its size.
-#[expect(clippy::result_large_err, reason = "the error is the answer")]
 pub(super) fn bounded(paging: PagingQuery) -> Result<(String, usize), Response> {
     paging.ok().and_then(|Query(Paging { after, limit })| Some((after, size(limit)?))).ok_or_else(|| {
         refuse(StatusCode::BAD_REQUEST, &format!("write ?after=LAST&limit=N, with a limit from 1 to {ADMIN_PAGE_MAX}"))

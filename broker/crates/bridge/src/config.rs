@@ -11,7 +11,7 @@ mod upgrade_steps;
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 
-use anyhow::{Context as _, Result, anyhow, bail, ensure};
+use anyhow::{Context as _, Result, anyhow, ensure};
 use mqtt_runtime::limits::CONFIG_BYTES_MAX;
 use mqtt_runtime::{bounded_file, yaml_limits};
 pub(crate) use mqtt_settings::bridge::{OnEqualRefusals, OnMissingPosition, OnUnknownError};

@@ -209,7 +209,7 @@ impl ClusterNode {
         let mut pauses = pauses::Pauses::default();
         let mut beats = interval_at(first_beat, BEAT);
         beats.set_missed_tick_behavior(MissedTickBehavior::Skip);
-        for beat in 0_u64.. {
+        for beat in 0..u64::MAX {
             let due = beats.tick().await;
             mqtt_runtime::steps::tick();
             // A pause may begin in the middle of this beat, and only the next one notices it.

@@ -173,7 +173,7 @@ impl Nodes {
         self.watched.set(true);
         let nodes = self.clone();
         tokio::task::spawn_local(async move {
-            for round in 0.. {
+            for round in 0..u64::MAX {
                 tokio::time::sleep(LOOK).await;
                 for (node, group) in nodes.groups.borrow().iter() {
                     group.watch_leader(round, &|other| hears(*node, other));

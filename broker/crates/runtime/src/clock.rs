@@ -77,7 +77,8 @@ impl Clock {
 
     /// The cluster's time, if it is known.
     pub fn known_cluster_ms(&self) -> Option<u64> {
-        Some(self.cluster_ms()).filter(|_| self.0.limit_ms.load(Ordering::Acquire) > 0)
+        let now_ms = self.cluster_ms();
+        (self.0.limit_ms.load(Ordering::Acquire) > 0).then_some(now_ms)
     }
 
     /// The cluster's time according to the steady clock, however old the last renewal is; `None` before the first.

@@ -58,7 +58,7 @@ impl Clients {
             });
             let (brokers, record) = (brokers.clone(), record.clone());
             tasks.spawn_local(async move {
-                for number in 0.. {
+                for number in 0..u32::MAX {
                     let is_ready = brokers.status(host).is_some_and(|status| status.not_ready.is_empty());
                     let visited = visit(&brokers.dial(host), &format!("new-{host}-{number}"), number % 2 == 0).await;
                     {

@@ -417,9 +417,7 @@ fn diagnoses(broker: &MqttBroker, observed: &Observed, now: Timestamp) -> Vec<Di
         let claim = names.claim(*ordinal);
         diagnosis::of(pod, &claim, warning(&name), now)
             .map(|found| placement::with_cause(&broker.spec, observed, found))
-            .or_else(|| {
-                diagnosis::of_storage(&name, Some(&*claim).filter(|_| !node.is_some_and(is_in_database)), node?)
-            })
+            .or_else(|| diagnosis::of_storage(&name, (!node.is_some_and(is_in_database)).then_some(&*claim), node?))
             .or_else(|| diagnosis::of_unready(pod, observed, now))
     });
     let lasts = observed.since.majority_lost.is_some_and(|since| now.duration_since(since) >= PASSING);

@@ -65,7 +65,7 @@ pub(crate) async fn reported(shared: &Shared) -> Result<BridgeList, Response> {
         for message in &page.messages {
             let count = by_prefix.entry(prefix_of(&message.topic)).or_default();
             *count += 1;
-            list.bridges.extend(Some(message).filter(|_| *count <= BRIDGE_TOPICS_PER_PREFIX_MAX).and_then(read_status));
+            list.bridges.extend((*count <= BRIDGE_TOPICS_PER_PREFIX_MAX).then_some(message).and_then(read_status));
         }
         let Some(next) = page.next else { break };
         if of_all >= BRIDGE_TOPICS_MAX || begun.elapsed() >= QUEUE_WORK_TIME {

@@ -135,7 +135,6 @@ async fn find_everywhere(shared: &Arc<Shared>, wanted: AbsentWanted) -> Result<V
 }
 
 /// The search that a query asks for, and the cluster time at which it measures absences.
-#[expect(clippy::result_large_err, reason = "the error is the answer")]
 fn read_selection(
     shared: &Shared,
     query: Result<Query<AbsentQuery>, QueryRejection>,

@@ -152,7 +152,6 @@ fn removed(verb: &str, count: Option<u64>, answer: impl Serialize) -> Response {
     response
 }
 
-#[expect(clippy::result_large_err, reason = "the error is the answer")]
 fn read_id(text: Option<String>) -> Result<Option<QueuedId>, Response> {
     let Some(text) = text else { return Ok(None) };
     QueuedId::parse(&text).map(Some).ok_or_else(|| {

@@ -122,7 +122,7 @@ pub(super) async fn start_beating(
                     let _ = answer.send(Err(api::FinalizeError::Unreachable { name: "mqtt-2".into() }));
                 }
                 ClusterRequest::StoredSession { client_id, answer } => {
-                    let _ = answer.send(Some(stored_session(&client_id)).filter(|_| client_id == "a"));
+                    let _ = answer.send((client_id == "a").then(|| stored_session(&client_id)));
                 }
                 ClusterRequest::AbsentSubscribers { answer, .. } => {
                     let absent = Subscribed { client_id: "away".into(), filter: None, qos: 2, connected: false };
@@ -254,7 +254,7 @@ pub(super) fn workers(count: u16, counted: Counters) -> Vec<WorkerHandle> {
                     }
                     AdminRequest::Traffic { search, answer } => {
                         let client = MeteredClient { client: connected_client(&own), traffic: Default::default() };
-                        let clients = Some((0, client)).filter(|_| own > search.wanted.after).into_iter().collect();
+                        let clients = (own > search.wanted.after).then_some((0, client)).into_iter().collect();
                         let _ = answer.send(FoundClients { clients, has_more_slots: false });
                     }
                     AdminRequest::Users { after, answer, .. } => {

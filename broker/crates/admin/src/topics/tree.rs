@@ -149,7 +149,6 @@ pub(super) struct Wanted {
 }
 
 impl Wanted {
-    #[expect(clippy::result_large_err, reason = "the error is the answer")]
     pub(super) fn checked(wanted: Result<Query<TreeQuery>, QueryRejection>) -> Result<Wanted, Response> {
         let is_valid =
             |Wanted { prefix, .. }: &Wanted| prefix.is_empty() || prefix.ends_with('/') && valid_topic_name(prefix);

@@ -322,13 +322,12 @@ impl ReadState {
 
 /// Removes the mask, and rotates it for the next bytes.
 fn unmask(bytes: &mut [u8], mask: &mut [u8; 4]) {
-    let mut words = bytes.chunks_exact_mut(4);
-    for word in &mut words {
+    let (words, rest) = bytes.as_chunks_mut::<4>();
+    for word in words {
         for (byte, mask) in word.iter_mut().zip(*mask) {
             *byte ^= mask;
         }
     }
-    let rest = words.into_remainder();
     for (byte, mask) in rest.iter_mut().zip(*mask) {
         *byte ^= mask;
     }

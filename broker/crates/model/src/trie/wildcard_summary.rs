@@ -125,7 +125,7 @@ impl Leading {
     }
 
     fn halve(&mut self) {
-        self.words = self.words.chunks_exact(2).map(|pair| pair[0] | pair[1]).collect();
+        self.words = self.words.as_chunks().0.iter().map(|[first, second]| first | second).collect();
         self.shift += 1;
     }
 }

@@ -133,7 +133,7 @@ impl Partition {
     /// With the size of its backlog as its live bytes; `None` if that is empty. Removed messages stay in the tail until it is sealed,
     /// but are not unread: a queue that is refused for them would never seal it.
     fn usage(&self) -> Option<PartitionUsage> {
-        let bytes = Some(self.log.amount().bytes as u64).filter(|_| !self.log.is_empty())?;
+        let bytes = (!self.log.is_empty()).then(|| self.log.amount().bytes as u64)?;
         let history_bytes = self.history_bytes() as u64;
         Some(PartitionUsage {
             id: self.id,

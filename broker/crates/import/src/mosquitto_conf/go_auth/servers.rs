@@ -106,7 +106,7 @@ pub(super) fn postgres(
         "password": options.value("pg_password").map(|text| translation.manifest.add_credential("postgres", "password", &text)),
         "ca": authority.map(|text| translation.manifest.add_credential("postgres", "ca.crt", &text)),
         "format": "GoAuth",
-        "loginQuery": Some(options.required("pg_userquery")?.value).filter(|_| checks.logins),
+        "loginQuery": checks.logins.then_some(options.required("pg_userquery")?.value),
         "superuserQuery": options.value("pg_superquery").filter(|_| checks.superusers),
         "topicsQuery": topics_query.map(|query| query.value),
         "passwordHash": { "saltEncoding": options.hasher("pg").has_text_salt.then_some("Utf8") },
