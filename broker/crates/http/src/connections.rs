@@ -146,9 +146,9 @@ async fn forward(proxy: &Proxy, connector: &Connector, mut request: Request<Body
     let connecting = TowerToHyperService::new(connector.clone()).call(proxy.intercept.uri().clone());
     let stream = connecting.await.map_err(|error| anyhow!(error))?;
     let answer = single::request(stream, request).await?;
-    // How proxies say that they may not or cannot reach a server.
+    // How proxies say that they want a password or cannot reach a server. A 403 may be the server's own refusal, which is no outage.
     let status = answer.status();
-    ensure!(!matches!(status.as_u16(), 403 | 407 | 500..=504), "the answer is {status}");
+    ensure!(!matches!(status.as_u16(), 407 | 500..=504), "the answer is {status}");
     Ok(answer)
 }
 
@@ -161,4 +161,32 @@ fn client<C: Connect + Clone>(connector: C, idle_max: usize) -> Client<C, Body> 
         .pool_timer(TokioTimer::new())
         .pool_max_idle_per_host(idle_max)
         .build(connector)
+}
+
+#[cfg(test)]
+mod tests {
+    use tokio::net::TcpListener;
+
+    use super::*;
+    use crate::proxy::Proxies;
+
+    #[tokio::test]
+    async fn a_refusal_that_a_proxy_forwards_is_an_answer_and_no_outage() {
+        for (status, is_answer) in [(403, true), (401, true), (407, false), (502, false)] {
+            let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+            let address = listener.local_addr().unwrap().to_string();
+            let request = Request::get("http://login.example/").body(Body::default()).unwrap();
+            let proxies = Proxies::of(|name| (name == "HTTP_PROXY").then(|| address.clone()));
+            let proxy = proxies.find(request.uri()).unwrap().unwrap();
+            tokio::spawn(async move {
+                let (mut stream, _) = listener.accept().await.unwrap();
+                stream.read_u8().await.unwrap();
+                stream.write_all(format!("HTTP/1.1 {status} X\r\ncontent-length: 0\r\n\r\n").as_bytes()).await.unwrap();
+                let _ = stream.read_to_end(&mut Vec::new()).await;
+            });
+            let trusted = tls::trusting(Some(RootCertStore::empty())).unwrap();
+            let answer = forward(&proxy, &secured(trusted, TcpConnector::new(None)), request).await;
+            assert_eq!(answer.ok().map(|answer| answer.status().as_u16()), is_answer.then_some(status));
+        }
+    }
 }

@@ -31,6 +31,11 @@ const REDIRECTS_MAX: usize = 5;
 /// How long the beginning of a body may take after the status.
 const BEGINNING_TIMEOUT: Duration = Duration::from_secs(1);
 
+/// What is wrong with the proxies that the environment names.
+pub fn proxy_warnings() -> Vec<String> {
+    proxy::PROXIES.warnings()
+}
+
 /// A client for one server.
 pub struct HttpClient(Connections);
 

@@ -6,7 +6,7 @@
 use std::net::IpAddr;
 use std::sync::LazyLock;
 
-use anyhow::{Context as _, Result, ensure};
+use anyhow::{Context as _, Result};
 use hyper::Uri;
 use hyper::http::uri::Authority;
 use hyper_util::client::proxy::matcher::{Intercept, Matcher};
@@ -23,7 +23,7 @@ pub(super) struct Proxies {
 
 struct Variable {
     name: &'static str,
-    /// `None` if its value is no address.
+    /// `None` if its value is not the address of an HTTP proxy.
     matcher: Option<Matcher>,
 }
 
@@ -34,14 +34,16 @@ pub(super) struct Proxy {
 
 impl Proxies {
     /// `Matcher::from_env` would also obey `ALL_PROXY`, and connect directly where it cannot read a value.
-    fn of(read: impl Fn(&str) -> Option<String>) -> Proxies {
+    pub(super) fn of(read: impl Fn(&str) -> Option<String>) -> Proxies {
         let listed = ["NO_PROXY", "no_proxy"].map(|name| read(name).unwrap_or_default()).join(",");
         // Other programs take spaces, `*.DOMAIN` and ports in the list that they share with this one.
         let listed = listed.replace(char::is_whitespace, ",").replace("*.", ".");
         let listed = Vec::from_iter(listed.split(',').map(without_port)).join(",");
         let variable = |name: &'static str| {
             let value = read(name).filter(|value| !value.trim().is_empty())?;
-            Some(Variable { name, matcher: Matcher::builder().all(value.trim()).no(&listed).build_strict().ok() })
+            let value = value.trim();
+            let matcher = Matcher::builder().all(value).no(&listed).build_strict().ok().filter(|_| is_usable(value));
+            Some(Variable { name, matcher })
         };
         Proxies {
             http: ["HTTP_PROXY", "http_proxy"].into_iter().find_map(variable),
@@ -53,18 +55,14 @@ impl Proxies {
     pub(super) fn find(&self, uri: &Uri) -> Result<Option<Proxy>> {
         let variable = if uri.scheme_str() == Some("https") { &self.https } else { &self.http };
         let Some(Variable { name, matcher }) = variable.as_ref().filter(|_| !is_internal(uri)) else { return Ok(None) };
-        // Without the value, which may have a password.
-        let unusable = || {
-            format!(
-                "{name} is not the address of an HTTP proxy; write http://[USER:PASSWORD@]HOST:PORT or the same with https://, \
-                 with percent-encoding in USER and PASSWORD"
-            )
-        };
-        let Some(intercept) = matcher.as_ref().with_context(unusable)?.intercept(uri) else { return Ok(None) };
-        let is_http = matches!(intercept.uri().scheme_str(), Some("http" | "https"));
-        // The library takes what follows an `@` in a password for a part of the host.
-        ensure!(is_http && !intercept.uri().to_string().contains('@'), unusable());
-        Ok(Some(Proxy { variable: name, intercept }))
+        let matcher = matcher.as_ref().with_context(|| unusable(name))?;
+        Ok(matcher.intercept(uri).map(|intercept| Proxy { variable: name, intercept }))
+    }
+
+    /// What is wrong with each variable that cannot be used.
+    pub(super) fn warnings(&self) -> Vec<String> {
+        let variables = self.http.iter().chain(&self.https);
+        variables.filter(|variable| variable.matcher.is_none()).map(|variable| unusable(variable.name)).collect()
     }
 }
 
@@ -74,6 +72,24 @@ impl Proxy {
         let host = self.intercept.uri().host().unwrap_or_default();
         format!("through the proxy {host} of {} (NO_PROXY lists hosts that need none)", self.variable)
     }
+}
+
+fn is_usable(value: &str) -> bool {
+    let any_server = Uri::from_static("http://server.example");
+    let matcher = Matcher::builder().all(value).build_strict().ok();
+    let Some(intercept) = matcher.and_then(|matcher| matcher.intercept(&any_server)) else { return false };
+    let (scheme, host) = (intercept.uri().scheme_str(), intercept.uri().authority());
+    // The library takes a part of a password with a bare `@` or `/` for the host.
+    let after_password = value.rsplit('@').next().unwrap_or_default();
+    matches!(scheme, Some("http" | "https")) && host.is_some_and(|host| after_password.contains(host.as_str()))
+}
+
+/// Without the value, which may have a password.
+fn unusable(variable: &str) -> String {
+    format!(
+        "{variable} is not the address of an HTTP proxy, so requests to outside hosts fail; write http://[USER:PASSWORD@]HOST:PORT or \
+         the same with https://, with percent-encoding in USER and PASSWORD"
+    )
 }
 
 /// The library would ignore an entry with a port, and send the requests for that host to the proxy.
@@ -139,11 +155,19 @@ mod tests {
 
     #[test]
     fn a_proxy_that_cannot_be_used_fails_only_the_requests_that_need_it() {
-        for value in ["socks5://proxy:1080", "http://", "two words", "http://ann:hid@den@proxy", "ann:hid/den@proxy"] {
+        for value in [
+            "socks5://proxy:1080",
+            "http://",
+            "two words",
+            "http://ann:hid@den@proxy",
+            "ann:hid/den@proxy",
+            "http://ann:hid/den@proxy:3128",
+        ] {
             let proxies = proxies(&[("HTTP_PROXY", value)]);
             let find = |uri| proxies.find(&Uri::from_static(uri)).map(|proxy| proxy.is_some());
             let error = find("http://a.example").expect_err(value).to_string();
             assert!(error.starts_with("HTTP_PROXY is not") && !error.contains("den"), "{error}");
+            assert_eq!(proxies.warnings(), [error]);
             assert!(!find("https://a.example").unwrap() && !find("http://10.1.2.3").unwrap(), "{value}");
         }
     }

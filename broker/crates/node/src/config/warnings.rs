@@ -29,6 +29,7 @@ impl Config {
         warnings.extend(self.listeners.iter().filter_map(of_listener));
         warnings.extend(self.cluster.iter().filter_map(of_peers));
         warnings.extend(of_raised_limits(&self.limits));
+        warnings.extend(mqtt_http::proxy_warnings());
         warnings.extend(Variables::of_process().warning(self.telemetry.is_some()));
         if let Some(requested) = self.excessive_packet_bytes_max {
             warnings.push(format!(
