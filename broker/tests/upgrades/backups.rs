@@ -24,6 +24,20 @@ fn k16_a_restored_broker_has_the_wills_and_the_open_exchanges() {
 }
 
 #[test]
+fn a_backup_is_whole_although_nothing_was_written_since_the_cluster_was_finalized() {
+    let alone = Alone::new(FILES);
+    let broker = Broker::start_at_version(tempdir().unwrap(), &alone.config, 8);
+    state::store(&broker, alone.address);
+    let _connected = state::connect_with_a_will(alone.address);
+    assert!(broker.ctl(["finalize"]).output().unwrap().status.success());
+    broker.until_version(9);
+
+    let (_restored, address) = restore(&broker, &program());
+    state::check(address);
+    state::check_will_of_connected(address);
+}
+
+#[test]
 #[ignore = "e2e/test upgrade"]
 fn the_previous_release_restores_the_backup_of_a_cluster_that_is_not_finalized() {
     let Some(previous) = releases::broker(Release::last().name) else { return };

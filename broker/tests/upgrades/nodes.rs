@@ -15,7 +15,7 @@ pub(crate) const FILES: &str = "data_dir: FOLDER/data";
 /// A node without peers.
 pub(crate) struct Alone {
     pub address: SocketAddr,
-    config: String,
+    pub config: String,
 }
 
 impl Alone {

@@ -117,7 +117,8 @@ pub(crate) fn check_messages(address: SocketAddr, sender: &mut Client) {
 /// Leaves a session with a message. The result is a connected client whose retained will is for that session.
 pub(crate) fn connect_with_a_will(address: SocketAddr) -> Client {
     let mut mourner = connect(address, &session(V5, "mourner"), false);
-    assert_eq!(mourner.subscribe("kept/state", 1), 1);
+    // Without retained messages: it leaves at once, and its session might get the one below as retained, too.
+    assert_eq!(mourner.subscribe("kept/state", 0x21), 1);
     mourner.disconnect();
     let properties = [four(MESSAGE_EXPIRY, 3600), properties()].concat();
     let will = Will { topic: "kept/state".into(), payload: "offline".into(), qos: 1, retain: true, properties };

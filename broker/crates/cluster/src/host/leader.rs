@@ -466,11 +466,12 @@ impl Leader {
         self.tick_space();
     }
 
-    /// Proposes the cluster version, if the shard has an older one.
+    /// Proposes the cluster version, if the shard has an older one. A version that no command can name follows the entry of this one, so
+    /// an idle shard gets it too.
     fn propose_version(&self) {
-        let version = numbered_version(self.io.deps.directory.cluster_version());
+        let version = self.io.deps.directory.cluster_version();
         if self.read(Shard::version) < version {
-            self.submit(Command::SetVersion(version));
+            self.submit(Command::SetVersion(numbered_version(version)));
         }
     }
 
