@@ -7,7 +7,7 @@ use tracing_subscriber::filter::ParseError;
 use crate::reload::LOG_FILTER_DEFAULT;
 
 /// Module paths and their public paths. The first match counts.
-const PATHS: [(&str, &str); 26] = [
+const PATHS: [(&str, &str); 27] = [
     ("mqtt_admin_api", "mqtt_broker::admin_api"),
     ("mqtt_admin", "mqtt_broker::admin"),
     ("mqtt_auth::sources::gate::health", "mqtt_broker::login_server"),
@@ -32,6 +32,7 @@ const PATHS: [(&str, &str); 26] = [
     ("mqtt_postgres", "mqtt_broker::storage::disk::database"),
     ("mqtt_replication", "mqtt_broker::replication"),
     ("mqtt_runtime", "mqtt_broker"),
+    ("mqtt_settings", "mqtt_broker::settings"),
     ("mqtt_shard", "mqtt_broker::shard"),
     ("mqtt_storage", "mqtt_broker::storage"),
 ];

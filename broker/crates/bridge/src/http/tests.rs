@@ -13,9 +13,14 @@ use crate::mapping::{Expression, Selection};
 const URL: &str = "url: \"http://127.0.0.1/in\"";
 
 fn settings(keys: &str) -> Result<Settings, String> {
+    settings_beside("", keys)
+}
+
+/// `top` has further keys for the top of the file.
+fn settings_beside(top: &str, keys: &str) -> Result<Settings, String> {
     let file = tempfile::NamedTempFile::new().unwrap();
     let origin = "broker: { url: \"mqtt://127.0.0.1\" }\nfrom: { queue: readings, group: web }";
-    std::fs::write(&file, format!("{origin}\nto: {{ http: {{ {keys} }} }}")).unwrap();
+    std::fs::write(&file, format!("{origin}\nto: {{ http: {{ {keys} }} }}\n{top}")).unwrap();
     match Config::load(file.path()).map_err(|error| format!("{error:#}"))? {
         (_, Destination::Http(settings)) => Ok(*settings),
         _ => panic!("another target"),
@@ -183,7 +188,7 @@ fn the_key_of_a_batch_is_equal_only_for_the_same_messages_and_lines() {
 #[test]
 fn a_failed_sensor_costs_no_other_value() {
     let shown_each = |keys: &str, payload: &[u8]| {
-        let Settings { method, format, .. } = settings(&format!("{URL}, {keys}")).unwrap();
+        let Settings { method, format, .. } = settings_beside("each: json", &format!("{URL}, {keys}")).unwrap();
         let selection = Selection { condition: None, each: Expression::compile("json").ok() };
         map_entry(&entry("a", payload), &selection, |message| format.preview(&method, message)).map(Option::unwrap)
     };

@@ -4,7 +4,8 @@ use super::*;
 
 /// The lines of a list, and the warning about them.
 fn lines(keys: &str, list: &str) -> (Vec<String>, Option<&'static str>) {
-    let Settings { format, .. } = settings(&format!("{URL}, format: lineProtocol, {keys}")).unwrap();
+    let Settings { format, .. } =
+        settings_beside("each: json", &format!("{URL}, format: lineProtocol, {keys}")).unwrap();
     let selection = Selection { condition: None, each: Expression::compile("json").ok() };
     let record = map_entry(&entry("a", list.as_bytes()), &selection, |message| format.record(message, OnUnfit::Reject));
     let Record { body, warning, .. } = record.unwrap().flatten().unwrap();
