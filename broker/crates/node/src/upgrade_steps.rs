@@ -8,10 +8,19 @@ use crate::config::flags::Run;
 
 pub(crate) const CHANGES: Changes<Run> = Changes {
     removed_keys: &[
-        ("consumer_stall_seconds", "write `consumer_stall_seconds: VALUE` under `queues:` instead"),
-        ("drop_floor_percent", "write `drop_floor_percent: VALUE` under `queues:` instead"),
-        ("tcp_keepalive_seconds", "write `tcp_keepalive_seconds: VALUE` under `limits:` instead"),
-        ("wait_for_slow_subscribers", "write `wait_for_slow_subscribers: VALUE` under `limits:` instead"),
+        (
+            "consumer_stall_seconds",
+            "write `consumer_stall_seconds: VALUE` under `queues:` instead, unless it is there already",
+        ),
+        ("drop_floor_percent", "write `drop_floor_percent: VALUE` under `queues:` instead, unless it is there already"),
+        (
+            "tcp_keepalive_seconds",
+            "write `tcp_keepalive_seconds: VALUE` under `limits:` instead, unless it is there already",
+        ),
+        (
+            "wait_for_slow_subscribers",
+            "write `wait_for_slow_subscribers: VALUE` under `limits:` instead, unless it is there already",
+        ),
         ("sessions.drop_for_other_receivers", "delete it, since it had no effect"),
         ("cluster.initial_version", "delete it: a cluster that exists keeps its version, and a new one has the newest"),
     ],
