@@ -80,7 +80,7 @@ fn a_body_that_is_not_utf8_gets_an_error_in_json() {
         };
         for (method, _) in operations.as_object().unwrap().iter().filter(|(_, operation)| takes_text(operation)) {
             let request = format!("{} /api/v1{}", method.to_uppercase(), path.replace(['{', '}'], ""));
-            let answer = Request::new(&request).body(b"\xff\xfe").send(broker.admin).unwrap().text;
+            let answer = Request::new(&request).body(b"\xff\xff").send(broker.admin).unwrap().text;
             assert!(answer.starts_with("HTTP/1.1 4") && answer.contains("\r\n\r\n{\"error\":"), "{request}: {answer}");
             asked += 1;
         }
