@@ -263,7 +263,7 @@ pub(crate) struct MqttBrokerSpec {
 
     /// Settings of the broker's configuration file that have no field here, with the names that they have there, such as
     /// `sys_interval_seconds`. Its sections with fields here are refused, except `log`, `presence`, `sessions` and `shared_subscriptions`, where the
-    /// fields take precedence. `consumer_stall_seconds` and `drop_floor_percent` are accepted at the top or in `queues`, and
+    /// fields take precedence. `consumer_stall_seconds` is accepted at the top or in `queues`, and
     /// `tcp_keepalive_seconds` and `wait_for_slow_subscribers` at the top or in `limits`; they must agree with their fields.
     /// At most 32 KiB as JSON, 16 levels, and 1,000 elements in a list.
     #[serde(default, skip_serializing_if = "serde_json::Map::is_empty")]

@@ -11,19 +11,23 @@ const OUTDATED: &str = "consumer_stall_seconds: 7
 drop_floor_percent: 1.5
 tcp_keepalive_seconds: 0
 wait_for_slow_subscribers: true
-sessions: { drop_for_other_receivers: false }
+sessions: { drop_for_other_receivers: false, forgotten_after_seconds: 0 }
 cluster:
   listen: 127.0.0.1:1
   initial_version: 5
   tls: { ca_file: ca, cert_file: certificate, key_file: key }
+queues: { drop_floor_percent: 2 }
 ";
 
-const STEPS: [&str; 6] = [
+const STEPS: [&str; 9] = [
     ":1: consumer_stall_seconds: this key has been removed; write `consumer_stall_seconds: 7` under `queues:` instead",
-    ":2: drop_floor_percent: this key has been removed; write `drop_floor_percent: 1.5` under `queues:` instead",
+    ":2: drop_floor_percent: this key has been removed; delete it: a full store drops nothing",
     ":3: tcp_keepalive_seconds: this key has been removed; write `tcp_keepalive_seconds: 0` under `limits:` instead",
     ":4: wait_for_slow_subscribers: this key has been removed; write `wait_for_slow_subscribers: true` under `limits:`",
     ":5: sessions.drop_for_other_receivers: this key has been removed; delete it",
+    ":5: sessions.forgotten_after_seconds: this key has been removed; delete it: a full store drops nothing",
+    ":10: queues.drop_floor_percent: this key has been removed; delete it: a full store drops nothing",
+    "set `sessions.absence_seconds_max`, or `queues.messages_max` or `queues.bytes_max` with `queues.overflow`",
     ":8: cluster.initial_version: this key has been removed; delete it",
 ];
 
@@ -40,7 +44,7 @@ fn one_check_lists_all_steps_and_a_file_that_has_taken_them_is_valid() {
     assert!(!is_valid, "{said}");
     assert_lists_all_steps(&said);
 
-    let edited = "queues:\n  consumer_stall_seconds: 7\n  drop_floor_percent: 1.5\n\
+    let edited = "queues:\n  consumer_stall_seconds: 7\n\
                   limits:\n  tcp_keepalive_seconds: 0\n  wait_for_slow_subscribers: true\nsessions:\n";
     assert_eq!(check_config(edited), (true, "the configuration is valid\n".to_owned()));
 }

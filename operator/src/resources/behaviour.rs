@@ -154,12 +154,6 @@ pub(crate) struct Queues {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 0, max = 4_294_967_295_i64))]
     pub consumer_stall_seconds: Option<i64>,
-
-    /// The percentage of a store's room, or of a quota, below which no queue loses a message when that is full, unless its session is
-    /// forgotten. With a higher floor, queues keep more, and publishers are refused sooner. Defaults to 2, and to 12.5 before cluster version 8.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    #[schemars(range(min = 0, max = 12.5))]
-    pub drop_floor_percent: Option<f64>,
 }
 
 /// Sessions whose queues have limits of their own.
@@ -296,12 +290,6 @@ pub(crate) struct Sessions {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 0, max = 4_294_967_295_i64))]
     pub absence_seconds_max: Option<i64>,
-
-    /// A session that drops its oldest messages is forgotten when its client has been away for this long, and loses its messages first
-    /// when space is short. Defaults to 2592000, which is 30 days, and to a day before cluster version 8. 0: never.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    #[schemars(range(min = 0, max = 4_294_967_295_i64))]
-    pub forgotten_after_seconds: Option<i64>,
 }
 
 /// The retained state of each client on `$SYS/presence/CLIENT_ID`. A change reaches the brokers while they run.

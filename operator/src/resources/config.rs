@@ -21,7 +21,7 @@ pub(crate) struct MovedKey {
     schema_type: &'static str,
 }
 
-pub(crate) const MOVED_KEYS: [MovedKey; 4] = [
+pub(crate) const MOVED_KEYS: [MovedKey; 3] = [
     MovedKey { section: "limits", key: "tcp_keepalive_seconds", field: "tcpKeepaliveSeconds", schema_type: "integer" },
     MovedKey {
         section: "limits",
@@ -35,7 +35,6 @@ pub(crate) const MOVED_KEYS: [MovedKey; 4] = [
         field: "consumerStallSeconds",
         schema_type: "integer",
     },
-    MovedKey { section: "queues", key: "drop_floor_percent", field: "dropFloorPercent", schema_type: "number" },
 ];
 
 impl MovedKey {

@@ -5,11 +5,19 @@
 
 use serde_json::{Value, json};
 
+const NO_DROPS: &str = "delete it, since a full store drops nothing and makes publishers wait (to lose old messages instead, set \
+    sessions.absenceSecondsMax, or queues.messagesMax or queues.bytesMax with queues.overflow)";
+
 /// Each field with the type that it had, and with what to do. `VALUE` stands for its value.
-const FIELDS: [(&str, &str, &str); 18] = [
+const FIELDS: [(&str, &str, &str); 23] = [
     ("tls", "object", "write `tls: VALUE` in each element of listeners that has the type mqtts or wss"),
     ("sessions.dropForOtherReceivers", "boolean", "delete it, since it had no effect"),
     ("config.sessions.drop_for_other_receivers", "boolean", "delete it, since it had no effect"),
+    ("sessions.forgottenAfterSeconds", "integer", NO_DROPS),
+    ("config.sessions.forgotten_after_seconds", "integer", NO_DROPS),
+    ("queues.dropFloorPercent", "number", NO_DROPS),
+    ("config.queues.drop_floor_percent", "number", NO_DROPS),
+    ("config.drop_floor_percent", "number", NO_DROPS),
     ("limits.packet_bytes_max", "integer", "write `packetBytesMax: VALUE` instead, with at most 16777216"),
     ("limits.receive_maximum", "integer", "write `receiveMaximum: VALUE` instead"),
     ("limits.in_flight_max", "integer", "write `inFlightMax: VALUE` instead"),
@@ -80,7 +88,7 @@ mod tests {
     fn spec_with(path: &str, type_: &str) -> Value {
         let value = match type_ {
             "object" => json!({ "secretName": "a" }),
-            "integer" => json!(2000),
+            "integer" | "number" => json!(2000),
             _ => json!(false),
         };
         path.rsplit('.').fold(value, |value, name| json!({ name: value }))

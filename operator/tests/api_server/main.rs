@@ -38,7 +38,9 @@ fn is_upgraded(name: &str) {
     println!("from release {name}");
     let mut server = Server::start(name);
     let release = install(&server, name);
-    let manifest = resource("ns", &full_spec(&release));
+    let mut spec = full_spec(&release);
+    mqtt_test_support::resources::delete_removed_fields(&mut spec);
+    let manifest = resource("ns", &spec);
     server.apply("--server-side", &manifest).unwrap();
     server.start_operator();
     has_status(&server, "ns");
@@ -48,10 +50,10 @@ fn is_upgraded(name: &str) {
     let map = objects(&release, "full.yaml").into_iter().find(|object| object["kind"] == "ConfigMap").unwrap();
     let [written, mut released] = [&*config(&server, "ns"), map["data"]["config.yaml"].as_str().unwrap()]
         .map(|text| serde_yaml::from_str::<Value>(text).unwrap());
+    released.as_object_mut().unwrap().remove("drop_floor_percent");
     // Releases 0.6 and 0.7 wrote these keys at the top, and read them in their sections too.
     for (section, key) in [
         ("queues", "consumer_stall_seconds"),
-        ("queues", "drop_floor_percent"),
         ("limits", "tcp_keepalive_seconds"),
         ("limits", "wait_for_slow_subscribers"),
     ] {

@@ -29,7 +29,6 @@ pub use devices::Devices;
 pub use error::ConfigError;
 use mqtt_auth::limits::ConsumerStall;
 use mqtt_auth::{AclMode, ClientIdRule, IssuerSettings, LoginServerSettings, Policy};
-use mqtt_cluster::node::api::{DropFloor, SpaceSettings};
 pub use mqtt_frontend::listener::settings::{
     CertificateFiles, ClientCertificates, Listen, ListenTls, Network, TlsVersion, UserFrom,
 };
@@ -157,8 +156,6 @@ pub struct Config {
     pub queues: QueuePolicy,
     /// When a consumer counts as stalled.
     pub consumer_stall: ConsumerStall,
-    /// Who loses messages when space is short.
-    pub space: SpaceSettings,
     /// Limits on what teams store.
     pub quotas: Quotas,
     /// Seconds for which a replica may be missing before its shard gets another one.
@@ -415,10 +412,6 @@ impl Config {
                 Some(shards) => within("replication.shards", shards, SHARDS_MAX)?,
             },
             consumer_stall: queues.consumer_stall_seconds.map(|seconds| ConsumerStall { seconds }).unwrap_or_default(),
-            space: SpaceSettings {
-                floor: queues.drop_floor_percent.map(drop_floor).transpose()?,
-                forgotten_after_seconds: sessions.forgotten_after_seconds.map(forgotten_after_seconds).transpose()?,
-            },
             queues: queue_policy(queues)?,
             quotas: Quotas::new(file.quotas.unwrap_or_default())
                 .map_err(|error| ConfigError::value(&error.key, &error.value, &error.remedy))?,
@@ -469,21 +462,8 @@ fn parse(path: &Path, text: &str) -> Result<file::File, ConfigError> {
     file::parse(text).map_err(|error| ConfigError::malformed(path, text, &error))
 }
 
-fn drop_floor(percent: f64) -> Result<DropFloor, ConfigError> {
-    let remedy = format!("choose from 0 to {}", DropFloor::PERCENT_MAX);
-    DropFloor::from_percent(percent).ok_or_else(|| ConfigError::value("queues.drop_floor_percent", percent, &remedy))
-}
-
 fn queue_policy(file: file::Queues) -> Result<QueuePolicy, ConfigError> {
-    let file::Queues {
-        overflow,
-        messages_max,
-        bytes_max,
-        classes,
-        per_shard,
-        consumer_stall_seconds: _,
-        drop_floor_percent: _,
-    } = file;
+    let file::Queues { overflow, messages_max, bytes_max, classes, per_shard, consumer_stall_seconds: _ } = file;
     let default = QueuePolicy::unlimited();
     let policy = QueuePolicy {
         overflow: overflow.unwrap_or_default(),
@@ -494,13 +474,6 @@ fn queue_policy(file: file::Queues) -> Result<QueuePolicy, ConfigError> {
     };
     policy.check().map_err(|error| ConfigError::value(&error.key, &error.value, &error.remedy))?;
     Ok(policy)
-}
-
-fn forgotten_after_seconds(seconds: u64) -> Result<u32, ConfigError> {
-    u32::try_from(seconds).map_err(|_| {
-        let remedy = format!("choose from 1 to {}, or 0 for never", u32::MAX);
-        ConfigError::value("sessions.forgotten_after_seconds", seconds, &remedy)
-    })
 }
 
 fn absence_seconds_max(file: &file::Sessions) -> Result<u32, ConfigError> {

@@ -121,7 +121,6 @@ pub async fn start(config: Config, run: Run, set_log_filter: Option<SetLogFilter
     let (cluster_channels, cluster) = api::channels();
     serve_stored_users(policy.subscribe(), &cluster).await;
     let quotas = watch::Sender::new(config.quotas.clone());
-    let space = watch::Sender::new(config.space);
     let span_counts = Arc::<SpanCounts>::default();
     let (spans, sending) = match &config.telemetry {
         None => (None, None),
@@ -148,13 +147,7 @@ pub async fn start(config: Config, run: Run, set_log_filter: Option<SetLogFilter
     }
 
     let commands = handles.iter().map(|handle| handle.commands.clone()).collect();
-    let shared = Shared {
-        memory: memory.clone(),
-        auth: auth.clone(),
-        spans,
-        quotas: quotas.subscribe(),
-        space: space.subscribe(),
-    };
+    let shared = Shared { memory: memory.clone(), auth: auth.clone(), spans, quotas: quotas.subscribe() };
     let ended = spawn_cluster(&config, store, shared, clock.clone(), from_workers, commands, cluster_channels)?;
     let restore_failed = restore::spawn(&config, &cluster).context("cannot start the thread that restores")?;
 
@@ -195,7 +188,6 @@ pub async fn start(config: Config, run: Run, set_log_filter: Option<SetLogFilter
     tokio::spawn(reloader.run(requests, move |report, Reloader { config, .. }| {
         told.reloaded(report);
         quotas.send_replace(config.quotas.clone());
-        space.send_replace(config.space);
         absence.store(config.absence_seconds_max, Ordering::Relaxed);
     }));
     let probe = Arc::new(Probe::default());
@@ -374,7 +366,6 @@ struct Shared {
     auth: AuthHandle,
     spans: Option<Spans>,
     quotas: watch::Receiver<Quotas>,
-    space: watch::Receiver<api::SpaceSettings>,
 }
 
 fn spawn_cluster(
@@ -491,7 +482,7 @@ fn tell_recovery(recovered: &Recovered) {
 
 #[expect(clippy::disallowed_methods, reason = "what is random in a process begins here")]
 fn cluster_config(config: &Config, store: Store, shared: Shared) -> ClusterConfig {
-    let Shared { memory, auth, spans, quotas, space } = shared;
+    let Shared { memory, auth, spans, quotas } = shared;
     let peers = config.cluster.as_ref();
     let marker = peers.and_then(|peers| peers.bootstrap_marker.clone());
     let named = peers.is_some_and(|peers| peers.bootstrap.as_deref() == Some(&config.node_name));
@@ -543,7 +534,7 @@ fn cluster_config(config: &Config, store: Store, shared: Shared) -> ClusterConfi
         settings: settings(config),
         pause_max: Duration::from_millis(config.pause_max_ms),
         quotas,
-        space,
+        space: watch::channel(Default::default()).1,
         user_of_token: mqtt_auth::sources::user_of_token,
         spans,
         seed: rand::random::<u64>(),

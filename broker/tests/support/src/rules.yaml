@@ -138,7 +138,7 @@
   rejects: { spec: { replicas: 3, config: { cluster: {} } } }
   says: config can't set node, data_dir
 - rule: config has only the moved keys of limits and queues
-  accepts: { spec: { replicas: 3, config: { limits: { tcp_keepalive_seconds: 0 }, queues: { drop_floor_percent: 5 } } } }
+  accepts: { spec: { replicas: 3, config: { limits: { tcp_keepalive_seconds: 0 }, queues: { consumer_stall_seconds: 5 } } } }
   rejects: { spec: { replicas: 3, config: { limits: { connections_max: 1 } } } }
   says: config can't set node, data_dir
 - rule: auth.serviceAccounts needs MqttUsers

@@ -220,7 +220,6 @@ fn behaviour(spec: &MqttBrokerSpec, record: &ClusterRecord) -> [(&'static str, M
         ("classes", (!classes.is_empty()).then(|| json!(classes))),
         ("per_shard", Some(json!(per_shard))),
         ("consumer_stall_seconds", spec.queues.consumer_stall_seconds.map(Value::from)),
-        ("drop_floor_percent", spec.queues.drop_floor_percent.map(Value::from)),
     ];
     let mut limits = set([("wait_for_slow_subscribers", spec.limits.wait_for_slow_subscribers.map(Value::from))]);
     limits.extend(spec.limits.set().map(|(name, value)| (name.to_owned(), json!(value))));
@@ -236,10 +235,7 @@ fn behaviour(spec: &MqttBrokerSpec, record: &ClusterRecord) -> [(&'static str, M
 }
 
 fn sessions(sessions: &Sessions) -> Map<String, Value> {
-    set([
-        ("absence_seconds_max", sessions.absence_seconds_max.map(Value::from)),
-        ("forgotten_after_seconds", sessions.forgotten_after_seconds.map(Value::from)),
-    ])
+    set([("absence_seconds_max", sessions.absence_seconds_max.map(Value::from))])
 }
 
 fn presence(presence: &Presence) -> Map<String, Value> {

@@ -156,7 +156,6 @@ queues:
   classes: [{name: meters, user: plant, clientId: 'meter-*', overflow: DropOldest, messagesMax: 10, bytesMax: 4096}]
   perShard: {sessionsMax: 4000000}
   consumerStallSeconds: 300
-  dropFloorPercent: 2.5
 sharedSubscriptions: {strategy: HashTopic}
 log: {format: Json, filter: debug}
 config: {sys_interval_seconds: 60}
@@ -202,14 +201,14 @@ fn a_moved_key_is_written_in_its_section_wherever_the_resource_has_it() {
         serde_yaml::from_str(config_text(&Draft::of(spec).build().config_map).unwrap()).unwrap()
     };
     let limits = "tcp_keepalive_seconds: 0, wait_for_slow_subscribers: false";
-    let queues = "consumer_stall_seconds: 9, drop_floor_percent: 2.5";
+    let queues = "consumer_stall_seconds: 9";
     let mut expected = serde_json::Value::Object(config("{}"));
     crate::fixtures::merge(
         &mut expected,
         &serde_yaml::from_str(&format!("{{limits: {{{limits}}}, queues: {{{queues}}}}}")).unwrap(),
     );
     for spec in [
-        "{limits: {tcpKeepaliveSeconds: 0, waitForSlowSubscribers: false}, queues: {consumerStallSeconds: 9, dropFloorPercent: 2.5}}",
+        "{limits: {tcpKeepaliveSeconds: 0, waitForSlowSubscribers: false}, queues: {consumerStallSeconds: 9}}",
         &format!("config: {{limits: {{{limits}}}, queues: {{{queues}}}}}"),
         &format!("config: {{{limits}, {queues}}}"),
     ] {

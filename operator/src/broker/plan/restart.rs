@@ -136,7 +136,7 @@ mod tests {
             "{image: i, queues: {classes: [{name: a, user: u}], perShard: {sessionsMax: 100}}}",
             "{image: i, limits: {connectionsMax: 1}, log: {filter: debug}, queues: {messagesMax: 1}, sharedSubscriptions: {strategy: Random}}",
             "{image: i, limits: {tcpKeepaliveSeconds: 0, waitForSlowSubscribers: true}}",
-            "{image: i, queues: {consumerStallSeconds: 0, dropFloorPercent: 0}}",
+            "{image: i, queues: {consumerStallSeconds: 0}}",
             "{image: i, presence: {enabled: true}}",
             "{image: i, podDisruptionBudget: {enabled: false}, monitoring: {enabled: false}}",
         ] {

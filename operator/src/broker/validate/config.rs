@@ -13,7 +13,7 @@ pub(super) fn check(spec: &MqttBrokerSpec, report: &mut impl FnMut(&str, String)
     }
     for settings in MOVED_KEYS.map(|moved| moved.settings(spec)) {
         let Some(((first, wanted), others)) = settings.split_first() else { continue };
-        for (path, value) in others.iter().filter(|(_, value)| !is_same(value, wanted)) {
+        for (path, value) in others.iter().filter(|(_, value)| value != wanted) {
             report(path, format!("is {value}, but {first} is {wanted}: they are the same setting, remove one of them"));
         }
     }
@@ -29,11 +29,6 @@ fn reserved_paths(section: &str, written: &Value) -> Vec<String> {
     } else {
         others.iter().map(|key| format!("{section}.{key}")).collect()
     }
-}
-
-/// As values of JSON, 5 and 5.0 would differ.
-fn is_same(one: &Value, other: &Value) -> bool {
-    one == other || one.is_number() && one.as_f64() == other.as_f64()
 }
 
 #[cfg(test)]
@@ -52,14 +47,14 @@ mod tests {
                 "spec.config.limits.wait_for_slow_subscribers: is false, but spec.limits.waitForSlowSubscribers is true",
             ),
             (
-                "{config: {drop_floor_percent: 2, queues: {drop_floor_percent: 2.5}}}",
-                "spec.config.drop_floor_percent: is 2, but spec.config.queues.drop_floor_percent is 2.5",
+                "{config: {consumer_stall_seconds: 2, queues: {consumer_stall_seconds: 3}}}",
+                "spec.config.consumer_stall_seconds: is 2, but spec.config.queues.consumer_stall_seconds is 3",
             ),
             (
-                "{config: {queues: {drop_floor_percent: 2, bytes_max: 1}}}",
+                "{config: {queues: {consumer_stall_seconds: 2, bytes_max: 1}}}",
                 "spec.config.queues.bytes_max: is set by the",
             ),
-            ("{config: {limits: {drop_floor_percent: 2}}}", "spec.config.limits: is set by the operator"),
+            ("{config: {limits: {consumer_stall_seconds: 2}}}", "spec.config.limits: is set by the operator"),
         ] {
             let said = validate(&broker(spec)).unwrap_err().to_string();
             assert!(said.starts_with(words), "{said}");
@@ -68,6 +63,6 @@ mod tests {
 
     #[test]
     fn places_that_agree_are_no_conflict() {
-        validate(&broker("{queues: {dropFloorPercent: 5}, config: {drop_floor_percent: 5}}")).unwrap();
+        validate(&broker("{queues: {consumerStallSeconds: 5}, config: {consumer_stall_seconds: 5}}")).unwrap();
     }
 }

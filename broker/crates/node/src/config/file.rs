@@ -102,7 +102,7 @@ pub struct File {
     /// The retained state of each client on `$SYS/presence/CLIENT_ID`. It needs the same settings on every node.
     pub presence: Option<Presence>,
     /// Queues of persistent sessions, of the cluster that this node bootstraps. `PUT /api/v1/queues` of the admin API changes them
-    /// later. Only `consumer_stall_seconds` and `drop_floor_percent` are settings of each node, and are reloaded.
+    /// later. Only `consumer_stall_seconds` is a setting of each node.
     pub queues: Option<Queues>,
     /// Limits on what teams store: at most 256, with 4096 prefixes in all. The prefixes of two quotas must not overlap. Give all nodes the
     /// same list; see [Quotas](../sizing.md#quotas).
@@ -169,13 +169,6 @@ pub struct Sessions {
     /// Range: 0 to 4294967295.
     /// Reload: yes.
     pub absence_seconds_max: Option<u64>,
-    /// A session that drops its oldest messages is forgotten when its client has been away for this long. Forgotten sessions lose
-    /// their messages first [when space is short](../sizing.md#when-the-disk-fills), and keep their subscriptions. Time in which the
-    /// cluster was down does not count. 0 is never. Give every broker the same.
-    /// Default: `2592000`, which is 30 days; a day before cluster version 8.
-    /// Range: 0 to 4294967295.
-    /// Reload: yes.
-    pub forgotten_after_seconds: Option<u64>,
 }
 
 /// The section `presence`.
@@ -417,12 +410,6 @@ pub struct Queues {
     /// Default: `60`.
     /// Reload: yes.
     pub consumer_stall_seconds: Option<u32>,
-    /// The percentage of a store's room, or of a quota, below which no queue loses a message [when that is full](../sizing.md#when-the-disk-fills),
-    /// unless its session is forgotten. With a higher floor, queues keep more, and publishers are refused sooner. Choose from 0 to 12.5,
-    /// and give every broker the same.
-    /// Default: `2`; 12.5 before cluster version 8.
-    /// Reload: yes.
-    pub drop_floor_percent: Option<f64>,
 }
 
 /// The section `cluster`.

@@ -445,11 +445,9 @@ fn only_the_disk_limits_a_queue_unless_a_key_is_set() {
 
 #[test]
 fn the_settings_of_a_node_in_queues_are_no_part_of_the_policy() {
-    let (config, default) =
-        (load("queues: {consumer_stall_seconds: 7, drop_floor_percent: 1.5}").unwrap(), load("").unwrap());
-    assert!(config.consumer_stall != default.consumer_stall && config.space != default.space);
+    let (config, default) = (load("queues: {consumer_stall_seconds: 7}").unwrap(), load("").unwrap());
+    assert_ne!(config.consumer_stall, default.consumer_stall);
     assert_eq!(config.queues, default.queues);
-    refused("queues: {drop_floor_percent: 13}", &["queues.drop_floor_percent: 13: choose from 0 to 12.5"]);
 }
 
 #[test]

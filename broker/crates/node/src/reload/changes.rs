@@ -17,7 +17,6 @@ impl Reloader {
             source,
             trusted_proxies,
             consumer_stall,
-            space,
             node_name,
             zone,
             workers,
@@ -136,9 +135,6 @@ impl Reloader {
             // A token that is withdrawn must not wait for the restart.
             old.provisioners = new.provisioners;
         }
-        take(report, "queues.drop_floor_percent", &mut old.space.floor, space.floor);
-        let forgotten_after_seconds = &mut old.space.forgotten_after_seconds;
-        take(report, "sessions.forgotten_after_seconds", forgotten_after_seconds, space.forgotten_after_seconds);
         take(report, "queues.consumer_stall_seconds", &mut old.consumer_stall, consumer_stall);
         take(
             report,

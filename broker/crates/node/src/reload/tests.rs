@@ -30,7 +30,6 @@ fn a_reloaded_key_of_queues_or_limits_is_reported_by_its_name() {
     };
     for (section, key, value) in [
         ("queues", "consumer_stall_seconds", "7"),
-        ("queues", "drop_floor_percent", "1"),
         ("limits", "tcp_keepalive_seconds", "0"),
         ("limits", "wait_for_slow_subscribers", "true"),
     ] {
