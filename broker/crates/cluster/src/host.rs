@@ -67,10 +67,9 @@ use self::replicas::Replicas;
 use self::session_queues::SessionRequest;
 use self::space::ScopeReport;
 use self::space::quotas::QuotaReport;
-pub use self::space::rule::{Contents, Fate, ForgottenSessions, Holder};
-pub use self::space::{DropFloor, SpaceSettings};
+pub use self::space::rule::{Contents, Holder};
 use crate::control::replica::Replica;
-use crate::control::status::Overflows;
+use crate::control::status::{Overflows, Waiting};
 
 /// Interval at which expired items are removed and unanswered requests are repeated.
 const TICK: Duration = Duration::from_millis(500);
@@ -167,6 +166,9 @@ impl ShardHost {
 
     fn tick(&self) {
         self.origin().tick();
+        if self.leaders.shared().stores.is_full_alone() {
+            self.origin().refuse_all_held();
+        }
         self.inspections.borrow_mut().ask(&self.io);
         self.partition_queries.borrow_mut().tick(&self.io);
         self.captures.borrow_mut().tick();
@@ -228,10 +230,7 @@ impl ShardHost {
             ShardFrame::PayerUsage { shard, report, holders, payers } => {
                 leaders.reported(from, shard, report.with_holders(HolderUsage { payers: Some(*payers), ..holders }))
             }
-            ShardFrame::NominalRoom { bytes } => {
-                leaders.shared().stores.announced_room(from.node, bytes);
-                io.end_of_turn.ask();
-            }
+            ShardFrame::NominalRoom { .. } => {}
             // Without an answer the other leader asks again.
             ShardFrame::AskMembers { shard, asker, token, client_ids } => {
                 if let Some(busy) = leaders.with(shard, |led| led.busy_members(client_ids)) {
@@ -324,19 +323,30 @@ impl Shards for ShardHost {
             ToCluster::Publish { connection, token, message, targets, .. } if is_fence(&message) => {
                 self.origin().fence(Publisher { connection, token }, &message, &targets);
             }
-            ToCluster::Publish { connection, token, epoch, message, targets, recipients } => {
+            ToCluster::Publish { connection, token, patience, epoch, message, targets, recipients } => {
                 let publisher = (message.qos > QoS::AtMostOnce).then_some(Publisher { connection, token });
                 let receivers = Receivers { targets, members: recipients };
-                self.origin().publish(publisher, epoch, message, receivers);
+                self.origin().publish(publisher, patience, epoch, message, receivers);
             }
-            ToCluster::PublishOnce { connection, token, client_id, epoch, packet_id, message, targets, recipients } => {
+            ToCluster::PublishOnce {
+                connection,
+                token,
+                patience,
+                client_id,
+                epoch,
+                packet_id,
+                message,
+                targets,
+                recipients,
+            } => {
                 let publish = PublishOnce { client_id, epoch, packet_id, message, fanout: Fanout::default() };
                 let receivers = Receivers { targets, members: recipients };
-                self.origin().publish_once(Publisher { connection, token }, publish, receivers);
+                self.origin().publish_once(Publisher { connection, token }, patience, publish, receivers);
             }
             ToCluster::HeardRefusal { connection, token } => {
                 self.origin().heard_refusal(Publisher { connection, token })
             }
+            ToCluster::StopWaiting { connection } => self.origin().stop_waiting(connection),
             ToCluster::Echoed { token } => {
                 self.origin().echoed(token);
                 self.receiver().echoed(token);
@@ -681,6 +691,10 @@ impl Shards for ShardHost {
 
     fn overflows(&self) -> Overflows {
         self.leaders.shared().overflows.clone()
+    }
+
+    fn waiting(&self) -> Waiting {
+        self.origin().waiting()
     }
 
     fn totals(&self) -> Totals {

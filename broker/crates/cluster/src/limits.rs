@@ -201,6 +201,14 @@ pub const RETAINED_QUESTIONS_MAX: usize = 65_536;
 /// more wait. A member without which its group has no majority is not slowed down.
 pub const CATCH_UP_BYTES_PER_SECOND: u64 = 16 << 20;
 
+/// Lines of held messages that a node tries in one tick. At the limit, each waits for some more ticks.
+pub(crate) const LINES_PER_TICK_MAX: usize = 256;
+
+/// Held messages that a node repeats at a time, beside one for each publisher that has begun to continue. So they take little of the
+/// streams from other publishers, and cannot outrun the limits of a small store.
+pub(crate) const REPETITIONS_IN_FLIGHT_MAX: mqtt_model::flow::Amount =
+    mqtt_model::flow::Amount { items: 256, bytes: 256 << 10 };
+
 // Limits that depend on each other.
 /// How long a leader pauses its relays to other shards for the cut of a backup, unless it is told to resume.
 pub const RELAY_PAUSE_MAX: Duration = Duration::from_secs(1);

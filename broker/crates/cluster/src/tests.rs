@@ -161,7 +161,6 @@ impl Cluster {
             commit_delay: None,
             pause_max: crate::limits::PAUSE_MAX_DEFAULT,
             quotas: tokio::sync::watch::Sender::default().subscribe(),
-            space: tokio::sync::watch::Sender::default().subscribe(),
             user_of_token: |_, _| None,
             take_over: self.database.as_ref().map(|database| database.take_over(name)),
             settings: Settings::default(),

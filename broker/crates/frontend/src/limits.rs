@@ -132,6 +132,14 @@ pub const UNREAD_BYTES_MAX: usize = 4 << 20;
 /// Bytes of one client's messages that wait for their acknowledgement: half of what may wait for a slow subscriber by default. At the
 /// limit, the client is not read until one is acknowledged.
 pub const RECEIPTS_BYTES_MAX: usize = 8 << 20;
+/// The budget of a node for messages that wait for room. Beyond it, a waiting client is not read past its next message above QoS 0.
+pub(crate) const HELD_BUDGET_BYTES_MAX: usize = 128 << 20;
+/// That budget is at most one part in so many of the memory limit.
+pub(crate) const HELD_BUDGET_PARTS: usize = 8;
+/// Beyond one part in so many of the memory limit, a client whose message would wait too is disconnected, without its will.
+pub(crate) const HELD_BYTES_MAX_PARTS: usize = 4;
+/// A waiting client that is not read is checked for having gone at this interval.
+pub(crate) const WAITING_PEER_CHECK_MS: u64 = 2_000;
 /// A 5.0 client may exceed the Receive Maximum by one part in so many: some do not count what they have sent before CONNACK.
 pub(crate) const RECEIVE_MAXIMUM_EXCESS_PARTS: usize = 32;
 /// Bytes of messages above QoS 0 that may wait in one worker beyond 16 times the limits of their clients (`limits.waiting_items_max`,

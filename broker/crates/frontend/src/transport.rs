@@ -10,7 +10,7 @@ pub mod stream;
 pub mod websocket;
 
 pub use activity::Quiet;
-pub(crate) use activity::unanswered;
+pub(crate) use activity::{is_closed_by_peer, unanswered};
 pub use client_address::ClientAddress;
 pub(crate) use path::{Path, poll_little_unsent};
 pub use send_buffer::SendBuffer;

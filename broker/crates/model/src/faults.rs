@@ -90,11 +90,9 @@ bugs! {
     ForgetGroupLeases = "forget-group-leases",
     /// A backup takes the shards where it finds them, although messages pass between them (K16).
     CutAnywhere = "cut-anywhere",
-    /// Another program's file on one node makes queues drop messages (K14).
-    DropForForeignFiles = "drop-for-foreign-files",
     /// A message counts once for each session that waits for it (K14).
     CountEveryCopy = "count-every-copy",
-    /// Unread messages are dropped while a message queue keeps its history (K14).
+    /// Publishers wait while a message queue keeps its history (K14).
     KeepHistory = "keep-history",
     /// A node that stood still goes on serving connections that have lost their client ids meanwhile (K4).
     ServeRevoked = "serve-revoked",
@@ -104,20 +102,18 @@ bugs! {
     SkipPreVote = "skip-pre-vote",
     /// A node that has failed leads and serves again as soon as it is heard (K2).
     SkipProbation = "skip-probation",
-    /// A queue loses messages although a holder that cannot shrink is larger (K14).
-    DropFromSmaller = "drop-from-smaller",
     /// Dead letters move to a queue that is full (K14).
     OverfillDeadLetters = "overfill-dead-letters",
     /// A store that retained messages have filled refuses their deletion and replacement (K14).
     RefuseReplacements = "refuse-replacements",
     /// The copies of retained messages that only sessions still have count for no holder (K14).
     HideCopies = "hide-copies",
-    /// Forgotten sessions keep their messages while others lose theirs or are refused (K14).
-    SpareForgotten = "spare-forgotten",
-    /// A queue below the floor loses messages for one that others receive (K14).
-    DropForOtherReceivers = "drop-for-other-receivers",
-    /// A queue below the floor loses messages because it is among the longest (K14).
-    IgnoreDropFloor = "ignore-drop-floor",
+    /// A message is acknowledged although the queue of a session had no room for it (K14).
+    DropWhenFull = "drop-when-full",
+    /// Messages that wait for room are not repeated (K14).
+    NeverResume = "never-resume",
+    /// A message passes the earlier ones of its topic that wait for room (K5).
+    OvertakeHeld = "overtake-held",
     /// A login reads its user from a replica that may be behind (K20).
     ReadStaleUsers = "read-stale-users",
     /// A revocation is answered before the other nodes have closed the user's connections (K20).

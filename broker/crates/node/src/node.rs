@@ -534,7 +534,6 @@ fn cluster_config(config: &Config, store: Store, shared: Shared) -> ClusterConfi
         settings: settings(config),
         pause_max: Duration::from_millis(config.pause_max_ms),
         quotas,
-        space: watch::channel(Default::default()).1,
         user_of_token: mqtt_auth::sources::user_of_token,
         spans,
         seed: rand::random::<u64>(),

@@ -20,6 +20,8 @@ pub use self::macos::*;
 /// What the kernel knows of a TCP connection.
 #[derive(Clone, Copy, Debug)]
 pub struct TcpInfo {
+    /// Neither side has closed the connection.
+    pub is_established: bool,
     /// The congestion window.
     pub window_bytes: u64,
     /// The smoothed round-trip time.

@@ -71,6 +71,9 @@ pub fn end_with_parent(command: &mut Command) {
     unsafe { command.pre_exec(ask) };
 }
 
+/// The state of an open connection in `tcp_info`, which `libc` does not name.
+const TCP_ESTABLISHED: u8 = 1;
+
 /// `None` if the kernel does not tell.
 pub fn tcp_info(socket: BorrowedFd<'_>) -> Option<TcpInfo> {
     // SAFETY: the structure has only integers, for which zero is a value.
@@ -82,6 +85,7 @@ pub fn tcp_info(socket: BorrowedFd<'_>) -> Option<TcpInfo> {
     // QEMU answers with the first four bytes. gVisor leaves the times at zero, and also the segment size, which every connection has.
     let is_complete = bytes as usize >= offset_of!(libc::tcp_info, tcpi_advmss) && info.tcpi_snd_mss > 0;
     (result == 0 && is_complete).then(|| TcpInfo {
+        is_established: info.tcpi_state == TCP_ESTABLISHED,
         window_bytes: u64::from(info.tcpi_snd_cwnd) * u64::from(info.tcpi_snd_mss),
         round_trip_us: info.tcpi_rtt.into(),
         since_received: Duration::from_millis(info.tcpi_last_data_recv.into()),

@@ -331,10 +331,9 @@ impl Shard {
                     outcome
                 })
             }
-            Command::LeaseOut { message, to, fallback } => match self.has_room_for(message.size()) {
-                true => self.lease_out(to, message, Some(fallback), effects),
-                false => Outcome::Refused(Refusal::Quota),
-            },
+            Command::LeaseOut { message, to, fallback } => {
+                self.lease_published((origin, seq), to, message, fallback, effects)
+            }
             Command::SetQueues(policy) => {
                 self.finish_broadcasts();
                 self.set_queue_policy(policy);

@@ -147,7 +147,7 @@ impl Shard {
         }
     }
 
-    /// The message is acknowledged, so space that has become short since cannot refuse it. A full queue meets its policy, and counts that.
+    /// The message is acknowledged, so space that has become short since cannot refuse it.
     fn queue_pending(
         &mut self,
         receiver: Match,
@@ -155,7 +155,7 @@ impl Shard {
         retained_topic: Option<&str>,
         effects: &mut Vec<Effect>,
     ) {
-        let _ = self.queue_for(receiver, message, retained_topic, Assurance::Promised, effects);
+        self.queue_for(receiver, message, retained_topic, Assurance::Promised, effects);
     }
 }
 

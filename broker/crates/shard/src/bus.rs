@@ -174,6 +174,18 @@ pub struct PeerMessage {
     pub publisher: Option<(ConnectionId, u64)>,
 }
 
+/// Where a publisher waits for room, instead of being refused.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum Patience {
+    /// Nowhere: it is a request of the admin API, or the broker itself.
+    #[default]
+    None,
+    /// At a full store. MQTT 5.0 has a reason code for the other limits.
+    AtStore,
+    /// At every limit.
+    Always,
+}
+
 /// From a worker to the cluster thread.
 #[derive(Debug)]
 #[expect(missing_docs, reason = "fields such as `connection` and `token` mean the same in every variant")]
@@ -211,6 +223,7 @@ pub enum ToCluster {
     Publish {
         connection: ConnectionId,
         token: u64,
+        patience: Patience,
         /// The epoch of the publisher's connection; 0 if it has none.
         epoch: u64,
         message: Message,
@@ -224,6 +237,7 @@ pub enum ToCluster {
     PublishOnce {
         connection: ConnectionId,
         token: u64,
+        patience: Patience,
         client_id: ClientId,
         epoch: u64,
         packet_id: u16,
@@ -234,6 +248,8 @@ pub enum ToCluster {
     },
     /// The worker has handled a [`ToWorker::Published`] with a refusal.
     HeardRefusal { connection: ConnectionId, token: u64 },
+    /// A connection has ended while messages of it were held: [`ToWorker::AwaitRoom`]. They are discarded.
+    StopWaiting { connection: ConnectionId },
     /// PUBREL of a persistent session. Answered by [`ToWorker::ExchangeEnded`].
     EndExchange { connection: ConnectionId, client_id: ClientId, epoch: u64, packet_id: u16 },
     /// Acknowledgements of a persistent session's client. Answered by [`ToWorker::Acknowledged`] if they include
@@ -382,12 +398,19 @@ pub enum ToWorker {
         connection: ConnectionId,
         token: u64,
         /// [`Outcome::Stored`] with the number of queues and nodes that have the message, or [`Outcome::Refused`];
-        /// [`Outcome::Done`] for a placeholder, and after [`ToWorker::AwaitReaders`].
+        /// [`Outcome::Done`] for a placeholder, and after [`ToWorker::AwaitReaders`] or [`ToWorker::AwaitRoom`].
         outcome: Outcome,
     },
     /// Before the answer to a publish: one more [`ToWorker::Published`] comes when slow readers with persistent sessions have made
     /// room for the message.
     AwaitReaders { connection: ConnectionId, token: u64 },
+    /// Before the answer to a publish: some of it has no room, and is held. One more [`ToWorker::Published`] comes when that has ended.
+    AwaitRoom {
+        connection: ConnectionId,
+        token: u64,
+        /// The memory of all messages that the node holds.
+        held_bytes: usize,
+    },
     /// Before [`ToWorker::Opened`]: the connection's first PUBLISH waits for [`ToWorker::WillsArrived`].
     AwaitWills { connection: ConnectionId },
     /// No earlier will on the topic of the connection's own can follow its messages any more.

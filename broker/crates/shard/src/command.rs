@@ -13,18 +13,19 @@ use mqtt_model::read_rules::{ReadRules, RuleList};
 use serde::{Deserialize, Serialize};
 
 use crate::backup::{RestoreBatch, Restored};
+use crate::legacy::forgotten::DropSettings;
 use crate::legacy::other_receivers::OtherReceiver;
+use crate::legacy::payers::Collect;
 use crate::message_queue::QueueCommand;
 use crate::policy_record;
 use crate::presence::{PresenceCommand, WithEvents};
 use crate::queue::removal::Removal;
 use crate::queue_policy::QueuePolicy;
+use crate::refusal_cause::FullHolder;
 use crate::refusals::Flow;
 use crate::restrictions::RightsCommand;
 use crate::space::SpaceCommand;
-use crate::space::forgotten::DropSettings;
 use crate::space::holders::{HolderLimits, Scope};
-use crate::space::payers::Collect;
 use crate::space::reserve::Reserves;
 use crate::users::UserCommand;
 
@@ -282,7 +283,7 @@ pub enum Command {
     SetDropSettings(DropSettings),
     /// Sets the reserves of the store or of a quota.
     SetReserves(Scope, Box<Reserves>),
-    /// Takes space back from forgotten sessions, or in version 7 from those that owe to the reserve of readers.
+    /// Takes space back from forgotten sessions, or from those that owe to the reserve of readers. Only in the logs of releases 0.6 and 0.7.
     Collect(Box<Collect>),
     /// [`Command::Publish`] of a message that another receiver takes, so that no queue which may drop has it refused. Only nodes of
     /// release 0.6 send this and the next.
@@ -606,7 +607,7 @@ pub enum Effect {
     Opened(ClientId),
     /// The queue of a connected session has new messages to send.
     Deliverable(ClientId),
-    /// A session has lost messages because its queue is full.
+    /// The queue of a session is full, and has dropped or refused a message.
     Overflowed(ClientId),
     /// A connection has lost its client id and must close. Its node answers with [`Command::Released`].
     Evict {
@@ -701,7 +702,7 @@ pub enum Outcome {
 }
 
 /// Why a shard refuses a command.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum Refusal {
     /// A limit of the shard is reached: 0x97 Quota exceeded.
     Quota,
@@ -711,10 +712,19 @@ pub enum Refusal {
     Unavailable,
     /// The session belongs to another user: 0x87 Not authorized.
     NotOwner,
+    /// A holder has no room for a message. From version 9 on; before, [`Refusal::Quota`]. A worker is never told this.
+    Full(FullHolder),
     /// The node's disk or memory has no room for the command now: CONNACK or DISCONNECT 0x89 Server busy. A node tells this to its
     /// own workers only; it is in no frame and no log entry.
     #[serde(skip)]
     Shortage,
+}
+
+impl Refusal {
+    /// Whether a message that is refused in this way may be stored once there is more room.
+    pub fn is_for_room(self) -> bool {
+        matches!(self, Refusal::Quota | Refusal::Full(_))
+    }
 }
 
 /// A message from a persistent session's queue to its client.

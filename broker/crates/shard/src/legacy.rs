@@ -4,8 +4,13 @@
 
 pub(crate) mod disk_budget;
 mod equal_share;
+pub(crate) mod forgotten;
+pub(crate) mod levelling;
 pub(crate) mod other_receivers;
+pub(crate) mod payers;
 pub(crate) mod read_rules;
+pub(crate) mod relief;
 pub(crate) mod scaled_reserves;
+mod shares;
 pub(crate) mod short_queues;
 pub(crate) mod sweep;

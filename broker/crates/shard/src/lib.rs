@@ -55,12 +55,13 @@ pub use inspection::{
     find_absent_subscribers, find_shared_groups,
 };
 pub use legacy::disk_budget::QueueUsage;
-pub use legacy::scaled_reserves::RESERVE_FACTOR;
+pub use legacy::forgotten::DropSettings;
 pub use outbox::relay::encoded_leaving;
 pub use queue::long_queues::LongQueue;
 pub use queue::peek::{PeekedMessage, QueuePlace, QueueRead, QueuedId};
 pub use queue::removal::Removal;
 pub use queue_policy::{Overflow, PolicyError, QueueClass, QueueLimits, QueuePolicy, ShardLimits};
+pub use refusal_cause::{FullHolder, Limit};
 pub use refusals::Flow;
 pub use restrictions::{
     RightsChange, RightsCommand, RightsReport, SuspendedSubscription, Suspension, dropped_withheld_messages,

@@ -84,10 +84,8 @@ pub(crate) const SWEEP_BATCH_ITEMS: usize = 4096;
 pub(crate) const SWEPT_RUNS_MAX: usize = 64;
 /// What a message takes in a queue beside its own bytes, however small it is, and in the shard once more.
 pub const QUEUE_ENTRY_BYTES: usize = 64;
-/// Bytes in all queues of one shard, a message that stands in several counted once. At the limit the largest queues lose their
-/// oldest messages. Where `queues.overflow` lets none be lost, a queue grows no larger than half of what is left, and from half of
-/// the bound on, all queues of one user no larger than what is left: however many are full, there is room for others.
-/// Default of `queues.per_shard.queue_bytes_max`.
+/// Bytes in all queues of a shard that has no store, a message that stands in several counted once. Near the limit, the publishers of the
+/// largest queues and users wait first.
 pub const SHARD_QUEUE_BYTES_MAX: usize = 256 << 20;
 /// Bytes that every queue may have, as long as there is room in the shard.
 pub const QUEUE_SHARE_BYTES_MIN: usize = 64 << 10;

@@ -50,8 +50,9 @@ use crate::outbox::Requester;
 use crate::queue::stored::{Outline, Stored};
 use crate::queue::{QueueTotals, Queued};
 use crate::queue_policy::Overflow;
+use crate::refusal_cause::Limit;
 use crate::space::Assurance;
-use crate::space::reserve::may_use_reserve;
+use crate::space::reserve::Claim;
 use crate::state_machine::Shard;
 
 pub use address::LeaseKind;
@@ -222,14 +223,12 @@ impl Shard {
     pub(crate) fn append(&mut self, id: PartitionId, message: Stored, assurance: Option<Assurance>) -> Outcome {
         let is_moved = assurance.is_none();
         let (free, recoveries, encoded_bytes) = (self.unprotected_bytes(), self.recoveries(), message.kept().len());
-        let (quota, of_quota) = self.quota_overflow(id, encoded_bytes).unzip();
-        let is_reserved = || {
-            !is_moved
-                && message.read(|message| may_use_reserve(self.version, message))
-                && self.partition_has_reserve(id, encoded_bytes)
-        };
-        let shortage = of_quota.or_else(|| self.store_overflow(id, encoded_bytes));
-        let shortage = shortage.filter(|overflow| *overflow != Overflow::Refuse || !is_reserved());
+        let claim = || if is_moved { Claim::None } else { message.read(|message| Claim::of(self.version, message)) };
+        let (shortage, quota) = self.shortage_of_partition(id, encoded_bytes, claim).unzip();
+        let quota = quota.flatten();
+        // Such a message has no publisher that could wait for the room of the shard.
+        let is_reserved =
+            is_moved || (self.is_tight(encoded_bytes) && self.partition_has_reserve(id, encoded_bytes, claim()));
         let drops_for_others = shortage == Some(Overflow::Refuse)
             && assurance == Some(Assurance::OthersReceive)
             && self.message_queues.declaration_of(id).is_some_and(|declared| self.drops_for_others(declared.overflow));
@@ -260,11 +259,17 @@ impl Shard {
         if self.version.has_backlog_gaps() {
             partition.end_restored_ids();
         }
-        match admission {
-            Admission::Store => partition.push(queued, self.now_ms, recoveries, totals),
+        let limit = match admission {
+            Admission::Store => None,
+            Admission::Wait if is_reserved => None,
             Admission::Drop => return Outcome::Stored(0),
-            Admission::Refuse => return Outcome::Refused(Refusal::Quota),
+            Admission::Refuse if shortage.is_none() => Some(Limit::Own),
+            Admission::Refuse | Admission::Wait => Some(Limit::of_scope(quota)),
+        };
+        if let Some(limit) = limit {
+            return Outcome::Refused(self.refusal_by(self.message_queues.name_of(id.queue).unwrap_or_default(), limit));
         }
+        partition.push(queued, self.now_ms, recoveries, totals);
         candidates.grown(&id, &partition.log, bytes);
         self.message_queues.wake(id);
         Outcome::Stored(1)

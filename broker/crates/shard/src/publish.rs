@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use mqtt_model::faults::{self, Bug};
 use mqtt_model::identity::{ClientId, ShardId};
 use mqtt_model::message::{EncodedMessage, MessageView, QoS};
 use mqtt_model::shared_subscription::Member;
@@ -15,9 +16,10 @@ use crate::queue::Queued;
 use crate::queue::stored::{Outline, Stored};
 use crate::queue_policy::Overflow;
 use crate::receivers::{Match, Receivers};
+use crate::refusal_cause::Limit;
 use crate::refusals::{Flow, Path};
 use crate::session::subscriptions::filter_work;
-use crate::space::reserve::may_use_reserve;
+use crate::space::reserve::Claim;
 use crate::space::{Assurance, NoRoom, Shortage};
 use crate::state_machine::Shard;
 use crate::steps::Rest;
@@ -52,7 +54,7 @@ pub(crate) struct Broadcast {
 enum SpaceCheck {
     /// Each before it gets the message.
     Each,
-    /// All before any gets it. A message of QoS 2 that is refused comes again, so it must be in no queue.
+    /// All before any gets it. A message that is refused comes again, so it must be in no queue.
     First(Box<Check>),
     /// The message can no longer be refused.
     Passed,
@@ -61,6 +63,7 @@ enum SpaceCheck {
 /// Such a check while it is made.
 struct Check {
     unchecked: Receivers,
+    claim: Claim,
     /// The queue without room that has the publisher refused, and why.
     shortage: Option<(ClientId, Shortage)>,
     /// Only in cluster version 7, where queues may drop for other receivers instead.
@@ -72,41 +75,34 @@ impl Check {
         self.search.as_ref().map_or(self.shortage.is_some(), ReceiverSearch::is_over)
     }
 
-    fn add(&mut self, shard: &Shard, client_id: ClientId, bytes: usize) {
+    fn add(&mut self, shard: &mut Shard, client_id: ClientId, bytes: usize) {
         self.search.iter_mut().for_each(|search| search.add(shard, &client_id, bytes));
         if self.shortage.is_none() || self.search.as_ref().is_some_and(ReceiverSearch::is_refused) {
-            self.shortage = shard.refusal_by(&client_id, bytes).map(|shortage| (client_id, shortage));
+            let is_at_limit = shard.version.has_lossless_space() && shard.refuses_at_limit(&client_id, bytes);
+            let at_limit = is_at_limit.then_some((NoRoom::Overflow(Overflow::Refuse), None));
+            let shortage = at_limit.or_else(|| shard.shortage_of(&client_id, bytes, || self.claim));
+            self.shortage = shortage.map(|shortage| (client_id, shortage));
         }
     }
 }
 
 /// What has become of a message so far. A later variant overrides an earlier one.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-enum Fate {
+pub(crate) enum Fate {
     Dropped,
-    /// A queue whose policy is to refuse was full. The publisher must not get a success for a message that no queue has (K1, K9).
-    Refused,
-    /// One session that does not read must not keep the message from the others.
+    /// A queue whose policy is to refuse was at its limit.
+    Refused(Refusal),
+    /// From cluster version 9 on, only a will can be both refused and stored.
     Stored,
-    /// A queue that may not pay for a full store loses no acknowledged message (K14).
-    RefusedForSpace,
+    RefusedForSpace(Refusal),
 }
 
 impl Fate {
-    fn of(result: Result<(), NoRoom>) -> Fate {
-        match result {
-            Ok(()) => Fate::Stored,
-            Err(NoRoom::Overflow(Overflow::Refuse)) => Fate::Refused,
-            Err(NoRoom::Overflow(_)) => Fate::Dropped,
-            Err(NoRoom::Refused) => Fate::RefusedForSpace,
-        }
-    }
-
     fn outcome(self, matches: u32) -> Outcome {
         match self {
             Fate::Dropped => Outcome::Stored(0),
             Fate::Stored => Outcome::Stored(matches),
-            Fate::Refused | Fate::RefusedForSpace => Outcome::Refused(Refusal::Quota),
+            Fate::Refused(refusal) | Fate::RefusedForSpace(refusal) => Outcome::Refused(refusal),
         }
     }
 }
@@ -157,7 +153,7 @@ impl Shard {
     }
 
     /// Stores a message for a member of a shared subscription.
-    fn store_for(
+    pub(crate) fn store_for(
         &mut self,
         recipient: &str,
         encoded: &EncodedMessage,
@@ -166,13 +162,23 @@ impl Shard {
         effects: &mut Vec<Effect>,
     ) -> Outcome {
         let (bytes, version) = (message.size() + QUEUE_ENTRY_BYTES, self.version);
-        let space = Member::parse(recipient).map_or(Ok(()), |member| {
-            self.check_space(member.client_id, bytes, assurance, || may_use_reserve(version, message), effects)
-        });
-        match space {
-            Ok(()) if self.has_room_for(message.size()) => self.dispatch(encoded.decode(), effects),
-            Ok(()) => Outcome::Refused(Refusal::Quota),
-            no_room => Fate::of(no_room).outcome(1),
+        if let Some(Member { client_id, .. }) = Member::parse(recipient)
+            && let Err(shortage) =
+                self.check_space(client_id, bytes, assurance, || Claim::of(version, message), effects)
+        {
+            return self.fate_in(client_id, shortage).outcome(1);
+        }
+        // From cluster version 9 on, that has checked the room of the shard too.
+        let has_room = version.has_lossless_space() || self.has_room_for(message.size());
+        if has_room { self.dispatch(encoded.decode(), effects) } else { Outcome::Refused(Refusal::Quota) }
+    }
+
+    /// What becomes of a message for which the queue of a session has no room.
+    fn fate_in(&self, client_id: &str, shortage: Shortage) -> Fate {
+        match shortage {
+            (NoRoom::Overflow(Overflow::Refuse), _) => Fate::Refused(self.refusal_by(client_id, Limit::Own)),
+            (NoRoom::Overflow(_), _) => Fate::Dropped,
+            (NoRoom::Refused, quota) => Fate::RefusedForSpace(self.refusal_by(client_id, Limit::of_scope(quota))),
         }
     }
 
@@ -186,15 +192,21 @@ impl Shard {
         if matches <= 1 && !others_receive {
             return SpaceCheck::Each;
         }
-        let is_all_or_none = matches > 1 && message.qos == QoS::ExactlyOnce && self.version.has_refused_copies();
-        let may_refuse = match may_be_pending {
-            true => self.may_store_refuse(),
-            false => self.may_refuse() || (is_all_or_none && self.queued.has_protected()),
+        let is_lossless = self.version.has_lossless_space();
+        let is_all_or_none =
+            matches > 1 && (is_lossless || (message.qos == QoS::ExactlyOnce && self.version.has_refused_copies()));
+        let may_lack_space = if may_be_pending { self.may_store_refuse() } else { self.may_refuse() };
+        let may_meet_limit = match is_lossless {
+            true => self.queue_policy.has_refusing_limit() || self.is_tight(message.size() + QUEUE_ENTRY_BYTES),
+            false => !may_be_pending && is_all_or_none && self.queued.has_protected(),
         };
-        let is_needed = may_refuse && (is_all_or_none || self.drops_for_others(Overflow::DropOldest));
+        let claim = Claim::of(self.version, message);
         // A will does not come again, so one full queue must not keep it from the others.
-        if !is_needed || may_use_reserve(self.version, message) {
+        if claim == Claim::Will || faults::has(Bug::DropWhenFull) {
             return SpaceCheck::Each;
+        }
+        if !(may_lack_space || may_meet_limit) || !(is_all_or_none || self.drops_for_others(Overflow::DropOldest)) {
+            return if is_lossless { SpaceCheck::Passed } else { SpaceCheck::Each };
         }
         let unchecked = match self.version.has_other_receivers() {
             // The check mostly ends at the first receiver.
@@ -202,7 +214,7 @@ impl Shard {
             false => Receivers::of(message, &self.matching, &mut self.work).0,
         };
         let search = ReceiverSearch::begin(self, others_receive, is_all_or_none);
-        SpaceCheck::First(Box::new(Check { unchecked, shortage: None, search }))
+        SpaceCheck::First(Box::new(Check { unchecked, claim, shortage: None, search }))
     }
 
     /// Checks further queues until the step is over. Returns the broadcast once it is known who gets the message.
@@ -225,9 +237,14 @@ impl Shard {
             Some(_) if check.search.as_ref().is_some_and(ReceiverSearch::is_received) => SpaceCheck::Passed,
             Some(_) if check.search.as_ref().is_some_and(|search| !search.is_all_or_none) => SpaceCheck::Each,
             Some((client_id, shortage)) => {
-                self.turn_away(&client_id, shortage, effects);
+                self.turn_away(&client_id, shortage, check.claim, effects);
                 let Broadcast { message, publisher, .. } = broadcast;
-                self.published(publisher?, Outcome::Refused(Refusal::Quota), || message.encoded(), effects);
+                self.published(
+                    publisher?,
+                    self.fate_in(&client_id, shortage).outcome(0),
+                    || message.encoded(),
+                    effects,
+                );
                 return None;
             }
         };
@@ -248,8 +265,8 @@ impl Shard {
             let last = may_be_pending.then(|| receiver.client_id.clone());
             let retained_topic = broadcast.retained_topic.as_deref();
             let assurance = if is_promised { Assurance::Promised } else { Assurance::None };
-            let queued = self.queue_for(receiver, &broadcast.message, retained_topic, assurance, effects);
-            broadcast.fate = broadcast.fate.max(Fate::of(queued));
+            let fate = self.queue_for(receiver, &broadcast.message, retained_topic, assurance, effects);
+            broadcast.fate = broadcast.fate.max(fate);
             if let Some(last) = last.filter(|_| broadcast.fate == Fate::Stored) {
                 self.leave_pending(broadcast.message.clone(), last);
                 break;
@@ -283,11 +300,11 @@ impl Shard {
         retained_topic: Option<&str>,
         assurance: Assurance,
         effects: &mut Vec<Effect>,
-    ) -> Result<(), NoRoom> {
+    ) -> Fate {
         let Match { client_id, qos, retain, mut identifiers } = receiver;
         let is_collected = self.collects(&client_id, message);
         let Some(session) = self.sessions.get_mut(&client_id).filter(|_| is_collected) else {
-            return Err(NoRoom::Overflow(Overflow::DropNewest));
+            return Fate::Dropped;
         };
         if let Some(topic) = retained_topic
             && let Some(retained_backlog) = session.retained_backlog_if_any()
@@ -302,18 +319,18 @@ impl Shard {
         identifiers.sort_unstable();
         let queued = Queued { message: message.clone(), qos, retain, received: false, identifiers: identifiers.into() };
         let version = self.version;
-        self.check_space(
-            &client_id,
-            queued.size(),
-            assurance,
-            || may_use_reserve(version, &message.encoded().view()),
-            effects,
-        )?;
-        self.enqueue_for(&client_id, queued, effects).map_err(NoRoom::Overflow)?;
+        let claim = || Claim::of(version, &message.encoded().view());
+        let stored = self.check_space(&client_id, queued.size(), assurance, claim, effects).and_then(|()| {
+            self.enqueue_for(&client_id, queued, assurance, effects)
+                .map_err(|overflow| (NoRoom::Overflow(overflow), None))
+        });
+        if let Err(shortage) = stored {
+            return self.fate_in(&client_id, shortage);
+        }
         if is_held {
             effects.push(Effect::Deliverable(client_id));
         }
-        Ok(())
+        Fate::Stored
     }
 
     /// Records the outcome of a message, and tells it to its publisher. The message is needed only after a refusal.

@@ -8,7 +8,6 @@ pub(crate) mod long_queues;
 pub(crate) mod overflow;
 pub(crate) mod peek;
 pub(crate) mod refill;
-pub(crate) mod relief;
 pub(crate) mod removal;
 pub(crate) mod stored;
 pub(crate) mod sweep;

@@ -14,7 +14,7 @@ use mqtt_model::flow::Amount;
 
 use crate::limits;
 
-/// What happens to a message for a full queue.
+/// What happens to a message for a queue that is at its own `messages_max` or `bytes_max`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Overflow {
@@ -23,8 +23,7 @@ pub enum Overflow {
     DropOldest,
     /// Do not queue the new message; its publisher gets a success.
     DropNewest,
-    /// Do not queue the new message. If no queue takes it, its publisher gets an error (0x97; clients before 5.0 are
-    /// disconnected).
+    /// Do not acknowledge the new message: its publisher gets an error (0x97), or before MQTT 5.0 waits for room.
     Refuse,
 }
 
@@ -32,7 +31,7 @@ pub enum Overflow {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default = "QueuePolicy::unlimited")]
 pub struct QueuePolicy {
-    /// What happens to a message for a full queue.
+    /// What happens to a message for a queue that is at one of the next two limits.
     pub overflow: Overflow,
     /// Messages in the queue of one persistent session. Messages that may have been sent to a connected client do not count.
     pub messages_max: u64,
@@ -90,7 +89,8 @@ pub struct ShardLimits {
     /// Default: `134217728`.
     /// Range: 1048576 to 1073741824.
     pub retained_bytes_max: u64,
-    /// Size of all queues of one shard; a message in several queues counts once. The default stands for what the disks have room for.
+    /// Size of all queues of one shard; a message in several queues counts once. At the limit, publishers wait. The default stands for what the
+    /// disks have room for.
     /// Default: `1000000000000000`.
     /// Range: 16777216 to 1000000000000000.
     pub queue_bytes_max: u64,
@@ -135,6 +135,9 @@ pub(crate) struct ClassSet(u64);
 const _: () = assert!(limits::QUEUE_CLASSES_MAX + 1 < u64::BITS as usize);
 
 impl ClassSet {
+    /// All classes of sessions.
+    pub(crate) const ALL: ClassSet = ClassSet((1 << ClassNumber::NOBODY.0) - 1);
+
     pub(crate) fn contains(self, class: ClassNumber) -> bool {
         (self.0 >> class.0) & 1 == 1
     }
@@ -204,6 +207,13 @@ impl QueuePolicy {
         let all = self.numbered().map(|(number, _)| number).chain([ClassNumber::default()]);
         let protected = all.filter(|number| self.limits(*number).overflow != Overflow::DropOldest);
         ClassSet(protected.fold(0, |set, number| set | (1 << number.0)))
+    }
+
+    /// Whether any queue has a limit at which it refuses messages.
+    pub(crate) fn has_refusing_limit(&self) -> bool {
+        let mut all =
+            self.numbered().map(|(number, _)| number).chain([ClassNumber::default()]).map(|number| self.limits(number));
+        all.any(|of| of.overflow == Overflow::Refuse && of.messages_max.min(of.bytes_max) < limits::UNLIMITED)
     }
 
     fn numbered(&self) -> impl Iterator<Item = (ClassNumber, &QueueClass)> {

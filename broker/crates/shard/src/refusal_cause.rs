@@ -1,8 +1,9 @@
-//! Why a shard has refused a command. Its answer does not say, so the node that has asked finds that out from its own replicas.
+//! Why a shard has refused a command. Where its answer does not say, the node that has asked finds that out from its own replicas.
 
 mod publishes;
 
-pub use self::publishes::{RefusalNote, Refuser, describe};
+pub(crate) use self::publishes::RETAINED;
+pub use self::publishes::{FullHolder, Limit, RefusalNote, Refuser, describe, find_full_holder};
 use crate::Shard;
 use crate::limits::SESSIONS_SHARE_BYTES_MIN;
 

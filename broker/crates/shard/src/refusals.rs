@@ -13,7 +13,7 @@ use mqtt_model::message::{Message, MessageView, QoS};
 use serde::{Deserialize, Serialize};
 use siphasher::sip::SipHasher13;
 
-use crate::command::{Command, Outcome, Refusal};
+use crate::command::{Command, Outcome};
 use crate::limits::{REFUSAL_MEMORY_MS, REFUSED_FLOWS_MAX};
 use crate::outbox::Requester;
 use crate::state_machine::Shard;
@@ -53,6 +53,9 @@ pub(crate) struct Refusals {
 }
 
 impl Flow {
+    /// The least of all.
+    pub const FIRST: Flow = Flow(0);
+
     /// The flow of a message for queues; `None` at QoS 0, which nobody sends again.
     pub(crate) fn to_queues(message: &MessageView<'_>) -> Option<Flow> {
         Flow::of(message.publisher, message.topic, message.qos, Target::Queues(message.recipient))
@@ -74,6 +77,7 @@ impl Flow {
     pub fn of_command(command: &Command) -> Option<Flow> {
         match command {
             Command::Retain { message, .. } => Flow::to_retained(message),
+            Command::LeaseOut { message, .. } => Flow::of_copy(message),
             _ if let Some(message) = command.as_publish() => Flow::to_queues(&message.view()),
             _ => command
                 .as_publish_once()
@@ -142,7 +146,7 @@ impl Shard {
         outcome: &Outcome,
         flow: impl FnOnce() -> Option<Flow>,
     ) {
-        if matches!(outcome, Outcome::Refused(Refusal::Quota)) {
+        if matches!(outcome, Outcome::Refused(refusal) if refusal.is_for_room()) {
             self.remember_refusal(Path::FromNode(origin), flow(), seq);
         }
     }

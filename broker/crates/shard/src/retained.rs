@@ -24,6 +24,7 @@ use self::entry::{RetainedEntry, RetainedView};
 use self::offline_states::OfflineStates;
 use crate::command::{Outcome, Refusal, Sender};
 use crate::limits;
+use crate::refusal_cause::{Limit, RETAINED};
 use crate::shares::{Full, Shares};
 use crate::snapshot::originals::OpenSnapshots;
 use crate::space::quota::ledger::RetainedLedgers;
@@ -246,9 +247,11 @@ impl Shard {
     fn retain_at(&mut self, message: Message, epoch: u64, stored_ms: u64) -> Outcome {
         // The broker's own messages replace each other.
         self.space.publishes += u64::from(!message.topic.starts_with("$SYS/"));
-        let stored = match self.exceeds_quota(&message) || self.exceeds_store(&message) {
-            true => Err(Full::Everything),
-            false => self.retained.put(&message, epoch, stored_ms, self.queue_policy.per_shard.retained()),
+        let of_quota = self.exceeds_quota(&message).then_some(Limit::Quota);
+        let exceeded = of_quota.or_else(|| self.exceeds_store(&message).then_some(Limit::Store));
+        let stored = match exceeded {
+            Some(_) => Err(Full::Everything),
+            None => self.retained.put(&message, epoch, stored_ms, self.queue_policy.per_shard.retained()),
         };
         match stored {
             Ok(()) => Outcome::Stored(0),
@@ -258,7 +261,7 @@ impl Shard {
                     Full::Share => &mut self.refused_retained_share,
                 };
                 *count += 1;
-                Outcome::Refused(Refusal::Quota)
+                Outcome::Refused(self.refusal_by(RETAINED, exceeded.unwrap_or(Limit::Own)))
             }
         }
     }

@@ -3,12 +3,10 @@
 //! Deliberately absent: the rule itself, which needs all shards of a store.
 
 mod admission;
-pub mod forgotten;
 pub mod holders;
 pub(crate) mod orders;
 pub mod payers;
 pub mod quota;
-mod repetitions;
 pub mod reserve;
 mod usage;
 
@@ -19,15 +17,17 @@ use mqtt_model::message::Message;
 use serde::{Deserialize, Serialize};
 
 pub(crate) use self::admission::{Admitted, Assurance};
-use self::forgotten::Absences;
 use self::holders::HolderLimits;
 pub use self::orders::SpaceCommand;
 use self::quota::QuotaState;
 use self::reserve::ReserveState;
 pub use self::usage::{Histogram, LargeQueue, Outlook, PartitionUsage, QueueName, SessionSizes, Usage};
+use crate::command::Refusal;
+use crate::legacy::forgotten::Absences;
 use crate::limits;
 use crate::message_queue::QueueId;
 use crate::queue_policy::{Overflow, QueuePolicy};
+use crate::refusal_cause::{FullHolder, Limit};
 use crate::session::Session;
 use crate::state_machine::Shard;
 
@@ -38,11 +38,11 @@ pub struct Limits {
     pub store_bytes: u64,
     /// A store is full enough for expired messages to be worth a search.
     pub is_filling: bool,
-    /// While a store is nearly full: a smaller queue loses nothing. In cluster version 5 it is the equal share.
+    /// Set while space is short. Before cluster version 9, a queue of this size may drop its newest messages, so it is [`limits::UNLIMITED`].
     pub share_bytes: Option<u64>,
-    /// A session whose queue cannot shrink gets no more at this size.
+    /// A queue gets no more at this size.
     pub protected_bytes_max: u64,
-    /// The same for the other sessions, while no queue above its share can make room.
+    /// The same while space is short. Only then are the sessions checked for each message.
     pub droppable_bytes_max: Option<u64>,
     /// The message queues that get no more, and what becomes of their new messages.
     pub full_queues: BTreeMap<QueueId, Overflow>,
@@ -158,6 +158,11 @@ impl Shard {
             };
             limits.droppable_bytes_max.is_some() || (self.queued.has_protected() && stops_protected)
         })
+    }
+
+    /// The refusal of a message for which a holder has no room.
+    pub(crate) fn refusal_by(&self, holder: &str, limit: Limit) -> Refusal {
+        if self.version.has_lossless_space() { Refusal::Full(FullHolder::new(holder, limit)) } else { Refusal::Quota }
     }
 
     /// Whether the store has no room for this retained message. The broker's own are few, or replace each other.

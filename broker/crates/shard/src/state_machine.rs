@@ -178,6 +178,7 @@ impl Shard {
             self.restrictions.inherit(self.epochs);
         }
         self.version = self.version.max(version);
+        self.follow_protected_classes();
     }
 }
 

@@ -13,6 +13,7 @@ use std::vec;
 use mqtt_model::message::{EncodedMessage, Subscription};
 
 use crate::command::{Effect, Numbered};
+use crate::legacy::relief::{Relief, Shrink, Survey};
 use crate::legacy::sweep::FullSweep;
 use crate::limits;
 use crate::message_queue::pages::{Committing, Reader, ReaderCommand};
@@ -20,7 +21,6 @@ use crate::message_queue::{Change, PartitionId};
 use crate::outbox::Requester;
 use crate::presence::Routed;
 use crate::publish::{Broadcast, Publisher};
-use crate::queue::relief::{Relief, Shrink, Survey};
 use crate::queue::removal::Removing;
 use crate::session::SessionPlace;
 use crate::session::ended_incarnations::EndedIncarnation;

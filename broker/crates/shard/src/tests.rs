@@ -10,6 +10,7 @@ mod golden;
 mod holders;
 mod inspection;
 mod leases;
+mod lossless;
 mod memory;
 mod message_queues;
 mod model;

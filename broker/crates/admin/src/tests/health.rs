@@ -61,7 +61,6 @@ async fn the_heart_of_a_running_node_beats() {
         commit_delay: None,
         pause_max: mqtt_cluster::limits::PAUSE_MAX_DEFAULT,
         quotas: tokio::sync::watch::Sender::default().subscribe(),
-        space: tokio::sync::watch::Sender::default().subscribe(),
         user_of_token: |_, _| None,
         take_over: None,
         settings: Default::default(),

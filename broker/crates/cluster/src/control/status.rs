@@ -215,10 +215,25 @@ pub struct Status {
     pub fill_cause: FillCause,
     /// Messages lost to full queues.
     pub overflows: Overflows,
+    /// The publishers of this node that wait for room.
+    pub waiting: Waiting,
     /// The cluster waits for this node to restore a backup.
     pub must_restore: bool,
     /// The cluster awaits or receives a restore.
     pub restoring: bool,
+}
+
+/// The publishers of one node whose acknowledgements are withheld, because their messages have no room.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Waiting {
+    /// Their connections.
+    pub publishers: u64,
+    /// Those of them that wait for a store. The others speak MQTT 3.1.1, and wait at a quota or at the limit of a queue.
+    pub publishers_for_store: u64,
+    /// The memory that their messages take.
+    pub bytes: u64,
+    /// When the longest wait began, by the cluster's clock.
+    pub since_ms: Option<u64>,
 }
 
 /// What brings a store nearest to dropping or refusing messages.

@@ -114,7 +114,7 @@ pub(super) enum ShardFrame {
     Fence { origin: NodeIncarnation, key: u64, via: Vec<NodeId> },
     /// Takes the place of `HolderUsage` from cluster version 7 on, which the next need too.
     PayerUsage { shard: ShardId, report: Box<ScopeReport>, holders: HolderUsage, payers: Box<PayerUsage> },
-    /// To all nodes, when it has changed: the limit that the sender's store would have if it were empty.
+    /// Only nodes of releases 0.6 and 0.7 send and read this.
     NominalRoom { bytes: u64 },
     /// To a leader, from that of `asker`: asks which of these members of shared subscriptions have enough to read for now.
     AskMembers { shard: ShardId, asker: ShardId, token: u64, client_ids: Vec<ClientId> },

@@ -10,7 +10,7 @@ use std::time::Duration;
 use mqtt_model::identity::{ConnectionId, Incarnation, NodeId, NodeIncarnation, ShardId};
 use mqtt_shard::bus::ToWorker;
 use mqtt_shard::limits::ANSWER_WITHIN;
-use mqtt_shard::{Outcome, Refusal};
+use mqtt_shard::{FullHolder, Limit, Outcome, Refusal};
 
 use crate::host::frames::ShardFrame;
 use crate::host::losses::Losses;
@@ -22,6 +22,9 @@ use crate::links::tasks::EndOfTurn;
 /// The precision of [`Io::until_overdue`].
 const DEADLINE_STEP: Duration = Duration::from_millis(50);
 
+/// What has no room while the store of this node is full.
+pub(super) const OWN_STORE: FullHolder = FullHolder::unknown(Limit::Store);
+
 /// The node's ports, and the inbox for messages between its own parts.
 pub(super) struct Io {
     pub deps: ShardHostDeps,
@@ -29,7 +32,7 @@ pub(super) struct Io {
     pub end_of_turn: EndOfTurn,
     /// A message has found this node's store full since that was last measured.
     pub has_refused: Cell<bool>,
-    /// A store or a quota is so full that its queues may soon have no room, by this node's last plans.
+    /// A store is so full that its queues may soon have no room, by this node's last plans.
     pub is_space_short: Cell<bool>,
     /// No request is refused for being late, because a node may only have paused.
     pub holds_deadlines: Cell<bool>,
@@ -68,7 +71,7 @@ impl Io {
     pub(super) fn admit_message(&self) -> Result<(), Refusal> {
         if self.deps.log.is_full() {
             self.has_refused.set(true);
-            return Err(Refusal::Shortage);
+            return Err(Refusal::Full(OWN_STORE));
         }
         Ok(())
     }

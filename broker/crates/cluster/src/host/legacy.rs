@@ -1,5 +1,3 @@
 //! What a shard host does only in clusters of older versions. It must not change: nodes of earlier releases take part in it.
 
 pub(super) mod disk_budget;
-mod equal_share;
-mod scaled_reserves;

@@ -4,14 +4,15 @@
 mod closes;
 pub(super) mod command_stream;
 mod fences;
+mod held;
 mod publish;
 mod publishes;
 mod refusal_cause;
 mod refusals;
-mod repetitions;
 mod sequence_map;
 mod shortage;
 pub(super) mod slow_shards;
+mod waiting;
 pub(super) mod will_barrier;
 
 use std::cell::{LazyCell, RefCell};
@@ -36,6 +37,7 @@ pub(super) use self::publishes::Publisher;
 use self::publishes::Publishes;
 use self::refusals::Refusals;
 use self::slow_shards::SlowShards;
+use self::waiting::Waits;
 use self::will_barrier::WillBarrier;
 use crate::host::barrier::{Mark, Question, Questions, Subject, waits_for_shard};
 use crate::host::frames::{SessionPart, ShardFrame};
@@ -51,6 +53,7 @@ pub(super) struct Origin {
     streams: BTreeMap<ShardId, CommandStream>,
     publishes: Publishes,
     refusals: Refusals,
+    waits: Waits,
     slow_shards: SlowShards,
     closes: BTreeMap<ShardId, Closes>,
     pub will_barrier: WillBarrier,
@@ -104,6 +107,7 @@ impl Origin {
             streams: BTreeMap::new(),
             publishes: Publishes::default(),
             refusals: Refusals::default(),
+            waits: Waits::default(),
             slow_shards: SlowShards::default(),
             closes: BTreeMap::new(),
             selections: BTreeMap::new(),
@@ -118,9 +122,11 @@ impl Origin {
     pub(super) fn begin_incarnation(&mut self) {
         self.resume(|slow| slow.lost(|_| true));
         self.will_barrier.release_after(Duration::ZERO);
+        self.refuse_all_held();
         let ended = std::mem::replace(self, Origin::new(self.io.clone(), self.replicas.clone()));
         self.streams = ended.streams;
         (self.publishes, self.refusals, self.selections) = (ended.publishes, ended.refusals, ended.selections);
+        self.waits = ended.waits;
         // All connections have ended, and with them their requests. A will that was not published is found again.
         self.refuse_all(CommandStream::reset);
     }
@@ -230,11 +236,13 @@ impl Origin {
             self.end_span(key, What::Store { shard, stored: matches!(outcome, Outcome::Stored(_)) });
         }
         refusal_cause::mark(&mut outcome, &reply_to, shard, &self.replicas);
-        if matches!(outcome, Outcome::Refused(Refusal::Quota)) {
-            self.explain_refusal(shard, &command, &reply_to);
-        }
-        if matches!(outcome, Outcome::Refused(Refusal::Quota) | Outcome::Stale) {
-            self.confirm_refusal(shard, seq, &command);
+        match outcome {
+            Outcome::Refused(refusal) if refusal.is_for_room() => {
+                self.confirm_refusal(shard, seq, &command);
+                return self.found_no_room(shard, command, reply_to, refusal);
+            }
+            Outcome::Stale => self.confirm_refusal(shard, seq, &command),
+            _ => {}
         }
         match (reply_to, &command, outcome) {
             (ReplyTo::Open(connection), _, outcome @ Outcome::Opened { epoch, session_present, .. }) => {
@@ -297,6 +305,7 @@ impl Origin {
             (ReplyTo::Publish(key), Outcome::Refused(refusal)) => self.end_part(key, Err(refusal)),
             (ReplyTo::Publish(key), _) => self.end_part(key, Err(Refusal::Unavailable)),
             (ReplyTo::PublishOnce(receipt), outcome) => self.answer_publisher(receipt, outcome),
+            (ReplyTo::Repetition(repetition), outcome) => self.repeated(*repetition, outcome),
             (ReplyTo::Open(connection), outcome) => to_worker(connection, ToWorker::Opened { connection, outcome }),
             (ReplyTo::Subscribe { connection, token }, outcome) => {
                 to_worker(connection, ToWorker::Subscribed { connection, token, outcome });
@@ -321,8 +330,10 @@ impl Origin {
             (ReplyTo::Leader(shard, LeaderRequest::Relay { to, number }), Outcome::Stored(_)) => {
                 self.arrived(shard, to, number, None);
             }
-            (ReplyTo::Leader(shard, LeaderRequest::Relay { to, number }), Outcome::Refused(Refusal::Quota)) => {
-                self.arrived(shard, to, number, Some(Refusal::Quota));
+            (ReplyTo::Leader(shard, LeaderRequest::Relay { to, number }), Outcome::Refused(refusal))
+                if refusal.is_for_room() =>
+            {
+                self.arrived(shard, to, number, Some(refusal));
             }
             (ReplyTo::Leader(shard, request), outcome) => self.io.post(Mail::Answer(shard, request, outcome)),
             (ReplyTo::Administrator(key), outcome) => {
@@ -407,6 +418,7 @@ impl Origin {
             self.refuse_overdue();
         }
         self.withdraw_unwritable();
+        self.tick_waits();
         self.will_barrier.tick();
         self.questions.tick(|from| self.io.is_linked(from));
         self.resume(SlowShards::tick);

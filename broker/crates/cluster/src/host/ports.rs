@@ -33,7 +33,7 @@ use mqtt_storage::Log;
 use tokio::sync::oneshot;
 
 use crate::control::replica::Replica;
-use crate::control::status::Overflows;
+use crate::control::status::{Overflows, Waiting};
 use crate::host::session_queues::SessionRequest;
 use crate::links::tasks::Tasks;
 
@@ -80,11 +80,6 @@ pub(crate) trait Directory {
 
     /// The quotas in this node's configuration.
     fn quotas(&self) -> Quotas;
-
-    /// Who loses messages when space is short, by this node's configuration.
-    fn space_settings(&self) -> super::SpaceSettings {
-        super::SpaceSettings::default()
-    }
 
     /// How far the wall clocks of a majority are ahead of the cluster's time.
     fn wall_offset_ms(&self) -> i64 {
@@ -276,6 +271,9 @@ pub(crate) trait Shards {
 
     /// Messages lost to full queues while this node led their shards.
     fn overflows(&self) -> Overflows;
+
+    /// The publishers of this node that wait for room.
+    fn waiting(&self) -> Waiting;
 
     /// How long entries took that this node proposed, until they were committed and applied here.
     fn commit_latencies(&self) -> Latencies;

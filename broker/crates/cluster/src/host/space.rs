@@ -3,12 +3,10 @@
 
 pub(super) mod quotas;
 pub(super) mod rule;
-mod settings;
 mod shard_limits;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use mqtt_model::faults::{self, Bug};
 use mqtt_model::identity::{NodeId, ShardId};
 use mqtt_shard::Command;
 use mqtt_shard::space::holders::{HolderUsage, Scope, Surveyed, holder_usage};
@@ -19,7 +17,6 @@ use serde::{Deserialize, Serialize};
 
 use self::quotas::{QuotaPlans, QuotaReport};
 use self::rule::{Contents, Plan, Rule, ScopeKind};
-pub use self::settings::{DropFloor, SpaceSettings};
 pub(super) use self::shard_limits::ShardLimits;
 use crate::host::frames::ShardFrame;
 use crate::host::io::Io;
@@ -34,10 +31,6 @@ const CROWDED_BYTES: u64 = 128 << 20;
 const CHANGE_PARTS: u64 = 128;
 /// One part in so many of the limit stays as headroom when anything but growth has used that up.
 const KEPT_HEADROOM_PARTS: u64 = 64;
-/// In cluster version 6, the floor follows a falling limit by one part in so many for each tick, since a burst enlarges the snapshots only for a moment.
-const FLOOR_DECAY_PARTS: u64 = 64;
-/// It lags by one part in so many of the limit at most.
-const FLOOR_LAG_PARTS: u64 = 4;
 /// The messages in flight from a node, and those that no report has yet, each take at most one part in so many of a limit.
 const UNREPORTED_PARTS: u64 = 64;
 /// The size that the unsealed messages of sessions and of message queues reach in a snapshot.
@@ -50,6 +43,9 @@ const IDLE_TICKS: u32 = 2;
 const PAUSE_TICKS_MAX: u32 = 3;
 /// The same while a database has many dead rows. Its vacuum takes seconds.
 const VACUUM_PAUSE_TICKS_MAX: u32 = 20;
+
+/// A store that is full for so many ticks while most others are not sends its publishers to other nodes.
+const FULL_ALONE_TICKS: u32 = 3;
 
 /// The live bytes that a store can take.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -109,7 +105,8 @@ pub(super) struct Stores {
     /// Ticks for which publishers have outrun the plans.
     outrun_ticks: u32,
     ticks_until_idle: u32,
-    floor: DropFloor,
+    /// Ticks for which the store of this node has been full, and most others have not.
+    full_alone_ticks: u32,
     /// Quotas follow the same rule, whatever the stores.
     pub quotas: QuotaPlans,
 }
@@ -118,10 +115,6 @@ struct Store {
     capacity: Capacity,
     /// The size of each shard in the last plan, unless it was being restored.
     sizes: BTreeMap<ShardId, Size>,
-    /// The limit that it would have if it were empty, of which the floor is a part. From cluster version 7 on.
-    nominal_limit: Option<u64>,
-    /// What stands for that in cluster version 6.
-    recent_limit: u64,
     plan: Option<Plan>,
 }
 
@@ -136,7 +129,7 @@ struct Size {
 /// What publishers have lately asked of the stores.
 #[derive(Clone, Copy, PartialEq)]
 enum Traffic {
-    /// No publish adds anything, so nothing is dropped, even without headroom.
+    /// No publish adds anything, so no history is dropped, even without headroom.
     Idle,
     Stored,
     /// Most stores are full. They cannot grow, so a refused message has to count as new data.
@@ -187,11 +180,8 @@ impl Stores {
         matches!(report, ScopeReport::Store(report) if Size::of(report).snapshot_bytes > last)
     }
 
-    /// Called at intervals, and when a setting changes: takes the floor, and announces this node's capacity if it has changed.
+    /// Called at intervals, and when a setting changes: announces this node's capacity if it has changed.
     pub(super) fn measure(&mut self, io: &Io, replicas: &Replicas) {
-        let floor = io.deps.directory.space_settings().floor_in(io.deps.directory.cluster_version());
-        self.has_news |= std::mem::replace(&mut self.floor, floor) != floor;
-        self.quotas.set_floor(floor);
         if !io.deps.directory.cluster_version().has_space_rule() {
             return;
         }
@@ -206,8 +196,7 @@ impl Stores {
                 (largest, unsealed) = (snapshot_bytes, snapshot_bytes.saturating_sub(retained_bytes + will_bytes));
             }
         }
-        let Some(room) = queue_room_beside(&io.deps.log, largest) else { return };
-        let room = if faults::has(Bug::DropForForeignFiles) { room } else { usable(room) };
+        let Some(room) = queue_room_beside(&io.deps.log, largest).map(usable) else { return };
         let limit = |room: u64| limit_of(room, largest, unsealed).saturating_sub(overhead);
         let own_bytes = io.deps.log.fill().map_or(0, |fill| fill.live_bytes);
         let state = match (io.deps.log.is_full(), io.has_refused.take()) {
@@ -221,33 +210,21 @@ impl Stores {
         if old.is_none_or(|old| is_news(old.now_bytes, new.now_bytes) || is_news(old.alone_bytes, new.alone_bytes)) {
             io.broadcast(&ShardFrame::Capacity(new));
         }
-        let announced = self.stores.get(&io.me().node).and_then(|store| store.nominal_limit);
-        if let Some(bytes) = nominal_queue_room(&io.deps.log).map(|room| limit_of(room, 0, 0))
-            && announced.is_none_or(|old| is_news(old, bytes))
-            && io.deps.directory.cluster_version().has_counted_copies()
-        {
-            io.broadcast(&ShardFrame::NominalRoom { bytes });
-        }
     }
 
     pub(super) fn tick(&mut self, io: &Io) {
         self.outrun_ticks = if self.is_outrun(io) { self.outrun_ticks.saturating_add(1) } else { 0 };
         self.has_news |= self.ticks_until_idle == 1;
         self.ticks_until_idle = self.ticks_until_idle.saturating_sub(1);
-        self.stores.values_mut().for_each(|store| store.recent_limit -= store.recent_limit / FLOOR_DECAY_PARTS);
+        let is_full_alone = self.is_full(io.me().node) && 2 * self.count(StoreState::Open) > self.stores.len();
+        self.full_alone_ticks = if is_full_alone { self.full_alone_ticks.saturating_add(1) } else { 0 };
         self.quotas.tick();
         self.quotas.check_version(&*io.deps.directory);
     }
 
     pub(super) fn announced(&mut self, node: NodeId, capacity: Capacity) {
-        let store = Store { capacity, sizes: BTreeMap::new(), nominal_limit: None, recent_limit: 0, plan: None };
+        let store = Store { capacity, sizes: BTreeMap::new(), plan: None };
         self.stores.entry(node).or_insert(store).capacity = capacity;
-        self.has_news = true;
-    }
-
-    /// It follows the first capacity of a node.
-    pub(super) fn announced_room(&mut self, node: NodeId, bytes: u64) {
-        self.stores.entry(node).and_modify(|store| store.nominal_limit = Some(bytes));
         self.has_news = true;
     }
 
@@ -269,11 +246,10 @@ impl Stores {
     pub(super) fn link_up(&self, io: &Io, node: NodeId) {
         if let Some(store) = self.stores.get(&io.me().node) {
             io.send(node, ShardFrame::Capacity(store.capacity));
-            store.nominal_limit.into_iter().for_each(|bytes| io.send(node, ShardFrame::NominalRoom { bytes }));
         }
     }
 
-    /// Nothing is dropped for a store that is away. The reports of its node hold until the next leaders have sent theirs.
+    /// A store that is away limits nothing. The reports of its node hold until the next leaders have sent theirs.
     pub(super) fn link_down(&mut self, node: NodeId) {
         self.stores.remove(&node);
         self.has_news = true;
@@ -325,21 +301,29 @@ impl Stores {
         for (node, store) in &mut self.stores {
             let reports = self.reports.iter().map(|(shard, (_, report))| (*shard, report));
             let reports: Vec<_> = reports.filter(|(_, report)| report.voters.contains(node)).collect();
-            store.plan(capacities[capacities.len() / 2], traffic, self.floor, &reports);
+            store.plan(capacities[capacities.len() / 2], traffic, &reports);
         }
     }
 
+    fn count(&self, state: StoreState) -> usize {
+        self.stores.values().filter(|store| store.capacity.state == state).count()
+    }
+
     fn traffic(&self) -> Traffic {
-        let count = |state| self.stores.values().filter(|store| store.capacity.state == state).count();
-        if count(StoreState::Refusing) > 0 && 2 * count(StoreState::Open) < self.stores.len() {
+        if self.count(StoreState::Refusing) > 0 && 2 * self.count(StoreState::Open) < self.stores.len() {
             return Traffic::Refused;
         }
         if self.ticks_until_idle > 0 { Traffic::Stored } else { Traffic::Idle }
     }
 
-    /// Whether the queues of a store or a quota may soon have no room.
+    /// Whether the queues of a store may soon have no room.
     pub(super) fn is_short(&self) -> bool {
-        self.plans().any(|plan| plan.admission.is_short()) || self.quotas.is_any_filling()
+        self.plans().any(|plan| plan.admission.is_short())
+    }
+
+    /// Whether the publishers of this node would find room at another.
+    pub(super) fn is_full_alone(&self) -> bool {
+        self.full_alone_ticks >= FULL_ALONE_TICKS
     }
 
     /// Whether new plans are due at the end of the turn.
@@ -374,8 +358,7 @@ impl Stores {
         };
         let limits = self.plans_for(shard).map(of_store).reduce(|one, other| Some(one?.strictest(other?)))??;
         // A group has to know that its dead-letter queue is full, in whatever store that lies.
-        let of_holders = self.plans().map(|plan| &plan.admission).filter(|admission| admission.holders.is_some());
-        Some(of_holders.fold(limits, |limits, admission| limits.with_full_queues_of(&admission.limits)))
+        Some(self.plans().fold(limits, |limits, plan| limits.with_full_queues_of(&plan.admission.limits)))
     }
 
     /// What a shard has to do for its stores.
@@ -393,7 +376,7 @@ impl Stores {
     }
 
     pub(super) fn contents(&self, node: NodeId) -> Option<Contents> {
-        self.stores.get(&node)?.plan.as_ref()?.admission.contents.clone()
+        Some(self.stores.get(&node)?.plan.as_ref()?.admission.contents.clone())
     }
 
     /// Whether the publishers of this node have to wait, with so many bytes in flight.
@@ -433,7 +416,7 @@ impl Stores {
 
 impl Store {
     /// Plans for the shards in this store. Foreign files leave a majority of the stores no more than `majority_bytes`.
-    fn plan(&mut self, majority_bytes: u64, traffic: Traffic, floor: DropFloor, reports: &[(ShardId, &Report)]) {
+    fn plan(&mut self, majority_bytes: u64, traffic: Traffic, reports: &[(ShardId, &Report)]) {
         let Capacity { now_bytes, alone_bytes, .. } = self.capacity;
         let limit = alone_bytes.min(now_bytes.max(majority_bytes));
         let live: u64 = reports.iter().map(|(_, report)| report.usage.live_bytes).sum();
@@ -443,13 +426,8 @@ impl Store {
         let kept_max = (limit / KEPT_HEADROOM_PARTS) as i64;
         let kept = self.plan.as_ref().map_or(kept_max, |plan| kept_max.min(plan.headroom - growth));
         let kept = if traffic == Traffic::Refused { kept.min(alone_bytes as i64 - live as i64) } else { kept };
-        let (room, has_new_data) = match faults::has(Bug::DropForForeignFiles) {
-            true => ((now_bytes, now_bytes as i64 - live as i64), true),
-            false => ((limit, kept.max(limit as i64 - live as i64)), traffic != Traffic::Idle),
-        };
-        self.recent_limit = self.recent_limit.clamp(limit, limit + limit / FLOOR_LAG_PARTS);
-        let floor_bytes = floor.of_room(self.nominal_limit.unwrap_or(self.recent_limit));
-        self.plan = Some(Plan::of(&Rule::of(ScopeKind::Store, room, floor_bytes, reports), has_new_data));
+        let rule = Rule::of(ScopeKind::Store, (limit, kept.max(limit as i64 - live as i64)), reports);
+        self.plan = Some(Plan::of(&rule, traffic != Traffic::Idle));
     }
 }
 
@@ -484,7 +462,7 @@ fn growth(before: &BTreeMap<ShardId, Size>, now: &BTreeMap<ShardId, Size>) -> i6
     live_bytes + largest_now as i64 - largest_before as i64
 }
 
-/// The room to plan with. Queues that are crowded out drop nothing for that: the node becomes full, and the others go on.
+/// The room to plan with. Queues that are crowded out are not limited for that: the node becomes full, and the others go on.
 pub(super) fn usable(room: QueueRoom) -> QueueRoom {
     let is_crowded_out = room.now_bytes < CROWDED_BYTES.min(room.alone_bytes / CROWDED_PARTS);
     if is_crowded_out { QueueRoom { now_bytes: room.alone_bytes, ..room } } else { room }

@@ -3,6 +3,7 @@
 
 mod carried;
 mod golden;
+mod waiting;
 mod withholding;
 mod world;
 

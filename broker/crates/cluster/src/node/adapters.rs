@@ -80,10 +80,6 @@ impl Directory for ClusterNode {
         self.config.quotas.borrow().clone()
     }
 
-    fn space_settings(&self) -> super::api::SpaceSettings {
-        *self.config.space.borrow()
-    }
-
     fn user_of_token(&self, owner: &str, client_id: &str) -> Option<Arc<str>> {
         (self.config.user_of_token)(owner, client_id)
     }

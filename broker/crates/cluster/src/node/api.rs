@@ -32,7 +32,7 @@ pub use crate::host::session_queues::{LedSessions, Peek, SessionRequest};
 pub use crate::host::suspensions::{
     LedSuspensions, SuspensionGroup, SuspensionRequest, SuspensionSummary, SuspensionsWanted,
 };
-pub use crate::host::{Contents, DropFloor, Fate, ForgottenSessions, Holder, SpaceSettings};
+pub use crate::host::{Contents, Holder};
 use crate::links::net::Net;
 use crate::node::ClusterNode;
 use crate::node::admin::Admin;
@@ -110,8 +110,6 @@ pub struct ClusterConfig {
     pub pause_max: Duration,
     /// The quotas of the configuration.
     pub quotas: watch::Receiver<Quotas>,
-    /// Who loses messages when space is short.
-    pub space: watch::Receiver<SpaceSettings>,
     /// The user that a client with this user name and client id is, if the name is a token. Release 0.5 took the token itself.
     pub user_of_token: fn(&str, &str) -> Option<Arc<str>>,
 }

@@ -75,6 +75,7 @@ impl ClusterNode {
         status.totals = self.host().totals();
         status.commits = self.host().commit_latencies();
         status.overflows = self.host().overflows();
+        status.waiting = self.host().waiting();
         status.syncs = self.log.sync_latencies();
         status.storage = storage;
         status.fill = self.log.fill().unwrap_or_default();

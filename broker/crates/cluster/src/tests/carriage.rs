@@ -15,7 +15,15 @@ fn publish(node: &Node, token: u64, bytes: usize, to: NodeId) {
     let message =
         Message::new(MessageFields { topic: "t".into(), payload, qos: QoS::AtLeastOnce, ..Default::default() });
     let (targets, recipients) = ([RouteOwner::Node(to)].into_iter().collect(), Vec::new());
-    node.say(ToCluster::Publish { connection: connection(1), token, epoch: 0, message, targets, recipients });
+    node.say(ToCluster::Publish {
+        connection: connection(1),
+        token,
+        patience: Default::default(),
+        epoch: 0,
+        message,
+        targets,
+        recipients,
+    });
 }
 
 /// The publishes that were answered as stored once.

@@ -57,7 +57,15 @@ pub(super) fn retain(node: &Node, token: u64, client: (&str, u64), topic: &str, 
 fn publication(token: u64, (client_id, epoch): (&str, u64), topic: &str, payload: &str) -> ToCluster {
     let message = Message::new(MessageFields { publisher: client_id.into(), ..retained(topic, payload).into_fields() });
     let (targets, recipients) = Default::default();
-    ToCluster::Publish { connection: connection(9), token, epoch, message, targets, recipients }
+    ToCluster::Publish {
+        connection: connection(9),
+        token,
+        patience: Default::default(),
+        epoch,
+        message,
+        targets,
+        recipients,
+    }
 }
 
 pub(super) fn answer(node: &Node, token: u64) -> Option<Outcome> {

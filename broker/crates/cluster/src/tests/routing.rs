@@ -24,7 +24,15 @@ fn publish(node: &Node, token: u64, topic: &str, to: NodeId) {
     let message = Message::new(MessageFields { topic: topic.into(), qos: QoS::AtLeastOnce, ..Default::default() });
     let targets = [RouteOwner::Node(to)].into_iter().collect();
     let recipients = Vec::new();
-    node.say(ToCluster::Publish { connection: CONNECTION, token, epoch: 0, message, targets, recipients });
+    node.say(ToCluster::Publish {
+        connection: CONNECTION,
+        token,
+        patience: Default::default(),
+        epoch: 0,
+        message,
+        targets,
+        recipients,
+    });
 }
 
 fn settled(node: &Node, token: u32) -> bool {
@@ -201,7 +209,15 @@ fn k13_a_large_message_for_very_many_shared_subscriptions_is_refused() {
         for (token, is_refused) in [(60, false), (70, true)] {
             let member = Recipient { owner: RouteOwner::Node(a.id), text: "member".into(), fallback: None };
             let (message, targets, recipients) = (message.clone(), Default::default(), vec![member; token as usize]);
-            a.say(ToCluster::Publish { connection: CONNECTION, token, epoch: 0, message, targets, recipients });
+            a.say(ToCluster::Publish {
+                connection: CONNECTION,
+                token,
+                patience: Default::default(),
+                epoch: 0,
+                message,
+                targets,
+                recipients,
+            });
             cluster.until("answered", |_| answer(a, token).is_some()).await;
             assert_eq!(answer(a, token) == Some(Outcome::Refused(Refusal::Quota)), is_refused, "{token} copies");
         }

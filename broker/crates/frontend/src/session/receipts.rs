@@ -37,6 +37,10 @@ struct Pending {
     matches: u32,
     /// The shards of some of them have slow readers.
     awaits_readers: bool,
+    /// How many of them wait for room in a store, a quota or a queue.
+    held: u32,
+    /// The node held more than its budget when the last of those began to wait.
+    is_over_budget: bool,
     /// The Reason Strings of refused messages, by token.
     reason_strings: BTreeMap<u64, String>,
 }
@@ -50,6 +54,8 @@ impl EmptyValue for Pending {
         stored: 0,
         matches: 0,
         awaits_readers: false,
+        held: 0,
+        is_over_budget: false,
         reason_strings: BTreeMap::new(),
     };
 }
@@ -68,6 +74,8 @@ struct Receipt {
     reason: u8,
     /// Set while shards are storing the message.
     storing: Option<Storing>,
+    /// The cluster thread has held some of the message, and the receipt is not complete yet.
+    is_held: bool,
 }
 
 /// The way of a message through shards.
@@ -136,13 +144,23 @@ impl Receipts {
         pending.storing += u32::from(storing.is_some());
         pending.relaying += u32::from(storing == Some(Storing::Relayed));
         let (bytes, outstanding) = (bytes as u32, outstanding.max(1));
-        pending.receipts.push_back(Receipt { packet_id, qos, read_us, bytes, outstanding, reason: 0, storing });
+        pending.receipts.push_back(Receipt {
+            packet_id,
+            qos,
+            read_us,
+            bytes,
+            outstanding,
+            reason: 0,
+            storing,
+            is_held: false,
+        });
         token
     }
 
     /// Adds a receipt that is complete but has to wait for earlier ones.
     pub(crate) fn push_complete(&mut self, packet_id: u16, qos: QoS, reason: u8, read_us: u32) {
-        let receipt = Receipt { packet_id, qos, read_us, bytes: 0, outstanding: 0, reason, storing: None };
+        let receipt =
+            Receipt { packet_id, qos, read_us, bytes: 0, outstanding: 0, reason, storing: None, is_held: false };
         self.pending.receipts.push_back(receipt);
     }
 
@@ -190,6 +208,26 @@ impl Receipts {
         }
     }
 
+    /// The receipt of `token`, which is not complete, also waits for room.
+    pub(crate) fn await_room(&mut self, token: u64, is_over_budget: bool) {
+        let (Some(at), Some(pending)) = (token.checked_sub(self.first), self.pending.if_any()) else { return };
+        if let Some(receipt) = pending.receipts.get_mut(at as usize) {
+            receipt.outstanding += 1;
+            pending.held += u32::from(!std::mem::replace(&mut receipt.is_held, true));
+            pending.is_over_budget = is_over_budget;
+        }
+    }
+
+    /// Whether any receipt waits for room.
+    pub(crate) fn awaits_room(&self) -> bool {
+        self.pending.held > 0
+    }
+
+    /// Whether the node may hold no further messages of this client.
+    pub(crate) fn is_over_budget(&self) -> bool {
+        self.awaits_room() && self.pending.is_over_budget
+    }
+
     /// The shards have answered for the receipt of `token`: the message matched so many subscriptions.
     pub(crate) fn stored(&mut self, token: u64, matches: u32) {
         let (Some(at), Some(pending)) = (token.checked_sub(self.first), self.pending.if_any()) else { return };
@@ -213,17 +251,14 @@ impl Receipts {
     /// A receiver has confirmed or refused the message, as `reason` says. True if this completes the receipt of
     /// `token`.
     pub(crate) fn complete(&mut self, token: u64, reason: u8) -> bool {
-        let Some(at) = token.checked_sub(self.first) else {
+        let (Some(at), Some(pending)) = (token.checked_sub(self.first), self.pending.if_any()) else { return false };
+        let Some(receipt) = pending.receipts.get_mut(at as usize).filter(|receipt| receipt.outstanding > 0) else {
             return false;
         };
-        match self.pending.if_any().and_then(|pending| pending.receipts.get_mut(at as usize)) {
-            Some(receipt) if receipt.outstanding > 0 => {
-                receipt.outstanding -= 1;
-                receipt.reason = receipt.reason.max(reason);
-                receipt.outstanding == 0
-            }
-            _ => false,
-        }
+        receipt.outstanding -= 1;
+        receipt.reason = receipt.reason.max(reason);
+        pending.held -= u32::from(receipt.is_held && receipt.outstanding == 0);
+        receipt.outstanding == 0
     }
 
     /// Notes why the message of a pending receipt is refused.

@@ -38,6 +38,11 @@ pub(crate) fn unanswered(socket: &TcpStream) -> Option<Unanswered> {
     Some(Unanswered { silence: info.since_acknowledged, attempts: info.retransmissions.max(info.probes) })
 }
 
+/// Whether the peer has closed or reset the connection, or has answered no probes, whatever is left to read.
+pub(crate) fn is_closed_by_peer(socket: &TcpStream) -> bool {
+    ask_kernel(socket).is_some_and(|info| !info.is_established)
+}
+
 fn ask_kernel(socket: &TcpStream) -> Option<TcpInfo> {
     static TOLD: Once = Once::new();
     let info = tcp_info(socket.as_fd());

@@ -39,6 +39,9 @@ impl Core {
             ToWorker::AwaitReaders { connection, token } => {
                 self.connections.session(connection.into())?.receipts.await_readers(token)
             }
+            ToWorker::AwaitRoom { connection, token, held_bytes } => {
+                self.await_room(connection.into(), token, held_bytes)
+            }
             ToWorker::AwaitWills { connection } => self.connections.set_awaits_wills(connection.into(), true),
             ToWorker::WillsArrived { connection } => self.connections.set_awaits_wills(connection.into(), false),
             ToWorker::ExchangeEnded { connection, packet_id: BARRIER_PACKET_ID, .. } => {

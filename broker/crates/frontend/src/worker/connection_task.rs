@@ -273,8 +273,11 @@ impl Core {
                 continue;
             }
             let qos_levels = connection.qos_levels;
-            if connection.session().is_some_and(|session| session.retained_reads.is_some())
-                && self.waits_for_retained(key, rest)
+            let (reads_retained, awaits_room) = connection
+                .session()
+                .map_or((false, false), |session| (session.retained_reads.is_some(), session.receipts.awaits_room()));
+            if (awaits_room && self.waits_behind_held(key, rest))
+                || (reads_retained && self.waits_for_retained(key, rest))
             {
                 continue;
             }

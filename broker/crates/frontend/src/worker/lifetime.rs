@@ -6,7 +6,7 @@ use mqtt_model::identity::ClientId;
 use mqtt_model::message::Subscription;
 use mqtt_model::protocol::{ConnAck, Disconnect, Explained, Packet, ReasonCode, Version, encode_explained};
 use mqtt_model::shared_subscription::shared_filter;
-use mqtt_shard::bus::LeaseEnd;
+use mqtt_shard::bus::{LeaseEnd, ToCluster};
 use mqtt_shard::{Close, CloseCause};
 
 use super::availability::Outage;
@@ -248,6 +248,10 @@ impl Core {
             self.connections.turn.end_lease(lease, LeaseEnd::Done);
         }
         self.pass_on_unfinished(session.take_unfinished());
+        let connection = self.id_of(key);
+        if session.receipts.awaits_room() {
+            self.tell(ToCluster::StopWaiting { connection });
+        }
         let (cause, session_expiry_seconds) = match ending {
             Ending::Normal(session_expiry_seconds) => (CloseCause::Normal, session_expiry_seconds),
             Ending::WithWill if session.is_held() => (cause_without_connack(&session.params), None),
@@ -263,7 +267,6 @@ impl Core {
             || !session.awaited.is_empty()
             || !session.receipts.is_empty()
             || session.extras.exchanges.releasing() > 0;
-        let connection = self.id_of(key);
         if let Some(acknowledgements) = take_acknowledgements(connection, &mut session) {
             self.tell(acknowledgements);
         }

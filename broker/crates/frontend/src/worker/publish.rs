@@ -1,7 +1,7 @@
 //! The way of a message through a worker, in the order of these files.
 //!
 //! This file checks a client's PUBLISH. [`fanout`] finds its receivers: [`delivery`] writes it to this worker's subscribers, and
-//! others get it with the flush. [`receipts`] acknowledges it when they have confirmed it. At the other end, [`forwarded`] delivers
+//! others get it with the flush. [`receipts`] acknowledges it when they have confirmed it, after [`waiting`] for room if necessary. At the other end, [`forwarded`] delivers
 //! the messages of other workers and nodes, and [`queued`] those from the queues of persistent sessions.
 
 pub(super) mod control;
@@ -12,6 +12,7 @@ mod forwarded;
 pub(super) mod queued;
 pub(super) mod receipts;
 mod shared_subscriptions;
+mod waiting;
 
 use std::cell::OnceCell;
 

@@ -1,6 +1,6 @@
 //! Notices that a client with a Keep Alive of 0 has vanished.
 //!
-//! Other clients get no probes: their Keep Alive ends a dead connection, and a probe would wake a device that sleeps between its pings.
+//! Other clients get no probes while they are read: their Keep Alive ends a dead connection, and a probe would wake a device that sleeps between its pings.
 //!
 //! The kernel probes only an idle connection, and retransmits data for a quarter of an hour. So the worker also asks it since when
 //! nothing was acknowledged. Deliberately absent: `TCP_USER_TIMEOUT`, which would also end a live client that does not read.
@@ -39,6 +39,11 @@ impl Schedule {
         (seconds > 0).then_some(Schedule { idle, interval: Duration::from_secs(interval) })
     }
 
+    fn apply(self, socket: &SockRef<'_>) -> Option<()> {
+        let keepalive = TcpKeepalive::new().with_time(self.idle).with_interval(self.interval);
+        socket.set_tcp_keepalive(&keepalive.with_retries(TCP_KEEPALIVE_PROBES)).ok()
+    }
+
     /// Silence after which a client is gone.
     fn timeout_ticks(self) -> u32 {
         ticks((self.idle + self.interval * TCP_KEEPALIVE_PROBES).as_millis() as u64)
@@ -46,13 +51,20 @@ impl Schedule {
 }
 
 impl Core {
+    /// Turns on the probes of a connection that is not read, so that its Keep Alive cannot show whether its client has vanished.
+    pub(crate) fn probe_by_keep_alive(&mut self, key: ConnectionKey) -> Option<()> {
+        let connection = self.connections.get(key)?;
+        let seconds = connection.keep_alive_seconds.min(TCP_KEEPALIVE_SECONDS_MAX);
+        let socket = SockRef::from(connection.stream.socket()?);
+        // Setting them again would begin the silence anew.
+        (!socket.keepalive().ok()?).then(|| Schedule::new(Some(seconds), 0)?.apply(&socket))?
+    }
+
     /// Turns on the probes of a connection. Returns the tick for [`Core::check_tcp_keepalive`], unless there are none.
     pub(crate) fn begin_tcp_keepalive(&mut self, key: ConnectionKey) -> Option<u32> {
         let schedule = self.tcp_keepalive_schedule()?;
         let connection = self.connections.get(key)?;
-        let keepalive = TcpKeepalive::new().with_time(schedule.idle).with_interval(schedule.interval);
-        let socket = SockRef::from(connection.stream.socket()?);
-        socket.set_tcp_keepalive(&keepalive.with_retries(TCP_KEEPALIVE_PROBES)).ok()?;
+        schedule.apply(&SockRef::from(connection.stream.socket()?))?;
         Some(connection.heard + schedule.timeout_ticks())
     }
 

@@ -24,3 +24,4 @@ mod sessions;
 mod sharing;
 mod sockets;
 mod spans;
+mod waiting;

@@ -69,7 +69,9 @@ impl Core {
             return;
         }
         let Some(login_due) = self.check_login(key) else { return };
+        let Some(waiting_due) = self.check_waiting(key) else { return };
         let other_due = login_due
+            .min(waiting_due)
             .min(self.recheck_rights(key))
             .min(self.check_postponed(key))
             .min(self.check_held_publish(key).unwrap_or(u32::MAX));

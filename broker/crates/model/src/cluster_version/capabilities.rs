@@ -145,11 +145,11 @@ capabilities! {
     has_suspended_subscriptions: V8..;
     /// Every member asks the default role for all stored users: `docs/internals/users.md`.
     has_default_role: V8..;
-    /// By default, queues drop down to 2 % of the room instead of an eighth, and sessions are forgotten after 30 days instead of one.
-    has_low_drop_floor: V8..;
 
     /// Backups have the wills, and the open QoS 2 exchanges of publishers: `docs/internals/backups.md`.
     has_whole_backups: V9..;
+    /// A shard drops nothing for lack of space. It stores a message in all its queues or in none, and names the holder that has no room.
+    has_lossless_space: V9..;
 }
 
 impl ClusterVersion {

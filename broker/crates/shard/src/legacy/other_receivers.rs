@@ -3,7 +3,6 @@
 
 use std::sync::Arc;
 
-use mqtt_model::faults::{self, Bug};
 use serde::{Deserialize, Serialize};
 
 use crate::queue_policy::Overflow;
@@ -74,7 +73,7 @@ impl Shard {
     pub(crate) fn drops_for_others(&self, overflow: Overflow) -> bool {
         let is_on = self.version.has_other_receivers()
             && self.drop_settings().is_none_or(|settings| settings.drops_for_other_receivers);
-        overflow != Overflow::Refuse && (is_on || faults::has(Bug::DropForOtherReceivers))
+        overflow != Overflow::Refuse && is_on
     }
 
     /// Whether a receiver in another shard has room, as far as the limits of this one tell.

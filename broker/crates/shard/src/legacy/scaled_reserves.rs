@@ -7,7 +7,7 @@ use crate::space::reserve::READER_BYTES_MIN;
 use crate::state_machine::Shard;
 
 /// With its reserve for wills, a holder may have so many times the size at which its publishers are refused.
-pub const RESERVE_FACTOR: u64 = 4;
+const RESERVE_FACTOR: u64 = 4;
 
 impl HolderLimits {
     /// Whether a session is connected, and within the reserve of readers with a new message of this size.

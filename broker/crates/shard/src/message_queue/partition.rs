@@ -64,6 +64,8 @@ pub(super) enum Admission {
     Store,
     Drop,
     Refuse,
+    /// The shard has no room for it. From cluster version 9 on.
+    Wait,
 }
 
 impl PartitionState {
@@ -227,6 +229,10 @@ impl Partition {
             let is_history = first < self.acknowledged_to();
             if can_fit && !is_history && version.has_backlog_gaps() && self.give_way(totals) {
                 continue;
+            }
+            let is_stuck = !can_fit || self.log.is_empty() || (is_within_limits && !is_history);
+            if version.has_lossless_space() && !has_room && is_stuck && bytes as u64 <= bytes_max {
+                return Admission::Wait;
             }
             if !can_fit || self.log.is_empty() || !(is_history || overflow == Overflow::DropOldest) {
                 let is_reserved =

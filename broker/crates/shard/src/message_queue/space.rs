@@ -1,7 +1,6 @@
 //! The message queues of a shard under the [space rule](crate::space).
 
 use mqtt_model::cluster_version::ClusterVersion;
-use mqtt_model::flow::Amount;
 
 use super::partition::Partition;
 use super::{Declaration, MessageQueues, PartitionId, QueueId};
@@ -9,6 +8,7 @@ use crate::limits::RUN_BYTES_MIN;
 use crate::queue_policy::Overflow;
 use crate::space::PartitionUsage;
 use crate::space::holders::holder_limits;
+use crate::space::reserve::Claim;
 use crate::state_machine::Shard;
 
 impl MessageQueues {
@@ -42,17 +42,6 @@ impl MessageQueues {
     pub(crate) fn unread_bytes_of_readers(&self, id: PartitionId) -> Option<u64> {
         let partition = self.partitions.get(&id).filter(|partition| partition.has_readers())?;
         Some(partition.usage().map_or(0, |usage| usage.unread_bytes))
-    }
-
-    /// Whether a limit that is declared for a queue has a partition refuse a message of this size.
-    pub(crate) fn refuses_at_own_limit(&self, id: PartitionId, bytes: usize) -> bool {
-        self.partitions.get(&id).filter(|of| of.queue.declaration.overflow == Overflow::Refuse).is_some_and(
-            |partition| {
-                let (messages_max, bytes_max) = partition.limits();
-                let exceeds = |has: Amount| has.items as u64 >= messages_max || (has.bytes + bytes) as u64 > bytes_max;
-                exceeds(partition.held()) && exceeds(partition.unfinished())
-            },
-        )
     }
 
     pub(crate) fn declaration_of(&self, id: PartitionId) -> Option<&Declaration> {
@@ -97,8 +86,21 @@ impl Shard {
         partitions.into_iter().flatten().filter(|partition| partition.has_wasteful_tail()).map(|partition| partition.id)
     }
 
-    /// What becomes of a new message of this size, if the store has no room for it in a partition.
-    pub(crate) fn store_overflow(&self, id: PartitionId, bytes: usize) -> Option<Overflow> {
+    /// If its quota or the store has no room for a new message in a partition: what becomes of the message, and the number of the quota.
+    pub(crate) fn shortage_of_partition(
+        &self,
+        id: PartitionId,
+        bytes: usize,
+        claim: impl FnOnce() -> Claim,
+    ) -> Option<(Overflow, Option<usize>)> {
+        let (quota, of_quota) = self.quota_overflow(id, bytes).unzip();
+        let overflow = of_quota.or_else(|| self.store_overflow(id, bytes))?;
+        // The limits that a leader of release 0.7 has left behind may still ask for a drop.
+        let overflow = if self.version.has_lossless_space() { Overflow::Refuse } else { overflow };
+        (overflow != Overflow::Refuse || !self.partition_has_reserve(id, bytes, claim())).then_some((overflow, quota))
+    }
+
+    fn store_overflow(&self, id: PartitionId, bytes: usize) -> Option<Overflow> {
         let outgrows_limit = || {
             let (limits, partition) = (self.space.limits()?, self.message_queues.partitions.get(&id)?);
             // That is an upper bound, and the history takes longer to measure.

@@ -12,13 +12,17 @@ use std::sync::Arc;
 use mqtt_model::faults::{self, Bug};
 use mqtt_model::flow::{Amount, FairShare};
 use mqtt_model::identity::NodeIncarnation;
-use mqtt_model::message::Message;
+use mqtt_model::message::{EncodedMessage, Message};
 use serde::{Deserialize, Serialize};
 
+use crate::command::Refusal;
 use crate::command::{Destination, Effect, Outcome};
 use crate::limits;
+use crate::outbox::Requester;
 use crate::outbox::{OnBehalfOf, OutboxEntry};
 use crate::queue::stored::Stored;
+use crate::refusals::Flow;
+use crate::space::Assurance;
 use crate::state_machine::Shard;
 
 /// All message leases of a shard.
@@ -112,6 +116,29 @@ impl MessageLeases {
 }
 
 impl Shard {
+    /// Leases the message of a publisher. From cluster version 9 on, the fallback needs room for it like any member.
+    pub(crate) fn lease_published(
+        &mut self,
+        requester: Requester,
+        node: NodeIncarnation,
+        message: Message,
+        fallback: Arc<str>,
+        effects: &mut Vec<Effect>,
+    ) -> Outcome {
+        let is_lossless = self.version.has_lossless_space();
+        if is_lossless && self.follows_refusal(requester.0, || Flow::of_copy(&message)) {
+            return Outcome::Refused(Refusal::Quota);
+        }
+        let has_room = self.has_room_for(message.size());
+        if is_lossless && !(has_room && self.may_lease(node, &message)) {
+            let encoded = EncodedMessage::from(message.clone().with_recipient(fallback.clone()));
+            let outcome = self.store_for(&fallback, &encoded, &encoded.view(), Assurance::None, effects);
+            self.note_outcome(requester, &outcome, || Flow::of_copy(&message));
+            return outcome;
+        }
+        if has_room { self.lease_out(node, message, Some(fallback), effects) } else { Outcome::Refused(Refusal::Quota) }
+    }
+
     /// Leases a message to the member that it names, which is connected to `node`. If the member has too many leases or
     /// its node's incarnation has ended, the fallback gets the message at once; without a fallback, another member is
     /// found.
@@ -122,11 +149,10 @@ impl Shard {
         fallback: Option<Arc<str>>,
         effects: &mut Vec<Effect>,
     ) -> Outcome {
-        let holder = message.recipient.clone().unwrap_or_default();
-        let (items_max, bytes_max) = (limits::MEMBER_LEASES_ITEMS_MAX, limits::MEMBER_LEASES_BYTES_MAX);
-        if !self.has_room_to_lease(node) || !self.leases.may_have(&holder, items_max, bytes_max) {
+        if !self.may_lease(node, &message) {
             return self.return_to_fallback(message, fallback, effects);
         }
+        let holder = message.recipient.clone().unwrap_or_default();
         let (to, message) = (Destination::LeaseHolder(node), Stored::new(&self.spill_buffer, &message, self.now_ms));
         let entry = OutboxEntry { message: message.clone().into(), behalf: OnBehalfOf::Nobody };
         let number = self.traffic.put(to, entry, self.recoveries());
@@ -190,6 +216,12 @@ impl Shard {
                 Outcome::Stored(1)
             }
         }
+    }
+
+    fn may_lease(&self, node: NodeIncarnation, message: &Message) -> bool {
+        let (items_max, bytes_max) = (limits::MEMBER_LEASES_ITEMS_MAX, limits::MEMBER_LEASES_BYTES_MAX);
+        let holder = message.recipient.as_deref().unwrap_or_default();
+        self.has_room_to_lease(node) && self.leases.may_have(holder, items_max, bytes_max)
     }
 
     fn has_room_to_lease(&self, node: NodeIncarnation) -> bool {

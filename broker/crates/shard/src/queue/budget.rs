@@ -7,6 +7,9 @@ use crate::state_machine::Shard;
 /// A queue that may not drop gets up to so many times what is left of the budget.
 const PROTECTED_TO_FREE: usize = 7;
 
+/// Beyond its own limit, a shard has a reserve of one part in so many. Connected readers may use half of it, and wills all.
+const RESERVE_PARTS: usize = 16;
+
 /// Heads and windows may take one part in so many of the disk budget.
 const HEADS_PARTS: u64 = 32;
 /// The same in a store that is filling, under the space rule. All shards share that budget.
@@ -46,6 +49,47 @@ impl Shard {
         let (budget, protected) = (budget as usize, self.protected_bytes());
         let bytes_max = budget.max(protected + budget / 8).min(resident_max);
         Room { others, bytes_max, unprotected: Some(budget.saturating_sub(protected)) }
+    }
+
+    /// Whether the shard is so near its own limit that a message of this size may find no room. From cluster version 9 on.
+    pub(crate) fn is_tight(&self, bytes: usize) -> bool {
+        let is_near = |bytes_max: usize| {
+            self.stored_bytes() + bytes + bytes_max.min(limits::SHARD_RESIDENT_BYTES_MAX) / 2 > bytes_max
+        };
+        self.version.has_lossless_space() && is_near(self.own_bytes_max())
+    }
+
+    /// Whether that limit leaves room for such a message in the queue of a session. The largest queues and users stop first.
+    pub(crate) fn has_own_room(&self, client_id: &str, bytes: usize) -> bool {
+        let Some(session) = self.is_tight(bytes).then(|| self.sessions.get(client_id)).flatten() else { return true };
+        let (queue_bytes, free) =
+            (session.durable.queue.bytes(), self.own_bytes_max().saturating_sub(self.stored_bytes()));
+        let held_bytes = match self.space.limits() {
+            // The store weighs the holders, and only the memory of the shard is short.
+            Some(_) => 0,
+            None => queue_bytes.max(self.queued.distinct_part(self.queued.protected_of(session.account()))),
+        };
+        let keeps_up = self.is_reading(session) && queue_bytes < limits::QUEUE_SHARE_BYTES_MIN;
+        (bytes <= free && held_bytes + bytes <= (free - bytes) * PROTECTED_TO_FREE)
+            || (keeps_up && self.has_own_reserve(false))
+    }
+
+    /// Whether the reserve beyond that limit has room for a will, or else for another message that may use it.
+    pub(crate) fn has_own_reserve(&self, is_will: bool) -> bool {
+        let bytes_max = self.own_bytes_max();
+        let reserve_bytes = bytes_max.min(limits::SHARD_RESIDENT_BYTES_MAX) / RESERVE_PARTS;
+        let usable_bytes = if is_will { reserve_bytes } else { reserve_bytes / 2 };
+        !self.version.has_lossless_space() || self.stored_bytes() < bytes_max + usable_bytes
+    }
+
+    fn own_bytes_max(&self) -> usize {
+        let resident_max = self.sealed_bytes() + limits::SHARD_RESIDENT_BYTES_MAX;
+        match self.space.limits() {
+            Some(_) => resident_max,
+            None => {
+                resident_max.min(self.queue_budget().unwrap_or(self.queue_policy.per_shard.queue_bytes_max) as usize)
+            }
+        }
     }
 
     /// The bytes that are left to queues that may not drop, whichever limit holds.

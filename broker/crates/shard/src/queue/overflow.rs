@@ -6,48 +6,15 @@ use mqtt_model::message::QoS;
 
 use crate::command::Effect;
 use crate::limits;
-use crate::queue::budget::{Room, protected_room};
-use crate::queue::relief::relief_bytes;
 use crate::queue::{Account, QueueTotals, Queued};
-use crate::queue_policy::{Overflow, QueueLimits, QueuePolicy};
+use crate::queue_policy::{ClassSet, Overflow, QueueLimits, QueuePolicy};
 use crate::session::{Session, SessionPlace};
+use crate::space::Assurance;
 use crate::space::reserve::may_use_reserve;
 use crate::state_machine::Shard;
 use crate::steps::Rest;
 
 impl QueueLimits {
-    /// The room in a shard that holds `others` bytes beside its queues. Queues that drop their oldest messages keep a shard nearly
-    /// full. They give way to a protected queue, so their bytes count as free for it, unless making room has failed.
-    pub(crate) fn free(&self, totals: &QueueTotals, others: usize, shard_max: usize) -> usize {
-        let stored = totals.distinct_bytes + others;
-        let displaces =
-            self.overflow != Overflow::DropOldest && stored.saturating_sub(shard_max) < relief_bytes(shard_max);
-        shard_max.saturating_sub(if displaces { stored - totals.droppable_bytes() } else { stored })
-    }
-
-    /// How large a queue may become in a shard with so much room. A protected queue, which never drops messages, must
-    /// leave enough for others.
-    fn share(&self, free: usize) -> usize {
-        match self.overflow {
-            Overflow::DropOldest if free > 0 => usize::MAX,
-            _ if free < limits::QUEUE_SHARE_BYTES_MIN => 0,
-            _ => (free / 2).max(limits::QUEUE_SHARE_BYTES_MIN),
-        }
-    }
-
-    /// Whether the shares of a session and of its user admit so many more bytes.
-    pub(crate) fn is_within_share(&self, session: &Session, bytes: usize, totals: &QueueTotals, room: Room) -> bool {
-        let Room { others, bytes_max: shard_max, unprotected } = room;
-        let free = self.free(totals, others, shard_max);
-        if let Some(unprotected) = unprotected.filter(|_| self.overflow != Overflow::DropOldest) {
-            let own = session.durable.queue.bytes().max(totals.distinct_part(totals.protected_of(session.account())));
-            let has_room = totals.distinct_bytes + others < shard_max + relief_bytes(shard_max);
-            return has_room && bytes <= protected_room(own, unprotected);
-        }
-        self.share(free) >= session.durable.queue.bytes() + bytes
-            && totals.admits(session.account(), bytes, free, shard_max)
-    }
-
     /// The limits for a will or a presence event.
     fn with_reserve(self) -> QueueLimits {
         let messages_max = self.messages_max.saturating_add(limits::QUEUE_RESERVE_ITEMS);
@@ -131,11 +98,25 @@ impl Shard {
         if is_regrouped {
             self.begin_classifying();
         }
+        self.follow_protected_classes();
+    }
+
+    /// The classes whose queues are counted for their users. From cluster version 9 on, a shard outside the space rule needs that of all.
+    pub(crate) fn protected_classes(&self) -> ClassSet {
+        let weighs_users = self.version.has_lossless_space() && self.space.limits().is_none();
+        if weighs_users { ClassSet::ALL } else { self.queue_policy.protected() }
+    }
+
+    /// Has the queues counted again if those classes have changed.
+    pub(crate) fn follow_protected_classes(&mut self) {
+        if self.queued.protected_classes() != self.protected_classes() {
+            self.begin_classifying();
+        }
     }
 
     /// Has all sessions find their classes, and their queues counted again, before the next command.
     pub(crate) fn begin_classifying(&mut self) {
-        self.queued.reset_protected(self.queue_policy.protected());
+        self.queued.reset_protected(self.protected_classes());
         self.defer(Rest::Classify(SessionPlace::default()));
     }
 
@@ -157,23 +138,40 @@ impl Shard {
         self.unassigned.bytes() + self.leases.bytes() + self.message_queues.totals.distinct_bytes
     }
 
-    /// Adds a message to the queue of a session. If the queue has no room, counts the message and returns the queue's policy.
+    /// Whether a limit of its own has the queue of a session refuse a message of this size, even without its expired messages.
+    pub(crate) fn refuses_at_limit(&mut self, client_id: &str, bytes: usize) -> bool {
+        let Some(session) = self.sessions.get_mut(client_id) else { return false };
+        let policy = self.queue_policy.limits(session.class);
+        if policy.overflow != Overflow::Refuse || !policy.is_full(session, bytes) {
+            return false;
+        }
+        self.dropped_queue_expired += remove_expired(session, &mut self.queued, self.now_ms, &mut self.work);
+        policy.is_full(session, bytes)
+    }
+
+    /// Adds a message to the queue of a session. If the queue is at a limit of its own, counts the message and returns the queue's policy.
     pub(crate) fn enqueue_for(
         &mut self,
         client_id: &ClientId,
         queued: Queued,
+        assurance: Assurance,
         effects: &mut Vec<Effect>,
     ) -> Result<(), Overflow> {
         self.plan_sweep([&**client_id], queued.message.expires_at_ms());
-        let (room, head_bytes_max) = (self.room(), self.head_bytes_max());
+        let (room, head_bytes_max) = (self.shared_room(), self.head_bytes_max());
         let Some(session) = self.sessions.get_mut(client_id) else { return Err(self.queue_policy.overflow) };
         let (policy, bytes) = (self.queue_policy.limits(session.class), queued.size());
+        // Such a queue loses only what has no publisher. Either that is refused, or the queue exceeds its limit.
+        let keeps_published = self.version.has_lossless_space()
+            && policy.overflow == Overflow::Refuse
+            && !may_exceed_limits(self.version, policy.overflow, &queued);
         let has_room = |session: &Session, totals: &QueueTotals| {
             let is_within_reserve = || {
                 may_exceed_limits(self.version, policy.overflow, &queued)
                     && !policy.with_reserve().is_full(session, bytes)
             };
-            (!policy.is_full(session, bytes) || is_within_reserve())
+            let is_promised = keeps_published && assurance == Assurance::Promised;
+            (!policy.is_full(session, bytes) || is_within_reserve() || is_promised)
                 && policy.is_within_share(session, bytes, totals, room)
         };
         let mut dropped = 0;
@@ -199,9 +197,9 @@ impl Shard {
                 false => session.durable.queue.push(queued),
             }
         } else {
-            dropped += 1;
+            dropped += u64::from(!keeps_published);
         }
-        if dropped > 0 {
+        if dropped > 0 || !fits {
             session.durable.dropped += dropped;
             self.dropped_queue_full += dropped;
             effects.push(Effect::Overflowed(client_id.clone()));

@@ -106,6 +106,10 @@ impl QueueTotals {
         account.owner.and_then(Owner::user).map_or(0, |user| self.shares.of(Some(user)).bytes)
     }
 
+    pub(crate) fn protected_classes(&self) -> ClassSet {
+        self.protected_classes
+    }
+
     /// Sets the protected classes. Every queue must be counted again by [`QueueTotals::count_again`].
     pub(crate) fn reset_protected(&mut self, classes: ClassSet) {
         self.protected_classes = classes;

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use mqtt_model::message::MessageView;
+use mqtt_model::message::EncodedMessage;
 use mqtt_model::shared_subscription::Member;
 use serde::{Deserialize, Serialize};
 
@@ -10,8 +10,31 @@ use crate::command::Outcome;
 use crate::limits::{BROADCAST_BATCH, QUEUE_ENTRY_BYTES};
 use crate::message_queue::PartitionAddress;
 use crate::receivers::Receivers;
-use crate::space::holders::holder_limits;
+use crate::space::reserve::Claim;
 use crate::state_machine::Shard;
+
+/// The name of the retained messages as a holder.
+pub(crate) const RETAINED: &str = "";
+
+/// A holder that has no room for a message. The messages that wait for the same one are repeated together.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub struct FullHolder {
+    /// The limit that it has reached.
+    pub limit: Limit,
+    /// A checksum of its client id or name.
+    name: u32,
+}
+
+/// What leaves a holder no room.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub enum Limit {
+    /// The store, or the room that a shard has in place of one.
+    Store,
+    /// Its quota.
+    Quota,
+    /// A limit that is set on the holder itself.
+    Own,
+}
 
 /// What a node tells its own worker before a publish is refused with 0x97 Quota exceeded.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -33,12 +56,25 @@ pub enum Refuser<'r> {
     Retained,
 }
 
-/// The limit that is reached.
-enum Limit {
-    /// One that is set on the holder itself, or one that this replica does not know.
-    Own,
-    Store,
-    Quota(usize),
+impl FullHolder {
+    /// The least of all.
+    pub const FIRST: FullHolder = FullHolder { limit: Limit::Store, name: 0 };
+
+    pub(crate) fn new(name: &str, limit: Limit) -> FullHolder {
+        FullHolder { limit, name: crc32c::crc32c(name.as_bytes()) }
+    }
+
+    /// Stands for any holder at this limit whose name is not known.
+    pub const fn unknown(limit: Limit) -> FullHolder {
+        FullHolder { limit, name: u32::MAX }
+    }
+}
+
+impl Limit {
+    /// That of the quota with this number, or else of the store.
+    pub(crate) fn of_scope(quota: Option<usize>) -> Limit {
+        if quota.is_some() { Limit::Quota } else { Limit::Store }
+    }
 }
 
 impl RefusalNote {
@@ -53,61 +89,67 @@ impl RefusalNote {
     }
 }
 
+/// The first of these holders that has no room for a message in its store or its quota. Only their own shard knows that.
+pub fn find_full_holder(shard: &Shard, refuser: Refuser<'_>, message: &EncodedMessage) -> Option<FullHolder> {
+    find_shortage(shard, refuser, message).map(|(name, quota)| FullHolder::new(&name, Limit::of_scope(quota)))
+}
+
 /// The [cause](RefusalNote::cause) of a refusal, and whether a store or a quota is known to be short. Any shard knows that of a message
 /// queue, and only their own that of sessions.
-pub fn describe(shard: &Shard, refuser: Refuser<'_>, message: &MessageView<'_>) -> (String, bool) {
-    let of_session = |client_id: &str| {
-        let (_, quota) = shard.find_room(client_id, message.size() + QUEUE_ENTRY_BYTES).err()?;
-        Some(quota.map_or(Limit::Store, Limit::Quota))
-    };
-    let subscriber = || "the queue of a subscriber is full".to_owned();
-    let (holder, limit) = match refuser {
-        Refuser::Retained => ("the retained messages are full".to_owned(), limit_of_retained(shard, message.topic)),
-        Refuser::Recipient(recipient) if let Some(address) = PartitionAddress::parse(recipient) => {
-            let queue = address.partition.queue;
-            let name = shard.message_queues.name_of(queue).unwrap_or_default();
-            let limit = match (
-                shard.space.quotas.number_of_queue(name),
-                shard.store_overflow(address.partition, message.size() + QUEUE_ENTRY_BYTES),
-            ) {
-                (Some(number), _) if shard.space.quotas.overflow_of(queue, name).is_some() => Limit::Quota(number),
-                (_, Some(_)) => Limit::Store,
-                _ => shard
-                    .quota_overflow(address.partition, crate::limits::QUEUE_SHARE_BYTES_MIN)
-                    .map_or(Limit::Own, |(number, _)| Limit::Quota(number)),
-            };
-            (format!("message queue {name} is full"), limit)
+pub fn describe(shard: &Shard, refuser: Refuser<'_>, message: &EncodedMessage) -> (String, bool) {
+    let holder = match refuser {
+        Refuser::Retained => "the retained messages are full".to_owned(),
+        Refuser::Recipient(recipient)
+            if let Some(PartitionAddress { partition, .. }) = PartitionAddress::parse(recipient) =>
+        {
+            format!("message queue {} is full", shard.message_queues.name_of(partition.queue).unwrap_or_default())
         }
-        Refuser::Recipient(recipient) => (
-            subscriber(),
-            Member::parse(recipient).and_then(|member| of_session(member.client_id)).unwrap_or(Limit::Own),
-        ),
-        Refuser::Sessions => {
-            let mut receivers = Receivers::after(None, message, &shard.matching, &mut 0);
-            let some = std::iter::from_fn(|| receivers.next(&shard.matching, &mut 0));
-            let limit = some.take(BROADCAST_BATCH).find_map(|receiver| of_session(&receiver.client_id));
-            (subscriber(), limit.unwrap_or(Limit::Own))
-        }
+        Refuser::Recipient(_) | Refuser::Sessions => "the queue of a subscriber is full".to_owned(),
     };
-    match limit {
-        Limit::Own => (holder, false),
-        Limit::Store => (format!("{holder}, because the store is short of space"), true),
-        Limit::Quota(number) => {
+    match find_shortage(shard, refuser, message) {
+        None => (holder, false),
+        Some((_, None)) => (format!("{holder}, because the store is short of space"), true),
+        Some((_, Some(number))) => {
             let name = shard.quotas().get(number).map_or("", |quota| &quota.name);
             (format!("{holder}, because quota {name} is used up"), true)
         }
     }
 }
 
-fn limit_of_retained(shard: &Shard, topic: &str) -> Limit {
-    let is_used_up = |number: &usize| {
-        shard
-            .quota_limits(*number)
-            .is_some_and(|limits| shard.retained.quotas.bytes(*number) >= limits.retained_bytes_max)
+/// The name of that holder, and the number of its quota if that is the cause.
+fn find_shortage(shard: &Shard, refuser: Refuser<'_>, encoded: &EncodedMessage) -> Option<(Arc<str>, Option<usize>)> {
+    let message = encoded.view();
+    let claim = || Claim::of(shard.version, &message);
+    let of_session = |client_id: Arc<str>| {
+        let (_, quota) = shard.shortage_of(&client_id, message.size() + QUEUE_ENTRY_BYTES, claim)?;
+        Some((client_id, quota))
     };
-    match (shard.retained.quotas.number_of(topic).filter(is_used_up), holder_limits(shard, None)) {
-        (Some(number), _) => Limit::Quota(number),
-        (_, Some(limits)) if shard.retained.lasting_bytes() as u64 >= limits.retained_bytes_max => Limit::Store,
-        _ => Limit::Own,
+    match refuser {
+        Refuser::Retained => {
+            let message = encoded.decode();
+            let quota = shard.exceeded_quota(&message);
+            (quota.is_some() || shard.exceeds_store(&message)).then(|| (RETAINED.into(), quota))
+        }
+        Refuser::Recipient(recipient)
+            if let Some(PartitionAddress { partition, .. }) = PartitionAddress::parse(recipient) =>
+        {
+            let name = shard.message_queues.name_of(partition.queue)?;
+            let quotas = &shard.space.quotas;
+            let quota = match shard.shortage_of_partition(partition, encoded.bytes().len(), claim) {
+                Some((_, quota)) => quota,
+                None if shard.message_queues.declaration_of(partition).is_some() => return None,
+                // The partition is in another shard.
+                None => Some(quotas.overflow_of(partition.queue, name).and(quotas.number_of_queue(name))?),
+            };
+            Some((name.into(), quota))
+        }
+        Refuser::Recipient(recipient) => of_session(Member::parse(recipient)?.client_id.into()),
+        Refuser::Sessions => {
+            let mut receivers = Receivers::after(None, &message, &shard.matching, &mut 0);
+            let some = std::iter::from_fn(|| receivers.next(&shard.matching, &mut 0)).take(BROADCAST_BATCH);
+            some.map(|receiver| receiver.client_id)
+                .filter(|id| shard.collects_topic(id, message.topic))
+                .find_map(of_session)
+        }
     }
 }

@@ -86,7 +86,7 @@ impl Shard {
         let room = if bytes > LARGE_PAGE_BYTES { sealed + (shard_max - sealed) / 8 * 7 } else { shard_max };
         let is_too_much = || {
             stored_bytes + bytes + limits::QUEUE_SHARE_BYTES_MIN > room
-                || !policy.is_within_share(session, bytes, &self.queued, shard_room)
+                || !policy.is_within_share(session, bytes, &self.queued, self.shared_room())
         };
         queue.len() as u64 > policy.messages_max / 2
             || queue.bytes() as u64 > policy.bytes_max / 2

@@ -26,7 +26,7 @@ use crate::session::Durable;
 use crate::session::connections::held;
 use crate::session::subscriptions::filter_work;
 use crate::small_map::SmallMap;
-use crate::space::Admitted;
+use crate::space::{Admitted, Assurance};
 use crate::state_machine::Shard;
 
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
@@ -172,7 +172,7 @@ impl Shard {
             match self.enqueue_shared(client_id, &queued, placement) {
                 Some(copy) => *stored = copy,
                 // A message without room is counted, and no publisher waits for it.
-                None => _ = self.enqueue_for(client_id, queued, effects),
+                None => _ = self.enqueue_for(client_id, queued, Assurance::Promised, effects),
             }
         }
         self.recent_pages.mark_queued(page);
@@ -185,7 +185,7 @@ impl Shard {
     /// Queues the copy of a message that all sessions of the shard share, and returns it. `None` before cluster version 5, or if the
     /// queue is at a limit of its own.
     fn enqueue_shared(&mut self, client_id: &str, queued: &Queued, placement: Placement) -> Option<Stored> {
-        let (room, head_bytes_max) = (self.room(), self.head_bytes_max());
+        let (room, head_bytes_max) = (self.shared_room(), self.head_bytes_max());
         let session = self.sessions.get_mut(client_id).filter(|_| self.version.has_shared_copies())?;
         let (policy, amount) = (self.queue_policy.limits(session.class), session.durable.queue.amount());
         if amount.items as u64 >= policy.messages_max

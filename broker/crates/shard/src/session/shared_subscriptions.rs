@@ -17,18 +17,20 @@ use mqtt_model::identity::ClientId;
 use mqtt_model::message::{Message, QoS};
 use mqtt_model::shared_subscription::{Kind, Member, shared_filter};
 
-use crate::command::{Ack, Destination, Effect, NewOwner, Outcome, Redistribute, Refusal};
+use crate::command::{Ack, Destination, Effect, NewOwner, Outcome, Redistribute};
 use crate::limits;
 use crate::outbox::{OnBehalfOf, OutboxEntry};
 use crate::queue::Queued;
 use crate::queue::overflow::may_drop;
 use crate::queue::stored::Stored;
 use crate::queue_policy::Overflow;
+use crate::refusal_cause::Limit;
 use crate::restrictions::Restricted;
 use crate::session::Session;
 use crate::session::subscriptions::filter_work;
 use crate::snapshot::Reader;
 use crate::snapshot::cow_map::{CowMap, MapDraft};
+use crate::space::Assurance;
 use crate::state_machine::Shard;
 
 /// Messages without a member, numbered from 1. Encoded by way of a [`StraysDraft`].
@@ -185,9 +187,9 @@ impl Shard {
         let message = Stored::new(&self.spill_buffer, &message, self.now_ms);
         let (client_id, is_held) = (session.client_id.clone(), session.holder.is_some());
         let queued = Queued { message, qos, retain, received: false, identifiers };
-        if let Err(overflow) = self.enqueue_for(&client_id, queued, effects) {
+        if let Err(overflow) = self.enqueue_for(&client_id, queued, Assurance::None, effects) {
             return match overflow {
-                Overflow::Refuse => Outcome::Refused(Refusal::Quota),
+                Overflow::Refuse => Outcome::Refused(self.refusal_by(&client_id, Limit::Own)),
                 Overflow::DropOldest | Overflow::DropNewest => Outcome::Stored(0),
             };
         }

@@ -212,7 +212,7 @@ impl Shard {
     /// Computes the indexes and totals, which no snapshot has.
     async fn rebuild(&mut self, client_ids: Vec<ClientId>, budget: &mut StepBudget) {
         self.space.follow(&self.queue_policy);
-        self.queued.reset_protected(self.queue_policy.protected());
+        self.queued.reset_protected(self.protected_classes());
         self.wills.index_unpublished(self.now_ms);
         for client_id in client_ids {
             budget.spend(self.index_subscriptions(&client_id) + self.index_session(client_id)).await;

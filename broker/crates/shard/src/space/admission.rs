@@ -1,24 +1,13 @@
-//! Whether the queue of a session gets a new message while its store or its quota is short of space, and at whose cost.
+//! Whether the queue of a session gets a new message while its shard, its store or its quota is short of space.
 
+use mqtt_model::faults::{self, Bug};
 use mqtt_model::identity::ClientId;
 
-use super::orders::Reclaim;
+use super::reserve::Claim;
 use super::{Limits, NoRoom, Shortage};
-use crate::backlog::run::Run;
 use crate::command::Effect;
-use crate::limits;
-use crate::queue::overflow::{drop_oldest, droppable_from};
 use crate::queue_policy::Overflow;
 use crate::state_machine::Shard;
-use crate::steps::Rest;
-
-/// A queue that makes room for a message may keep one part in so many of its size too much, or it would drop two for one whose topic is
-/// a little longer.
-const SIZE_TOLERANCE_PARTS: usize = 16;
-/// The messages that it has dropped from a run stay stored until they are one part in so many of the queue.
-const UNTRIMMED_PARTS: usize = 32;
-/// Fewer bytes are not worth a read of the run.
-const UNTRIMMED_BYTES_MIN: usize = 2 << 10;
 
 /// Why a session gets a message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -40,33 +29,53 @@ pub(crate) enum Assurance {
 }
 
 impl Shard {
-    /// Whether its quota and the store have room for a new message of this size in the queue of a session.
+    /// Whether its quota, the shard and the store have room for a new message of this size in the queue of a session.
     pub(crate) fn find_room(&self, client_id: &str, bytes: usize) -> Result<Admitted, Shortage> {
-        let in_quota = self.find_room_in_quota(client_id, bytes)?;
-        let is_limiting = |limits: &&Limits| limits.droppable_bytes_max.is_some() || self.queued.has_protected();
-        let Some(of_store) = self.space.limits().filter(is_limiting) else { return Ok(in_quota) };
-        let Some(session) = self.sessions.get(client_id) else { return Ok(in_quota) };
+        let room = self.find_room_in_quota(client_id, bytes);
+        let room = room.and_then(|in_quota| Ok(in_quota.max(self.find_room_in_store(client_id, bytes)?)));
+        // The limits that a leader of release 0.7 has left behind may still ask for a drop.
+        room.map_err(|(no_room, quota)| {
+            (if self.version.has_lossless_space() { NoRoom::Refused } else { no_room }, quota)
+        })
+    }
+
+    fn find_room_in_store(&self, client_id: &str, bytes: usize) -> Result<Admitted, Shortage> {
+        if !self.has_own_room(client_id, bytes) {
+            return Err((NoRoom::Refused, None));
+        }
+        let checks_always = !self.version.has_lossless_space() && self.queued.has_protected();
+        let is_limiting = |limits: &&Limits| limits.droppable_bytes_max.is_some() || checks_always;
+        let Some(of_store) = self.space.limits().filter(is_limiting) else { return Ok(Admitted::WithinLimits) };
+        let Some(session) = self.sessions.get(client_id) else { return Ok(Admitted::WithinLimits) };
         let overflow = self.queue_policy.limits(session.class).overflow;
         match of_store.admit(self.space.holder_limits.as_ref(), session, overflow, bytes) {
-            Ok(()) => Ok(in_quota),
+            Ok(()) => Ok(Admitted::WithinLimits),
             Err(_) if self.may_borrow(None, session, bytes) => Ok(Admitted::OnLoan),
             Err(no_room) => Err((no_room, None)),
         }
     }
 
-    /// Finds or makes that room, or counts the message. `is_will` says whether it is a will or a presence event.
+    /// The shortage for which a session has the publisher of a message of this size refused.
+    pub(crate) fn shortage_of(&self, client_id: &str, bytes: usize, claim: impl FnOnce() -> Claim) -> Option<Shortage> {
+        let shortage = self.find_room(client_id, bytes).err().filter(|(no_room, _)| *no_room == NoRoom::Refused)?;
+        let has_other_room = self.session_has_reserve(client_id, bytes, claim())
+            || self.forgotten_since_ms(self.sessions.get(client_id)?).is_some();
+        (!has_other_room).then_some(shortage)
+    }
+
+    /// Finds that room, or counts the message.
     #[inline]
     pub(crate) fn check_space(
         &mut self,
         client_id: &str,
         bytes: usize,
         assurance: Assurance,
-        is_will: impl FnOnce() -> bool,
+        claim: impl FnOnce() -> Claim,
         effects: &mut Vec<Effect>,
-    ) -> Result<(), NoRoom> {
+    ) -> Result<(), Shortage> {
         match self.find_room(client_id, bytes) {
             Ok(Admitted::WithinLimits) => Ok(()),
-            beyond_limits => self.exceed_limits(client_id, bytes, beyond_limits.err(), (assurance, is_will()), effects),
+            beyond_limits => self.exceed_limits(client_id, bytes, beyond_limits.err(), (assurance, claim()), effects),
         }
     }
 
@@ -77,85 +86,52 @@ impl Shard {
         client_id: &str,
         bytes: usize,
         shortage: Option<Shortage>,
-        (assurance, is_will): (Assurance, bool),
+        (assurance, claim): (Assurance, Claim),
         effects: &mut Vec<Effect>,
-    ) -> Result<(), NoRoom> {
+    ) -> Result<(), Shortage> {
         let Some(session) = self.sessions.get(client_id) else { return Ok(()) };
-        let is_taken = is_will || assurance != Assurance::None;
+        let is_taken = claim == Claim::Will || assurance != Assurance::None;
+        // Neither happens from cluster version 9 on.
         let drops = self.forgotten_since_ms(session).is_some()
             || (is_taken && self.drops_for_others(self.queue_policy.limits(session.class).overflow));
-        match shortage {
-            Some(shortage @ (NoRoom::Overflow(_), _)) => Err(self.turn_away(client_id, shortage, effects)),
-            _ if is_will && self.session_has_reserve(client_id, bytes) => Ok(()),
+        let shortage = match shortage {
+            Some(shortage @ (NoRoom::Overflow(_), _)) => shortage,
+            _ if self.session_has_reserve(client_id, bytes, claim) => return Ok(()),
             None => {
                 self.lend(client_id, bytes);
-                Ok(())
+                return Ok(());
             }
-            Some((_, quota)) if drops => match self.drop_for_message(client_id, bytes, quota, effects) {
-                true => Ok(()),
-                false => Err(self.turn_away(client_id, (NoRoom::Overflow(Overflow::DropNewest), quota), effects)),
-            },
-            Some(_) if assurance == Assurance::Promised => Ok(()),
-            Some(shortage) => Err(self.turn_away(client_id, shortage, effects)),
-        }
+            Some((_, quota)) if drops && self.drop_for_message(client_id, bytes, quota, effects) => return Ok(()),
+            Some((_, quota)) if drops || faults::has(Bug::DropWhenFull) => {
+                (NoRoom::Overflow(Overflow::DropNewest), quota)
+            }
+            Some(_) if assurance == Assurance::Promised => return Ok(()),
+            Some(shortage) => shortage,
+        };
+        self.turn_away(client_id, shortage, claim, effects);
+        Err(shortage)
     }
 
-    /// Drops as many of the oldest messages of a session as a new one of this size takes. False if it has too few that may go.
-    fn drop_for_message(
-        &mut self,
-        client_id: &str,
-        bytes: usize,
-        quota: Option<usize>,
-        effects: &mut Vec<Effect>,
-    ) -> bool {
-        let Some(session) = self.sessions.get_mut(client_id) else { return false };
-        let (queue, from) = (&session.durable.queue, droppable_from(session));
-        let wanted_bytes = bytes - (bytes / SIZE_TOLERANCE_PARTS).min(limits::QUEUE_ENTRY_BYTES);
-        // Dropping behind a message that stays in flight leaves gaps.
-        let may_drop = self.queue_policy.limits(session.class).overflow == Overflow::DropOldest
-            && queue.next() - queue.first() < limits::SESSION_SPAN_MAX;
-        let Some(kept_bytes) = queue.bytes().checked_sub(wanted_bytes).filter(|_| may_drop) else { return false };
-        let mut dropped = 0;
-        while session.durable.queue.bytes() > kept_bytes && drop_oldest(session, &mut self.queued, from, 1) > 0 {
-            dropped += 1;
-        }
-        if dropped == 0 {
-            return false;
-        }
-        session.durable.dropped += dropped;
-        self.dropped_queue_full += dropped;
-        self.work += dropped as usize;
-        self.backlogs.check(session);
-        quota.into_iter().for_each(|number| self.space.quotas.count(number, Overflow::DropOldest, dropped));
-        effects.push(Effect::Overflowed(session.client_id.clone()));
-
-        let (queue, client_id) = (&session.durable.queue, session.client_id.clone());
-        let (has_room, untrimmed_bytes) = (queue.bytes() <= kept_bytes, queue.bytes() / UNTRIMMED_PARTS);
-        let is_due = |run: &Run| run.has_dropped_another(untrimmed_bytes.max(UNTRIMMED_BYTES_MIN), dropped);
-        if queue.backlog.oldest_run().is_some_and(is_due) {
-            self.defer(Rest::Reclaim(Reclaim::TrimRun(client_id)));
-        }
-        has_room
-    }
-
-    /// Counts a message that a session does not get, and returns the reason.
+    /// Counts a message that a session does not get. From cluster version 9 on, one whose publisher is refused is no loss.
     pub(crate) fn turn_away(
         &mut self,
         client_id: &str,
         (no_room, quota): Shortage,
+        claim: Claim,
         effects: &mut Vec<Effect>,
-    ) -> NoRoom {
+    ) {
         if let Some(number) = quota {
             let fate = if let NoRoom::Overflow(overflow) = no_room { overflow } else { Overflow::Refuse };
             self.space.quotas.count(number, fate, 1);
         }
-        if let Some(session) = self.sessions.get_mut(client_id) {
+        let Some(session) = self.sessions.get_mut(client_id) else { return };
+        effects.push(Effect::Overflowed(ClientId::clone(&session.client_id)));
+        if self.version.has_lossless_space() {
+            self.dropped_queue_full += u64::from(claim == Claim::Will);
+            session.durable.dropped += u64::from(claim == Claim::Will);
+        } else {
             self.dropped_queue_full += 1;
-            effects.push(Effect::Overflowed(ClientId::clone(&session.client_id)));
-            if no_room != NoRoom::Refused {
-                session.durable.dropped += 1;
-            }
+            session.durable.dropped += u64::from(no_room != NoRoom::Refused);
         }
-        no_room
     }
 }

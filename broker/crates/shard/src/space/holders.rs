@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
-pub use self::survey::{NAMED_FORGOTTEN_MAX, SessionSurvey, Surveyed, UserBytes};
+pub use self::survey::{SessionSurvey, Surveyed, UserBytes};
 use super::orders::Reclaim;
 use super::payers::PayerUsage;
 use super::{Limits, NoRoom};
@@ -48,13 +48,12 @@ pub struct HolderUsage {
     pub payers: Option<PayerUsage>,
 }
 
-/// The part of a shard's limits for which [`Limits`] has no room. With these, [`Limits::protected_bytes_max`] holds for every queue, and
-/// [`Limits::share_bytes`] is the size from which a queue counts as the largest holder.
+/// The part of a shard's limits for which [`Limits`] has no room. With these, [`Limits::protected_bytes_max`] holds for every queue.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct HolderLimits {
-    /// From this size on, a queue that drops its oldest messages is never refused: orders shrink it instead.
+    /// From this size on, a queue that drops its oldest messages is never refused. Leaders set [`limits::UNLIMITED`].
     pub dropping_bytes_min: u64,
-    /// The message queues that drop their oldest messages and have that size, with all their partitions.
+    /// The message queues of that size.
     pub dropping_queues: BTreeSet<QueueId>,
     /// Only in cluster version 6, while the limit is exceeded. A queue with a connected reader then gets a message if it is smaller than this, and stays within
     /// [`limits::QUEUE_SHARE_BYTES_MIN`]. Otherwise only its size before the message counts.
@@ -75,6 +74,20 @@ pub struct HolderLimits {
 pub(crate) type HolderRecord = (Option<HolderLimits>, Vec<Option<HolderLimits>>);
 
 impl HolderLimits {
+    /// The limits under which no queue drops anything.
+    pub fn new(full_users: BTreeSet<Arc<str>>, retained_bytes_max: u64, will_bytes_max: u64) -> HolderLimits {
+        HolderLimits {
+            dropping_bytes_min: limits::UNLIMITED,
+            dropping_queues: BTreeSet::new(),
+            reader_bytes_max: None,
+            full_users,
+            retained_bytes_max,
+            will_bytes_max,
+            exhausted_queues: BTreeSet::new(),
+            exhausted_users: BTreeSet::new(),
+        }
+    }
+
     /// Whether a session whose queue has this policy gets a new message of this size.
     pub(super) fn admit(
         &self,
@@ -162,10 +175,10 @@ pub fn holder_limits(shard: &Shard, quota: Option<usize>) -> Option<&HolderLimit
 }
 
 /// The usage of the quota with this index, or else of the whole shard, with the results of a survey.
-pub fn holder_usage(shard: &Shard, quota: Option<usize>, Surveyed { users, payers }: Surveyed) -> HolderUsage {
+pub fn holder_usage(shard: &Shard, quota: Option<usize>, Surveyed { users, overdue_bytes }: Surveyed) -> HolderUsage {
     let surveyed = HolderUsage {
         users,
-        payers: shard.version.has_forgotten_sessions().then_some(payers),
+        payers: shard.version.has_forgotten_sessions().then(|| PayerUsage::with_overdue(overdue_bytes)),
         ..HolderUsage::default()
     };
     match quota {

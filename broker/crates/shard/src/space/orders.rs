@@ -1,23 +1,18 @@
 //! The orders with which a leader takes space back. Each names the size that is to be left, so one that comes late or twice takes no more.
 
-use std::collections::BinaryHeap;
 use std::sync::Arc;
 
 use mqtt_model::identity::ClientId;
 use serde::{Deserialize, Serialize};
 
 use super::Limits;
-use super::payers::Collection;
 use super::quota::QuotaCommand;
-use crate::backlog::Part;
 use crate::backlog::compaction::Compaction;
 use crate::command::Command;
+use crate::legacy::levelling::Levelling;
+use crate::legacy::payers::Collection;
 use crate::limits;
 use crate::message_queue::PartitionId;
-use crate::queue::Account;
-use crate::queue::relief::{Goal, Shrink};
-use crate::queue_policy::Overflow;
-use crate::session::SessionPlace;
 use crate::state_machine::Shard;
 use crate::steps::Rest;
 
@@ -35,7 +30,7 @@ pub enum SpaceCommand {
         /// The size of the history that it keeps.
         bytes: u64,
     },
-    /// A partition that may drop loses its oldest messages.
+    /// A partition that may drop loses its oldest messages. This and the next are only in the logs of release 0.7 and earlier.
     ShrinkPartition {
         /// The partition.
         partition: PartitionId,
@@ -67,17 +62,6 @@ pub(crate) enum Reclaim {
     TrimRun(ClientId),
 }
 
-/// The queues above a level.
-pub(crate) struct Levelling {
-    level_bytes: usize,
-    goal: Goal,
-    /// Where the search for them resumes.
-    place: Option<SessionPlace>,
-    largest_first: BinaryHeap<(usize, ClientId)>,
-    /// The shard's count of dropped messages at the beginning.
-    dropped_before: u64,
-}
-
 impl Shard {
     pub(crate) fn space_command(&mut self, command: SpaceCommand) {
         match command {
@@ -91,6 +75,7 @@ impl Shard {
                 if !self.may_store_refuse() && !self.space.quotas.is_any_filling() {
                     self.space.reserves.cancel_all();
                 }
+                self.follow_protected_classes();
             }
             SpaceCommand::Compact => {
                 let (sessions, partitions) = (self.queued.segments(), self.message_queues.totals.segments());
@@ -105,13 +90,11 @@ impl Shard {
             SpaceCommand::DropHistory { partition, bytes } => {
                 self.message_queues.shorten_history(partition, bytes as usize)
             }
+            _ if self.version.has_lossless_space() => {}
             SpaceCommand::ShrinkPartition { partition, bytes } => {
                 _ = self.message_queues.shrink(partition, bytes as usize, self.version)
             }
-            SpaceCommand::ShrinkSessions { level_bytes, live_bytes } => {
-                let place = Some(SessionPlace::default());
-                self.begin_levelling(level_bytes, Goal::LiveBytes(live_bytes), place, BinaryHeap::new());
-            }
+            SpaceCommand::ShrinkSessions { level_bytes, live_bytes } => self.level_sessions(level_bytes, live_bytes),
         }
     }
 
@@ -124,19 +107,6 @@ impl Shard {
             Command::Collect(order) => self.begin_collection(*order),
             _ => debug_assert!(false, "{command:?} is none of them"),
         }
-    }
-
-    /// Shrinks these queues, and those that a search from `place` on finds.
-    pub(super) fn begin_levelling(
-        &mut self,
-        level_bytes: u64,
-        goal: Goal,
-        place: Option<SessionPlace>,
-        largest_first: BinaryHeap<(usize, ClientId)>,
-    ) {
-        let (level_bytes, dropped_before) = (level_bytes as usize, self.dropped_queue_full);
-        let levelling = Levelling { level_bytes, goal, place, largest_first, dropped_before };
-        self.defer(Rest::Reclaim(Reclaim::ShrinkSessions(levelling)));
     }
 
     pub(crate) fn reclaim(&mut self, reclaim: Reclaim) {
@@ -163,50 +133,5 @@ impl Shard {
         };
         self.work += limits::APPLY_WORK_MAX / 2;
         self.rest.extend(rest.map(Rest::Reclaim));
-    }
-
-    /// Has the oldest run of a session name only the messages that are left.
-    fn trim_run(&mut self, client_id: ClientId) {
-        let Some(session) = self.sessions.get_mut(&client_id) else { return };
-        let account = Account::new(&session.client_id, session.owner.as_ref(), session.class);
-        let Some(backlog) = session.durable.queue.backlog.if_any() else { return };
-        let Some(run) = backlog.oldest_run() else { return };
-        match self.segment_io.read(Part::Run(run), self.queued.segments()) {
-            Some(items) => {
-                self.work += items.len();
-                backlog.keep_in_run(0, &items, &mut self.queued, account);
-            }
-            None => self.defer(Rest::Reclaim(Reclaim::TrimRun(client_id))),
-        }
-    }
-
-    /// Searches some sessions, or shrinks the next. The order of the search differs between replicas; the ranking does not.
-    fn level(&mut self, mut levelling: Levelling) {
-        let Levelling { level_bytes, goal, place, .. } = levelling;
-        let mut shrink = None;
-        if let Some(place) = place {
-            let (protected, (some, next)) = (self.queue_policy.protected(), self.sessions.some(place));
-            let large = some
-                .filter(|session| session.durable.queue.bytes() > level_bytes && !protected.contains(session.class));
-            levelling
-                .largest_first
-                .extend(large.map(|session| (session.durable.queue.bytes(), session.client_id.clone())));
-            levelling.place = next;
-            self.work += SessionPlace::WORK;
-        } else {
-            let Some((_, client_id)) = levelling.largest_first.pop().filter(|_| !self.has_reached(goal)) else {
-                if let Goal::QuotaBytes(number, _) = goal {
-                    self.space.quotas.count(
-                        number,
-                        Overflow::DropOldest,
-                        self.dropped_queue_full - levelling.dropped_before,
-                    );
-                }
-                return;
-            };
-            shrink = Some(Rest::Shrink(Shrink::new(client_id, level_bytes, goal)));
-        }
-        self.defer(Rest::Reclaim(Reclaim::ShrinkSessions(levelling)));
-        self.rest.extend(shrink);
     }
 }

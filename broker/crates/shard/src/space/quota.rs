@@ -27,9 +27,9 @@ use crate::state_machine::Shard;
 pub struct QuotaLimits {
     /// The limits of its queues, as if the quota were a store.
     pub queues: Limits,
-    /// Once the quota has so many bytes in the shard, publishers have outrun the orders, and its queues that may drop get no more.
+    /// Once the quota has so many bytes in the shard, publishers have outrun the plans, and its queues that may drop get no more.
     pub droppable_ceiling_bytes: u64,
-    /// The same for its other queues.
+    /// The same for its other queues. Leaders set both alike.
     pub protected_ceiling_bytes: u64,
     /// Once its retained messages in the shard have this size, they may not grow.
     pub retained_bytes_max: u64,
@@ -186,7 +186,7 @@ impl Shard {
     }
 
     /// The number of the quota that has no room for this retained message.
-    pub(super) fn exceeded_quota(&self, message: &Message) -> Option<usize> {
+    pub(crate) fn exceeded_quota(&self, message: &Message) -> Option<usize> {
         let number = self.retained.quotas.number_of(&message.topic)?;
         let is_full = |limits: &QuotaLimits| self.retained.quotas.bytes(number) >= limits.retained_bytes_max;
         let exceeds = self.space.quotas.limits(number).is_some_and(is_full)

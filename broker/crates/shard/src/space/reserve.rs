@@ -1,6 +1,7 @@
 //! The two reserves of a store or a quota, which lie beyond what any holder may have.
 //!
 //! Wills and presence events have no publisher that could be refused and try again, so a full queue stores them in the first (K7, K19).
+//! The deletion of a retained message may use most of that too, since it is a way to make room.
 //! Connected readers *borrow* from the second, and repay with their acknowledgements. A client that leaves keeps what it has borrowed.
 
 use std::collections::BTreeMap;
@@ -21,16 +22,29 @@ use crate::state_machine::Shard;
 /// What a connected reader may have from the reserve, however full the store is.
 pub const READER_BYTES_MIN: u64 = 1 << 10;
 
+/// Deletions of retained messages leave one part in so many of the limit to wills and presence events.
+const WILLS_ONLY_PARTS: u64 = 16;
+
+/// How much of the reserve of wills a message may use.
+#[derive(Clone, Copy, PartialEq)]
+pub(crate) enum Claim {
+    None,
+    /// It deletes a retained message. From cluster version 9 on.
+    Deletion,
+    /// It is a will or a presence event, and is lost if it finds no room.
+    Will,
+}
+
 /// The reserves of a store or a quota in one shard, from cluster version 7 on.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Reserves {
-    /// No queue that is not forgotten shrinks below this size by an order.
+    /// Only leaders of release 0.7 and earlier read this.
     pub floor_bytes: u64,
     /// Wills and presence events are stored while the live bytes in the shard are below this.
     pub will_ceiling_bytes: u64,
     /// A connected session that drops its oldest messages may borrow while it owes less.
     pub loan_bytes_max: u64,
-    /// The bound for other sessions, whose queues no order shrinks.
+    /// The bound for other sessions. Leaders set the same.
     pub protected_loan_bytes_max: u64,
     /// A partition whose groups all have readers gets messages while it has fewer unread bytes.
     pub partition_bytes_max: u64,
@@ -54,6 +68,16 @@ struct Loan {
 /// Whether a message is a will or a presence event.
 pub(crate) fn may_use_reserve(version: ClusterVersion, message: &MessageView<'_>) -> bool {
     version.has_queue_reserve() && (message.serial == WILL_SERIAL || presence::is_event(message.topic))
+}
+
+impl Claim {
+    pub(crate) fn of(version: ClusterVersion, message: &MessageView<'_>) -> Claim {
+        if may_use_reserve(version, message) {
+            return Claim::Will;
+        }
+        let deletes = version.has_lossless_space() && message.retain && message.payload.is_empty();
+        if deletes { Claim::Deletion } else { Claim::None }
+    }
 }
 
 impl ReserveState {
@@ -142,7 +166,6 @@ impl Shard {
     pub(crate) fn overdue_loan(&self, session: &Session) -> Option<(u64, u64)> {
         let Loan { since_ms, .. } = *self.space.reserves.loans.get(&session.client_id)?;
         let is_overdue = (session.holder.is_none() || self.now_ms > since_ms + limits::LOAN_TIMEOUT_MS)
-            && self.queue_policy.limits(session.class).overflow == Overflow::DropOldest
             && self.find_room(&session.client_id, 0) != Ok(super::Admitted::WithinLimits);
         is_overdue.then(|| (since_ms, self.space.reserves.owed_bytes(session)))
     }
@@ -154,11 +177,11 @@ impl Shard {
             .map_or_else(|| self.reader_reserve_bytes(), |of| of_reserve(of).max(limits::QUEUE_SHARE_BYTES_MIN as u64))
     }
 
-    /// Whether the store and the quota of a session have room for a will or a presence event of this size.
-    pub(crate) fn session_has_reserve(&self, client_id: &str, bytes: usize) -> bool {
-        let Some(session) = self.sessions.get(client_id) else { return false };
+    /// Whether the reserves of the shard, the store and the quota of a session have room for a message with this claim and size.
+    pub(crate) fn session_has_reserve(&self, client_id: &str, bytes: usize, claim: Claim) -> bool {
+        let Some(session) = self.sessions.get(client_id).filter(|_| claim != Claim::None) else { return false };
         let grown_bytes = (session.durable.queue.bytes() + bytes) as u64;
-        self.has_will_reserve(self.queued.quotas.number_of(client_id), |quota| {
+        self.has_will_reserve(self.queued.quotas.number_of(client_id), claim, |quota| {
             self.has_scaled_reserve(quota, grown_bytes, |holders| {
                 session.user().is_some_and(|user| holders.exhausted_users.contains(user))
             })
@@ -166,10 +189,11 @@ impl Shard {
     }
 
     /// Whether they have that room for a partition of a message queue.
-    pub(crate) fn partition_has_reserve(&self, id: PartitionId, bytes: usize) -> bool {
-        let Some(declaration) = self.message_queues.declaration_of(id) else { return false };
+    pub(crate) fn partition_has_reserve(&self, id: PartitionId, bytes: usize, claim: Claim) -> bool {
+        let declaration = (claim != Claim::None).then(|| self.message_queues.declaration_of(id));
+        let Some(declaration) = declaration.flatten() else { return false };
         let grown_bytes = self.message_queues.usage_of(id).map_or(0, |usage| usage.unread_bytes) + bytes as u64;
-        self.has_will_reserve(self.space.quotas.number_of_queue(&declaration.name), |quota| {
+        self.has_will_reserve(self.space.quotas.number_of_queue(&declaration.name), claim, |quota| {
             self.has_scaled_reserve(quota, grown_bytes, |holders| holders.exhausted_queues.contains(&id.queue))
         })
     }
@@ -180,19 +204,30 @@ impl Shard {
         let by_version_6 = || holder_limits(self, quota).is_some_and(|holders| !holders.is_limit_exceeded());
         message.serial == WILL_SERIAL
             && message.size() <= limits::SMALL_WILL_BYTES_MAX
-            && self.is_below_will_ceiling(quota).unwrap_or_else(by_version_6)
+            && self.is_below_will_ceiling(quota, Claim::Will).unwrap_or_else(by_version_6)
             && self.retained.contains(&message.topic)
     }
 
     /// `by_version_6` decides for the quota or the store while that has no reserves.
-    fn has_will_reserve(&self, quota: Option<usize>, by_version_6: impl Fn(Option<usize>) -> bool) -> bool {
-        let admits = |quota| self.is_below_will_ceiling(quota).unwrap_or_else(|| by_version_6(quota));
-        (self.space.limits().is_none() || admits(None)) && (quota.is_none() || admits(quota))
+    fn has_will_reserve(
+        &self,
+        quota: Option<usize>,
+        claim: Claim,
+        by_version_6: impl Fn(Option<usize>) -> bool,
+    ) -> bool {
+        let admits = |quota| self.is_below_will_ceiling(quota, claim).unwrap_or_else(|| by_version_6(quota));
+        self.has_own_reserve(claim == Claim::Will)
+            && (self.space.limits().is_none() || admits(None))
+            && (quota.is_none() || admits(quota))
     }
 
-    fn is_below_will_ceiling(&self, quota: Option<usize>) -> Option<bool> {
-        let ceiling_bytes = self.reserves(quota)?.will_ceiling_bytes;
-        Some(quota.map_or_else(|| self.live_bytes(), |number| self.quota_bytes(number)) < ceiling_bytes)
+    fn is_below_will_ceiling(&self, quota: Option<usize>, claim: Claim) -> Option<bool> {
+        let (live_bytes, limits) = match quota {
+            Some(number) => (self.quota_bytes(number), self.quota_limits(number).map(|limits| &limits.queues)),
+            None => (self.live_bytes(), self.space_limits()),
+        };
+        let kept_bytes = limits.filter(|_| claim != Claim::Will).map_or(0, |of| of.store_bytes / WILLS_ONLY_PARTS);
+        Some(live_bytes + kept_bytes < self.reserves(quota)?.will_ceiling_bytes)
     }
 }
 

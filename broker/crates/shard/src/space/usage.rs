@@ -66,7 +66,7 @@ pub struct PartitionUsage {
 /// The sizes of the session queues of a shard that have messages.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SessionSizes {
-    /// Those that may drop their oldest messages.
+    /// Those whose policy is to drop their oldest messages, in a quota and in the reports of release 0.7. They count like the others.
     pub droppable: Histogram,
     /// The others.
     pub protected: Histogram,
@@ -78,16 +78,16 @@ pub struct SessionSizes {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Histogram(BTreeMap<u64, (u64, u64)>);
 
-/// How far a store is from dropping or refusing messages.
+/// How far a store is from making publishers wait.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Outlook {
-    /// At 100, messages are dropped or refused.
+    /// At 100, publishers wait.
     pub percent: u64,
     /// The live bytes without history, which gives way.
     pub used_bytes: u64,
     /// The limit of the live bytes.
     pub limit_bytes: u64,
-    /// The bytes of new messages that fit before the first is dropped or refused.
+    /// The bytes of new messages that fit before the first has to wait.
     pub left_bytes: u64,
     /// The largest queues, in order. Sessions are among them once the store is a quarter full.
     pub largest: Vec<LargeQueue>,
@@ -135,9 +135,9 @@ impl Histogram {
         self.0.values().map(|(_, sum)| sum).sum()
     }
 
-    /// The sum of a function of the sizes. Each size counts as the mean of its bucket.
-    pub fn sum(&self, of: impl Fn(u64) -> u64) -> u64 {
-        self.0.values().map(|(count, sum)| count * of(sum / count.max(&1))).sum()
+    /// The number of the queues.
+    pub fn count(&self) -> u64 {
+        self.0.values().map(|(count, _)| count).sum()
     }
 
     /// About the largest size.
@@ -227,11 +227,7 @@ impl Shard {
             if bytes > 0 {
                 visit(session);
                 let overflow = self.queue_policy.limits(session.class).overflow;
-                if overflow == Overflow::DropOldest {
-                    sizes.droppable.add(bytes)
-                } else {
-                    sizes.protected.add(bytes)
-                }
+                sizes.protected.add(bytes);
                 if sizes.largest.get(LargeQueue::LISTED - 1).is_none_or(|last| bytes >= last.bytes) {
                     LargeQueue { name: QueueName::Session(session.client_id.clone()), bytes, overflow }
                         .rank_among(&mut sizes.largest);

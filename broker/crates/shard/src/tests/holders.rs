@@ -106,7 +106,7 @@ fn k14_only_a_queue_above_the_drop_level_a_small_one_and_a_reader_get_messages_i
     let (cause, _) = describe(
         &replicas.leader,
         Refuser::Sessions,
-        &mqtt_model::message::EncodedMessage::from(&numbered("medium", 0)).view(),
+        &mqtt_model::message::EncodedMessage::from(&numbered("medium", 0)),
     );
     assert_eq!(cause, "the queue of a subscriber is full, because the store is short of space");
 }

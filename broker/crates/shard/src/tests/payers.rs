@@ -1,4 +1,4 @@
-//! Who loses messages first when space is short, and who is served all the same, from cluster version 7 on.
+//! Who loses messages first when space is short, and who is served all the same, in cluster versions 7 and 8.
 
 use mqtt_model::cluster_version::ClusterVersion;
 
@@ -6,9 +6,8 @@ use super::holders::{as_will, limit, roomy, short};
 use super::replicas::{Replicas, numbered};
 use super::*;
 use crate::legacy::other_receivers::OtherReceiver;
-use crate::space::forgotten::DropSettings;
+use crate::legacy::payers::{Collect, Payers};
 use crate::space::holders::Scope;
-use crate::space::payers::{Collect, Payers};
 use crate::space::reserve::Reserves;
 
 const MINUTE_MS: u64 = 60_000;
@@ -18,7 +17,7 @@ const REFUSED: Outcome = Outcome::Refused(Refusal::Quota);
 const SETTINGS_OF_0_6: DropSettings = DropSettings { forgotten_after_seconds: 86_400, drops_for_other_receivers: true };
 
 fn replicas() -> Replicas {
-    replicas_of(ClusterVersion::NEWEST)
+    replicas_of(ClusterVersion::V8)
 }
 
 fn replicas_of(version: ClusterVersion) -> Replicas {

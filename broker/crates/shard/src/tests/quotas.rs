@@ -88,7 +88,7 @@ fn a_broadcast_counts_once_for_each_quota_whatever_the_others_store() {
     replicas.publish("all", 0..700);
     replicas.publish("private", 0..700);
     assert_eq!([replicas.hundreds("a"), replicas.hundreds("b")], [7, 7]);
-    assert_eq!(replicas.quota("a").sessions.droppable.sum(|_| 1), 20);
+    assert_eq!(replicas.quota("a").sessions.droppable.count(), 20);
     (1..20).for_each(|client| assert_eq!(replicas.drain(&format!("a{client}")).len(), 700));
     assert_eq!(replicas.hundreds("a"), 7);
     replicas.say(NODE_A, Command::DeleteSession { client_id: "a0".into() });
@@ -108,7 +108,7 @@ fn what_was_stored_before_a_quota_or_a_class_counts_too() {
     }
     replicas.say(NODE_A, Command::SetQueues(QueuePolicy { overflow: Overflow::Refuse, ..QueuePolicy::unlimited() }));
     let QuotaUsage { usage, sessions, .. } = replicas.quota("a");
-    assert_eq!((usage.session_live_bytes / 400_000, sessions.protected.sum(|_| 1)), (7, 1));
+    assert_eq!((usage.session_live_bytes / 400_000, sessions.protected.count()), (7, 1));
     assert_eq!(usage.session_bytes, replicas.leader.session_bytes());
 }
 

@@ -210,5 +210,5 @@ fn k14_no_queue_is_measured_twice_when_new_sessions_restart_the_walk() {
     replicas.leader.measure_sessions(Default::default(), &mut sizes, |_| {});
     open(&mut replicas, 300..600);
     assert!(replicas.leader.measure_sessions(place.unwrap(), &mut sizes, |_| {}).is_none());
-    assert_eq!(sizes.droppable.sum(|_| 1), 1);
+    assert_eq!(sizes.protected.count(), 1);
 }

@@ -9,7 +9,7 @@
 //! A shard with many pending broadcasts paces their publishers by the same questions, which it answers when few are left.
 //!
 //! Nothing of this is stored. When a leader or a link is lost, or a reader takes nothing for `limits.stall_ms`, publishers
-//! resume, and `queues.overflow` decides as for an absent client.
+//! resume, and the queue meets its limits like that of an absent client.
 
 use std::collections::BTreeMap;
 

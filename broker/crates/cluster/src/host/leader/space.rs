@@ -5,12 +5,11 @@ mod survey;
 
 use std::time::Duration;
 
-use mqtt_model::cluster_version::ClusterVersion;
 use mqtt_replication::is_freeing_segments;
 use mqtt_shard::space::holders::{HolderUsage, Scope, has_holder_rule, holder_usage};
 use mqtt_shard::space::quota::{QuotaCommand, Quotas};
 use mqtt_shard::space::{SessionSizes, SpaceCommand};
-use mqtt_shard::{Command, Shard};
+use mqtt_shard::{Command, DropSettings, Shard};
 
 use self::survey::Survey;
 use super::Leader;
@@ -88,15 +87,10 @@ impl Leader {
         if self.read(|state| state.version().has_quotas() && *state.quotas() != quotas) {
             self.submit(Command::Space(SpaceCommand::Quota(QuotaCommand::Set(quotas))));
         }
-        let settings = self.io.deps.directory.space_settings().of_sessions(self.io.deps.directory.cluster_version());
-        // A new shard gets the newest version behind its next entry.
-        if self.io.deps.directory.cluster_version().has_forgotten_sessions()
-            && self.read(|state| {
-                state.version() >= ClusterVersion::NEWEST_NUMBERED && state.drop_settings() != Some(settings)
-            })
-        {
-            self.submit(Command::SetDropSettings(settings));
-            self.space.survey.outdate();
+        // An older release may have left settings behind under which the shard drops messages by itself.
+        let (version, settings) = (self.read(Shard::version), Some(DropSettings::default()));
+        if version.has_forgotten_sessions() && self.read(Shard::drop_settings) != settings {
+            self.submit(Command::SetDropSettings(DropSettings::default()));
         }
         self.watch_quotas();
         self.space.ticks = (self.space.ticks + 1) % REPEAT_TICKS;

@@ -14,6 +14,7 @@ use mqtt_shard::space::holders;
 use mqtt_shard::{ClientEpoch, Command, Destination, Outcome, Refusal};
 
 use super::publishes::Receipt;
+use super::waiting::Repetition;
 use crate::host::barrier::Scope;
 use crate::host::ticks_of;
 use crate::limits;
@@ -35,6 +36,8 @@ pub(crate) enum ReplyTo {
     Publish(u64),
     /// A PUBLISH of QoS 2 in a persistent session.
     PublishOnce(Receipt),
+    /// Either of them, after it has waited for room.
+    Repetition(Box<Repetition>),
     /// A PUBREL of a persistent session.
     EndExchange { connection: ConnectionId, packet_id: u16 },
     /// Acknowledgements with PUBRECs among them.
@@ -83,6 +86,7 @@ impl ReplyTo {
                 | ReplyTo::Subscribe { .. }
                 | ReplyTo::Publish(_)
                 | ReplyTo::PublishOnce(_)
+                | ReplyTo::Repetition(_)
                 | ReplyTo::Reader { .. }
         )
     }
@@ -244,6 +248,17 @@ impl CommandStream {
         let count = usize::try_from(last.saturating_sub(self.answered)).unwrap_or(usize::MAX);
         let mut waiting = self.queue.iter().take(count).flatten();
         waiting.any(|waiting| matches!(waiting.reply_to, ReplyTo::PublishOnce(_)))
+    }
+
+    /// Whether a message up to this number is pending that may be of this connection, and may yet be refused.
+    pub(crate) fn may_return(&self, connection: ConnectionId, last: u64) -> bool {
+        let count = usize::try_from(last.saturating_sub(self.answered)).unwrap_or(usize::MAX);
+        self.queue.iter().take(count).flatten().any(|waiting| match &waiting.reply_to {
+            ReplyTo::Publish(_) => true,
+            ReplyTo::PublishOnce(receipt) => receipt.publisher.connection == connection,
+            ReplyTo::Repetition(repetition) => repetition.receipt.publisher.connection == connection,
+            _ => false,
+        })
     }
 
     /// Whether a command up to this number is pending that creates a retained message of `scope`.

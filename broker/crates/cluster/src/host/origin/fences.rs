@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 
 use mqtt_model::identity::{NodeId, NodeIncarnation, ShardId};
 use mqtt_model::message::Message;
-use mqtt_shard::bus::{RouteOwner, Targets};
+use mqtt_shard::bus::{Patience, RouteOwner, Targets};
 
 use super::publishes::Receipt;
 use super::{CommandStream, Origin, Publisher};
@@ -27,7 +27,7 @@ impl Origin {
         }
         // This call is a part too, so that the fence cannot end before all others have begun.
         let parts = nodes.len() + leaders.len() * (nodes.len() + 1) + 1;
-        self.publishes.begin(key, Receipt::new(publisher, fence), parts as u32, None);
+        self.publishes.begin(key, Receipt::new(publisher, Patience::None, fence), parts as u32, None);
         for node in &nodes {
             self.io.deps.forwarder.forward(*node, fence.clone(), Some(key));
         }

@@ -4,7 +4,7 @@ use mqtt_model::faults::{self, Bug};
 use mqtt_model::identity::{NodeId, ShardId};
 use mqtt_model::message::{EncodedMessage, Message};
 use mqtt_runtime::spans::What;
-use mqtt_shard::bus::{Fallback, Recipient, Recipients, RouteOwner, Targets, ToWorker};
+use mqtt_shard::bus::{Fallback, Patience, Recipient, Recipients, RouteOwner, Targets, ToWorker};
 use mqtt_shard::{Command, Flow, Outcome, PublishOnce, Refusal};
 
 use super::publishes::Receipt;
@@ -23,13 +23,20 @@ pub(crate) struct Receivers {
 impl Origin {
     /// Sends a publish to other nodes and to shards. Above QoS 0 its `publisher` waits for all of them. `epoch` is that of the
     /// publisher's connection.
-    pub(crate) fn publish(&mut self, publisher: Option<Publisher>, epoch: u64, message: Message, receivers: Receivers) {
+    pub(crate) fn publish(
+        &mut self,
+        publisher: Option<Publisher>,
+        patience: Patience,
+        epoch: u64,
+        message: Message,
+        receivers: Receivers,
+    ) {
         let Receivers { ref targets, members } = receivers;
         // A message for a member that has gone was already retained.
         let retains = message.retain && message.recipient.is_none();
         let key = publisher.map(|_| self.io.keys.next());
         if let Some((publisher, key)) = publisher.zip(key) {
-            let receipt = Receipt::new(publisher, &message);
+            let receipt = Receipt::new(publisher, patience, &message);
             if self.refuse_overtaking(&receipt) {
                 return;
             }
@@ -43,19 +50,13 @@ impl Origin {
             let parts = owners + members.len() + usize::from(retains) + 1;
             self.publishes.begin(key, receipt, parts as u32, self.io.deps.spans.as_ref().map(|_| &message));
         }
-        let may_be_refused = key.is_some() && self.io.is_space_short.get();
-        let spared = if may_be_refused { self.spared_shards(&message, targets, &members) } else { Vec::new() };
         if retains {
             self.retain(key, message.clone(), epoch);
         }
         // All shards get the same bytes.
         let mut encoded = None;
         for target in targets {
-            if let (RouteOwner::Shard(shard), Some(key)) = (target, key)
-                && spared.contains(shard)
-            {
-                self.end_part(key, Err(Refusal::Quota));
-            } else if let RouteOwner::Shard(shard) = *target {
+            if let RouteOwner::Shard(shard) = *target {
                 let encoded = encoded.get_or_insert_with(|| EncodedMessage::from(&message));
                 self.store(key, shard, Command::Publish(encoded.clone()));
             } else {
@@ -72,21 +73,36 @@ impl Origin {
     }
 
     /// Sends a QoS 2 message of a persistent session to the shard of its publisher, which delivers it to all receivers.
-    pub(crate) fn publish_once(&mut self, by: Publisher, publish: PublishOnce, receivers: Receivers) {
+    pub(crate) fn publish_once(
+        &mut self,
+        by: Publisher,
+        patience: Patience,
+        publish: PublishOnce,
+        receivers: Receivers,
+    ) {
         let Receivers { ref targets, members } = receivers;
-        let receipt = Receipt::new(by, &publish.message);
+        let receipt = Receipt::new(by, patience, &publish.message);
         if self.refuse_overtaking(&receipt) {
             return;
         }
         let reply_to = ReplyTo::PublishOnce(receipt);
-        match self.io.shard_of_client(&publish.client_id) {
-            None => self.refuse(reply_to, Refusal::Unavailable),
-            Some(own) if let Err(refusal) = self.admit_once(own, &publish) => self.refuse(reply_to, refusal),
-            Some(own) => {
-                self.await_readers(by, &publish.message, targets, &members);
-                let fanout = fanout(&self.io, own, &publish.message, targets, members);
-                self.push(own, Command::PublishOnce(PublishOnce { fanout, ..publish }), reply_to);
-            }
+        let Some(own) = self.io.shard_of_client(&publish.client_id) else {
+            return self.refuse(reply_to, Refusal::Unavailable);
+        };
+        if self.cannot_write_exchange(own, &publish) {
+            return self.refuse(reply_to, Refusal::Shortage);
+        }
+        self.await_readers(by, &publish.message, targets, &members);
+        let fanout = fanout(&self.io, own, &publish.message, targets, members);
+        self.offer(own, Command::PublishOnce(PublishOnce { fanout, ..publish }), reply_to);
+    }
+
+    /// Sends a part of a publish to its shard, if this node admits it.
+    fn offer(&mut self, shard: ShardId, command: Command, reply_to: ReplyTo) {
+        match self.admit(shard, &command) {
+            Ok(()) => self.send_part(shard, command, reply_to),
+            Err(refusal) if refusal.is_for_room() => self.found_no_room(shard, command, reply_to, refusal),
+            Err(refusal) => self.refuse(reply_to, refusal),
         }
     }
 
@@ -108,16 +124,14 @@ impl Origin {
 
     /// Sends a message to the shard that retains its topic ([MQTT-3.3.1-5]). Here and below, `key` identifies the publish.
     fn retain(&mut self, key: Option<u64>, message: Message, epoch: u64) {
-        match (self.io.shard_of_topic(&message.topic), key) {
-            (None, Some(key)) => self.end_part(key, Err(Refusal::Unavailable)),
-            (Some(shard), Some(key)) if self.is_unserved(shard) => self.end_part(key, Err(Refusal::Unavailable)),
-            (Some(shard), _) if self.admit(shard, &message).is_ok() => {
-                let reply_to = key.map_or(ReplyTo::Nobody, ReplyTo::Publish);
-                let publisher_epoch = if faults::has(Bug::RetainLateMessages) { 0 } else { epoch };
-                self.push(shard, Command::Retain { message, publisher_epoch }, reply_to);
-            }
-            (_, Some(key)) => self.end_part(key, Err(Refusal::Shortage)),
-            (_, None) => tracing::debug!(topic = %message.topic, "a retained message of QoS 0 was dropped"),
+        let shard = self.io.shard_of_topic(&message.topic);
+        let publisher_epoch = if faults::has(Bug::RetainLateMessages) { 0 } else { epoch };
+        let command = Command::Retain { message, publisher_epoch };
+        match (shard, key) {
+            (Some(shard), Some(key)) if !self.is_unserved(shard) => self.offer(shard, command, ReplyTo::Publish(key)),
+            (_, Some(key)) => self.end_part(key, Err(Refusal::Unavailable)),
+            (Some(shard), None) if self.admit(shard, &command).is_ok() => self.push(shard, command, ReplyTo::Nobody),
+            (_, None) => tracing::debug!("a retained message of QoS 0 was dropped"),
         }
     }
 
@@ -145,17 +159,15 @@ impl Origin {
     fn store(&mut self, key: Option<u64>, shard: ShardId, command: Command) {
         match key {
             Some(key) if self.is_unserved(shard) => self.end_part(key, Err(Refusal::Unavailable)),
-            Some(key) if self.is_full(shard) || self.io.admit_message().is_err() || self.cannot_write(shard) => {
-                self.end_part(key, Err(Refusal::Shortage));
-            }
+            Some(key) if self.cannot_write(shard) => self.end_part(key, Err(Refusal::Shortage)),
             Some(key) => {
-                self.push(shard, command, ReplyTo::Publish(key));
+                self.offer(shard, command, ReplyTo::Publish(key));
                 if faults::has(Bug::AcknowledgeBeforeCommit) {
                     self.end_part(key, Ok(1));
                 }
             }
             // A message queue stores QoS 0 only while that is possible at once.
-            None if self.is_unserved(shard) || self.is_full(shard) || self.io.admit_message().is_err() => {
+            None if self.is_unserved(shard) || self.admit(shard, &command).is_err() => {
                 tracing::debug!(shard = shard.0, "a message of QoS 0 for a message queue was dropped");
             }
             None => self.push(shard, command, ReplyTo::Nobody),
@@ -228,6 +240,7 @@ impl Origin {
         let outcome = if receipt.is_placeholder { Outcome::Done } else { outcome };
         if let Outcome::Refused(refusal) = outcome {
             self.refusals.add(&receipt, refusal);
+            self.refuse_held_after(&receipt, refusal);
         }
         self.published(receipt.publisher, outcome);
     }
@@ -238,6 +251,7 @@ impl Origin {
         let receipt = match reply_to {
             ReplyTo::Publish(key) => self.publishes.unrefused(*key),
             ReplyTo::PublishOnce(receipt) => Some(receipt),
+            ReplyTo::Repetition(repetition) => Some(&repetition.receipt),
             _ => None,
         };
         if let Some(receipt) = receipt
@@ -266,7 +280,7 @@ impl Origin {
         event(&mut self.slow_shards).into_iter().for_each(|publisher| self.published(publisher, Outcome::Done));
     }
 
-    fn published(&self, Publisher { connection, token }: Publisher, outcome: Outcome) {
+    pub(super) fn published(&self, Publisher { connection, token }: Publisher, outcome: Outcome) {
         self.io.to_worker(connection, ToWorker::Published { connection, token, outcome });
     }
 }

@@ -7,6 +7,7 @@ use std::time::SystemTime;
 use mqtt_model::identity::ConnectionId;
 use mqtt_model::message::Message;
 use mqtt_runtime::spans::{Parent, Span, What, now};
+use mqtt_shard::bus::Patience;
 use mqtt_shard::limits::ANSWER_WITHIN;
 use mqtt_shard::{Outcome, Refusal};
 
@@ -28,11 +29,12 @@ pub(crate) struct Receipt {
     pub topic: Arc<str>,
     /// It cannot fail: the message for which it stands has an answer of its own.
     pub is_placeholder: bool,
+    pub patience: Patience,
 }
 
 impl Receipt {
-    pub(super) fn new(publisher: Publisher, message: &Message) -> Receipt {
-        Receipt { publisher, topic: message.topic.clone(), is_placeholder: message.is_placeholder() }
+    pub(super) fn new(publisher: Publisher, patience: Patience, message: &Message) -> Receipt {
+        Receipt { publisher, topic: message.topic.clone(), is_placeholder: message.is_placeholder(), patience }
     }
 }
 
@@ -70,6 +72,10 @@ impl Publishes {
     pub(super) fn span(&self, key: u64, what: What) -> Option<Span> {
         let (parent, start) = **self.pending.get(key)?.trace.as_ref()?;
         Some(Span { parent, start, end: now(), what })
+    }
+
+    pub(super) fn receipt(&self, key: u64) -> Option<&Receipt> {
+        Some(&self.pending.get(key)?.receipt)
     }
 
     /// The receipt of a publish, unless one of its parts was refused.

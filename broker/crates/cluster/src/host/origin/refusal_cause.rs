@@ -3,10 +3,10 @@
 use std::collections::BTreeSet;
 
 use mqtt_model::identity::ShardId;
-use mqtt_model::message::{EncodedMessage, MessageView};
+use mqtt_model::message::EncodedMessage;
 use mqtt_model::protocol::ReasonCode;
-use mqtt_shard::refusal_cause::{NO_MEMORY, RefusalNote, Refuser, describe, refuses_only_for_memory};
-use mqtt_shard::{Command, Destination, Fanout, Outcome, Refusal};
+use mqtt_shard::refusal_cause::{NO_MEMORY, RefusalNote, Refuser, describe, find_full_holder, refuses_only_for_memory};
+use mqtt_shard::{Command, Destination, Fanout, FullHolder, Outcome, Refusal};
 
 use super::ReplyTo;
 use crate::host::replicas::Replicas;
@@ -38,32 +38,53 @@ fn is_memory(shard: ShardId, replicas: &Replicas) -> bool {
     }
 }
 
-/// Why a shard has refused the message of a command with [`Refusal::Quota`]; `None` on a node without replicas.
+/// Why a shard has no room for the message of a command; `None` on a node without replicas.
 pub(super) fn note(command: &Command, shard: ShardId, replicas: &Replicas) -> Option<RefusalNote> {
-    let ask = |shard, refuser: Refuser<'_>, message: &MessageView<'_>| {
+    let message = message_of(command)?;
+    let ask = |(shard, refuser)| {
         let group = replicas.group(shard).or_else(|| replicas.groups().pop())?;
-        Some(group.with(|state| describe(state, refuser, message)))
+        Some(group.with(|state| describe(state, refuser, &message)))
     };
-    let encoded = match command {
-        Command::Retain { message, .. } => EncodedMessage::from(message),
-        _ if let Some(publish) = command.as_publish_once() => EncodedMessage::from(&publish.message),
-        _ => command.as_publish()?.clone(),
+    // The answer to an exchange does not say which copy was refused.
+    let causes = Vec::from_iter(refusers(command, shard).into_iter().filter_map(ask));
+    let cause = match causes.iter().find(|(_, is_short)| *is_short) {
+        Some((cause, _)) => cause.clone(),
+        None => Vec::from_iter(BTreeSet::from_iter(causes.into_iter().map(|(cause, _)| cause))).join(", or "),
     };
-    let message = encoded.view();
-    let cause = match command {
-        Command::Retain { .. } => ask(shard, Refuser::Retained, &message)?.0,
-        _ if let Some(publish) = command.as_publish_once() => {
-            // The answer does not say which copy was refused.
-            let causes =
-                Vec::from_iter(copies(&publish.fanout, shard).filter_map(|(to, refuser)| ask(to, refuser, &message)));
-            match causes.iter().find(|(_, is_short)| *is_short) {
-                Some((cause, _)) => cause.clone(),
-                None => Vec::from_iter(BTreeSet::from_iter(causes.into_iter().map(|(cause, _)| cause))).join(", or "),
-            }
+    (!cause.is_empty()).then(|| RefusalNote { topic: message.view().topic.into(), cause })
+}
+
+/// The holders that have no room for that message in their store or quota, as far as the working replicas of this node tell.
+pub(super) fn full_holders(command: &Command, shard: ShardId, replicas: &Replicas) -> Vec<FullHolder> {
+    let Some(message) = message_of(command) else { return Vec::new() };
+    let ask = |(shard, refuser)| {
+        let group = replicas.group(shard).filter(|group| !group.has_failed())?;
+        group.with(|state| find_full_holder(state, refuser, &message))
+    };
+    refusers(command, shard).into_iter().filter_map(ask).collect()
+}
+
+/// The message that a command of its publisher's node brings.
+pub(super) fn message_of(command: &Command) -> Option<EncodedMessage> {
+    match command {
+        Command::Retain { message, .. } | Command::LeaseOut { message, .. } => Some(message.into()),
+        _ if let Some(publish) = command.as_publish_once() => Some((&publish.message).into()),
+        _ => command.as_publish().cloned(),
+    }
+}
+
+/// The shards that store that message if the command goes to `own`, and for whom.
+fn refusers(command: &Command, own: ShardId) -> Vec<(ShardId, Refuser<'_>)> {
+    let refuser = match command {
+        Command::Retain { .. } => Refuser::Retained,
+        _ if let Some(publish) = command.as_publish_once() => return copies(&publish.fanout, own).collect(),
+        _ if let Some(message) = command.as_publish() => {
+            message.view().recipient.map_or(Refuser::Sessions, Refuser::Recipient)
         }
-        _ => ask(shard, message.recipient.map_or(Refuser::Sessions, Refuser::Recipient), &message)?.0,
+        // A member that takes messages on lease needs no room, and its fallback only sometimes.
+        _ => return Vec::new(),
     };
-    (!cause.is_empty()).then(|| RefusalNote { topic: message.topic.into(), cause })
+    vec![(own, refuser)]
 }
 
 /// The shards that store a message from the outboxes of `own`, and for whom.

@@ -22,10 +22,12 @@ impl Refusals {
         }
     }
 
-    /// Why a publish must be refused although it could be stored.
+    /// Why a publish must be refused although it could be stored or held.
     pub(super) fn forbid(&self, receipt: &Receipt) -> Option<Refusal> {
         let mut refused = self.0.get(&receipt.publisher.connection)?.iter();
-        refused.find(|(refused, _)| refused.topic == receipt.topic).map(|(_, refusal)| *refusal)
+        let precedes =
+            |refused: &Receipt| refused.topic == receipt.topic && refused.publisher.token <= receipt.publisher.token;
+        refused.find(|(refused, _)| precedes(refused)).map(|(_, refusal)| *refusal)
     }
 
     /// The worker has heard of this refusal, and everything that it sent before has arrived.

@@ -1,11 +1,10 @@
 //! The requests that an origin refuses itself: their shard has no leader, its stream is full, or this node's disk is.
 
 use mqtt_model::identity::ShardId;
-use mqtt_model::message::Message;
 use mqtt_shard::{Command, Expected, Outcome, PublishOnce, Refusal, Shard};
 
-use super::Origin;
 use super::command_stream::{CommandFate, CommandStream};
+use super::{Origin, refusal_cause};
 
 impl Origin {
     /// Why a client's command is refused before it gets a number. Commands that end something never are.
@@ -26,28 +25,24 @@ impl Origin {
             Command::Users(_) if self.is_unserved(shard) => Some(Refusal::Unavailable),
             // An administrator's message needs room like a client's. The broker's own replace each other.
             Command::Retain { message, .. } if !message.payload.is_empty() && !message.topic.starts_with("$SYS/") => {
-                self.admit(shard, message).err()
+                self.admit(shard, command).is_err().then_some(Refusal::Shortage)
             }
             _ => None,
         }
     }
 
-    /// Refuses a QoS 2 PUBLISH before it gets a number if it is new, and the store is full or refuses writes.
-    pub(super) fn admit_once(&self, shard: ShardId, publish: &PublishOnce) -> Result<(), Refusal> {
+    /// Whether a QoS 2 PUBLISH is new, and the store refuses writes.
+    pub(super) fn cannot_write_exchange(&self, shard: ShardId, publish: &PublishOnce) -> bool {
         let is_lost = |state: &Shard| matches!(exchange_fate(state, publish), CommandFate::Lost(_));
-        self.admit(shard, &publish.message)?;
-        if self.cannot_write(shard) && self.replicas.settled(shard).is_some_and(|group| group.with(is_lost)) {
-            return Err(Refusal::Shortage);
-        }
-        Ok(())
+        self.cannot_write(shard) && self.replicas.settled(shard).is_some_and(|group| group.with(is_lost))
     }
 
-    /// Refuses a message if the stream or this node's store is full. One that removes a retained message frees more than it takes.
-    pub(super) fn admit(&self, shard: ShardId, message: &Message) -> Result<(), Refusal> {
+    /// Refuses the message of a command if the stream or this node's store is full.
+    pub(super) fn admit(&self, shard: ShardId, command: &Command) -> Result<(), Refusal> {
         if self.is_full(shard) {
             return Err(Refusal::Shortage);
         }
-        if message.retain && message.payload.is_empty() { Ok(()) } else { self.io.admit_message() }
+        if self.io.deps.log.is_full() && deletes_retained(command) { Ok(()) } else { self.io.admit_message() }
     }
 
     pub(super) fn is_full(&self, shard: ShardId) -> bool {
@@ -86,6 +81,14 @@ impl Origin {
             settled.into_iter().for_each(|(reply_to, outcome)| self.reply(reply_to, outcome));
         }
     }
+}
+
+/// Whether the message of a command removes a retained one, and so frees more than it takes.
+fn deletes_retained(command: &Command) -> bool {
+    refusal_cause::message_of(command).is_some_and(|encoded| {
+        let message = encoded.view();
+        message.retain && message.payload.is_empty()
+    })
 }
 
 /// The fate of a QoS 2 PUBLISH, according to a state that contains everything stored.

@@ -10,7 +10,6 @@ use mqtt_shard::space::holders::HolderUsage;
 use mqtt_shard::space::quota::{Quota, QuotaOutlook, QuotaUsage};
 use serde::{Deserialize, Serialize};
 
-use super::DropFloor;
 use super::Instructions;
 use super::rule::quota::QuotaPlan;
 use crate::host::ports::Directory;
@@ -44,7 +43,6 @@ pub(in crate::host) struct QuotaPlans {
     due: BTreeSet<Arc<str>>,
     /// Ticks for which the cluster version has been too old for the configured quotas.
     unsupported_ticks: u32,
-    floor: DropFloor,
 }
 
 #[derive(Default)]
@@ -83,18 +81,11 @@ impl QuotaPlans {
         self.quotas.get(&report.usage.name).and_then(|quota| quota.reports.get(&shard)) == Some(report)
     }
 
-    /// A new floor holds from the next tick on.
-    pub(super) fn set_floor(&mut self, floor: DropFloor) {
-        if std::mem::replace(&mut self.floor, floor) != floor {
-            self.quotas.values_mut().for_each(|quota| quota.plan = None);
-        }
-    }
-
     /// Makes new plans where there is news, and returns the quotas that the leaders have to look at.
     pub(super) fn plan(&mut self) -> BTreeSet<Arc<str>> {
         for name in &self.due {
             if let Some(Reported { reports, plan, level, .. }) = self.quotas.get_mut(name) {
-                *level = plan.get_or_insert_with(|| QuotaPlan::of(name, reports, self.floor)).level;
+                *level = plan.get_or_insert_with(|| QuotaPlan::of(reports)).level;
             }
         }
         std::mem::take(&mut self.due)
@@ -110,12 +101,6 @@ impl QuotaPlans {
             orders: plan.orders.get(&shard).map_or(&[], Vec::as_slice),
             unreported_bytes_max: plan.unreported_bytes_max,
         })
-    }
-
-    /// Whether a burst could fill a quota.
-    pub(super) fn is_any_filling(&self) -> bool {
-        let plans = self.quotas.values().filter_map(|quota| quota.plan.as_ref());
-        plans.filter_map(|plan| plan.limits.values().next()).any(|of_shard| of_shard.limits.queues.is_filling)
     }
 
     /// The usage of those configured quotas that are known.
@@ -169,7 +154,7 @@ impl Reported {
             *of_losses = LOSING_TICKS + 1;
             tracing::warn!(
                 quota = %name, used_bytes, bytes_max, dropped_messages, refused_messages,
-                "a quota is used up, and its messages are dropped or refused; let its clients read their queues, or raise bytes_max",
+                "a quota is used up, and its messages are refused; let its clients read their queues, or raise bytes_max",
             );
         } else if percent >= WARNING_PERCENT && !is_losing && *of_warning == 0 {
             tracing::warn!(quota = %name, used_bytes, bytes_max, "a quota is nearly used up");

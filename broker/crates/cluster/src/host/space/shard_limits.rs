@@ -1,11 +1,10 @@
 //! The limits that a plan gives to one shard, and their way into its log.
 
-use mqtt_shard::limits::UNLIMITED;
 use mqtt_shard::space::holders::{HolderLimits, Scope, holder_limits};
 use mqtt_shard::space::quota::{QuotaCommand, QuotaLimits, QuotaOrder};
 use mqtt_shard::space::reserve::Reserves;
 use mqtt_shard::space::{Limits, SpaceCommand};
-use mqtt_shard::{Command, Overflow, Shard};
+use mqtt_shard::{Command, Shard};
 
 /// A limit is written to the log when it has changed by one part in so many.
 const CHANGE_PARTS: u64 = 64;
@@ -58,40 +57,30 @@ impl ShardLimits {
         let change_max = self.limits.queues.store_bytes / (2 * CHANGE_PARTS);
         let ceiling_differs = |(old, new): (u64, u64)| old.abs_diff(new) > change_max || (old == 0) != (new == 0);
         let (queues, old_queues) = (&self.limits.queues, &old.limits.queues);
-        let [named, old_named] = [self, old].map(|of| {
-            of.holders.as_ref().map(|holders| {
-                (&holders.full_users, &holders.exhausted_users, &holders.dropping_queues, &holders.exhausted_queues)
-            })
-        });
+        let [full_users, old_full_users] = [self, old].map(|of| of.holders.as_ref().map(|holders| &holders.full_users));
         (queues.is_filling, &queues.full_queues) != (old_queues.is_filling, &old_queues.full_queues)
-            || named != old_named
+            || full_users != old_full_users
             || old.sizes().into_iter().zip(self.sizes()).any(size_differs)
             || old.ceilings().into_iter().zip(self.ceilings()).any(ceiling_differs)
     }
 
-    /// The limits of two stores as one. Who drops follows from the store that has less room.
+    /// The limits of two stores as one.
     pub(super) fn strictest(self, other: ShardLimits) -> ShardLimits {
         let is_tighter = self.limits.queues.protected_bytes_max <= other.limits.queues.protected_bytes_max;
         let (ShardLimits { limits, mut holders, reserves }, other) =
             if is_tighter { (self, other) } else { (other, self) };
         let lower = |one: Option<u64>, other| one.into_iter().chain(other).min();
         if let Some((holders, other)) = holders.as_mut().zip(other.holders) {
-            if other.dropping_bytes_min == UNLIMITED {
-                (holders.dropping_bytes_min, holders.dropping_queues) = (UNLIMITED, other.dropping_queues);
-            }
-            holders.reader_bytes_max = lower(holders.reader_bytes_max, other.reader_bytes_max);
             holders.retained_bytes_max = holders.retained_bytes_max.min(other.retained_bytes_max);
             holders.will_bytes_max = holders.will_bytes_max.min(other.will_bytes_max);
             holders.full_users.extend(other.full_users);
-            holders.exhausted_queues.extend(other.exhausted_queues);
-            holders.exhausted_users.extend(other.exhausted_users);
         }
         let reserves = reserves.zip(other.reserves).map(|(one, other)| Reserves {
-            floor_bytes: one.floor_bytes.min(other.floor_bytes),
             will_ceiling_bytes: one.will_ceiling_bytes.min(other.will_ceiling_bytes),
             loan_bytes_max: one.loan_bytes_max.min(other.loan_bytes_max),
             protected_loan_bytes_max: one.protected_loan_bytes_max.min(other.protected_loan_bytes_max),
             partition_bytes_max: one.partition_bytes_max.min(other.partition_bytes_max),
+            ..one
         });
         let (one, other) = (limits.queues, other.limits.queues);
         let queues = Limits {
@@ -104,28 +93,23 @@ impl ShardLimits {
         ShardLimits { reserves, ..ShardLimits::of_store(queues, holders) }.with_full_queues_of(&other)
     }
 
-    /// Adds the message queues that are full under other limits. A refusal prevails over a drop.
+    /// Adds the message queues that are full under other limits.
     pub(super) fn with_full_queues_of(mut self, other: &Limits) -> ShardLimits {
-        for (id, overflow) in &other.full_queues {
-            let known = self.limits.queues.full_queues.entry(*id).or_insert(*overflow);
-            *known = if *overflow == Overflow::Refuse { *overflow } else { *known };
-        }
+        self.limits.queues.full_queues.extend(&other.full_queues);
         self
     }
 
-    fn sizes(&self) -> [Option<u64>; 10] {
+    fn sizes(&self) -> [Option<u64>; 7] {
         let (queues, holders) = (&self.limits.queues, self.holders.as_ref());
         [
             Some(queues.store_bytes),
             Some(queues.protected_bytes_max),
             queues.share_bytes,
             queues.droppable_bytes_max,
+            // It replaces the limits that a leader of release 0.7 has left behind.
             holders.map(|holders| holders.dropping_bytes_min),
-            holders.and_then(|holders| holders.reader_bytes_max),
             holders.map(|holders| holders.will_bytes_max),
-            self.reserves.map(|reserves| reserves.floor_bytes),
             self.reserves.map(|reserves| reserves.loan_bytes_max),
-            self.reserves.map(|reserves| reserves.protected_loan_bytes_max),
         ]
     }
 

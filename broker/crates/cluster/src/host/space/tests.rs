@@ -1,9 +1,10 @@
-//! The plans for stores. The reports here are those of cluster version 5; `holders` has the rule of version 6, and `payers` that of 7.
+//! The plans for stores: what they take back. `holders` has who is refused. A step is 20 MiB.
 
 mod holders;
-mod payers;
 
+use mqtt_shard::limits::UNLIMITED;
 use mqtt_shard::message_queue::{PartitionId, QueueId};
+use mqtt_shard::space::payers::PayerUsage;
 use mqtt_shard::space::{Limits, PartitionUsage, SpaceCommand};
 use mqtt_shard::{Command, Overflow};
 
@@ -59,15 +60,16 @@ fn sessions(sizes: &[u64]) -> Report {
     let (mut sessions, bytes) = (SessionSizes::default(), sizes.iter().sum::<u64>() * MIB);
     sizes.iter().for_each(|size| sessions.droppable.add(size * MIB));
     let usage = Usage { live_bytes: bytes, session_live_bytes: bytes, session_bytes: bytes, ..Usage::default() };
-    Report { voters: NODES.into(), usage, sessions: Some(sessions), holders: None }
+    let holders = HolderUsage { payers: Some(PayerUsage::default()), ..HolderUsage::default() };
+    Report { voters: NODES.into(), usage, sessions: Some(sessions), holders: Some(holders) }
 }
 
-fn refusing_queue(unread: u64, history: u64) -> Report {
+fn message_queue(unread: u64, history: u64) -> Report {
     let [unread_bytes, history_bytes, live_bytes] = [unread, history, unread + history].map(|size| size * MIB);
     let partition = PartitionUsage {
         id: PARTITION,
         name: "q".into(),
-        overflow: Overflow::Refuse,
+        overflow: Overflow::DropOldest,
         unread_bytes,
         history_bytes,
         live_bytes,
@@ -75,18 +77,25 @@ fn refusing_queue(unread: u64, history: u64) -> Report {
     Report { usage: Usage { live_bytes, partitions: vec![partition], ..Usage::default() }, ..sessions(&[]) }
 }
 
-fn shrink(level: u64, live: u64) -> Command {
-    Command::Space(SpaceCommand::ShrinkSessions { level_bytes: level * MIB, live_bytes: live * MIB })
+fn drop_history(kept: u64) -> Command {
+    Command::Space(SpaceCommand::DropHistory { partition: PARTITION, bytes: kept * MIB })
 }
 
 #[test]
-fn k14_the_largest_queue_of_the_store_pays_for_growth_in_another_shard() {
-    let mut stores = stores();
-    stores.has(0, sessions(&[200, 1]));
-    stores.has(1, sessions(&[1; 439]));
-    assert_eq!(stores.all_orders(), []);
-    stores.has(1, sessions(&[1; 440]));
-    assert_eq!(stores.all_orders(), [(0, shrink(179, 180))]);
+fn k14_no_cluster_version_gets_an_order_or_a_limit_that_drops_an_unread_message() {
+    let of_version_6 = |report: Report| Report { holders: Some(HolderUsage::default()), ..report };
+    let of_version_5 = |report: Report| Report { holders: None, ..report };
+    for of_version in [std::convert::identity, of_version_6, of_version_5] {
+        let mut stores = stores();
+        for (shard, report) in (0..).zip([sessions(&[400, 1]), message_queue(300, 0), sessions(&[1; 9])]) {
+            stores.has(shard, of_version(report));
+        }
+        assert_eq!(stores.all_orders(), []);
+        let ShardLimits { limits, holders, .. } = stores.limits(ShardId(0)).unwrap();
+        assert_eq!((limits.queues.droppable_bytes_max, limits.queues.share_bytes), (Some(0), Some(UNLIMITED)));
+        assert_eq!(limits.queues.full_queues, [(PARTITION.queue, Overflow::Refuse)].into());
+        assert!(holders.is_none_or(|holders| holders.dropping_bytes_min == UNLIMITED));
+    }
 }
 
 #[test]
@@ -95,14 +104,11 @@ fn k14_expired_messages_go_first_and_then_history() {
     let mut expiring = sessions(&[1]);
     expiring.usage.has_expired = true;
     stores.has(0, sessions(&[600]));
-    stores.has(1, refusing_queue(0, 40));
+    stores.has(1, message_queue(0, 40));
     stores.has(2, expiring);
     assert_eq!(stores.all_orders(), [(2, Command::Tick)]);
     stores.has(2, sessions(&[1]));
-    assert_eq!(
-        stores.all_orders(),
-        [(1, Command::Space(SpaceCommand::DropHistory { partition: PARTITION, bytes: 19 * MIB }))]
-    );
+    assert_eq!(stores.all_orders(), [(1, drop_history(19))]);
 }
 
 #[test]
@@ -131,62 +137,59 @@ fn k14_the_shards_of_a_small_store_compact_in_turn() {
 }
 
 #[test]
-fn k14_a_foreign_file_on_one_node_drops_nothing_however_the_queues_grow() {
+fn k14_a_foreign_file_on_one_node_stops_no_publisher_of_the_others() {
     let mut stores = stores();
     stores.leave(NODES[2], 200);
-    stores.has(0, sessions(&[600]));
-    assert_eq!(stores.all_orders(), []);
-    stores.link_down(NODES[1]);
-    stores.has(0, sessions(&[630]));
-    assert_eq!(stores.all_orders(), []);
+    stores.has(0, sessions(&[400]));
+    assert!(stores.queue_limits(0).protected_bytes_max > 400 * MIB);
 }
 
 #[test]
-fn k14_beyond_a_lowered_limit_only_growth_drops_messages() {
+fn k14_beyond_a_lowered_limit_only_growth_drops_history() {
     let mut stores = stores();
-    stores.has(0, sessions(&[600]));
+    stores.has(0, message_queue(0, 600));
     NODES.into_iter().for_each(|node| stores.leave(node, 320));
     for in_flight in [4, 0].repeat(10) {
         stores.has(1, sessions(&[in_flight]));
         assert_eq!(stores.all_orders(), []);
     }
-    stores.has(0, sessions(&[606]));
-    assert_eq!(stores.all_orders(), [(0, shrink(595, 595))]);
+    stores.has(0, message_queue(0, 606));
+    assert_eq!(stores.all_orders(), [(0, drop_history(595))]);
 }
 
 #[test]
-fn k14_stores_that_readers_have_filled_make_room_once_a_message_is_refused() {
+fn k14_stores_that_are_full_drop_history_once_a_message_is_refused() {
     use StoreState::{Full, Open, Refusing};
     for (states, makes_room) in [([Full; 3], false), ([Refusing, Open, Open], false), ([Refusing, Full, Full], true)] {
         let mut stores = stores();
-        stores.has(0, sessions(&[630]));
+        stores.has(0, message_queue(0, 630));
         for (node, state) in NODES.into_iter().zip(states) {
             stores.announced(node, Capacity { now_bytes: 512 * MIB, alone_bytes: 512 * MIB, state });
         }
         stores.plan();
-        assert_eq!(stores.all_orders(), Vec::from_iter(makes_room.then(|| (0, shrink(496, 496)))));
+        assert_eq!(stores.all_orders(), Vec::from_iter(makes_room.then(|| (0, drop_history(496)))));
     }
 }
 
 #[test]
-fn k14_neither_growth_nor_a_new_leader_drops_anything_before_a_publish_adds_data() {
+fn k14_neither_growth_nor_a_new_leader_drops_history_before_a_publish_adds_data() {
     let mut stores = stores();
-    stores.has(0, sessions(&[640]));
+    stores.has(0, message_queue(0, 640));
     stores.ticks_until_idle = 0;
     stores.reported(NODES[0], ShardId(1), ScopeReport::Store(sessions(&[1])));
-    stores.reported(NODES[1], ShardId(0), ScopeReport::Store(sessions(&[640])));
+    stores.reported(NODES[1], ShardId(0), ScopeReport::Store(message_queue(0, 640)));
     stores.plan();
     assert_eq!(stores.all_orders(), []);
     stores.has(1, sessions(&[1]));
     assert_eq!(stores.all_orders(), [], "a message has only passed through, or replaced a retained one");
     stores.has(1, sessions(&[2]));
-    assert_eq!(stores.all_orders(), [(0, shrink(618, 618))]);
+    assert_eq!(stores.all_orders(), [(0, drop_history(618))]);
 }
 
 #[test]
-fn k14_a_moved_or_restored_shard_drops_nothing() {
+fn k14_a_moved_or_restored_shard_costs_no_history() {
     let mut stores = stores();
-    stores.has(0, sessions(&[600]));
+    stores.has(0, message_queue(0, 600));
     stores.has(3, sessions(&[100]));
     assert_eq!(stores.all_orders(), []);
     let mut restoring = sessions(&[50]);
@@ -197,75 +200,12 @@ fn k14_a_moved_or_restored_shard_drops_nothing() {
 }
 
 #[test]
-fn k14_a_queue_that_refuses_leaves_a_quarter_and_warns_first() {
-    let mut stores = stores();
-    for (size, percent, is_full) in [(365, 80, false), (479, 100, false), (481, 100, true)] {
-        stores.has(0, refusing_queue(size, 0));
-        assert_eq!((stores.outlook(NODES[0]).unwrap().percent, stores.is_queue_full()), (percent, is_full));
-    }
-}
-
-#[test]
-fn k14_a_forgotten_session_gives_way_to_a_smaller_queue_that_refuses() {
-    let mut stores = stores();
-    stores.has(1, sessions(&[541]));
-    stores.has(0, refusing_queue(100, 0));
-    assert_eq!((stores.all_orders(), stores.is_queue_full()), (vec![(1, shrink(520, 520))], false));
-}
-
-#[test]
-fn k14_a_queue_below_the_equal_share_refuses_rather_than_drops() {
-    let mut stores = stores();
-    stores.has(0, refusing_queue(480, 0));
-    stores.has(1, sessions(&[160, 1]));
-    assert_eq!(stores.all_orders(), []);
-    assert_eq!(stores.queue_limits(1).droppable_bytes_max, Some(139 * MIB * 19 / 20));
-    for now in [LIMIT / 2, LIMIT] {
-        NODES.into_iter().for_each(|node| stores.leave(node, now));
-        assert_eq!(stores.all_orders(), []);
-    }
-    stores.has(1, sessions(&[160, 20]));
-    assert_eq!(stores.queue_limits(1).droppable_bytes_max, Some(20 * MIB / 3));
-}
-
-#[test]
 fn k14_a_restart_or_a_restore_does_not_end_the_refusals_of_a_store() {
     let mut stores = stores();
-    stores.has(0, refusing_queue(480, 0));
-    stores.has(1, sessions(&[90, 90]));
-    assert_eq!(stores.queue_limits(1).droppable_bytes_max, Some(20 * MIB / 3));
-    assert_eq!(stores.restarted().queue_limits(1).droppable_bytes_max, Some(20 * MIB / 3));
-
+    stores.has(0, message_queue(480, 0));
+    stores.has(1, sessions(&[45, 45]));
+    assert_eq!(stores.queue_limits(1).droppable_bytes_max, Some(10 * MIB / 3));
+    assert_eq!(stores.restarted().queue_limits(1).droppable_bytes_max, Some(10 * MIB / 3));
     stores.has(1, sessions(&[100, 100]));
     assert_eq!(stores.restarted().queue_limits(1).protected_bytes_max, 0);
-}
-
-#[test]
-fn k14_a_store_beyond_its_limit_refuses_nothing_while_queues_can_give_way() {
-    let mut stores = stores();
-    stores.has(0, sessions(&[600]));
-    stores.has(3, sessions(&[100]));
-    assert_eq!(stores.queue_limits(3).droppable_bytes_max, None);
-}
-
-#[test]
-fn k14_expired_messages_go_before_a_refusal_unless_the_store_is_far_beyond_its_limit() {
-    for (size, is_refusing) in [(199, false), (200, true)] {
-        let (mut stores, mut expiring) = (stores(), refusing_queue(480, 0));
-        expiring.usage.has_expired = true;
-        stores.has(0, expiring);
-        stores.has(1, sessions(&[size]));
-        assert_eq!(stores.queue_limits(1).droppable_bytes_max.is_some(), is_refusing);
-    }
-}
-
-#[test]
-fn k14_the_first_messages_of_many_queues_do_not_fill_a_store() {
-    for (queues, bytes_max) in [(199, 20 * MIB / 200), (200, 0)] {
-        let mut stores = stores();
-        stores.has(0, refusing_queue(480, 0));
-        stores.has(1, sessions(&vec![1; queues]));
-        let limits = stores.queue_limits(1);
-        assert_eq!((limits.droppable_bytes_max, limits.protected_bytes_max), (Some(bytes_max), bytes_max));
-    }
 }

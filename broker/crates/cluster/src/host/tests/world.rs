@@ -15,15 +15,18 @@ use mqtt_model::shared_subscription::{Kind, Member, MessageLease};
 use mqtt_replication::{Settings, Transport, TransportError, Urgency, seed};
 use mqtt_runtime::event_loop::ThreadTimes;
 use mqtt_runtime::testing::clock_for_test;
-use mqtt_shard::bus::{Fallback, LeaseEnd, Recipient, RouteOwner, SelectionRequest, Targets, ToCluster, ToWorker};
+use mqtt_shard::bus::{
+    Fallback, LeaseEnd, Patience, Recipient, RouteOwner, SelectionRequest, Targets, ToCluster, ToWorker,
+};
 use mqtt_shard::window::Window;
-use mqtt_shard::{Ack, Close, CloseCause, Open, Outcome, QueuePolicy, RightsChange, RightsReport, Shard};
+use mqtt_shard::{Ack, Close, CloseCause, Expected, Open, Outcome, QueuePolicy, RightsChange, RightsReport, Shard};
 use mqtt_storage::{Log, MemoryDisk, Options};
 use tokio::task::LocalSet;
 use tokio::time::Instant;
 
 use crate::control::reconfiguration::Step;
 use crate::control::replica::Replica;
+use crate::control::status::Waiting;
 use crate::host::ShardHost;
 use crate::host::ports::{
     Directory, Forwarder, LocalFuture, Mesh, NotLinked, RouteAnnouncer, ShardHostDeps, Shards, Workers,
@@ -72,6 +75,10 @@ struct Inner {
     leader: Cell<Option<(NodeId, u64)>>,
     leaders: Cell<u32>,
     cluster_version: Cell<ClusterVersion>,
+    queues: RefCell<Option<QueuePolicy>>,
+    patience: Cell<Patience>,
+    /// The tokens of the publishes that wait for room, each with the number of answers that are still to come.
+    held: RefCell<BTreeMap<u64, u32>>,
     /// The way to this node takes no more.
     crowded: Cell<Option<NodeId>>,
     /// Number of pages of retained messages that workers have got.
@@ -252,9 +259,16 @@ impl Inner {
                         self.hear_refusals();
                     }
                 }
+                let mut held = self.held.borrow_mut();
+                if let Some(answers) = held.get_mut(&token).filter(|answers| **answers > 0) {
+                    *answers -= 1;
+                    return;
+                }
+                held.remove(&token);
                 let before = self.published.borrow_mut().insert(token, Some(outcome));
                 assert_eq!(before, Some(None), "answered once");
             }
+            ToWorker::AwaitRoom { token, .. } => *self.held.borrow_mut().entry(token).or_default() += 1,
             ToWorker::Retained { .. } => self.pages.set(self.pages.get() + 1),
             ToWorker::RightsReported { .. } => {}
             other => panic!("{other:?} is not expected here"),
@@ -348,6 +362,42 @@ impl World {
     pub(super) fn raise_version(&self, version: ClusterVersion) {
         self.0.cluster_version.set(version);
         self.0.nodes.borrow().values().for_each(|node| node.host.settings_changed());
+    }
+
+    /// Has queues refuse messages beyond so many.
+    pub(super) async fn limit_queues(&self, messages_max: u64) {
+        let policy = QueuePolicy { overflow: mqtt_shard::Overflow::Refuse, messages_max, ..QueuePolicy::unlimited() };
+        self.0.queues.replace(Some(policy.clone()));
+        self.raise_version(ClusterVersion::NEWEST);
+        let is_in_force = |shard: &Shard| shard.queue_policy() == policy && shard.version() == ClusterVersion::NEWEST;
+        self.within(10, || self.read(is_in_force).filter(|is| *is)).await;
+    }
+
+    /// Sets where the publishers of later messages wait.
+    pub(super) fn set_patience(&self, patience: Patience) {
+        self.0.patience.set(patience);
+    }
+
+    /// The number of publishes that wait for room.
+    pub(super) fn held(&self) -> usize {
+        self.0.held.borrow().len()
+    }
+
+    pub(super) fn waiting(&self, at: NodeId) -> Waiting {
+        self.0.node(at).unwrap().host.waiting()
+    }
+
+    /// The connection of [`World::publish`] ends.
+    pub(super) fn end_publisher(&self, at: NodeId) {
+        self.0.node(at).unwrap().host.worker(ToCluster::StopWaiting { connection: ConnectionId::default() });
+    }
+
+    /// The number of commands that the shard has applied from a node.
+    pub(super) fn commands_from(&self, at: NodeId) -> u64 {
+        let Some(Expected::Next(next)) = self.read(|shard| shard.expected(incarnation_of(at))) else {
+            panic!("no leader")
+        };
+        next - 1
     }
 
     pub(super) async fn queue_budget(&self) -> Option<u64> {
@@ -486,7 +536,15 @@ impl World {
             ..Default::default()
         });
         let (connection, targets) = (ConnectionId::default(), Targets::from_slice(targets));
-        let publish = ToCluster::Publish { connection, token, epoch: 0, message, targets, recipients };
+        let publish = ToCluster::Publish {
+            connection,
+            token,
+            patience: self.0.patience.get(),
+            epoch: 0,
+            message,
+            targets,
+            recipients,
+        };
         self.0.node(at).unwrap().host.worker(publish);
     }
 
@@ -539,8 +597,17 @@ impl World {
         let targets = Targets::from_iter([RouteOwner::Shard(SHARD)].into_iter().chain(nodes));
         let connection = connection(slot);
         let recipients = Vec::new();
-        let publish =
-            ToCluster::PublishOnce { connection, token, client_id, epoch, packet_id, message, targets, recipients };
+        let publish = ToCluster::PublishOnce {
+            connection,
+            token,
+            patience: self.0.patience.get(),
+            client_id,
+            epoch,
+            packet_id,
+            message,
+            targets,
+            recipients,
+        };
         self.0.node(at).unwrap().host.worker(publish);
     }
 
@@ -688,7 +755,7 @@ impl Directory for Wire {
     }
 
     fn queues(&self) -> Option<QueuePolicy> {
-        None
+        self.world.upgrade()?.queues.borrow().clone()
     }
 
     fn shards(&self) -> u16 {

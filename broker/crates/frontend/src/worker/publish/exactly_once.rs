@@ -41,7 +41,7 @@ impl Core {
         let mut routed = self.find_receivers(source);
         self.name_author(key, &mut routed);
         self.record_topic(source);
-        let connection = self.id_of(key);
+        let (connection, patience) = (self.id_of(key), self.patience(key));
         let Some(session) = self.connections.session(key) else { return };
         session.extras.exchanges.begin(packet_id, Digest::of(&routed.message.topic, &routed.message.payload));
         let placeholder = placeholder_of(&routed);
@@ -55,6 +55,7 @@ impl Core {
         self.tell(ToCluster::PublishOnce {
             connection,
             token,
+            patience,
             client_id,
             epoch,
             packet_id,

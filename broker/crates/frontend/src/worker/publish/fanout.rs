@@ -4,7 +4,7 @@ use mqtt_model::identity::ConnectionId;
 use mqtt_model::message::{Message, MessageFields, QoS};
 use mqtt_model::protocol::{Publish, ReasonCode};
 use mqtt_model::shared_subscription::Strategy;
-use mqtt_shard::bus::{PeerMessage, Recipients, RouteOwner, Targets, ToCluster};
+use mqtt_shard::bus::{Patience, PeerMessage, Recipients, RouteOwner, Targets, ToCluster};
 use rand::rngs::SmallRng;
 
 use super::Publisher;
@@ -137,8 +137,8 @@ impl Core {
     pub(crate) fn send_routed(&mut self, key: ConnectionKey, token: u64, epoch: u64, routed: Routed) {
         self.count_publish(key, &routed);
         let Routed { message, targets, recipients } = routed;
-        let connection = self.id_of(key);
-        self.tell(ToCluster::Publish { connection, token, epoch, message, targets, recipients });
+        let (connection, patience) = (self.id_of(key), self.patience(key));
+        self.tell(ToCluster::Publish { connection, token, patience, epoch, message, targets, recipients });
     }
 
     /// Publishes a message of the broker itself, at QoS 0.
@@ -151,7 +151,15 @@ impl Core {
         if let Some(Routed { message, targets, recipients }) = self.fan_out(&source).beyond {
             // Nobody waits for an answer.
             let connection = ConnectionId { worker: self.index, slot: u32::MAX, generation: 0 };
-            self.tell(ToCluster::Publish { connection, token: 0, epoch: 0, message, targets, recipients });
+            self.tell(ToCluster::Publish {
+                connection,
+                token: 0,
+                patience: Patience::None,
+                epoch: 0,
+                message,
+                targets,
+                recipients,
+            });
         }
     }
 

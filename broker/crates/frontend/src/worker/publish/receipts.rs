@@ -154,12 +154,12 @@ impl Core {
         self.resume_below_bound(key);
     }
 
-    /// Pauses a client that is [at a bound](is_at_bound).
+    /// Pauses a client that [must be paused](must_pause).
     pub(super) fn pause_at_bound(&mut self, key: ConnectionKey) {
         let receive_maximum = usize::from(self.connections.limits.receive_maximum);
         if let Some(connection) = self.connections.get(key)
             && let State::Open(session) = &connection.state
-            && is_at_bound(session, receive_maximum)
+            && must_pause(session, receive_maximum)
         {
             connection.pauses.set(Pause::Receipts);
         }
@@ -168,7 +168,7 @@ impl Core {
     /// Resumes a client that waits for receipts, unless it is still at a bound.
     pub(crate) fn resume_below_bound(&mut self, key: ConnectionKey) {
         let receive_maximum = usize::from(self.connections.limits.receive_maximum);
-        if self.connections.session(key).is_some_and(|session| !is_at_bound(session, receive_maximum)) {
+        if self.connections.session(key).is_some_and(|session| !must_pause(session, receive_maximum)) {
             self.connections.resume(key, Pause::Receipts);
         }
     }
@@ -200,10 +200,17 @@ fn receipt_reason(reason: ReasonCode) -> ReasonString {
     why.into()
 }
 
-/// Whether a client must be paused: an older client or an edge has too many unacknowledged publishes, or any client has too much that shards are
+/// Whether a client must be paused at once. One that waits for room is read up to its next message that needs a receipt.
+#[inline]
+fn must_pause(session: &Session, receive_maximum: usize) -> bool {
+    is_at_bound(session, receive_maximum)
+        && (!session.receipts.awaits_room() || session.extras.exchanges.releasing() >= receive_maximum)
+}
+
+/// Whether a client may publish no more for now: an older client or an edge has too many unacknowledged publishes, or any client has too much that shards are
 /// storing, or has released more packet ids than its shard has stored.
 #[inline]
-fn is_at_bound(session: &Session, receive_maximum: usize) -> bool {
+pub(crate) fn is_at_bound(session: &Session, receive_maximum: usize) -> bool {
     (!session.params.must_obey_receive_maximum() && session.receipts.len() >= receive_maximum)
         || session.receipts.is_storing_much()
         || session.receipts.are_large()

@@ -7,7 +7,7 @@ use mqtt_model::identity::ConnectionId;
 use mqtt_model::message::{Message, QoS};
 use mqtt_model::shared_subscription::{Member, MessageLease};
 use mqtt_shard::bus::{
-    AwaitsTaking, LeaseEnd, PeerMessage, Recipients, RouteOwner, SelectionRequest, Targets, ToCluster,
+    AwaitsTaking, LeaseEnd, Patience, PeerMessage, Recipients, RouteOwner, SelectionRequest, Targets, ToCluster,
 };
 
 use super::delivery::Outgoing;
@@ -127,7 +127,15 @@ impl Core {
             }
             Some(chosen) => {
                 let (targets, recipients) = (Targets::new(), Recipients::from([chosen.recipient(node)]));
-                self.tell(ToCluster::Publish { connection: NOBODY, token: 0, epoch: 0, message, targets, recipients });
+                self.tell(ToCluster::Publish {
+                    connection: NOBODY,
+                    token: 0,
+                    patience: Patience::None,
+                    epoch: 0,
+                    message,
+                    targets,
+                    recipients,
+                });
             }
         }
     }

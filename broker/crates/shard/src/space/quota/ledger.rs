@@ -22,7 +22,7 @@ pub(crate) struct SessionLedgers {
 /// The session queues of one quota.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub(crate) struct Ledger {
-    pub(super) droppable: Sizes,
+    pub(crate) droppable: Sizes,
     pub(super) protected: Sizes,
     /// It has only the extents of their runs.
     sealed: SegmentTable,
@@ -31,7 +31,7 @@ pub(crate) struct Ledger {
 
 /// The sizes of the queues that have messages.
 #[derive(Clone, Debug, Default, PartialEq)]
-pub(super) struct Sizes {
+pub(crate) struct Sizes {
     pub by_client_id: Map<ClientId, usize>,
     pub histogram: Histogram,
 }
@@ -74,7 +74,7 @@ impl SessionLedgers {
         self.prefixes.number_of(client_id)
     }
 
-    pub(super) fn get(&self, number: usize) -> Option<&Ledger> {
+    pub(crate) fn get(&self, number: usize) -> Option<&Ledger> {
         self.ledgers.get(number)
     }
 

@@ -1,4 +1,4 @@
-//! The commands about quotas. As for a store, each order names the size that is to be left.
+//! The commands about quotas.
 
 use std::sync::Arc;
 
@@ -6,14 +6,10 @@ use serde::{Deserialize, Serialize};
 
 use super::{QuotaLimits, QuotaRecord, Quotas};
 use crate::message_queue::PartitionId;
-use crate::queue::relief::Goal;
 use crate::queue_policy::Overflow;
 use crate::space::orders::Reclaim;
 use crate::state_machine::Shard;
 use crate::steps::Rest;
-
-/// Sizes that are compared for each unit of [`crate::limits::APPLY_WORK_MAX`].
-const SIZES_PER_WORK: usize = 16;
 
 /// A command about quotas.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -29,7 +25,7 @@ pub enum QuotaCommand {
 pub enum QuotaOrder {
     /// Sets the limits for new messages. Stored ones stay.
     SetLimits(Box<QuotaLimits>),
-    /// A partition that may drop loses its oldest messages.
+    /// A partition that may drop loses its oldest messages. This and the next are only in the logs of release 0.7 and earlier.
     ShrinkPartition {
         /// The partition.
         partition: PartitionId,
@@ -84,22 +80,14 @@ impl Shard {
                     self.note_other_full_queues();
                 }
             }
-            _ if self.restore.is_open => {}
+            _ if self.restore.is_open || self.version.has_lossless_space() => {}
             QuotaOrder::ShrinkPartition { partition, bytes } => {
                 if quotas.partitions.get(number).is_some_and(|own| own.contains(&partition)) {
                     let dropped = self.message_queues.shrink(partition, bytes as usize, self.version);
                     quotas.count(number, Overflow::DropOldest, dropped);
                 }
             }
-            QuotaOrder::ShrinkSessions { level_bytes, live_bytes } => {
-                let Some(sizes) = self.queued.quotas.get(number).map(|ledger| &ledger.droppable.by_client_id) else {
-                    return;
-                };
-                let large = sizes.iter().filter(|(_, bytes)| **bytes as u64 > level_bytes);
-                let large = large.map(|(client_id, bytes)| (*bytes, client_id.clone())).collect();
-                self.work += sizes.len() / SIZES_PER_WORK;
-                self.begin_levelling(level_bytes, Goal::QuotaBytes(number, live_bytes), None, large);
-            }
+            QuotaOrder::ShrinkSessions { level_bytes, live_bytes } => self.level_quota(number, level_bytes, live_bytes),
         }
     }
 }

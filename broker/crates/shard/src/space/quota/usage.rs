@@ -24,7 +24,7 @@ pub struct QuotaUsage {
     pub sessions: SessionSizes,
     /// The part of the live bytes that is in retained messages.
     pub retained_bytes: u64,
-    /// Messages that its queues have lost to it so far.
+    /// Messages that its queues have lost to it, under release 0.7 or earlier.
     pub dropped_messages: u64,
     /// Messages that it has kept from a queue or from being retained, with an error for the publisher.
     pub refused_messages: u64,
@@ -40,7 +40,7 @@ pub struct QuotaOutlook {
     pub bytes_max: u64,
     /// What counts for it, with history.
     pub used_bytes: u64,
-    /// At 100, messages are dropped or refused. History gives way, and does not count here.
+    /// At 100, messages are refused. History gives way, and does not count here.
     pub percent: u64,
     /// The sum of [`QuotaUsage::dropped_messages`].
     pub dropped_messages: u64,

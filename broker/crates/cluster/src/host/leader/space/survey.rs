@@ -1,4 +1,4 @@
-//! The walks of a leader through its sessions, which measure their queues, users and payers for the space rule.
+//! The walks of a leader through its sessions, which measure their queues, users and loans for the space rule.
 
 use std::collections::BTreeMap;
 
@@ -42,11 +42,6 @@ impl Survey {
         (self.ticks_left, self.is_repeated) = (0, false);
     }
 
-    /// Other sessions may be forgotten than it has found.
-    pub(super) fn outdate(&mut self) {
-        self.begun_ms = 0;
-    }
-
     pub(super) fn results(&self, quota: Option<usize>) -> Surveyed {
         self.results.get(&quota).cloned().unwrap_or_default()
     }
@@ -58,13 +53,10 @@ impl Leader {
         self.shared.borrow().stores.needs_sessions(self.shard) || self.read(is_quota_filling)
     }
 
-    /// Sessions become forgotten, and borrowers leave, while no size changes.
+    /// Borrowers leave while no size changes.
     pub(super) fn is_survey_outdated(&self) -> bool {
-        let interval_ms = |state: &Shard| {
-            state.has_loans().then_some(LOAN_SURVEY_MS).into_iter().chain(state.heartbeat_interval_ms()).min()
-        };
         let age_ms = self.io.deps.clock.cluster_ms().saturating_sub(self.space.survey.begun_ms);
-        self.read(interval_ms).is_some_and(|interval_ms| age_ms >= interval_ms) && self.needs_survey()
+        age_ms >= LOAN_SURVEY_MS && self.read(Shard::has_loans) && self.needs_survey()
     }
 
     /// Reports on the store, after a walk if that is needed.

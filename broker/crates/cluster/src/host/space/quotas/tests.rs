@@ -1,5 +1,5 @@
 use mqtt_shard::message_queue::{PartitionId, QueueId};
-use mqtt_shard::space::quota::{QuotaCommand, QuotaLimits, QuotaOrder};
+use mqtt_shard::space::quota::QuotaLimits;
 use mqtt_shard::space::{PartitionUsage, SpaceCommand, Usage};
 use mqtt_shard::{Command, Overflow};
 
@@ -56,16 +56,8 @@ fn queue(overflow: Overflow, unread: u64, history: u64) -> QuotaUsage {
     QuotaUsage { usage: Usage { live_bytes, partitions: vec![partition], ..Usage::default() }, ..sessions(&[]) }
 }
 
-fn order(order: QuotaOrder) -> Command {
-    Command::Space(SpaceCommand::Quota(QuotaCommand::Order("a".into(), order)))
-}
-
-fn shrink(level: u64, live: u64) -> Command {
-    order(QuotaOrder::ShrinkSessions { level_bytes: level * MIB, live_bytes: live * MIB })
-}
-
 #[test]
-fn expired_messages_go_first_then_history_and_then_the_largest_queue_of_any_shard() {
+fn expired_messages_go_first_then_history_and_no_unread_message() {
     let (mut plans, mut expiring) = (plans(), sessions(&[1]));
     expiring.usage.has_expired = true;
     plans.has(0, sessions(&[600]));
@@ -79,27 +71,19 @@ fn expired_messages_go_first_then_history_and_then_the_largest_queue_of_any_shar
         [(1, Command::Space(SpaceCommand::DropHistory { partition: PARTITION, bytes: 19 * MIB }))]
     );
     plans.has(1, queue(Overflow::Refuse, 40, 0));
-    assert_eq!(plans.orders(), [(0, shrink(579, 579))]);
+    assert_eq!(plans.orders(), []);
     plans.has(0, sessions(&[1]));
     plans.has(1, queue(Overflow::DropOldest, 639, 0));
-    assert_eq!(plans.orders(), [(1, order(QuotaOrder::ShrinkPartition { partition: PARTITION, bytes: 618 * MIB }))]);
+    assert_eq!(plans.orders(), []);
+    assert_eq!(plans.limits(1).queues.full_queues, [(PARTITION.queue, Overflow::Refuse)].into());
 }
 
 #[test]
-fn one_order_takes_back_enough_of_a_broadcast() {
-    let (mut plans, mut broadcast) = (plans(), sessions(&[641; 100]));
-    (broadcast.usage.live_bytes, broadcast.usage.session_live_bytes) = (641 * MIB, 641 * MIB);
-    plans.has(0, broadcast);
-    assert_eq!(plans.orders(), [(0, shrink(620, 620))]);
-}
-
-#[test]
-fn a_refusing_queue_and_retained_messages_stop_together_and_go_on_by_themselves() {
+fn a_queue_stops_near_the_limit_and_goes_on_by_itself() {
     let mut plans = plans();
     for (size, is_full) in [(580, false), (601, true), (700, true), (580, false)] {
         plans.has(0, queue(Overflow::Refuse, size, 0));
-        let QuotaLimits { queues, retained_bytes_max, .. } = plans.limits(1);
-        assert_eq!((queues.full_queues.contains_key(&PARTITION.queue), retained_bytes_max == 0), (is_full, is_full));
+        assert_eq!(plans.limits(1).queues.full_queues.contains_key(&PARTITION.queue), is_full);
         assert_eq!(plans.orders(), []);
         assert!(!is_full || plans.shown().unwrap().percent == 100);
     }
@@ -110,17 +94,17 @@ fn the_ceilings_of_a_shard_leave_out_what_the_others_have() {
     let mut plans = plans();
     plans.has(0, queue(Overflow::Refuse, 500, 0));
     let ceilings = |shard| [plans.limits(shard).protected_ceiling_bytes, plans.limits(shard).droppable_ceiling_bytes];
-    assert_eq!([ceilings(0), ceilings(1)], [[680 * MIB, 800 * MIB], [180 * MIB, 300 * MIB]]);
+    assert_eq!([ceilings(0), ceilings(1)], [[680 * MIB; 2], [180 * MIB; 2]]);
 }
 
 #[test]
 fn a_lower_limit_holds_once_all_leaders_have_it() {
     let mut plans = plans();
     for (shard, sizes) in [(0, &[400][..]), (1, &[]), (2, &[])] {
-        assert_eq!(plans.orders(), []);
+        assert!(plans.limits(0).queues.protected_bytes_max > 400 * MIB);
         plans.has(shard, QuotaUsage { bytes_max: 320 * MIB, ..sessions(sizes) });
     }
-    assert_eq!(plans.orders(), [(0, shrink(310, 310))]);
+    assert_eq!((plans.limits(0).queues.protected_bytes_max, plans.orders()), (0, Vec::new()));
 }
 
 #[test]
@@ -137,7 +121,7 @@ fn limits_wait_a_while_for_all_shards_and_a_silent_quota_is_forgotten() {
 }
 
 #[test]
-fn from_version_6_on_a_quota_follows_the_rule_of_the_largest_holder() {
+fn retained_messages_are_a_holder_of_their_quota() {
     let (mut plans, mut retained) = (QuotaPlans::default(), sessions(&[]));
     (retained.usage.live_bytes, retained.retained_bytes) = (600 * MIB, 600 * MIB);
     for (shard, usage) in (0..).zip([retained, sessions(&[41]), sessions(&[1; 9])]) {

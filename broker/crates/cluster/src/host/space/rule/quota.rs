@@ -1,22 +1,15 @@
 //! The space rule for a quota, which counts as a store that has a part of every shard. Pure.
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
 
 use mqtt_model::identity::ShardId;
 use mqtt_shard::Command;
-use mqtt_shard::space::SpaceCommand;
-use mqtt_shard::space::holders::Scope;
-use mqtt_shard::space::payers::Collect;
-use mqtt_shard::space::quota::{QuotaCommand, QuotaLimits, QuotaOrder};
+use mqtt_shard::space::quota::QuotaLimits;
 
 use super::{Admission, Rule, ScopeKind, by_shard};
 use crate::host::space::quotas::QuotaReport;
-use crate::host::space::{DropFloor, Report, ShardLimits, UNREPORTED_PARTS};
+use crate::host::space::{Report, ShardLimits, UNREPORTED_PARTS};
 
-/// Queues that may drop exceed the quota by one part in so many, or by so many bytes if that is more, before they refuse messages.
-const OVERSHOOT_PARTS: u64 = 4;
-const OVERSHOOT_BYTES_MIN: u64 = 16 << 20;
 /// A smaller change in a shard is reported only with the next tick.
 const REPORTED_BYTES_MIN: u64 = 16 << 10;
 
@@ -33,11 +26,7 @@ pub(in crate::host) struct QuotaPlan {
 
 impl QuotaPlan {
     /// While the leaders have different settings, the highest limit holds.
-    pub(in crate::host::space) fn of(
-        name: &Arc<str>,
-        of_shards: &BTreeMap<ShardId, QuotaReport>,
-        floor: DropFloor,
-    ) -> QuotaPlan {
+    pub(in crate::host::space) fn of(of_shards: &BTreeMap<ShardId, QuotaReport>) -> QuotaPlan {
         let limit = of_shards.values().map(|of| of.usage.bytes_max).max().unwrap_or(0);
         let live: u64 = of_shards.values().map(|of| of.usage.usage.live_bytes).sum();
         let report = |QuotaReport { usage, holders }: &QuotaReport| Report {
@@ -48,7 +37,7 @@ impl QuotaPlan {
         };
         let reports: Vec<Report> = of_shards.values().map(report).collect();
         let reports: Vec<_> = of_shards.keys().copied().zip(&reports).collect();
-        let rule = Rule::of(ScopeKind::Quota, (limit, limit as i64 - live as i64), floor.of_room(limit), &reports);
+        let rule = Rule::of(ScopeKind::Quota, (limit, limit as i64 - live as i64), &reports);
 
         let (admission, is_complete) = (rule.admission(), !rule.lacks_holders());
         let limits = reports.iter().zip(of_shards.values()).filter(|_| is_complete);
@@ -59,7 +48,7 @@ impl QuotaPlan {
             (admission.outlook.left_bytes.min(rule.headroom.max(0) as u64) / 8).max(limit / UNREPORTED_PARTS);
         QuotaPlan {
             limits: limits.collect(),
-            orders: by_shard(orders.map(|(shard, order)| (shard, for_quota(name, order)))),
+            orders: by_shard(orders),
             level: (limit, admission.outlook.percent),
             unreported_bytes_max: (unreported / reports.len().max(1) as u64).max(REPORTED_BYTES_MIN),
         }
@@ -69,32 +58,15 @@ impl QuotaPlan {
 impl Rule<'_> {
     /// Each shard may use all the room that is left, since all traffic may go to one.
     fn limits_of_shard(&self, admission: &Admission, report: &Report, retained_bytes: u64) -> ShardLimits {
-        let ceiling = |more: u64| (report.usage.live_bytes + more).saturating_add_signed(self.headroom);
-        let holders = admission.holder_limits(report);
-        let by_equal_share = || self.retained_room_by_equal_share().map_or(0, |room| retained_bytes + room);
+        let ceiling_bytes =
+            (report.usage.live_bytes + self.unneeded() + 2 * self.step()).saturating_add_signed(self.headroom);
+        let retained_room = admission.holders.retained_bytes_max;
         let limits = QuotaLimits {
             queues: admission.limits.clone(),
-            droppable_ceiling_bytes: ceiling((self.limit / OVERSHOOT_PARTS).max(OVERSHOOT_BYTES_MIN)),
-            protected_ceiling_bytes: ceiling(self.reclaimable(self.level_min) + 2 * self.step()),
-            retained_bytes_max: holders.as_ref().map_or_else(by_equal_share, |holders| holders.retained_bytes_max),
+            droppable_ceiling_bytes: ceiling_bytes,
+            protected_ceiling_bytes: ceiling_bytes,
+            retained_bytes_max: if retained_room > 0 { retained_bytes + retained_room } else { 0 },
         };
-        ShardLimits { limits, holders, reserves: admission.reserves(report) }
+        ShardLimits { limits, holders: admission.holder_limits(report), reserves: admission.reserves(report) }
     }
-}
-
-/// Confines an order to the queues of a quota, for which its losses then count.
-fn for_quota(name: &Arc<str>, order: Command) -> Command {
-    let order = match order {
-        Command::Space(SpaceCommand::ShrinkSessions { level_bytes, live_bytes }) => {
-            QuotaOrder::ShrinkSessions { level_bytes, live_bytes }
-        }
-        Command::Space(SpaceCommand::ShrinkPartition { partition, bytes }) => {
-            QuotaOrder::ShrinkPartition { partition, bytes }
-        }
-        Command::Collect(order) => {
-            return Command::Collect(Collect { scope: Scope::Quota(name.clone()), ..*order }.into());
-        }
-        other => return other,
-    };
-    Command::Space(SpaceCommand::Quota(QuotaCommand::Order(name.clone(), order)))
 }

@@ -1,14 +1,14 @@
-//! What lies beyond the share of every holder, from cluster version 7 on. Pure.
+//! What lies beyond the share of every holder. Pure.
 //!
 //! When nothing is free, small holders share one more step. The reserve of wills and presence events follows, and then that of connected
 //! readers, who may also use what is left of the first. A store ends about a step later, so it sets a part of its limit aside for all that.
 
-use mqtt_shard::limits::QUEUE_SHARE_BYTES_MIN;
+use mqtt_shard::limits::{QUEUE_SHARE_BYTES_MIN, UNLIMITED};
 use mqtt_shard::space::reserve::Reserves;
 
-use super::{Rule, ScopeKind};
+use super::{Report, Rule, ScopeKind};
 
-/// Holders that do not shrink leave one part in so many of the limit of a store.
+/// Holders leave one part in so many of the limit of a store.
 const SET_ASIDE_PARTS: u64 = 8;
 /// The reserve of wills and presence events is one part in so many of the limit of a store, and of a quota.
 const WILL_PARTS: u64 = 6;
@@ -21,35 +21,42 @@ const READER_BYTES_MIN_OF_QUOTA: u64 = 3 << 20;
 impl Rule<'_> {
     /// The part of the limit that is not free for holders.
     pub(super) fn set_aside(&self) -> u64 {
-        if self.has_payers && self.kind == ScopeKind::Store { self.limit / SET_ASIDE_PARTS } else { 0 }
+        if self.kind == ScopeKind::Store { self.limit / SET_ASIDE_PARTS } else { 0 }
     }
 
-    /// The reserves while so much is free for holders. A reader may borrow as much as is left, so one that never repays takes half.
-    pub(super) fn reserves(&self, floor_bytes: u64, free: i64) -> Reserves {
+    /// The reserves while so much is free for holders; `None` before cluster version 7. A reader may borrow as much as is left, so one
+    /// that never repays takes half.
+    pub(super) fn reserves(&self, free: i64, is_short: bool) -> Option<Reserves> {
+        let overdue_bytes = self.overdue_bytes()?;
         let (will_parts, reader_bytes) = match self.kind {
             ScopeKind::Store => (WILL_PARTS, self.limit / READER_PARTS),
             ScopeKind::Quota => (WILL_PARTS_OF_QUOTA, (self.limit / READER_PARTS).max(READER_BYTES_MIN_OF_QUOTA)),
         };
-        let (will_bytes, overdue_bytes) = (self.limit / will_parts, self.overdue_bytes());
+        let will_bytes = self.limit / will_parts;
         let of_wills = self.step() + will_bytes;
         // Clients that leave keep what they have borrowed. So that they cannot use up the reserve of wills, their loans close up to half of it.
         let closed_bytes = overdue_bytes + overdue_bytes.min(will_bytes / 2);
         let loan_bytes_max =
             (of_wills + reader_bytes).saturating_add_signed(free.min(free.max(0) - closed_bytes as i64));
-        // A queue that never shrinks leaves most of the reserve to other readers.
-        let protected_loan_bytes_max =
-            loan_bytes_max.saturating_sub(reader_bytes).max(loan_bytes_max.min(QUEUE_SHARE_BYTES_MIN as u64));
-        Reserves {
-            floor_bytes,
-            will_ceiling_bytes: (of_wills + overdue_bytes.min(reader_bytes)).saturating_add_signed(free),
+        // A message queue borrows a step at most, and leaves most of the reserve of readers to sessions.
+        let of_partition = loan_bytes_max.saturating_sub(reader_bytes).min(self.step());
+        let will_ceiling_bytes = (of_wills + overdue_bytes.min(reader_bytes)).saturating_add_signed(free);
+        Some(Reserves {
+            floor_bytes: 0,
+            // Until space is short, a ceiling that follows the live bytes is not worth its entries.
+            will_ceiling_bytes: if is_short { will_ceiling_bytes } else { UNLIMITED },
             loan_bytes_max,
-            protected_loan_bytes_max,
-            partition_bytes_max: protected_loan_bytes_max.min(self.step().max(QUEUE_SHARE_BYTES_MIN as u64)),
-        }
+            protected_loan_bytes_max: loan_bytes_max,
+            partition_bytes_max: of_partition.max(loan_bytes_max.min(QUEUE_SHARE_BYTES_MIN as u64)),
+        })
     }
 
-    /// What clients have borrowed that are away or have stopped reading.
-    fn overdue_bytes(&self) -> u64 {
-        self.payer_usages().flat_map(|(.., usage)| usage.borrowers.values()).sum()
+    /// What clients have borrowed that are away or have stopped reading; `None` unless all leaders report that.
+    fn overdue_bytes(&self) -> Option<u64> {
+        let of_shard = |report: &Report| {
+            let payers = report.holders.as_ref()?.payers.as_ref()?;
+            Some(if report.follows_rule() { payers.overdue_bytes() } else { 0 })
+        };
+        self.reports.iter().map(|(_, report)| of_shard(report)).sum()
     }
 }

@@ -1,4 +1,4 @@
-//! Relief of a full shard: it drops the oldest messages of the largest queues of the users with most bytes, so many sessions are not
+//! Relief of a full shard before cluster version 9: it drops the oldest messages of the largest queues of the users with most bytes, so many sessions are not
 //! many shares. Protected queues stay as they are.
 //!
 //! It has to visit all sessions for that. Therefore it frees much at a time, and pauses if there is little to drop.
@@ -115,7 +115,8 @@ enum Loses {
 impl Shard {
     /// Whether the shard has no room for so many bytes, and can make some.
     pub(crate) fn needs_relief(&self, bytes: usize) -> bool {
-        !self.has_room_for(bytes)
+        !self.version.has_lossless_space()
+            && !self.has_room_for(bytes)
             && self.queued.has_droppable()
             && self.now_ms >= self.next_relief_ms
             && !self.is_relieved()

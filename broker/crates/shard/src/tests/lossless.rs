@@ -1,0 +1,140 @@
+//! From cluster version 9 on, a shard drops nothing for lack of space, and stores a message in all its queues or in none (K14).
+
+use mqtt_model::cluster_version::ClusterVersion;
+use mqtt_model::message::EncodedMessage;
+
+use super::holders::{as_will, limit, roomy, short};
+use super::replicas::{Replicas, numbered};
+use super::*;
+use crate::message_queue::{Catalog, Declaration, GroupDeclaration, PartitionAddress, PartitionId, QueueCommand};
+use crate::refusal_cause::{Refuser, find_full_holder};
+use crate::space::SpaceCommand;
+use crate::space::holders::Scope;
+use crate::space::reserve::Reserves;
+
+const MIB: u64 = 1 << 20;
+const POLICIES: [Overflow; 3] = [Overflow::DropOldest, Overflow::DropNewest, Overflow::Refuse];
+
+fn replicas(policy: QueuePolicy) -> Replicas {
+    let mut replicas = Replicas::new();
+    replicas.say(NODE_A, Command::SetVersion(ClusterVersion::V5));
+    replicas.upgrade();
+    replicas.say(NODE_A, Command::SetQueues(policy));
+    replicas
+}
+
+/// A shard whose queues have 16 MiB together, and no store.
+fn small(overflow: Overflow) -> Replicas {
+    let per_shard = ShardLimits { queue_bytes_max: 16 * MIB, ..ShardLimits::unlimited() };
+    replicas(QueuePolicy { overflow, per_shard, ..QueuePolicy::unlimited() })
+}
+
+/// Publishes a message, and confirms its refusal as a node does.
+fn publish(replicas: &mut Replicas, message: Message) -> Outcome {
+    let command = Command::Publish(message.into());
+    let outcome = replicas.say(NODE_B, command.clone());
+    replicas.say(NODE_B, Command::HeardRefusal(Flow::of_command(&command).unwrap(), u64::MAX));
+    outcome
+}
+
+/// Publishes messages of 400 kB until one is refused. Returns the number of the others, and the refusal.
+fn fill(replicas: &mut Replicas, address: impl Fn(Message) -> Message) -> (usize, Outcome) {
+    let large = address(message("t", &"x".repeat(400_000)));
+    let mut outcomes = (0..100).map(|_| publish(replicas, large.clone())).enumerate();
+    outcomes.find(|(_, outcome)| !matches!(outcome, Outcome::Stored(1..))).unwrap()
+}
+
+fn full(name: &str, limit: Limit) -> Outcome {
+    Outcome::Refused(Refusal::Full(FullHolder::new(name, limit)))
+}
+
+fn length(replicas: &Replicas, client_id: &str) -> usize {
+    replicas.leader.sessions.get(client_id).unwrap().durable.queue.len()
+}
+
+#[test]
+fn k14_a_full_store_refuses_for_all_queues_of_the_shard_whatever_an_older_leader_has_ordered() {
+    for overflow in POLICIES {
+        let mut replicas = replicas(QueuePolicy { overflow, ..QueuePolicy::unlimited() });
+        replicas
+            .say(NODE_A, Command::SetDropSettings(DropSettings { forgotten_after_seconds: 1, ..Default::default() }));
+        replicas.leave_subscribed("full", "#");
+        replicas.publish("earlier", 0..10);
+        replicas.leave_subscribed("earliest in order", "t");
+        let (limits, holders) = short(30_000);
+        limit(&mut replicas, (crate::space::Limits { share_bytes: Some(0), ..limits }, holders));
+        replicas.now_ms += 2_000;
+        replicas.say(NODE_A, Command::Space(SpaceCommand::ShrinkSessions { level_bytes: 0, live_bytes: 0 }));
+
+        assert_eq!(publish(&mut replicas, numbered("t", 0)), full("full", Limit::Store), "{overflow:?}");
+        assert_eq!([length(&replicas, "full"), length(&replicas, "earliest in order")], [10, 0]);
+        assert_eq!(replicas.leader.dropped_messages("full"), (0, 0));
+        let found = find_full_holder(&replicas.leader, Refuser::Sessions, &EncodedMessage::from(numbered("t", 0)));
+        assert_eq!(found, Some(FullHolder::new("full", Limit::Store)));
+
+        limit(&mut replicas, roomy());
+        assert_eq!(publish(&mut replicas, numbered("t", 0)), Outcome::Stored(2));
+    }
+}
+
+#[test]
+fn k14_a_queue_that_refuses_at_its_limit_fails_the_message_beside_a_neighbour() {
+    let class = QueueClass {
+        name: "limited".into(),
+        client_id: Some("limited".into()),
+        overflow: Some(Overflow::Refuse),
+        messages_max: Some(2),
+        ..QueueClass::default()
+    };
+    let mut replicas = replicas(QueuePolicy { classes: [class].into(), ..QueuePolicy::unlimited() });
+    ["before", "limited", "past"].into_iter().for_each(|client_id| replicas.leave_subscribed(client_id, "t"));
+    let outcomes = [0, 1, 2].map(|number| publish(&mut replicas, numbered("t", number)));
+    assert_eq!(outcomes, [Outcome::Stored(3), Outcome::Stored(3), full("limited", Limit::Own)]);
+    assert_eq!(["before", "limited", "past"].map(|client_id| length(&replicas, client_id)), [2; 3]);
+    assert_eq!(replicas.leader.dropped_messages("limited"), (0, 0));
+}
+
+#[test]
+fn k14_a_shard_at_its_own_limit_drops_nothing_and_leaves_room_for_smaller_queues_and_wills() {
+    for overflow in POLICIES {
+        let mut replicas = small(overflow);
+        replicas.leave_subscribed("full", "t");
+        replicas.leave_subscribed("small", "other");
+        assert_eq!(fill(&mut replicas, |message| message), (36, full("full", Limit::Store)), "{overflow:?}");
+        assert_eq!(publish(&mut replicas, numbered("other", 0)), Outcome::Stored(1));
+        assert_eq!(publish(&mut replicas, as_will(message("t", &"x".repeat(400_000)))), Outcome::Stored(1));
+        assert_eq!((length(&replicas, "full"), replicas.leader.dropped_messages("full")), (37, (0, 0)));
+        replicas.restart();
+    }
+}
+
+#[test]
+fn k14_a_message_queue_in_such_a_shard_drops_nothing_either() {
+    for overflow in POLICIES {
+        let (mut replicas, mut catalog) = (small(overflow), Catalog::default());
+        let (filters, groups) = (vec!["t".into()], vec![GroupDeclaration::named("g")]);
+        catalog
+            .declare(Declaration { filters, partitions: 1, groups, overflow, ..Declaration::named("q") }, 7, 0)
+            .unwrap();
+        let partition = PartitionId { queue: catalog.queues["q"].id, index: 0 };
+        replicas.say(NODE_A, Command::MessageQueues(QueueCommand::Declare { catalog, shard: ShardId(0), shards: 1 }));
+        let address = PartitionAddress { partition, group: None }.text();
+        let (stored, refusal) = fill(&mut replicas, |message| message.with_recipient(address.clone()));
+        assert_eq!(refusal, full("q", Limit::Store), "{overflow:?}");
+        assert!(stored > 30 && replicas.leader.live_bytes() > stored as u64 * 400_000, "{stored}");
+    }
+}
+
+#[test]
+fn k14_the_deletion_of_a_retained_message_reaches_a_full_queue_and_leaves_some_of_the_reserve_to_wills() {
+    let mut replicas = replicas(QueuePolicy::unlimited());
+    ["first", "second"].into_iter().for_each(|client_id| replicas.leave_subscribed(client_id, "t"));
+    limit(&mut replicas, short(1));
+    let deletion = Message::new(MessageFields { retain: true, ..message("t", "").into_fields() });
+    for (will_ceiling_bytes, outcome) in [(2 * MIB, Outcome::Stored(2)), (MIB, full("first", Limit::Store))] {
+        let reserves = Reserves { will_ceiling_bytes, ..Reserves::default() };
+        replicas.say(NODE_A, Command::SetReserves(Scope::Store, reserves.into()));
+        assert_eq!(publish(&mut replicas, deletion.clone()), outcome);
+        assert_eq!(publish(&mut replicas, as_will(numbered("t", 0))), Outcome::Stored(2));
+    }
+}
