@@ -17,6 +17,13 @@ pub const PATTERN_LENGTH_MAX: usize = 256;
 /// The highest limit of a queue, which stands for what the disk holds.
 pub(crate) const UNLIMITED: u64 = 1_000_000_000_000_000;
 
+/// A store, a quota or the memory for sessions is filling from here on, as in the chart's alerts.
+pub const FILL_WARNING_PERCENT: u64 = 80;
+/// A store is filling from here on if it will be full soon. Its largest sessions are known by then.
+pub const FILL_EARLY_PERCENT: u64 = 40;
+/// It will be full soon if its recent growth leaves less time than this.
+pub const FULL_SOON_SECONDS: u64 = 6 * 3_600;
+
 /// Clients that a rebalance disconnects per second in the whole cluster.
 pub const REBALANCE_RATE_DEFAULT: u32 = 100;
 /// The highest rate that may be asked for.

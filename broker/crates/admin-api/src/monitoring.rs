@@ -21,6 +21,7 @@ const FINDING_KINDS: &[&str] = &[
     "reload_failed",
     "storage_filling",
     "storage_full",
+    "publishers_waiting",
     "storage_unavailable",
     "storage_failed",
     "replica_damaged",

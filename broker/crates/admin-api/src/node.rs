@@ -1,8 +1,11 @@
 //! What each node knows of itself.
 
+mod remedy;
+
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
+use crate::limits::{FILL_EARLY_PERCENT, FILL_WARNING_PERCENT, FULL_SOON_SECONDS};
 use crate::monitoring::Severity;
 use crate::settings::OverflowPolicy;
 
@@ -150,6 +153,10 @@ pub struct Shortages {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(with = "Outlook")]
     pub outlook: Option<Outlook>,
+    /// Left out unless publishers wait for room.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(with = "Waiting")]
+    pub waiting: Option<Waiting>,
     /// Present if memory was scarce within the last minute.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub memory_scarce: bool,
@@ -157,6 +164,40 @@ pub struct Shortages {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(with = "Overflow")]
     pub last_overflow: Option<Overflow>,
+}
+
+/// The publishers of a node that get no acknowledgement until their messages have room.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(default)]
+pub struct Waiting {
+    /// Their connections.
+    pub publishers: u64,
+    /// Those of them that wait for a store. The others speak MQTT 3.1.1, and wait at a quota or at the limit of a queue.
+    pub publishers_for_store: u64,
+    /// The memory that their messages take.
+    pub bytes: u64,
+    /// When the longest wait began, by the clock of the node.
+    pub since_ms: u64,
+    /// How long it has lasted.
+    pub seconds: u64,
+}
+
+impl Waiting {
+    /// Those of two nodes together.
+    pub fn and(self, other: Waiting) -> Waiting {
+        Waiting {
+            publishers: self.publishers + other.publishers,
+            publishers_for_store: self.publishers_for_store + other.publishers_for_store,
+            bytes: self.bytes + other.bytes,
+            since_ms: self.since_ms.min(other.since_ms),
+            seconds: self.seconds.max(other.seconds),
+        }
+    }
+
+    /// The publishers that wait at a quota or at the limit of a queue.
+    pub fn publishers_at_limit(&self) -> u64 {
+        self.publishers.saturating_sub(self.publishers_for_store)
+    }
 }
 
 /// How full a store is.
@@ -171,18 +212,18 @@ pub struct Space {
     pub free_bytes: u64,
     /// Sessions, queued and retained messages.
     pub live_bytes: u64,
-    /// At 100, the first message is dropped or refused.
+    /// At 100, the publishers of the largest holder wait.
     pub fill_percent: u64,
 }
 
-/// What happens when a store is 100 % full, to which queues, and when.
+/// When a store will be 100 % full, and what holds its space.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(default)]
 pub struct Outlook {
     /// What decides `fill_percent`.
     pub cause: FillCause,
-    /// What happens to messages then.
-    #[schemars(extend("enum" = ["dropped", "refused", "dropped or refused"]))]
+    /// What happens to messages then: they are `delayed` while their publishers wait. Only releases before 0.8 say something else.
+    #[schemars(extend("enum" = [DELAYED, "dropped", "refused", "dropped or refused"]))]
     pub when_full: String,
     /// At the recent rate; null unless the queues grow.
     pub seconds_until_full: Option<u64>,
@@ -200,10 +241,6 @@ pub struct Outlook {
 pub struct Contents {
     /// The room for all of the following together.
     pub room_bytes: u64,
-    /// The floor of `queues.drop_floor_percent`: a smaller queue loses no message unless its session is forgotten. Null from release 0.6.
-    pub floor_bytes: Option<u64>,
-    /// The part of the queues whose policy is to drop, but which will still be below the floor when the store is full.
-    pub below_floor_bytes: u64,
     /// The queues of sessions.
     pub session_bytes: u64,
     /// The unread messages of message queues, dead letters among them.
@@ -218,22 +255,6 @@ pub struct Contents {
     pub other_bytes: u64,
     /// Up to five, the largest first. Sessions and users are among them once the store is a quarter full.
     pub largest_holders: Vec<LargeHolder>,
-    /// Left out if there are none, and until the store is a quarter full.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    #[schemars(with = "ForgottenSessions")]
-    pub forgotten_sessions: Option<ForgottenSessions>,
-}
-
-/// The sessions whose clients have been away for longer than `sessions.forgotten_after_seconds`. They lose their messages first.
-#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
-#[serde(default)]
-pub struct ForgottenSessions {
-    /// The number of those that have messages.
-    pub count: u64,
-    /// The space that they take.
-    pub bytes: u64,
-    /// Up to five, the longest absent first.
-    pub client_ids: Vec<String>,
 }
 
 /// One of the largest holders of a store.
@@ -246,10 +267,6 @@ pub struct LargeHolder {
     pub name: String,
     /// Its size.
     pub bytes: u64,
-    /// What happens to its messages when it has no more room. Only nodes of release 0.6 say "dropped or refused".
-    #[serde(skip_serializing_if = "String::is_empty")]
-    #[schemars(extend("enum" = ["dropped", "refused", "dropped or refused"]))]
-    pub when_full: String,
 }
 
 enumeration! {
@@ -268,12 +285,30 @@ enumeration! {
     }
 }
 
+/// The [`Outlook::when_full`] of this release.
+pub const DELAYED: &str = "delayed";
+
 impl Outlook {
+    /// Whether a store with this outlook and this fill level is worth a warning.
+    pub fn is_filling(&self, fill_percent: u64) -> bool {
+        let is_full_soon = self.seconds_until_full.is_some_and(|seconds| seconds < FULL_SOON_SECONDS);
+        fill_percent >= if is_full_soon { FILL_EARLY_PERCENT } else { FILL_WARNING_PERCENT }
+    }
+
+    /// What happens at 100 %, as a clause.
+    pub fn consequence(&self) -> String {
+        match self.when_full.as_str() {
+            DELAYED => "publishers wait".to_owned(),
+            "" => "messages are dropped or refused".to_owned(),
+            fate => format!("messages are {fate}"),
+        }
+    }
+
     /// The largest holders. A node of an older cluster version knows only queues.
     pub fn largest_holders(&self) -> Vec<LargeHolder> {
         let holder = |queue: &LargeQueue| {
             let kind = if queue.kind == QueueKind::Session { HolderKind::Session } else { HolderKind::MessageQueue };
-            LargeHolder { kind, name: queue.name.clone(), bytes: queue.bytes, when_full: String::new() }
+            LargeHolder { kind, name: queue.name.clone(), bytes: queue.bytes }
         };
         self.contents
             .as_ref()
@@ -314,7 +349,7 @@ impl HolderKind {
 enumeration! {
     /// What fills a store.
     FillCause {
-        /// Its live data, of which the largest queues meet their policy at the limit.
+        /// Its live data.
         Queues = "queues",
         /// Its live data is beyond the limit: it came in a burst, shards have moved in or were restored, or the room has shrunk.
         OverLimit = "over_limit",
@@ -337,7 +372,7 @@ pub struct LargeQueue {
     pub name: String,
     /// Its size.
     pub bytes: u64,
-    /// What happens to its messages when the store is full.
+    /// What happens to its messages at its own limits.
     pub overflow: OverflowPolicy,
 }
 

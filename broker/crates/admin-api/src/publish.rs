@@ -27,8 +27,9 @@ operations! {
     /// Publishes `{"topic": "a/b", "payload": "on", "qos": 1, "retain": false}`, and answers when a client would get its acknowledgement.
     ///
     /// An MQTT user may ask too, with its password or signed token, and then obeys its rules and limits. Nobody may publish to `$SYS`.
-    /// At QoS 0, the answer says only that the message was accepted. 413 beyond `limits.packet_bytes_max`; 429 if the queues or the
-    /// retained messages are full, or at a limit of the user; 503 without a majority, after which the message may yet be delivered.
+    /// At QoS 0, the answer says only that the message was accepted. 413 beyond `limits.packet_bytes_max`; 429 at a limit of the user,
+    /// or if a store, a quota, a queue or the retained messages are full: unlike an MQTT client, the request does not wait for room. 503
+    /// without a majority, after which the message may yet be delivered.
     publish: POST "/publish" {
         body: Publication,
         answer: 200 Acknowledged,

@@ -27,12 +27,12 @@ pub struct Quota {
     pub bytes_max: u64,
     /// What it stores, with history.
     pub used_bytes: u64,
-    /// At 100, messages are dropped or refused. History gives way, and does not count here.
+    /// At 100, publishers of MQTT 5.0 are refused, and those of 3.1.1 wait. History gives way, and does not count here.
     pub fill_percent: u64,
-    /// Messages that queues have lost to it.
+    /// Messages that queues have lost to it under releases before 0.8.
     pub dropped_messages: u64,
     /// Messages that it has refused.
     pub refused_messages: u64,
-    /// It has dropped or refused messages within the last minute.
+    /// It has refused messages within the last minute.
     pub losing: bool,
 }

@@ -84,7 +84,7 @@ pub struct Report {
 /// The limits of the queues of persistent sessions, and of shards.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct Queues {
-    /// What happens to a message for a full queue.
+    /// What happens to a message for a queue at `messages_max` or `bytes_max`.
     pub overflow: OverflowPolicy,
     /// Messages in one queue.
     pub messages_max: u64,
@@ -116,7 +116,7 @@ pub struct ShardLimits {
 #[serde(default, deny_unknown_fields)]
 #[schemars(extend("type" = ["object", "array"], "maxItems" = 0))]
 pub struct QueuesWanted {
-    /// What happens to a message for a full queue.
+    /// What happens to a message for a queue at `messages_max` or `bytes_max`.
     #[serde(deserialize_with = "not_null", skip_serializing_if = "Option::is_none")]
     #[schemars(with = "OverflowPolicy", extend("default" = "drop_oldest"))]
     pub overflow: Option<OverflowPolicy>,

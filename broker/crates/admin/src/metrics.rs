@@ -151,7 +151,7 @@ impl Snapshot {
             ),
             (
                 "storage_fill_percent",
-                "How full the store is; at 100, the first message is dropped or refused",
+                "How full the store is; at 100, the publishers of the largest holder wait",
                 status.fill.percent as i64,
             ),
             (

@@ -29,10 +29,9 @@ use axum::Router;
 use axum::response::Response;
 use axum::routing::get;
 use mqtt_admin_api::monitoring::{EventKind, Severity};
-use mqtt_admin_api::node::Fault;
-use mqtt_admin_api::node::Outlook;
+use mqtt_admin_api::node::{Fault, Outlook, Waiting};
 use mqtt_admin_api::settings::Report;
-use mqtt_cluster::control::status::Status;
+use mqtt_cluster::control::status::{self, Status};
 use mqtt_cluster::node::api::{Contents, SuspensionSummary};
 use mqtt_runtime::clock::Clock;
 use mqtt_runtime::mutex::lock;
@@ -45,7 +44,6 @@ pub(super) use self::events::AdminRequest;
 use self::facts::NodeFacts;
 use self::history::{Held, Period, Samples};
 use self::journal::{Happening, Journal};
-pub(super) use self::limits::FILL_WARNING_PERCENT;
 use self::trends::Trends;
 pub(super) use self::watch::watch;
 use super::Shared;
@@ -131,6 +129,14 @@ impl Monitor {
     /// The outlook of the store in this status.
     pub(super) fn outlook(&self, status: &Status, contents: Option<&Contents>) -> Outlook {
         outlook::of(status, contents, &self.memory().trends.fill_rate, self.clock.steady_ms())
+    }
+
+    /// The publishers that wait in this status, if any do.
+    pub(super) fn waiting(&self, status: &Status) -> Option<Waiting> {
+        let status::Waiting { publishers, publishers_for_store, bytes, since_ms } = status.waiting;
+        let since_ms = since_ms.filter(|_| publishers > 0)?;
+        let seconds = self.clock.cluster_ms().saturating_sub(since_ms) / 1_000;
+        Some(Waiting { publishers, publishers_for_store, bytes, since_ms: self.clock.wall_at_ms(since_ms), seconds })
     }
 
     fn record(&self, happening: Happening) {

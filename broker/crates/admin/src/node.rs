@@ -26,6 +26,7 @@ fn shortages(shared: &Shared, status: &Status) -> Shortages {
         space: (status.fill != Fill::default()).then_some(space),
         outlook: (status.fill != Fill::default())
             .then(|| shared.node.monitor.outlook(status, shared.node.cluster.contents.borrow().as_ref())),
+        waiting: shared.node.monitor.waiting(status),
         memory_scarce: shared.node.memory.was_scarce_lately(),
         last_overflow: last.map(|Overflowed { client_id, dropped_messages, at_ms }| Overflow {
             client_id: client_id.to_string(),

@@ -223,7 +223,7 @@ mod tests {
         let queue = json!({ "name": "q", "ready": true, "declaration": declaration, "seconds_until_full": 600, "bottleneck": "few nodes" });
         let shown = tables::describe(&serde_json::from_value(queue).unwrap());
         for words in [
-            "limit: the disk, then refuse",
+            "limit: the disk, then publishers wait",
             "bottleneck: few nodes",
             "keeps for replay: 2 h",
             "10 min",

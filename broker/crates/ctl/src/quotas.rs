@@ -16,9 +16,8 @@ pub(crate) fn list(asked: &CtlArguments, broker: &AdminClient) -> Result<String>
             ("USED", size(quota.used_bytes)),
             ("LIMIT", size(quota.bytes_max)),
             ("FULL", format!("{} %", quota.fill_percent)),
-            ("DROPPED", quota.dropped_messages),
             ("REFUSED", quota.refused_messages),
-            ("LOSING NOW", if quota.losing { "yes" } else { "no" }),
+            ("REFUSING NOW", if quota.losing { "yes" } else { "no" }),
         ])
     }))
 }

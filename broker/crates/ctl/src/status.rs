@@ -82,7 +82,6 @@ impl Status {
             }
             if let Some(space) = self.space(member) {
                 json["space"] = json!(space);
-                json["space"]["floor_bytes"] = json!(self.floor_bytes(member));
             }
         }
         cluster["failover_reason"] = self.failover_reason().into();
@@ -160,7 +159,6 @@ impl Status {
             ("FREE", (space.size_bytes != 0).then(|| size(space.free_bytes))),
             ("LIVE DATA", size(space.live_bytes)),
             ("FULL", (space.size_bytes != 0 || space.fill_percent != 0).then(|| format!("{} %", space.fill_percent))),
-            ("DROP FLOOR", self.floor_bytes(member).map(size)),
         ]);
         if stores.is_empty() { String::new() } else { format!("\n{shown}") }
     }
@@ -197,12 +195,6 @@ impl Status {
 
     fn space(&self, member: &Member) -> Option<&Space> {
         self.nodes.iter().find(|node| node.node == member.name)?.shortages.space.as_ref()
-    }
-
-    /// The size below which no queue in the store of a member loses a message.
-    fn floor_bytes(&self, member: &Member) -> Option<u64> {
-        let node = self.nodes.iter().find(|node| node.node == member.name)?;
-        node.shortages.outlook.as_ref()?.contents.as_ref()?.floor_bytes
     }
 }
 

@@ -57,7 +57,7 @@ pub struct Declaration {
     /// Each partition gets an equal share. Null: what the disk holds.
     #[schemars(range(min = 1, max = UNLIMITED))]
     pub bytes_max: Option<u64>,
-    /// What happens to a message for a full partition.
+    /// What happens to a message for a partition at its part of `messages_max` or `bytes_max`.
     #[schemars(extend("default" = "refuse"))]
     pub overflow: Option<OverflowPolicy>,
     /// What stays for replay after all groups have acknowledged it.

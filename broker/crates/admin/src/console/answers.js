@@ -24,7 +24,7 @@
  * @typedef {{ node: string, at_ms: number, clients: number, messages_received: number, messages_sent: number,
  *   messages_dropped: number, connects_refused: number, memory_bytes: number, space?: Space, outlook?: { contents?: Contents },
  *   listeners: string[] }} NodeFigures
- * @typedef {{ room_bytes: number, floor_bytes?: Figure, session_bytes: number, message_queue_bytes: number, retained_bytes: number,
+ * @typedef {{ room_bytes: number, session_bytes: number, message_queue_bytes: number, retained_bytes: number,
  *   history_bytes: number, offline_state_bytes: number, other_bytes: number,
  *   largest_holders: { kind: string, name: string, bytes: number }[] }} Contents
  * @typedef {{ shard: number, leader: string | null,

@@ -11,7 +11,7 @@ import { badge, link, quiet } from "./parts.js";
 
 const INTERVAL_MS = 2000;
 const FINDINGS_SHOWN_MAX = 3;
-/** A next step has no text of users, so all its backticks are the broker's. */
+/** A next step has text of users only in commands, which escape backticks. So all its backticks are the broker's. */
 const QUOTED = /`([^`]*)`/;
 const STATUS = new Map([["ok", "Healthy"], ["warning", "Warning"], ["critical", "Critical"]]);
 

@@ -10,7 +10,6 @@ use mqtt_model::cluster_version::ClusterVersion;
 use mqtt_shard::message_queue::{
     Catalog, Change, DeclaredQueue, MessagePage, PartitionId, PartitionStatus, Query, QueryAnswer,
 };
-use mqtt_shard::space::QueueName;
 use mqtt_shard::{Outcome, Refusal};
 use tokio::sync::oneshot;
 use tokio::time::{Instant, sleep, timeout_at};
@@ -85,7 +84,7 @@ impl<'s> Access<'s> {
     }
 
     pub(super) async fn describe(&self, queue: &DeclaredQueue) -> MessageQueue {
-        let mut described = describe(queue, self.statuses(queue).await, self.times(), self.fills_store(queue));
+        let mut described = describe(queue, self.statuses(queue).await, self.times());
         let (node, name) = (&self.shared.node, &described.name);
         let quotas = node.quotas.borrow().clone();
         let quota = quotas.iter().find(|quota| quota.queue_prefixes.iter().any(|prefix| name.starts_with(prefix)));
@@ -96,14 +95,6 @@ impl<'s> Access<'s> {
             (group.bridge, group.finding) = (verdict.bridge_of(name, &group.name), verdict.of_group(name, &group.name));
         }
         described
-    }
-
-    /// Whether this node's store is at its limit, with this queue among the largest. A partition that drops for it cannot tell.
-    fn fills_store(&self, queue: &DeclaredQueue) -> bool {
-        let status = self.shared.node.cluster.status.borrow();
-        let Some(outlook) = status.outlook.as_ref().filter(|outlook| outlook.percent >= 100) else { return false };
-        let name = QueueName::MessageQueue(queue.declaration.name.clone());
-        outlook.largest.iter().any(|large| large.name == name && large.bytes >= outlook.largest[0].bytes / 2)
     }
 
     /// The status of every partition, by index.

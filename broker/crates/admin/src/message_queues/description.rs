@@ -15,7 +15,6 @@ pub(super) fn describe(
     queue: &DeclaredQueue,
     answers: Result<Vec<PartitionStatus>, Unanswered>,
     times: Times,
-    fills_store: bool,
 ) -> MessageQueue {
     let reason = match &answers {
         Ok(partitions) => partitions.iter().find_map(|partition| why_not_ready(queue, partition)),
@@ -31,7 +30,7 @@ pub(super) fn describe(
         declaration: declaration::shown(&queue.declaration),
         ready: reason.is_none(),
         reason,
-        full: all.map(|all| all.iter().any(|one| is_full(one) || (fills_store && one.dropped > 0))),
+        full: all.map(|all| all.iter().any(is_full)),
         backlog: sum(|partition| partition.backlog),
         messages: all.map(messages),
         bytes: sum(|partition| partition.bytes),

@@ -1,9 +1,10 @@
-//! The metrics of what takes the space of a store, with which an alert names the time left and the largest holders.
+//! The metrics of what takes the space of a store, and of the publishers that wait for it. An alert names the time left, the
+//! largest holders and the remedy with them.
 
 use std::collections::BTreeMap;
 use std::fmt;
 
-use mqtt_admin_api::node::{Contents, LargeHolder, Outlook};
+use mqtt_admin_api::node::{Contents, Outlook, Waiting};
 use prometheus_client::collector::Collector;
 use prometheus_client::encoding::{DescriptorEncoder, EncodeMetric as _};
 use prometheus_client::metrics::MetricType::Gauge;
@@ -11,21 +12,21 @@ use prometheus_client::metrics::gauge::ConstGauge;
 
 use super::label_value;
 use crate::Shared;
-use crate::monitoring::FILL_WARNING_PERCENT;
 
 #[derive(Debug)]
 pub(super) struct Metrics {
     outlook: Outlook,
-    largest: Vec<LargeHolder>,
+    /// The largest of many short queues change all the time, and each name is a new series. So names appear only with a warning.
+    is_filling: bool,
+    waiting: Waiting,
 }
 
 impl Metrics {
     pub(super) fn of(shared: &Shared) -> Metrics {
         let status = shared.node.cluster.status.borrow();
         let outlook = shared.node.monitor.outlook(&status, shared.node.cluster.contents.borrow().as_ref());
-        // The largest of many short queues change all the time, and each name is a new series.
-        let largest = if status.fill.percent < FILL_WARNING_PERCENT { Vec::new() } else { outlook.largest_holders() };
-        Metrics { outlook, largest }
+        let waiting = shared.node.monitor.waiting(&status).unwrap_or_default();
+        Metrics { is_filling: outlook.is_filling(status.fill.percent), outlook, waiting }
     }
 }
 
@@ -37,13 +38,34 @@ impl Collector for Metrics {
         if let Some(seconds) = self.outlook.seconds_until_full {
             gauge(seconds).encode(metric)?;
         }
-        let holders = self.largest.iter().rev();
+        let holders = self.outlook.largest_holders().into_iter().rev().filter(|_| self.is_filling);
         let holders: BTreeMap<_, _> =
             holders.map(|holder| ((holder.kind.words(), label_value(&holder.name)), holder.bytes)).collect();
-        let help = "Size of the five largest holders by kind and name, while the store is at least 80 % full";
+        let help = "Size of the five largest holders by kind and name, while health warns that the store fills";
         let mut family = encoder.encode_descriptor("storage_largest_queue_bytes", help, None, Gauge)?;
         for ((kind, name), bytes) in &holders {
             gauge(*bytes).encode(family.encode_family(&[("kind", kind.as_str()), ("name", name.as_str())])?)?;
+        }
+        let help = "1 while health warns that the store fills; the label has the arguments of ctl that free it or show what to delete";
+        let mut family = encoder.encode_descriptor("storage_remedy", help, None, Gauge)?;
+        if self.is_filling {
+            // Of the characters that a label must escape, a command has only the backslash.
+            let command = self.outlook.remedy().1.replace('\\', r"\\");
+            gauge(1).encode(family.encode_family(&[("command", command.as_str())])?)?;
+        }
+        let help =
+            "Publishers of this node that wait for room, by cause: store, or limit for a quota or the limit of a queue";
+        let mut family = encoder.encode_descriptor("publishers_waiting", help, None, Gauge)?;
+        for (cause, count) in
+            [("store", self.waiting.publishers_for_store), ("limit", self.waiting.publishers_at_limit())]
+        {
+            gauge(count).encode(family.encode_family(&[("cause", cause)])?)?;
+        }
+        for (name, help, value) in [
+            ("publishers_waiting_seconds", "How long the first of those publishers has waited", self.waiting.seconds),
+            ("publishers_waiting_bytes", "Memory that their unacknowledged messages take", self.waiting.bytes),
+        ] {
+            gauge(value).encode(encoder.encode_descriptor(name, help, None, Gauge)?)?;
         }
         let contents = self.outlook.contents.as_ref();
         let metric = encoder.encode_descriptor(

@@ -22,13 +22,13 @@ const FAMILIES: [Family; 5] = [
     (
         "quota_fill_percent",
         Gauge,
-        "How far a quota is used up, by quota; at 100, messages are dropped or refused",
+        "How far a quota is used up, by quota; at 100, publishers of MQTT 5.0 are refused, and those of 3.1.1 wait",
         |of| of.percent,
     ),
     (
         "quota_messages_dropped",
         Counter,
-        "Messages that queues have lost to their quota in the whole cluster, by quota",
+        "Messages that queues have lost to their quota under releases before 0.8, by quota",
         |of| of.dropped_messages,
     ),
     (

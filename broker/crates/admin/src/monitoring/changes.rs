@@ -146,6 +146,11 @@ fn of_node(before: &Look, now: &Look) -> Vec<Happening> {
     if before.status.fill.percent < FILL_WARNING_PERCENT && now.status.fill.percent >= FILL_WARNING_PERCENT {
         tell(EventKind::Storage, Warning, format!("The store of {name} is {FILL_WARNING_PERCENT} % full or more"));
     }
+    match (before.status.waiting.publishers_for_store, now.status.waiting.publishers_for_store) {
+        (0, 1..) => tell(EventKind::Storage, Critical, format!("Publishers on {name} wait for room in a store")),
+        (1.., 0) => tell(EventKind::Storage, Info, format!("No publisher on {name} waits for a store any more")),
+        _ => {}
+    }
     for (group, replica) in now.status.damaged.iter().filter(|(group, _)| !before.status.damaged.contains_key(group)) {
         tell(EventKind::Storage, Warning, format!("The replica of {group} on {name} is damaged: {}", replica.reason));
     }
@@ -249,5 +254,14 @@ mod tests {
         assert_eq!(told(&mut changes, troubled(2)), "");
         assert_eq!(changes.look(troubled(9))[0].times, 7);
         assert_eq!(told(&mut changes, look(0, true, "a", "")), "The store of a accepts writes again");
+        for (publishers, expected) in [
+            (2, "Publishers on a wait for room in a store"),
+            (3, ""),
+            (0, "No publisher on a waits for a store any more"),
+        ] {
+            let mut look = look(0, true, "a", "");
+            look.status.waiting.publishers_for_store = publishers;
+            assert_eq!(told(&mut changes, look), expected);
+        }
     }
 }

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use axum::Json;
 use axum::extract::State;
 use mqtt_admin_api::monitoring::{self, Finding};
-use mqtt_admin_api::node::{Fault, Outlook};
+use mqtt_admin_api::node::{Fault, Outlook, Waiting};
 use mqtt_cluster::control::status::{Stage, Status};
 use mqtt_cluster::node::api::SuspensionGroup;
 use mqtt_cluster::node::network::{LinkStatus, UnfitMember};
@@ -60,6 +60,7 @@ pub(super) struct NodeFacts {
     pub store: Store,
     pub fill_percent: u64,
     pub outlook: Outlook,
+    pub waiting: Option<Waiting>,
     pub size_is_unknown: bool,
     /// Its damaged replicas in words, and whether one of them cannot be rebuilt.
     pub damaged: Vec<String>,
@@ -185,6 +186,7 @@ impl NodeFacts {
             },
             fill_percent: status.fill.percent,
             outlook: outlook::of(&status, node.cluster.contents.borrow().as_ref(), &trends.fill_rate, steady_ms),
+            waiting: node.monitor.waiting(&status),
             size_is_unknown: status.fill.size_bytes == 0 && status.fill != Fill::default(),
             damaged: status.describe_damaged().take(NAMED_MAX).collect(),
             damage_is_stuck: status.damaged.values().any(|replica| replica.stage == Stage::Stuck),

@@ -2,6 +2,8 @@
 
 use std::time::Duration;
 
+pub(super) use mqtt_admin_api::limits::{FILL_EARLY_PERCENT, FILL_WARNING_PERCENT};
+
 /// How often a node looks for events.
 pub(super) const LOOK_INTERVAL: Duration = Duration::from_millis(500);
 /// Events of one kind that a node keeps, with those of other nodes. At the limit, the oldest of that kind is forgotten.
@@ -34,8 +36,6 @@ pub(super) const COPIED_SAMPLES_MAX: usize = 2_000;
 /// Points of one answer; a longer time has longer steps.
 pub(super) const HISTORY_POINTS_MAX: u64 = 360;
 
-/// A store, or the memory for sessions, is filling from here on, as in the operator's conditions and the chart's alerts.
-pub(crate) const FILL_WARNING_PERCENT: u64 = 80;
 /// For so long memory is called filling or full after it last was.
 pub(super) const MEMORY_LEVEL_SHOWN_MS: u64 = 60_000;
 /// The growth of a store is noted in steps of one part in so many of its limit.

@@ -1,15 +1,14 @@
-//! What will happen when this node's store reaches 100 %, to which queues, and when.
+//! When this node's store will reach 100 %, and what holds its space.
 
 use std::collections::VecDeque;
 
 use mqtt_admin_api::node::{self, FillCause, HolderKind, LargeHolder, LargeQueue, QueueKind};
-use mqtt_admin_api::settings::OverflowPolicy;
 use mqtt_cluster::control::status::{self, Status};
-use mqtt_cluster::node::api::{Contents, Fate, Holder};
+use mqtt_cluster::node::api::{Contents, Holder};
 use mqtt_shard::space::{Outlook, QueueName};
 
 use super::journal::shortened;
-use super::limits::{FILL_STEP_PARTS, FILL_STEPS_MAX, FILL_WARNING_PERCENT, NAMED_MAX};
+use super::limits::{FILL_EARLY_PERCENT, FILL_STEP_PARTS, FILL_STEPS_MAX, FILL_WARNING_PERCENT, NAMED_MAX};
 use crate::queue_limits::shown_overflow;
 
 /// The last steps by which the room that is left has fallen: their times and that room. Steps of a size, unlike a span of time, suit
@@ -33,22 +32,20 @@ pub(super) fn of(status: &Status, contents: Option<&Contents>, rate: &FillRate, 
         };
         LargeQueue { kind, name: shortened(name), bytes: queue.bytes, overflow: shown_overflow(queue.overflow) }
     });
-    let largest_queues: Vec<LargeQueue> = largest.collect();
-    let by_queues = outlook.filter(|outlook| outlook.percent >= status.fill.percent.min(FILL_WARNING_PERCENT));
-    let when_full = match by_queues {
-        _ if status.fill.is_full => "refused",
-        Some(_) if let Some(contents) = contents => shown_fate(contents.fate),
-        Some(_) => fate(&largest_queues),
-        None if cause == FillCause::DeadRows => "refused",
-        None => "dropped or refused",
+    // The growth of the queues says little about the time left if something else has filled the store much further.
+    let percent_min = match status.fill.percent {
+        FILL_WARNING_PERCENT.. => FILL_WARNING_PERCENT,
+        percent => percent.min(FILL_EARLY_PERCENT),
     };
+    let by_queues = outlook.filter(|outlook| outlook.percent >= percent_min);
     let seconds_until_full = by_queues.and_then(|outlook| rate.seconds_until_full(steady_ms, outlook));
     let contents = contents.zip(outlook).map(|(contents, outlook)| shown_contents(contents, outlook.limit_bytes));
-    node::Outlook { cause, when_full: when_full.to_owned(), seconds_until_full, largest_queues, contents }
+    let when_full = node::DELAYED.to_owned();
+    node::Outlook { cause, when_full, seconds_until_full, largest_queues: largest.collect(), contents }
 }
 
 fn shown_contents(contents: &Contents, room_bytes: u64) -> node::Contents {
-    let holder = |(holder, bytes, fate): &(Holder, u64, Fate)| {
+    let holder = |holder: &Holder, bytes| {
         let (kind, name) = match holder {
             Holder::Queue(QueueName::Session(client_id)) => (HolderKind::Session, &**client_id),
             Holder::Queue(QueueName::MessageQueue(name)) => (HolderKind::MessageQueue, &**name),
@@ -56,38 +53,23 @@ fn shown_contents(contents: &Contents, room_bytes: u64) -> node::Contents {
             Holder::Retained => (HolderKind::RetainedMessages, ""),
             Holder::User(name) => (HolderKind::User, &**name),
         };
-        LargeHolder { kind, name: shortened(name), bytes: *bytes, when_full: shown_fate(*fate).to_owned() }
+        LargeHolder { kind, name: shortened(name), bytes }
     };
     node::Contents {
         room_bytes,
-        floor_bytes: Some(contents.floor_bytes),
-        below_floor_bytes: contents.below_floor_bytes,
         session_bytes: contents.session_bytes,
         message_queue_bytes: contents.message_queue_bytes,
         retained_bytes: contents.retained_bytes,
         history_bytes: contents.history_bytes,
         offline_state_bytes: contents.offline_state_bytes,
         other_bytes: contents.other_bytes,
-        largest_holders: contents.largest.iter().map(holder).collect(),
-        forgotten_sessions: contents.forgotten.as_ref().map(|forgotten| node::ForgottenSessions {
-            count: forgotten.count,
-            bytes: forgotten.bytes,
-            client_ids: forgotten.client_ids.iter().map(|client_id| shortened(client_id)).collect(),
-        }),
-    }
-}
-
-fn shown_fate(fate: Fate) -> &'static str {
-    match fate {
-        Fate::Drops => "dropped",
-        Fate::DropsOrRefuses => "dropped or refused",
-        Fate::Refuses => "refused",
+        largest_holders: contents.largest.iter().map(|large| holder(&large.0, large.1)).collect(),
     }
 }
 
 impl FillRate {
     pub(super) fn note(&mut self, steady_ms: u64, outlook: &Outlook) {
-        let (left, step) = (outlook.left_bytes, (outlook.limit_bytes / FILL_STEP_PARTS).max(1));
+        let (left, step) = (outlook.left_bytes, step_bytes(outlook));
         if self.0.back().is_none_or(|(_, last)| last.abs_diff(left) >= step) {
             // The growth before a drain says nothing about the next.
             self.0.retain(|(_, earlier)| *earlier > left);
@@ -105,19 +87,15 @@ impl FillRate {
         }
         let (since_ms, before) = self.0.front().filter(|_| self.0.len() > 1)?;
         let grown = before.checked_sub(outlook.left_bytes).filter(|grown| *grown > 0)?;
-        Some((outlook.left_bytes as f64 / grown as f64 * steady_ms.saturating_sub(*since_ms) as f64 / 1000.0) as u64)
+        let ms_per_byte = |since_ms: u64, bytes: u64| steady_ms.saturating_sub(since_ms) as f64 / bytes as f64;
+        // It has grown by less than a step since the last one, so a burst that is over is soon forgotten.
+        let slower = ms_per_byte(*since_ms, grown).max(ms_per_byte(self.0.back()?.0, step_bytes(outlook)));
+        Some((outlook.left_bytes as f64 * slower / 1000.0) as u64)
     }
 }
 
-/// What the policies of the queues that pay first do to messages, before cluster version 6.
-fn fate(largest: &[LargeQueue]) -> &'static str {
-    let paying = || largest.iter().filter(|queue| queue.bytes >= largest[0].bytes / 2);
-    let refuses = |queue: &LargeQueue| queue.overflow == OverflowPolicy::Refuse;
-    match (paying().any(refuses), paying().all(refuses)) {
-        (_, true) => "refused",
-        (true, false) => "dropped or refused",
-        (false, false) => "dropped",
-    }
+fn step_bytes(outlook: &Outlook) -> u64 {
+    (outlook.limit_bytes / FILL_STEP_PARTS).max(1)
 }
 
 #[cfg(test)]
@@ -143,13 +121,12 @@ mod tests {
     }
 
     #[test]
-    fn the_policies_of_the_largest_queues_say_what_happens() {
-        let queue = |(bytes, overflow)| LargeQueue { kind: QueueKind::Session, name: String::new(), bytes, overflow };
-        assert_eq!(fate(&[(90, OverflowPolicy::DropOldest), (1, OverflowPolicy::Refuse)].map(queue)), "dropped");
-        assert_eq!(fate(&[(90, OverflowPolicy::Refuse), (1, OverflowPolicy::DropOldest)].map(queue)), "refused");
-        assert_eq!(
-            fate(&[(90, OverflowPolicy::Refuse), (80, OverflowPolicy::DropNewest)].map(queue)),
-            "dropped or refused"
-        );
+    fn a_burst_that_has_ended_stops_counting_within_minutes() {
+        let left = |left_bytes| Outlook { left_bytes, limit_bytes: 1_000, ..Outlook::default() };
+        let mut rate = FillRate::default();
+        rate.note(0, &left(1_000));
+        rate.note(1_000, &left(500));
+        assert_eq!(rate.seconds_until_full(1_000, &left(500)), Some(1));
+        assert!(rate.seconds_until_full(301_000, &left(500)) > Some(mqtt_admin_api::limits::FULL_SOON_SECONDS));
     }
 }

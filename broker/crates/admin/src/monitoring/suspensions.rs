@@ -22,7 +22,7 @@ const NEXT_STEP: &str = "If that is a mistake, give the right back, and delivery
                          connects. Otherwise end them with `mqtt-broker ctl suspensions end --user NAME`. `mqtt-broker ctl \
                          suspensions` lists them.";
 const NEVER_ENDS: &str =
-    "will not end by itself (overflow: refuse), and publishers are refused once the queue is full.";
+    "will not end by itself (overflow: refuse), and publishers wait or are refused once the queue is full.";
 
 /// Runs until the process ends.
 pub(super) async fn watch(shared: &Shared) {

@@ -25,6 +25,7 @@ pub(super) fn judge(facts: &Facts) -> Health {
         Some(cluster) => with_majority(facts, cluster),
         None => without_majority(facts),
     };
+    findings.extend(of_store::waiting_publishers(facts));
     findings.extend(cluster.and_then(|cluster| of_links::finding(facts, cluster)));
     findings.extend(suspensions::findings(facts));
     findings.extend(of_consumers(facts));

@@ -1,5 +1,6 @@
 //! `/metrics`, and the page of the manual that lists them.
 
+use mqtt_cluster::control::status::Waiting;
 use mqtt_frontend::worker::PublishedCounters;
 
 use super::*;
@@ -8,7 +9,7 @@ use super::*;
 const CLUSTER_REASONS: [(&str, &str); 5] = [
     ("node_not_reached", "The link to the node of a connected subscriber was down or full"),
     ("queue_expired", "The message had expired in a queue that was full, or whose shard was filling up"),
-    ("queue_full", "The queue of a persistent session, or of its shard, was full"),
+    ("queue_full", "The queue of a persistent session was at its own limit"),
     ("retained_full", "The shard had no capacity for another retained message"),
     (
         "retained_share",
@@ -34,6 +35,20 @@ async fn metrics_add_the_workers_up_and_tell_drops_by_reason() {
         "mqtt_broker_serving 1",
     ] {
         assert!(body.contains(line), "no {line:?} in\n{body}");
+    }
+}
+
+#[tokio::test]
+async fn publishers_that_wait_are_shown_and_leave_the_node_alive_and_ready() {
+    let waiting = Waiting { publishers: 3, publishers_for_store: 2, bytes: 700, since_ms: Some(0) };
+    let address = start(Status { waiting, ..healthy() }, None).await;
+    let (_, metrics) = ask(address, "GET /metrics", "").await;
+    for line in ["{cause=\"store\"} 2", "{cause=\"limit\"} 1", "_bytes 700"] {
+        assert!(metrics.contains(&format!("\nmqtt_broker_publishers_waiting{line}\n")), "no {line} in\n{metrics}");
+    }
+    assert!(ask(address, "GET /api/v1/node", "").await.1.contains(r#""waiting":{"publishers":3,"#));
+    for probe in ["GET /healthz", "GET /readyz"] {
+        assert_eq!(ask(address, probe, "").await.0, 200, "{probe}");
     }
 }
 

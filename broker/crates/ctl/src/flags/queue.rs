@@ -117,7 +117,7 @@ pub struct DeclarationFlags {
     /// Most bytes [default: what the disk holds]
     #[arg(long, value_name = "N")]
     pub bytes_max: Option<u64>,
-    /// What happens when it is full [default: refuse]
+    /// What happens at those limits; on a full disk, publishers wait [default: refuse]
     #[arg(long, value_parser = ["refuse", "drop_oldest", "drop_newest"])]
     pub overflow: Option<String>,
     /// Keep acknowledged messages for so long, for replay

@@ -12,8 +12,12 @@ use crate::table::{Cell as _, ago, beginning, duration};
 pub(super) fn describe(queue: &MessageQueue) -> String {
     let declared = &queue.declaration;
     let keep = declared.keep.clone().unwrap_or_default();
-    let room = queue.quota.as_ref().map_or("the disk".to_owned(), |quota| format!("the quota {quota}"));
-    let limit = either(declared.messages_max.map(|count| format!("{count} messages")), declared.bytes_max, &room);
+    let limit = either(declared.messages_max.map(|count| format!("{count} messages")), declared.bytes_max, "");
+    let limit = match &queue.quota {
+        _ if !limit.is_empty() => format!("{limit}, then {}", declared.overflow.map(|overflow| overflow.name()).text()),
+        Some(quota) => format!("the quota {quota}, then refuse"),
+        None => "the disk, then publishers wait".to_owned(),
+    };
     let holds = queue.bytes.map(|bytes| {
         let [messages, refused, dropped] = [queue.messages, queue.refused, queue.dropped].map(|count| count.text());
         format!("{messages} messages, {}; {refused} were refused, {dropped} dropped", size(bytes))
@@ -25,7 +29,7 @@ pub(super) fn describe(queue: &MessageQueue) -> String {
         ("stores", stores(declared)),
         ("partitions", declared.partitions.text()),
         ("bottleneck", queue.bottleneck.text()),
-        ("limit", format!("{limit}, then {}", declared.overflow.map(|overflow| overflow.name()).text())),
+        ("limit", limit),
         ("keeps for replay", either(keep.seconds.map(duration), keep.bytes, "nothing")),
         ("holds", holds.text()),
     ];

@@ -129,7 +129,7 @@ function describe(queue) {
       ["State", queueState(queue)],
       ["Stores", stores(queue)],
       ["Holds", queue.bytes === null ? "unknown" : `${count(queue.messages, "message")}, ${size(queue.bytes)}`],
-      ["Limit", `${limit || (queue.quota ? `The quota ${queue.quota}` : "The disk")}, then ${overflow.replace("_", " ")}`],
+      ["Limit", limit ? `${limit}, then ${overflow.replace("_", " ")}` : queue.quota ? `The quota ${queue.quota}, then refuse` : "The disk, then publishers wait"],
       ["Full in", untilFull(queue)],
       ["At the limit", `${number(queue.refused)} refused, ${number(queue.dropped)} dropped`],
     ])),

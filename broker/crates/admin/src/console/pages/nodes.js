@@ -86,10 +86,9 @@ export function store(space) {
 
 /** @param {{ nodes: NodeFigures[] }} answer */
 function holdings({ nodes }) {
-  /** @type {[string, (contents: Contents) => number | null | undefined][]} */
+  /** @type {[string, (contents: Contents) => number][]} */
   const kinds = [
     ["Room", (of) => of.room_bytes],
-    ["Drop floor", (of) => of.floor_bytes],
     ["Session queues", (of) => of.session_bytes],
     ["Message queues", (of) => of.message_queue_bytes],
     ["Retained", (of) => of.retained_bytes],

@@ -53,8 +53,11 @@ fn memory(name: &str, node: &NodeFacts) -> Option<Finding> {
 
 fn queues(node: &NodeFacts) -> impl Iterator<Item = Finding> {
     let session = node.full_session.iter().map(|client_id| {
-        let what = format!("The queue of session {} is full and has lately refused or dropped messages.", shortened(client_id));
-        let next_step = "Bring its client back, purge or end the session, enlarge the store, or raise the limits of `queues` if they are set.";
+        let what = format!(
+            "The queue of session {} is full and has lately refused or dropped messages.",
+            shortened(client_id)
+        );
+        let next_step = "Bring its client back, purge or end the session, or raise the limits of `queues`.";
         Finding { client_id: Some(client_id.clone()), ..Finding::new("queue_full", Warning, what, next_step) }
     });
     let of_queue = |kind, queue: &String, what| {

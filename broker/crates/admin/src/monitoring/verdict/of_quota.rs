@@ -10,8 +10,8 @@ use crate::monitoring::limits::FILL_WARNING_PERCENT;
 /// It is never critical, since only the owner of the quota is concerned.
 pub(super) fn finding(quota: &QuotaOutlook) -> Option<Finding> {
     let (kind, state) = match quota.percent {
-        100.. => ("quota_full", "is used up, so its messages are dropped or refused".to_owned()),
-        _ if quota.is_losing => ("quota_full", "has dropped or refused messages within the last minute".to_owned()),
+        100.. => ("quota_full", "is used up, so its publishers are refused (MQTT 5.0) or wait (3.1.1)".to_owned()),
+        _ if quota.is_losing => ("quota_full", "has refused messages within the last minute".to_owned()),
         percent @ FILL_WARNING_PERCENT.. => ("quota_filling", format!("is {percent} % full")),
         _ => return None,
     };

@@ -1,19 +1,19 @@
-//! The findings about the store of one node.
+//! The findings about the store of one node, and about the publishers that wait for room.
 
 use std::cmp::Reverse;
 
+use jiff::Timestamp;
 use mqtt_admin_api::monitoring::Finding;
 use mqtt_admin_api::monitoring::Severity::{self, Critical, Warning};
-use mqtt_admin_api::node::{FillCause, ForgottenSessions, HolderKind, LargeHolder, Outlook};
+use mqtt_admin_api::node::{FillCause, HolderKind, LargeHolder, Outlook, Waiting};
 use mqtt_runtime::progress::size;
 
-use crate::monitoring::facts::{NodeFacts, Store};
+use crate::monitoring::facts::{Facts, NodeFacts, Store};
 use crate::monitoring::limits::FILL_WARNING_PERCENT;
-use crate::monitoring::wording::duration;
+use crate::monitoring::wording::{counted, duration};
 
 const UNAVAILABLE: &str = "storage_unavailable";
-const REMEDIES_BELOW_FLOOR: &str = "Enlarge it, or delete sessions that nobody uses (`mqtt-broker ctl session prune`). To drop old \
-                                    messages instead, lower `queues.drop_floor_percent` or `sessions.forgotten_after_seconds`.";
+const PUBLISHERS_WAITING: &str = "publishers_waiting";
 
 pub(super) fn state(name: &str, node: &NodeFacts) -> Option<Finding> {
     let said = |state: &str| format!("The store of {name} {state}.");
@@ -27,14 +27,43 @@ pub(super) fn state(name: &str, node: &NodeFacts) -> Option<Finding> {
                 "Check its disk or database, and stop no other node meanwhile; the node tries again by itself.";
             Finding::new(UNAVAILABLE, Warning, said(&format!("accepts no writes for now: {reason}")), next_step)
         }
-        Store::Full => {
-            shortage("storage_full", Critical, &said("is full: what would be stored is refused"), &node.outlook)
-        }
-        Store::Healthy if node.fill_percent >= FILL_WARNING_PERCENT => {
+        Store::Full => shortage("storage_full", Critical, &said("is full, and accepts no writes"), &node.outlook),
+        Store::Healthy if node.outlook.is_filling(node.fill_percent) => {
             shortage("storage_filling", Warning, &said(&filling(node.fill_percent, &node.outlook)), &node.outlook)
         }
         Store::Healthy => return None,
     })
+}
+
+/// One finding for all nodes. A quota or the limit of a queue concerns only its owner, so those alone are not critical.
+pub(super) fn waiting_publishers(facts: &Facts) -> Option<Finding> {
+    let waiting = facts.nodes.values().filter_map(|node| node.waiting).reduce(Waiting::and)?;
+    let causes = [
+        (waiting.publishers_for_store, "for room in a store"),
+        (waiting.publishers_at_limit(), "at a quota or the limit of a queue"),
+    ];
+    let clause =
+        |(count, cause)| format!("{} wait{} {cause}", counted(count, "publisher"), if count == 1 { "s" } else { "" });
+    let since = Timestamp::from_millisecond(waiting.since_ms.cast_signed()).unwrap_or(Timestamp::MAX);
+    let what = format!(
+        "{}, since {} ({}). Their unacknowledged messages take {} of memory.",
+        Vec::from_iter(causes.into_iter().filter(|(count, _)| *count > 0).map(clause)).join(", and "),
+        since.strftime("%Y-%m-%d %H:%M:%S UTC"),
+        duration(waiting.seconds),
+        size(waiting.bytes)
+    );
+    if waiting.publishers_for_store == 0 {
+        let next_step = "`mqtt-broker ctl quotas`, `mqtt-broker ctl sessions` and `mqtt-broker ctl queue list` show what is full. Let \
+                         its subscribers take their messages, or raise its limit.";
+        return Some(Finding::new(PUBLISHERS_WAITING, Warning, what, next_step));
+    }
+    let fullest = facts.nodes.values().max_by_key(|node| node.fill_percent)?;
+    let enlarge = match fullest.fill_percent {
+        FILL_WARNING_PERCENT.. => "Enlarge the store",
+        _ => "Raise `queues.per_shard.queue_bytes_max`",
+    };
+    let what = what + &largest_of(&fullest.outlook.largest_holders());
+    Some(Finding::new(PUBLISHERS_WAITING, Critical, what, make_room(enlarge, &fullest.outlook)))
 }
 
 /// Stores that accept no writes are critical if the others are no majority, as when the database of all nodes is away.
@@ -59,18 +88,16 @@ fn filling(percent: u64, outlook: &Outlook) -> String {
         Some(seconds) => format!(" at 100 %, in about {}", duration(seconds)),
         None => " at 100 %".to_owned(),
     };
-    match outlook.when_full.as_str() {
-        // A node of an older release does not say.
-        "" => format!("is {percent} % full"),
-        fate => format!("is {percent} % full: messages are {fate}{when}"),
-    }
+    format!("is {percent} % full: {}{when}", outlook.consequence())
+}
+
+fn make_room(enlarge: &str, outlook: &Outlook) -> String {
+    let (action, command) = outlook.remedy();
+    format!("{enlarge}, let subscribers take their queues, or {action}: `mqtt-broker ctl {command}`.")
 }
 
 fn shortage(kind: &'static str, severity: Severity, state: &str, outlook: &Outlook) -> Finding {
-    let make_room = "Enlarge it, let subscribers take their queues, or delete sessions (`mqtt-broker ctl session prune`) or retained \
-                     messages.";
-    let below_floor = below_floor(outlook);
-    let make_room = if below_floor.is_some() { REMEDIES_BELOW_FLOOR } else { make_room };
+    let make_room = &*make_room("Enlarge it", outlook);
     let (cause, next_step) = match outlook.cause {
         FillCause::Queues | FillCause::OwnData | FillCause::Unknown => ("", make_room),
         FillCause::OverLimit => (
@@ -78,7 +105,7 @@ fn shortage(kind: &'static str, severity: Severity, state: &str, outlook: &Outlo
             make_room,
         ),
         FillCause::ForeignData => (
-            " Other files, or a database's overhead and other data, take space there, which alone drops no message.",
+            " Other files, or a database's overhead and other data, take space there.",
             "Remove what else is on its file system or in its database, enlarge it, or shorten the queues.",
         ),
         FillCause::DeadRows => (
@@ -89,9 +116,7 @@ fn shortage(kind: &'static str, severity: Severity, state: &str, outlook: &Outlo
     let holders = outlook.largest_holders();
     let largest = holders.first().filter(|_| outlook.cause == FillCause::Queues);
     let named = |kind| largest.filter(|holder| holder.kind == kind).map(|holder| holder.name.clone());
-    let details =
-        [kinds(outlook), largest_of(&holders), forgotten(outlook), fates(&holders), below_floor.unwrap_or_default()]
-            .concat();
+    let details = kinds(outlook) + &largest_of(&holders);
     Finding {
         client_id: named(HolderKind::Session),
         queue: named(HolderKind::MessageQueue),
@@ -109,47 +134,11 @@ fn kinds(outlook: &Outlook) -> String {
     if kinds.is_empty() { kinds } else { format!(" Of its room of {}: {kinds}.", size(contents.room_bytes)) }
 }
 
-/// A sentence if most of what is stored lies in queues that are too short to drop messages.
-fn below_floor(outlook: &Outlook) -> Option<String> {
-    let contents = outlook.contents.as_ref()?;
-    let (floor_bytes, bytes) = (contents.floor_bytes?, contents.below_floor_bytes);
-    (bytes > (contents.session_bytes + contents.message_queue_bytes + contents.retained_bytes) / 2).then(|| {
-        format!(
-            " Queues below the drop floor of {} hold {}. They keep their messages, so publishers will be refused while the store is full.",
-            size(floor_bytes),
-            size(bytes)
-        )
-    })
-}
-
 fn largest_of(holders: &[LargeHolder]) -> String {
     let describe = |holder: &LargeHolder| format!("{} ({})", name_of(holder), size(holder.bytes));
     let (plural, names) =
         (HolderKind::plural(holders.iter().map(|holder| holder.kind)), Vec::from_iter(holders.iter().map(describe)));
     if names.is_empty() { String::new() } else { format!(" Largest {plural}: {}.", names.join(", ")) }
-}
-
-fn forgotten(outlook: &Outlook) -> String {
-    let forgotten = outlook.contents.as_ref().and_then(|contents| contents.forgotten_sessions.as_ref());
-    let Some(ForgottenSessions { count, bytes, client_ids }) = forgotten else { return String::new() };
-    let others = match count.saturating_sub(client_ids.len() as u64) {
-        0 => String::new(),
-        others => format!(" and {others} more"),
-    };
-    format!(" Forgotten sessions lose their messages first ({}): {}{others}.", size(*bytes), client_ids.join(", "))
-}
-
-/// Sentences on who loses messages, and whose publishers are refused.
-fn fates(holders: &[LargeHolder]) -> String {
-    // A far larger queue that drops makes room for the others.
-    let has_room = |holder: &LargeHolder| holders[0].when_full == "dropped" && holder.bytes < holders[0].bytes / 4;
-    let sentence = |(fate, words): (&str, &str)| {
-        let of_fate = holders.iter().filter(|holder| holder.when_full == fate);
-        let names = Vec::from_iter(of_fate.filter(|holder| fate == "dropped" || !has_room(holder)).map(name_of));
-        if names.is_empty() { String::new() } else { format!(" {words} {}.", names.join(", ")) }
-    };
-    let words = [("dropped", "Messages are dropped from"), ("refused", "Publishers are refused for")];
-    words.map(sentence).concat()
 }
 
 fn name_of(holder: &LargeHolder) -> String {

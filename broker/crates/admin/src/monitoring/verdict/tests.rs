@@ -1,8 +1,10 @@
 //! The verdict on a healthy cluster in which one thing is changed.
 
+use mqtt_admin_api::node::Waiting;
 use mqtt_cluster::control::fitness::Defect;
 use mqtt_cluster::node::network::UnfitMember;
 use mqtt_shard::space::quota::QuotaOutlook;
+use serde_json::json;
 
 use super::*;
 use crate::monitoring::facts::Store;
@@ -139,6 +141,58 @@ fn each_fault_of_another_node_is_found() {
         fault(facts.nodes.get_mut("b").unwrap());
         assert_eq!(kinds(&judge(&facts)), (status, vec![kind]));
     }
+}
+
+/// Gives a node a store whose space one session holds.
+fn fill(facts: &mut Facts, name: &str, fill_percent: u64, seconds_until_full: Option<u64>, when_full: &str) {
+    let contents = json!({ "session_bytes": 9_000_000, "room_bytes": 20_000_000,
+        "largest_holders": [{ "kind": "session", "name": "old logger", "bytes": 9_000_000 }] });
+    let outlook = json!({ "cause": "queues", "when_full": when_full, "seconds_until_full": seconds_until_full, "contents": contents });
+    let node = facts.nodes.get_mut(name).unwrap();
+    (node.fill_percent, node.outlook) = (fill_percent, serde_json::from_value(outlook).unwrap());
+}
+
+#[test]
+fn a_store_that_will_be_full_soon_is_named_early_with_the_command_that_frees_it() {
+    let judged = |percent, seconds, when_full| {
+        let mut facts = healthy("abc", |_| ());
+        fill(&mut facts, "b", percent, seconds, when_full);
+        judge(&facts)
+    };
+    for (percent, seconds) in [(39, Some(1)), (79, Some(6 * 3_600)), (79, None)] {
+        assert_eq!(judged(percent, seconds, "delayed").status, HealthStatus::Ok, "{percent} {seconds:?}");
+    }
+    let verdict = judged(40, Some(5 * 3_600), "delayed");
+    assert_eq!(kinds(&verdict), (HealthStatus::Warning, vec!["storage_filling"]));
+    assert_eq!(
+        verdict.summary,
+        "The store of b is 40 % full: publishers wait at 100 %, in about 5 hours. Of its room of 20 MB: session queues 9 MB. \
+         Largest queues: session old logger (9 MB)."
+    );
+    assert!(verdict.findings[0].next_step.ends_with(": `mqtt-broker ctl session end 'old logger'`."));
+    let of_older_release = judged(80, None, "dropped").summary;
+    assert!(of_older_release.contains("messages are dropped at 100 %."), "{of_older_release}");
+}
+
+#[test]
+fn publishers_that_wait_are_counted_over_all_nodes_and_critical_if_they_wait_for_a_store() {
+    let mut facts = healthy("abc", |_| ());
+    let at_limit = Waiting { publishers: 1, publishers_for_store: 0, bytes: 1_000, since_ms: 120_000, seconds: 120 };
+    facts.nodes.get_mut("a").unwrap().waiting = Some(at_limit);
+    assert_eq!(kinds(&judge(&facts)), (HealthStatus::Warning, vec!["publishers_waiting"]));
+
+    let for_store = Waiting { publishers: 2, publishers_for_store: 2, bytes: 4_000, since_ms: 60_000, seconds: 180 };
+    facts.nodes.get_mut("c").unwrap().waiting = Some(for_store);
+    assert!(judge(&facts).findings[0].next_step.starts_with("Raise `queues.per_shard"), "no store is full");
+    fill(&mut facts, "b", 100, Some(0), "delayed");
+    let verdict = judge(&facts);
+    assert_eq!(kinds(&verdict), (HealthStatus::Critical, vec!["publishers_waiting", "storage_filling"]));
+    assert_eq!(
+        verdict.findings[0].what,
+        "2 publishers wait for room in a store, and 1 publisher waits at a quota or the limit of a queue, since 1970-01-01 00:01:00 \
+         UTC (3 minutes). Their unacknowledged messages take 5 kB of memory. Largest queues: session old logger (9 MB)."
+    );
+    assert!(verdict.findings[0].next_step.contains("session end 'old logger'"));
 }
 
 #[test]
