@@ -22,6 +22,8 @@ pub struct Node {
     pub space: Option<Space>,
     /// What happens when its store is full; an older version doesn't say.
     pub outlook: Option<node::Outlook>,
+    /// Its publishers that wait for room, if there are any.
+    pub waiting: Option<node::Waiting>,
     /// Whether it has lately refused work for lack of memory.
     pub memory_scarce: bool,
     /// The session that has last lost a message to its full queue, if that was lately.
@@ -39,7 +41,7 @@ pub struct Space {
     pub used_bytes: i64,
     /// Free bytes.
     pub free_bytes: i64,
-    /// At 100, the first message is dropped or refused.
+    /// At 100, the publishers of the largest holder wait.
     pub fill_percent: i64,
 }
 
@@ -79,6 +81,7 @@ impl From<node::Node> for Node {
             storage: Storage { state: answer.storage.state, reason: answer.storage.reason },
             space: answer.shortages.space.map(Space::from),
             outlook: answer.shortages.outlook,
+            waiting: answer.shortages.waiting,
             memory_scarce: answer.shortages.memory_scarce,
             last_overflow: answer.shortages.last_overflow,
             faults: answer.faults,

@@ -27,6 +27,8 @@ pub(crate) mod condition {
     pub(crate) const VOLUMES_DIFFER: &str = "VolumesDiffer";
     /// Stored subscriptions get no messages, because their clients have lost a right. Listed only while it is true.
     pub(crate) const SUBSCRIPTIONS_SUSPENDED: &str = "SubscriptionsSuspended";
+    /// Publishers get no acknowledgement until their messages have room. Listed only while it is true.
+    pub(crate) const PUBLISHERS_WAITING: &str = "PublishersWaiting";
     /// `Progressing` under the name for which Helm and Flux wait (kstatus). Listed only while it is true.
     pub(crate) const RECONCILING: &str = "Reconciling";
     /// Nothing goes on until the user acts, so Helm and Flux need not wait (kstatus). Listed only while it is true.

@@ -102,6 +102,8 @@ pub(super) fn conditions(
     say_volumes_differ(&mut states, broker, observed);
     let suspended = faults::suspensions(observed).map(|words| ConditionState::yes("RightLost", words));
     states.extend(suspended.map(|state| (condition::SUBSCRIPTIONS_SUSPENDED, state)));
+    let waiting = space::waiting(broker, observed).map(|found| ConditionState::yes(found.reason, found.message));
+    states.extend(waiting.map(|state| (condition::PUBLISHERS_WAITING, state)));
     states.extend(for_kstatus(&states));
     states
         .into_iter()

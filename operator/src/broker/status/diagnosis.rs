@@ -300,13 +300,12 @@ pub(super) fn of_storage(pod: &str, claim: Option<&str>, node: &Node) -> Option<
         (StorageState::Full, Some(claim)) => (
             "VolumeFull",
             format!(
-                "the volume of {pod} is full (claim {claim}), what would be stored is refused{cause}: raise persistence.size"
+                "the volume of {pod} is full (claim {claim}), and accepts no writes{cause}: raise persistence.size"
             ),
         ),
-        (StorageState::Full, None) => (
-            "DatabaseFull",
-            format!("the database has no room for what {pod} would store, which is refused{cause}: give it more space"),
-        ),
+        (StorageState::Full, None) => {
+            ("DatabaseFull", format!("the database has no room for what {pod} would store{cause}: give it more space"))
+        }
         (StorageState::Short, Some(_)) => {
             ("VolumeUnusable", format!("{pod} can't write to its volume, and tries again by itself: {why}"))
         }

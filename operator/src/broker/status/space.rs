@@ -1,9 +1,11 @@
 //! What brokers are short of: space in their stores, memory, and room in the queues of sessions.
 
-use mqtt_admin_api::node::{FillCause, HolderKind, LargeHolder, Outlook};
+use jiff::Timestamp;
+use mqtt_admin_api::limits;
+use mqtt_admin_api::node::{FillCause, HolderKind, LargeHolder, Outlook, Waiting};
 
 use crate::{
-    broker::{names::Names, observe::Observed},
+    broker::{names::Names, observe::Observed, plan::growth},
     broker_client::Space,
     kubernetes::event::Event,
     resources::{MqttBroker, MqttBrokerStatus, StoreStatus, condition},
@@ -14,8 +16,8 @@ use super::{
     volumes,
 };
 
-/// From this fill level on, the resource is degraded.
-pub(crate) const FILL_WARNING_PERCENT: i64 = 80;
+/// From this fill level on, the resource is degraded however slowly the store grows.
+pub(crate) const FILL_WARNING_PERCENT: i64 = limits::FILL_WARNING_PERCENT.cast_signed();
 /// Figures in the status stay as they are until one has moved by this share of the store: a log grows even at rest.
 const STEP_PERCENT: i64 = 5;
 /// The same for a store of unknown size.
@@ -25,6 +27,7 @@ const NAMED_PARTS: u64 = 8;
 
 const VOLUME_FILLING: &str = "VolumeFilling";
 const DATABASE_FILLING: &str = "DatabaseFilling";
+const STORE_FULL: &str = "StoreFull";
 
 /// The store of each broker. One that does not answer keeps its last figures.
 pub(super) fn stores(broker: &MqttBroker, observed: &Observed, names: &Names) -> Vec<StoreStatus> {
@@ -65,7 +68,7 @@ fn has_moved(before: &StoreStatus, now: &StoreStatus) -> bool {
         || [FILL_WARNING_PERCENT, 100].into_iter().any(|mark| fill >= mark && fill_before < mark)
 }
 
-/// Brokers that refuse work for lack of memory, or else stores that will be full soon.
+/// Brokers that refuse work for lack of memory, publishers that wait for a store, or else stores that will be full soon.
 pub(super) fn shortage(broker: &MqttBroker, observed: &Observed, names: &Names) -> Option<Diagnosis> {
     let scarce = observed.nodes.iter().filter(|(_, node)| node.memory_scarce).map(|(pod, _)| pod.as_str());
     let scarce = scarce.collect::<Vec<_>>().join(", ");
@@ -74,26 +77,66 @@ pub(super) fn shortage(broker: &MqttBroker, observed: &Observed, names: &Names) 
             format!("the memory of {scarce} is scarce, what would be stored is refused: raise resources.limits.memory");
         return Some(Diagnosis { reason: "MemoryScarce", message });
     }
-    let stores = stores(broker, observed, names).into_iter();
-    let filling: Vec<StoreStatus> = stores.filter(|store| store.fill_percent >= Some(FILL_WARNING_PERCENT)).collect();
-    let fullest = filling.iter().max_by_key(|store| store.fill_percent)?;
-    let outlook = observed.nodes.get(&fullest.broker).and_then(|node| node.outlook.as_ref());
-    let (reason, store, remedy) = match broker.spec.database() {
-        None => (VOLUME_FILLING, "volume", volumes::remedy(broker, observed)),
-        Some(_) => (DATABASE_FILLING, "database", "give it more space and raise storage.size".to_owned()),
+    if let Some(waiting) = waiting(broker, observed).filter(|waiting| waiting.reason == STORE_FULL) {
+        return Some(waiting);
+    }
+    let (reason, store) = match broker.spec.database() {
+        None => (VOLUME_FILLING, "volume"),
+        Some(_) => (DATABASE_FILLING, "database"),
     };
+    let outlook = |store: &StoreStatus| observed.nodes.get(&store.broker)?.outlook.as_ref();
+    // Volumes that may still grow do so at the usual warning, and need nobody before that.
+    let grows = broker.spec.persistence.max_size.is_some() && growth::reached_max(&broker.spec, observed).is_none();
+    let is_filling = |store: &StoreStatus| match (outlook(store), store.fill_percent.unwrap_or(0)) {
+        (Some(outlook), percent) if !grows => outlook.is_filling(percent.cast_unsigned()),
+        (_, percent) => percent >= FILL_WARNING_PERCENT,
+    };
+    let filling: Vec<StoreStatus> = stores(broker, observed, names).into_iter().filter(is_filling).collect();
+    let fullest = filling.iter().max_by_key(|store| store.fill_percent)?;
+    let outlook = outlook(fullest).cloned().unwrap_or_default();
     let message = format!(
-        "the {store} of {} is at least {FILL_WARNING_PERCENT} % full, and at 100 % messages are {}: {remedy}, let subscribers take \
-         their queues, or delete sessions",
+        "the {store} of {} is about {} % full, and at 100 % {}{}{}",
         filling.iter().map(|store| store.broker.as_str()).collect::<Vec<_>>().join(", "),
-        outlook.map_or("dropped or refused".to_owned(), |outlook| in_words(outlook, fullest)),
+        fullest.fill_percent?,
+        outlook.consequence(),
+        time_left(&outlook, fullest),
+        holders_and_remedy(broker, observed, &outlook),
     );
     Some(Diagnosis { reason, message })
 }
 
+/// The publishers of all brokers that wait for room. The figures are coarse, so that the status is not written for each of them.
+pub(super) fn waiting(broker: &MqttBroker, observed: &Observed) -> Option<Diagnosis> {
+    let waiting = observed.nodes.values().filter_map(|node| node.waiting).reduce(Waiting::and)?;
+    let since = Timestamp::from_millisecond(waiting.since_ms.cast_signed()).ok()?.strftime("%Y-%m-%d %H:%M UTC");
+    let count = |publishers: u64| match publishers {
+        1 => "1 publisher waits".to_owned(),
+        0..10 => format!("{publishers} publishers wait"),
+        _ => format!("at least {} publishers wait", publishers - publishers % 10_u64.pow(publishers.ilog10())),
+    };
+    if waiting.publishers_for_store == 0 {
+        let message = format!(
+            "{} at a quota or the limit of a queue, since {since}: `{} status` says what is full",
+            count(waiting.publishers),
+            plugin(broker)
+        );
+        return Some(Diagnosis { reason: "LimitReached", message });
+    }
+    let fullest = observed.nodes.values().max_by_key(|node| node.space.map(|space| space.fill_percent))?;
+    let remedy = holders_and_remedy(broker, observed, &fullest.outlook.clone().unwrap_or_default());
+    let message = format!("{} for room in a store, since {since}{remedy}", count(waiting.publishers_for_store));
+    Some(Diagnosis { reason: STORE_FULL, message })
+}
+
+/// What runs `mqtt-broker ctl` for this resource.
+fn plugin(broker: &MqttBroker) -> String {
+    let Names { broker, namespace } = Names::of(broker);
+    format!("kubectl mqtt -n {namespace} -b {broker}")
+}
+
 /// The words are coarse, so that the status is not written again at every look.
-fn in_words(outlook: &Outlook, store: &StoreStatus) -> String {
-    let when = match outlook.seconds_until_full {
+fn time_left(outlook: &Outlook, store: &StoreStatus) -> &'static str {
+    match outlook.seconds_until_full {
         _ if store.fill_percent >= Some(100) => ", which it has reached",
         None => "",
         Some(0..600) => ", within ten minutes",
@@ -101,7 +144,10 @@ fn in_words(outlook: &Outlook, store: &StoreStatus) -> String {
         Some(3_600..21_600) => ", within six hours",
         Some(21_600..86_400) => ", within a day",
         Some(_) => ", in more than a day",
-    };
+    }
+}
+
+fn holders_and_remedy(broker: &MqttBroker, observed: &Observed, outlook: &Outlook) -> String {
     let holders = outlook.largest_holders();
     let large = || holders.iter().filter(|holder| holder.bytes >= holders[0].bytes / NAMED_PARTS);
     let name = |holder: &LargeHolder| match holder.kind {
@@ -113,7 +159,12 @@ fn in_words(outlook: &Outlook, store: &StoreStatus) -> String {
     let plural = HolderKind::plural(large().map(|holder| holder.kind));
     let names =
         if names.is_empty() { String::new() } else { format!("; the largest {plural} are {}", names.join(", ")) };
-    format!("{}{when}{}{names}", outlook.when_full, cause(Some(outlook)))
+    let enlarge = match broker.spec.database() {
+        None => volumes::remedy(broker, observed),
+        Some(_) => "give the database more space and raise storage.size".to_owned(),
+    };
+    let (cause, (action, command)) = (cause(Some(outlook)), outlook.remedy());
+    format!("{cause}{names}: {enlarge}, let subscribers take their queues, or {action}: `{} {command}`", plugin(broker))
 }
 
 /// A clause about what has made a store short, unless that is the growth of its own data.
@@ -137,21 +188,20 @@ pub(super) fn unknown_size(broker: &MqttBroker, observed: &Observed) -> &'static
     }
 }
 
-/// Whether the resource is degraded by more than a filling store. One forgotten session can keep a store at 100 % for good, and that
-/// holds up no change.
+/// Whether the resource is degraded by more than the level of a store. That holds up no change, since a change may be the remedy.
 pub(crate) fn is_hindered(status: &MqttBrokerStatus) -> bool {
     let degraded = status.condition(condition::DEGRADED).filter(|degraded| degraded.status == "True");
-    degraded.is_some_and(|degraded| ![VOLUME_FILLING, DATABASE_FILLING].contains(&degraded.reason.as_str()))
+    degraded.is_some_and(|degraded| ![VOLUME_FILLING, DATABASE_FILLING, STORE_FULL].contains(&degraded.reason.as_str()))
 }
 
 /// Names the session that has last lost a message. The Event stays the same until another message is lost.
 pub(crate) fn overflow(observed: &Observed) -> Option<Event> {
     let overflows = observed.nodes.values().filter_map(|node| node.last_overflow.as_ref());
-    // A full store also reports the sessions whose publishers it refuses.
+    // Brokers also report the sessions whose publishers they refuse.
     let last = overflows.filter(|last| last.dropped_messages > 0).max_by_key(|last| last.at_ms)?;
     let note = format!(
-        "the queue of session {:?} is full and has lost {} messages: let its client connect, end the session, enlarge the \
-         store, or raise the limits in spec.queues if there are any; `kubectl mqtt sessions` lists all sessions",
+        "the queue of session {:?} is full and has lost {} messages: let its client connect, end the session, or raise \
+         the limits in spec.queues; `kubectl mqtt sessions` lists all sessions",
         one_line(&last.client_id),
         last.dropped_messages
     );
@@ -227,6 +277,25 @@ mod tests {
             );
             assert!(message.contains(&words), "{message}");
         }
+    }
+
+    #[test]
+    fn a_store_that_will_be_full_soon_is_told_early_with_its_command_unless_its_volume_will_grow() {
+        let mut scene = Scene::new();
+        scene.broker.metadata.namespace = Some("plant".to_owned());
+        let outlook =
+            "{when_full: delayed, seconds_until_full: 9000, largest_queues: [{kind: session, name: a b, bytes: 9}]}";
+        scene.draft.observed.nodes.entry("mqtt-0".to_owned()).or_default().outlook =
+            serde_yaml::from_str(outlook).unwrap();
+        assert_eq!([scene.look(200, 30), scene.look(300, 45)], [(200, None), (300, Some("VolumeFilling"))]);
+        assert_eq!(
+            shortage(&scene.broker, &scene.draft.observed, &scene.draft.broker.names).unwrap().message,
+            "the volume of mqtt-0 is about 45 % full, and at 100 % publishers wait, within six hours; the largest queues are \
+             session \"a b\": raise persistence.size, let subscribers take their queues, or delete a session that nobody needs: \
+             `kubectl mqtt -n plant -b mqtt session end 'a b'`"
+        );
+        scene.broker.spec.persistence.max_size = Some("100Gi".to_owned());
+        assert_eq!([scene.look(300, 45), scene.look(600, 80)], [(300, None), (600, Some("VolumeFilling"))]);
     }
 
     #[test]

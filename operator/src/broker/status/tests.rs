@@ -252,7 +252,7 @@ fn a_volume_that_takes_nothing_is_told_with_its_claim_and_the_remedy() {
     assert_eq!(degraded.reason, "VolumeFull");
     assert_eq!(
         degraded.message,
-        "the volume of mqtt-1 is full (claim data-mqtt-1), what would be stored is refused: raise persistence.size"
+        "the volume of mqtt-1 is full (claim data-mqtt-1), and accepts no writes: raise persistence.size"
     );
     let well = situation.storage("mqtt-1", StorageState::Healthy, "").status();
     assert_eq!(well.condition(condition::DEGRADED).unwrap().reason, "AsExpected");
@@ -427,6 +427,27 @@ fn ready_is_false_with_the_error_of_a_source_that_no_broker_reaches() {
     }
     let expected = ("False AuthSourceUnavailable".to_owned(), "Wrong password. Mend it.".to_owned());
     assert_eq!(situation.condition(condition::READY), expected);
+}
+
+#[test]
+fn publishers_that_wait_for_a_store_degrade_the_resource_but_hold_up_no_change() {
+    let mut situation = Situation::at_rest();
+    assert!(situation.status().condition(condition::PUBLISHERS_WAITING).is_none());
+    let wait = |situation: &mut Situation, pod: &str, waiting: &str| {
+        situation.observed.nodes.entry(pod.to_owned()).or_default().waiting = serde_yaml::from_str(waiting).unwrap();
+        situation.condition(condition::PUBLISHERS_WAITING)
+    };
+    let (state, message) = wait(&mut situation, "mqtt-0", "{publishers: 3, since_ms: 130000}");
+    assert_eq!((&*state, situation.letters()), ("True LimitReached", Situation::at_rest().letters()));
+    assert!(message.starts_with("3 publishers wait at a quota or the limit of a queue, since 1970-01-01 00:02 UTC"));
+
+    let told = wait(&mut situation, "mqtt-1", "{publishers: 120, publishers_for_store: 120, since_ms: 61000}");
+    assert!(told.1.starts_with("at least 100 publishers wait for room in a store, since 1970-01-01 00:01 UTC"));
+    assert_eq!((&*told.0, &situation.condition(condition::DEGRADED)), ("True StoreFull", &told));
+    assert_eq!(situation.letters(), "RApDFCh");
+    assert!(!is_hindered(&situation.status()));
+    let later = wait(&mut situation, "mqtt-1", "{publishers: 170, publishers_for_store: 170, since_ms: 62000}");
+    assert_eq!(later, told, "the status is not written for each publisher");
 }
 
 #[test]
