@@ -154,14 +154,15 @@ tests:
         eval_time: 20m
         exp_samples: [*filling, { labels: '{alertname="MqttMessageQueueFull", namespace="a", mqttbroker_dev_broker="mqtt"}', value: 1 }]
 
-  - name: a store reaches 80 %, and its alert names the time left and its own largest queues
+  - name: a store that will be full soon reaches 40 %, and its alert names the time left, its own largest queues and the command
     interval: 1m
     input_series:
-      - { series: 'mqtt_broker_storage_fill_percent{namespace="a", mqttbroker_dev_broker="mqtt", pod="mqtt-0"}', values: 70+2x10 }
+      - { series: 'mqtt_broker_storage_fill_percent{namespace="a", mqttbroker_dev_broker="mqtt", pod="mqtt-0"}', values: 30+2x10 }
       - { series: 'mqtt_broker_storage_seconds_until_full{namespace="a", mqttbroker_dev_broker="mqtt", pod="mqtt-0"}', values: 900-60x10 }
       - { series: 'mqtt_broker_storage_largest_queue_bytes{namespace="a", mqttbroker_dev_broker="mqtt", pod="mqtt-0", kind="message queue", name="jobs"}', values: 1048576x10 }
       - { series: 'mqtt_broker_storage_largest_queue_bytes{namespace="a", mqttbroker_dev_broker="mqtt", pod="mqtt-0", kind="session", name="away"}', values: 524288000x10 }
       - { series: 'mqtt_broker_storage_largest_queue_bytes{namespace="a", mqttbroker_dev_broker="mqtt", pod="mqtt-1", kind="session", name="other"}', values: 1x10 }
+      - { series: 'mqtt_broker_storage_remedy{namespace="a", mqttbroker_dev_broker="mqtt", pod="mqtt-0", command="session end away"}', values: 1x10 }
     alert_rule_test:
       - { alertname: MqttStoreFilling, eval_time: 4m, exp_alerts: [] }
       - alertname: MqttStoreFilling
@@ -169,12 +170,60 @@ tests:
         exp_alerts:
           - exp_labels: { severity: warning, namespace: a, mqttbroker_dev_broker: mqtt, pod: mqtt-0 }
             exp_annotations:
-              summary: the volume or database of mqtt-0 is 82 % full
+              summary: the volume or database of mqtt-0 is 42 % full
               description: >-
-                At 100 % messages are dropped or refused, as the largest queues' overflow says. Time left: 9m 0s.
+                At 100 % publishers wait. Time left: 9m 0s.
                 The session away has 500MiB. The message queue jobs has 1MiB.
-                Enlarge the store, let subscribers take their queues, or delete sessions.
+                Enlarge the store, or let subscribers take their queues.
+                Otherwise run `kubectl mqtt -n a -b mqtt session end away`.
               runbook_url: $DOCS/operating/monitoring.html#mqttstorefilling
+
+  - name: a store that grows slowly raises its alert only at 80 %
+    interval: 1m
+    input_series:
+      - *leading
+      - { series: 'mqtt_broker_storage_fill_percent{namespace="a", mqttbroker_dev_broker="mqtt", pod="mqtt-0"}', values: 79x9 80x9 }
+      - { series: 'mqtt_broker_storage_seconds_until_full{namespace="a", mqttbroker_dev_broker="mqtt", pod="mqtt-0"}', values: 21600x19 }
+    promql_expr_test:
+      - { expr: *firing, eval_time: 9m, exp_samples: [] }
+      - { expr: *firing, eval_time: 12m, exp_samples: [{ labels: '{alertname="MqttStoreFilling", namespace="a", mqttbroker_dev_broker="mqtt"}', value: 1 }] }
+
+  - name: publishers of two brokers wait for a store, and one alert has their number, the time and the command of the fullest store
+    interval: 1m
+    input_series:
+      - { series: 'mqtt_broker_publishers_waiting{namespace="a", mqttbroker_dev_broker="mqtt", pod="mqtt-0", cause="store"}', values: 0 3x5 0x9 }
+      - { series: 'mqtt_broker_publishers_waiting{namespace="a", mqttbroker_dev_broker="mqtt", pod="mqtt-1", cause="store"}', values: 0 4x5 0x9 }
+      - { series: 'mqtt_broker_publishers_waiting{namespace="a", mqttbroker_dev_broker="mqtt", pod="mqtt-1", cause="limit"}', values: 9x15 }
+      - { series: 'mqtt_broker_publishers_waiting_seconds{namespace="a", mqttbroker_dev_broker="mqtt", pod="mqtt-0"}', values: 0+30x6 }
+      - { series: 'mqtt_broker_publishers_waiting_seconds{namespace="a", mqttbroker_dev_broker="mqtt", pod="mqtt-1"}', values: 0+60x6 }
+      - { series: 'mqtt_broker_storage_fill_percent{namespace="a", mqttbroker_dev_broker="mqtt", pod="mqtt-0"}', values: 85x9 }
+      - { series: 'mqtt_broker_storage_fill_percent{namespace="a", mqttbroker_dev_broker="mqtt", pod="mqtt-1"}', values: 100x9 }
+      - { series: 'mqtt_broker_storage_remedy{namespace="a", mqttbroker_dev_broker="mqtt", pod="mqtt-0", command="queue purge jobs"}', values: 1x9 }
+      - { series: 'mqtt_broker_storage_remedy{namespace="a", mqttbroker_dev_broker="mqtt", pod="mqtt-1", command="session end ''a <b>''"}', values: 1x9 }
+      - { series: 'mqtt_broker_storage_largest_queue_bytes{namespace="a", mqttbroker_dev_broker="mqtt", pod="mqtt-1", kind="session", name="a <b>"}', values: 524288000x9 }
+    alert_rule_test:
+      - { alertname: MqttPublishersWaiting, eval_time: 2m, exp_alerts: [] }
+      - alertname: MqttPublishersWaiting
+        eval_time: 4m
+        exp_alerts:
+          - exp_labels: { severity: critical, namespace: a, mqttbroker_dev_broker: mqtt }
+            exp_annotations:
+              summary: 7 publishers of a/mqtt wait for room in a store
+              description: >-
+                They get no acknowledgement. The first has waited 4m 0s. The session a <b> has 500MiB.
+                Enlarge the store, or let subscribers take their queues.
+                Otherwise run `kubectl mqtt -n a -b mqtt session end 'a <b>'`.
+              runbook_url: $DOCS/operating/monitoring.html#mqttpublisherswaiting
+      - { alertname: MqttPublishersWaiting, eval_time: 9m, exp_alerts: [] }
+
+  - name: publishers wait at a quota, which is not critical
+    interval: 1m
+    input_series:
+      - *leading
+      - { series: 'mqtt_broker_publishers_waiting{namespace="a", mqttbroker_dev_broker="mqtt", pod="mqtt-0", cause="limit"}', values: 2x9 }
+    promql_expr_test:
+      - { expr: *firing, eval_time: 4m, exp_samples: [] }
+      - { expr: *firing, eval_time: 6m, exp_samples: [{ labels: '{alertname="MqttPublishersAtLimit", namespace="a", mqttbroker_dev_broker="mqtt"}', value: 1 }] }
 
   - name: one of two quotas reaches 80 % and is then raised, and two brokers cause one alert
     interval: 1m
@@ -190,7 +239,7 @@ tests:
           - exp_labels: { severity: warning, namespace: a, mqttbroker_dev_broker: mqtt, quota: lab }
             exp_annotations:
               summary: quota lab of a/mqtt is 82 % full
-              description: At 100 % the team's messages are dropped or refused. Raise storedBytesMax, or let the team read or delete what it stores.
+              description: At 100 % the team's publishers are refused or wait. Raise storedBytesMax, or let the team read or delete what it stores.
               runbook_url: $DOCS/operating/monitoring.html#mqttquotafilling
       - { alertname: MqttQuotaFilling, eval_time: 9m, exp_alerts: [] }
 
@@ -315,7 +364,7 @@ tests:
             exp_annotations:
               summary: "subscriptions of the user bob in a/mqtt are suspended: role b"
               description: >-
-                Their publishers are refused once a queue is full.
+                Their publishers wait or are refused once a queue is full.
                 Give the right back, or end them with `kubectl mqtt suspensions end --user NAME`.
               runbook_url: $DOCS/operating/monitoring.html#mqttsubscriptionssuspended
 

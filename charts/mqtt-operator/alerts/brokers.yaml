@@ -88,19 +88,48 @@ groups:
           description: "It is full, or has failed: the condition Degraded of the resource says which, and what to do."
           runbook_url: "$DOCS/operating/monitoring.html#mqttbrokercannotstore"
       - alert: MqttStoreFilling
-        expr: mqtt_broker_storage_fill_percent >= 80
+        expr: |
+          mqtt_broker_storage_fill_percent >= 80
+          or (mqtt_broker_storage_fill_percent >= 40 and mqtt_broker_storage_seconds_until_full < 6 * 3600)
         for: 1m
         labels: { severity: warning }
         annotations:
           summary: "the volume or database of {{ $labels.pod }} is {{ $value }} % full"
           description: >-
             {{ $pod := printf "{namespace=%q, pod=%q}" $labels.namespace $labels.pod -}}
-            At 100 % messages are dropped or refused, as the largest queues' overflow says.
+            At 100 % publishers wait.
             {{- range query (print "mqtt_broker_storage_seconds_until_full" $pod) }} Time left: {{ .Value | humanizeDuration }}.{{ end }}
             {{- range query (print "sort_desc(mqtt_broker_storage_largest_queue_bytes" $pod ")") }}
             The {{ .Labels.kind }} {{ .Labels.name }} has {{ .Value | humanize1024 }}B.{{ end }}
-            Enlarge the store, let subscribers take their queues, or delete sessions.
+            Enlarge the store, or let subscribers take their queues.
+            {{- range query (print "mqtt_broker_storage_remedy" $pod) }}
+            Otherwise run `kubectl mqtt -n {{ $labels.namespace }} -b {{ $labels.mqttbroker_dev_broker }} {{ .Labels.command }}`.{{ end }}
           runbook_url: "$DOCS/operating/monitoring.html#mqttstorefilling"
+      # Behind a slow subscriber, publishers wait and go on in turns.
+      - alert: MqttPublishersWaiting
+        expr: sum by (namespace, mqttbroker_dev_broker) (max_over_time(mqtt_broker_publishers_waiting{cause="store"}[1m])) > 0
+        for: 2m
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $value }} publishers of {{ $labels.namespace }}/{{ $labels.mqttbroker_dev_broker }} wait for room in a store"
+          description: >-
+            {{ $all := printf "{namespace=%q, mqttbroker_dev_broker=%q}" $labels.namespace $labels.mqttbroker_dev_broker -}}
+            They get no acknowledgement.
+            {{- range query (print "max(mqtt_broker_publishers_waiting_seconds" $all ") > 0") }} The first has waited {{ .Value | humanizeDuration }}.{{ end }}
+            {{- range query (print "sort_desc(topk(5, max by (kind, name) (mqtt_broker_storage_largest_queue_bytes" $all ")))") }}
+            The {{ .Labels.kind }} {{ .Labels.name }} has {{ .Value | humanize1024 }}B.{{ end }}
+            Enlarge the store, or let subscribers take their queues.
+            {{- range query (print "topk(1, mqtt_broker_storage_remedy" $all " * ignoring (command) group_left mqtt_broker_storage_fill_percent)") }}
+            Otherwise run `kubectl mqtt -n {{ $labels.namespace }} -b {{ $labels.mqttbroker_dev_broker }} {{ .Labels.command }}`.{{ end }}
+          runbook_url: "$DOCS/operating/monitoring.html#mqttpublisherswaiting"
+      - alert: MqttPublishersAtLimit
+        expr: sum by (namespace, mqttbroker_dev_broker) (max_over_time(mqtt_broker_publishers_waiting{cause="limit"}[1m])) > 0
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $value }} publishers of {{ $labels.namespace }}/{{ $labels.mqttbroker_dev_broker }} wait at a quota or the limit of a queue"
+          description: "They speak MQTT 3.1.1, which has no refusal. `kubectl mqtt status` says what is full."
+          runbook_url: "$DOCS/operating/monitoring.html#mqttpublishersatlimit"
       # Every broker has the value of the whole cluster.
       - alert: MqttQuotaFilling
         expr: max by (namespace, mqttbroker_dev_broker, quota) (mqtt_broker_quota_fill_percent) >= 80
@@ -108,7 +137,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "quota {{ $labels.quota }} of {{ $labels.namespace }}/{{ $labels.mqttbroker_dev_broker }} is {{ $value }} % full"
-          description: "At 100 % the team's messages are dropped or refused. Raise storedBytesMax, or let the team read or delete what it stores."
+          description: "At 100 % the team's publishers are refused or wait. Raise storedBytesMax, or let the team read or delete what it stores."
           runbook_url: "$DOCS/operating/monitoring.html#mqttquotafilling"
       - alert: MqttCertificateExpires
         expr: mqtt_broker_certificate_expiry_timestamp_seconds - time() < 3 * 24 * 3600
@@ -159,7 +188,7 @@ groups:
         annotations:
           summary: "subscriptions of {{ $labels.users }} in {{ $labels.namespace }}/{{ $labels.mqttbroker_dev_broker }} are suspended: {{ $labels.rule }}"
           description: >-
-            {{ if eq $labels.ends "never" }}Their publishers are refused once a queue is full.
+            {{ if eq $labels.ends "never" }}Their publishers wait or are refused once a queue is full.
             {{- else }}The first ends in {{ humanizeDuration $value }}, and its withheld messages are then lost.{{ end }}
             Give the right back, or end them with `kubectl mqtt suspensions end --user NAME`.
           runbook_url: "$DOCS/operating/monitoring.html#mqttsubscriptionssuspended"
@@ -222,8 +251,8 @@ groups:
         expr: increase(mqtt_broker_queue_overflows_total[15m]) > 0
         labels: { severity: warning }
         annotations:
-          summary: "sessions on {{ $labels.pod }} lose messages because their queues are full"
-          description: "`kubectl mqtt sessions` names them. Let their clients connect, end the sessions, enlarge the store, or raise spec.queues."
+          summary: "sessions on {{ $labels.pod }} lose messages because their queues are at their limits"
+          description: "`kubectl mqtt sessions` names them. Let their clients connect, end the sessions, or raise spec.queues."
           runbook_url: "$DOCS/operating/monitoring.html#mqttqueueoverflows"
       # The leader of a partition has its metrics, so they move between pods.
       - alert: MqttMessageQueueFilling
@@ -239,14 +268,14 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: "queue {{ $labels.queue }} of {{ $labels.namespace }}/{{ $labels.mqttbroker_dev_broker }} is full and refuses messages"
-          description: "Publishers get an error. Add members, raise the queue's limits or persistence.size, or purge it."
+          description: "Publishers get an error or wait. Add members, raise the queue's limits or persistence.size, or purge it."
           runbook_url: "$DOCS/operating/monitoring.html#mqttmessagequeuefull"
       - alert: MqttMessageQueueDrops
         expr: sum by (namespace, mqttbroker_dev_broker, queue) (increase(mqtt_message_queue_dropped_total[15m])) > 0
         labels: { severity: warning }
         annotations:
           summary: "queue {{ $labels.queue }} of {{ $labels.namespace }}/{{ $labels.mqttbroker_dev_broker }} is full and drops messages"
-          description: "Their publishers got no error. Add members, or raise the queue's limits or persistence.size."
+          description: "Their publishers got no error. Add members, or raise the queue's limits."
           runbook_url: "$DOCS/operating/monitoring.html#mqttmessagequeuedrops"
       # Every broker judges all groups and bridges, and its own clients.
       - alert: MqttConsumerFailing
