@@ -1,7 +1,9 @@
-//! Each kind of consumer is broken in each way, and no surface stays green.
+//! Each kind of consumer is broken in each way, or a store fills, and no surface stays green.
+
+use std::process::Command;
 
 use mqtt_admin_api::bridges::{get_bridge, list_bridges};
-use mqtt_admin_api::monitoring::get_health;
+use mqtt_admin_api::monitoring::{HealthStatus, get_health};
 use serde_json::json;
 
 use super::scene::{Scene, declare, until_figure};
@@ -173,6 +175,61 @@ fn k13_a_namespace_that_retains_thousands_of_statuses_hides_no_other_bridge() {
     assert_eq!(list.omitted, ["lab."]);
     assert_eq!(scene.broker.answer(get_bridge("lab.own")).unwrap().name, "lab.own");
     scene.broker.until("a finding", || scene.ctl("status").contains("begin with $bridges/lab."));
+}
+
+#[test]
+#[ignore = "e2e/test processes"]
+fn a_store_that_fills_is_told_early_and_the_printed_command_lets_its_publishers_go_on() {
+    const ABSENT: &str = "-it's `away`";
+    let scene = Scene::configured("storage: { size_bytes: 33554432 }");
+    let broker = &scene.broker;
+    let mut absent = scene.connect(&Connect::kept(V5, ABSENT));
+    assert_eq!(absent.subscribe("news", 1), 1);
+    absent.disconnect();
+    let health = || broker.answer(get_health()).unwrap();
+    let finding = |kind: &str| health().findings.into_iter().find(|finding| finding.kind == kind);
+    let message = json!({ "topic": "news", "qos": 1, "payload": "x".repeat(100_000) }).to_string();
+    let post = || broker.call("POST /api/v1/publish", &message);
+
+    let mut stored = 0;
+    while finding("storage_filling").is_none() {
+        (0..8).for_each(|_| assert_eq!(post().0, 200, "there was no warning"));
+        stored += 8;
+        // The status is published at intervals.
+        let counted = format!("\nmqtt_broker_queued_messages {stored}\n");
+        broker.until("all are queued", || broker.ask("GET /metrics").contains(&counted));
+    }
+    let percent = broker.call("GET /api/v1/node", "").1["space"]["fill_percent"].as_u64().unwrap();
+    let early = finding("storage_filling").unwrap();
+    assert!(percent < 80 && early.what.contains("publishers wait at 100 %, in about "), "{early:?}");
+    assert_eq!(early.client_id.as_deref(), Some(ABSENT));
+
+    // A request is refused at once where a client would wait.
+    broker.until("the store is full", || post().0 == 429);
+    let mut publishers = [(V5, "new"), (V3, "old")].map(|(version, id)| scene.connect(&Connect::clean(version, id)));
+    let ids = publishers.each_mut().map(|publisher| publisher.publish(1, "news", &"x".repeat(500_000)));
+    let both_wait = |what: &str| what.contains("2 publishers wait for room in a store, since 20");
+    broker.until("they wait", || finding("publishers_waiting").is_some_and(|finding| both_wait(&finding.what)));
+    let (code, refusal) = post();
+    assert!(code == 429 && refusal["error"].as_str().unwrap().contains("store"), "{code} {refusal}");
+    assert_eq!(health().status, HealthStatus::Critical);
+    broker.until_ready();
+    let metrics = broker.ask("GET /metrics");
+    assert!(metrics.contains("\nmqtt_broker_publishers_waiting{cause=\"store\"} 2\n"), "{metrics}");
+    assert!(metrics.contains(r#"remedy{command="session end -- $'-it\\047s \\140away\\140'"} 1"#), "{metrics}");
+    let status = broker.ctl(["status"]).output().unwrap();
+    let printed = String::from_utf8(status.stdout).unwrap();
+    assert!(!status.status.success() && printed.starts_with("critical: ") && both_wait(&printed), "{printed}");
+
+    // The flag stands for the answer that a person would give.
+    let pasted = printed.split('`').find_map(|part| part.strip_prefix("mqtt-broker ctl session end ")).unwrap();
+    let (script, ctl) = (format!("\"$@\" {pasted}"), broker.ctl(["session", "end", "--yes"]));
+    let ran = Command::new("bash").args(["-c", &script, "bash"]).arg(ctl.get_program()).args(ctl.get_args()).output();
+    assert!(ran.as_ref().unwrap().status.success(), "{ran:?}");
+    for (publisher, id) in publishers.iter_mut().zip(ids) {
+        assert!(publisher.answered(PUBACK, id) < 0x80);
+    }
+    broker.until("all is well", || health().status == HealthStatus::Ok);
 }
 
 #[test]
