@@ -180,21 +180,16 @@ async function readPolicy() {
 }
 
 /**
- * Says what limits the queues, and how to raise limits that an upgrade has kept.
+ * Says what limits the queues.
  * @param {Policy | null} policy
  */
 function limits(policy) {
   if (!policy) return null;
   const all = [
-    { key: "messages_max", value: policy.messages_max, before: 100_000 },
-    { key: "bytes_max", value: policy.bytes_max, before: 64 << 20 },
-    { key: "per_shard.queue_bytes_max", value: policy.per_shard.queue_bytes_max, before: 256 << 20 },
+    { key: "messages_max", value: policy.messages_max },
+    { key: "bytes_max", value: policy.bytes_max },
+    { key: "per_shard.queue_bytes_max", value: policy.per_shard.queue_bytes_max },
   ];
   const set = all.filter(({ value }) => value !== UNLIMITED).map(({ key, value }) => `${key} ${number(value)}`);
-  const old = all.filter(({ value, before }) => value === before).map(({ key }) => key);
-  return [
-    h("p", { class: "quiet" }, set.length ? `Limits of session queues: ${set.join(", ")}.` : "Only the disk limits session queues."),
-    old.length > 0 && note("info", `Session queues still have the defaults of cluster version 3 for ${old.join(", ")}. To let them use the disk, `,
-      "send the answer of GET /api/v1/queues without these keys to PUT /api/v1/queues; on Kubernetes, remove them from spec.queues."),
-  ];
+  return h("p", { class: "quiet" }, set.length ? `Limits of session queues: ${set.join(", ")}.` : "Only the disk limits session queues.");
 }
