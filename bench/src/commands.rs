@@ -58,6 +58,8 @@ enum What {
     Enrolment(devices::enrolment::Options),
     /// Measure what bystanders notice while a role of many connected sessions is narrowed and reverted
     Narrowing(devices::narrowing::Options),
+    /// Measure what bystanders notice while many devices wait for room in a full store, and continue
+    Waiting(devices::waiting::Options),
     /// Download and build the brokers that Debian does not have, into the user's cache
     Peers {
         /// Build only these
@@ -317,6 +319,7 @@ pub(crate) fn main() -> Result<()> {
         What::SourcesCost(asked) => devices::sources::cost::run(&our_broker(asked.broker.clone())?, &asked),
         What::Enrolment(asked) => devices::enrolment::run(&our_broker(asked.nodes.broker.clone())?, &asked),
         What::Narrowing(asked) => devices::narrowing::run(&our_broker(asked.nodes.broker.clone())?, &asked),
+        What::Waiting(asked) => devices::waiting::run(&our_broker(asked.nodes.broker.clone())?, &asked),
         What::Peers { which } => peers::build(&which),
         What::Load { address, scenario, seconds } => {
             let [Scenario { kind: Kind::Closed(load), .. }] =

@@ -18,6 +18,7 @@ mod rounds;
 pub(crate) mod sources;
 mod steps;
 mod thread;
+pub(crate) mod waiting;
 
 use std::path::Path;
 

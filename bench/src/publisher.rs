@@ -40,7 +40,7 @@ impl Publisher {
         Ok(())
     }
 
-    /// Stores them even if that takes new connections: MQTT 3.1.1 refuses a message by disconnecting. Returns whether it took any.
+    /// Stores them even if that takes new connections: a busy node disconnects its publishers. Returns whether it took any.
     pub(crate) fn insist(mut self, publishes: &[Vec<u8>]) -> Result<bool> {
         let deadline = Instant::now() + ANSWER_MAX;
         let mut stored = self.store(publishes);

@@ -4,7 +4,7 @@
 /// DISCONNECT.
 pub const DISCONNECT: [u8; 2] = [0xe0, 0];
 /// PINGREQ.
-pub(crate) const PINGREQ: [u8; 2] = [0xc0, 0];
+pub const PINGREQ: [u8; 2] = [0xc0, 0];
 
 /// The flag of a PUBLISH that is to be retained, in its first byte.
 pub const RETAIN: u8 = 1;
@@ -19,6 +19,8 @@ pub const PUBREC: u8 = 5;
 pub const PUBREL: u8 = 6;
 /// SUBACK, as returned by [`kind`].
 pub const SUBACK: u8 = 9;
+/// PINGRESP, as returned by [`kind`].
+pub const PINGRESP: u8 = 13;
 
 /// CONNECT without keep-alive; `persistent` asks for a persistent session.
 pub fn connect(client_id: &str, persistent: bool) -> Vec<u8> {

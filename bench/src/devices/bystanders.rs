@@ -72,6 +72,22 @@ pub(super) fn spawn(all: &Shared<Bystanders>, nodes: &[SocketAddr], login: Optio
     Thread::spawn("bystanders", homes.enumerate().map(run))
 }
 
+/// Prints the line of a step, and returns whether the bystanders have noticed nothing.
+pub(super) fn report(what: &str, begun: Instant, others: &Shared<Bystanders>, wait_max: Duration) -> bool {
+    let tally = others.lock().take_tally();
+    let disconnects = std::mem::take(&mut others.lock().unexplained).len();
+    let longest = tally.longest.into_iter().max().unwrap_or_default();
+    let [puback, connack, suback] = tally.longest.map(|wait| wait.as_millis());
+    println!(
+        "{what} after {:.1?} | bystanders: longest PUBACK {puback} ms, CONNACK {connack} ms, SUBACK {suback} ms, \
+         {disconnects} disconnects, {} failed probes, their own lag {:.0?}",
+        begun.elapsed(),
+        tally.failed_probes,
+        tally.lag
+    );
+    longest < wait_max && disconnects == 0 && tally.failed_probes.total() == 0
+}
+
 impl Bystanders {
     /// Whether every wait that began before `moment` is over.
     pub(super) fn are_served(&self, moment: Instant) -> bool {

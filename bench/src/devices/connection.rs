@@ -88,6 +88,11 @@ impl Connection {
         self.output.extend(packet);
     }
 
+    /// Queues a PINGREQ.
+    pub(super) fn ping(&mut self) {
+        self.output.extend(wire::PINGREQ);
+    }
+
     /// The next packet. Cancelling it loses nothing.
     pub(super) async fn receive(&mut self) -> Result<Vec<u8>, Failure> {
         loop {

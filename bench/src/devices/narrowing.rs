@@ -10,7 +10,7 @@ use std::time::{Duration, Instant};
 use anyhow::{Result, ensure};
 use clap::{Args, value_parser};
 
-use super::bystanders::{self, Bystanders};
+use super::bystanders::{self, report};
 use super::device::BROADCAST_TOPIC;
 use super::enrolment::{LOCAL, import, set_role, start_with_users};
 use super::fan_out::{connect_all, tally};
@@ -100,20 +100,4 @@ fn suspended(nodes: &[SocketAddr]) -> Result<u32> {
     let metrics = nodes.iter().map(|node| ask(*node, "GET /metrics", "")).collect::<Result<String>>()?;
     let samples = metrics.lines().filter(|line| line.starts_with("mqtt_broker_suspended_subscriptions{"));
     Ok(samples.filter_map(|line| line.rsplit(' ').next()?.parse::<u32>().ok()).sum())
-}
-
-/// Prints the line of a step, and returns whether the bystanders have noticed nothing.
-fn report(what: &str, begun: Instant, others: &Shared<Bystanders>, wait_max: Duration) -> bool {
-    let tally = others.lock().take_tally();
-    let disconnects = std::mem::take(&mut others.lock().unexplained).len();
-    let longest = tally.longest.into_iter().max().unwrap_or_default();
-    let [puback, connack, suback] = tally.longest.map(|wait| wait.as_millis());
-    println!(
-        "{what} after {:.1?} | bystanders: longest PUBACK {puback} ms, CONNACK {connack} ms, SUBACK {suback} ms, \
-         {disconnects} disconnects, {} failed probes, their own lag {:.0?}",
-        begun.elapsed(),
-        tally.failed_probes,
-        tally.lag
-    );
-    longest < wait_max && disconnects == 0 && tally.failed_probes.total() == 0
 }

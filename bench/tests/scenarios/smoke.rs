@@ -243,6 +243,13 @@ fn the_sessions_of_a_narrowed_role_get_their_message_after_the_revert() {
 }
 
 #[test]
+#[ignore = "e2e/soak benchmark"]
+fn devices_wait_for_a_full_store_and_continue_when_it_grows() {
+    let Run { stdout, .. } = measure("waiting --devices 60 --seconds 1 --wait-ms-max 30000 --port 18420");
+    assert!(stdout.contains("60 are acknowledged") && stdout.contains("once and in order"), "{stdout}");
+}
+
+#[test]
 fn a_broker_that_is_not_there_is_an_error_that_says_what_to_do() {
     for command in ["run", "storm", "devices", "fan-out", "sources", "sources-cost"] {
         let Run { succeeded, stderr, .. } = run(Path::new("/nowhere/mqtt-broker"), command);
