@@ -8,6 +8,7 @@ mod device_list;
 mod examples;
 mod own_client;
 mod rumqttc_round;
+mod waiting;
 
 use std::io::{Read as _, Write as _};
 use std::net::{SocketAddr, TcpStream};

@@ -1,4 +1,4 @@
-//! A node whose disk is full: which requests it refuses, which continue, and that it recovers without help (K1).
+//! A node whose disk is full: which requests it refuses or holds, which continue, and that it recovers without help (K1).
 //!
 //! The data directory is on a small file system in memory, mounted in a namespace of the broker.
 
@@ -20,6 +20,8 @@ use crate::ledger::cluster::{self, Node, READY_TIMEOUT};
 const STORED: &str = "disk/stored";
 const PASSING: &str = "disk/passing";
 const PATIENCE: Duration = Duration::from_secs(30);
+/// A publisher that has no answer for so long is taken to wait for room.
+const WAIT: Duration = Duration::from_secs(3);
 
 fn identity(client_id: &str, version: Version, persistent: bool) -> Identity {
     Identity { client_id: client_id.into(), version, persistent }
@@ -71,6 +73,10 @@ impl Publisher {
     async fn publish(&mut self, topic: &str, payload: &[u8]) -> Result<ReasonCode> {
         self.sent += 1;
         self.sender.publish(QoS::AtLeastOnce, false, self.sent, topic, payload).await?;
+        self.answer().await
+    }
+
+    async fn answer(&mut self) -> Result<ReasonCode> {
         match timeout(PATIENCE, self.receiver.next()).await.context("no PUBACK")?? {
             Event::PubAck { packet_id, reason } if packet_id == self.sent && !reason.is_error() => Ok(reason),
             Event::Disconnect { reason } => Ok(reason),
@@ -139,14 +145,16 @@ pub(crate) async fn a_full_disk_refuses_and_recovers() -> Result<()> {
         refused.push(Publisher::connect(&dial, &format!("refused {number}")).await?);
     }
     let filler = fill(&nodes[0])?;
-    let mut numbers = 20..60;
+    // A write that fails ends the connection. A message that comes when the store is known to be full waits.
+    let (mut numbers, mut waiting) = (20..60, Vec::new());
     for mut publisher in refused {
         loop {
             let number = numbers.next().context("too few publishes were refused")?;
-            match publisher.publish(STORED, &payload(number)).await? {
-                ReasonCode::SUCCESS => acknowledged.push(payload(number)),
-                ReasonCode::SERVER_BUSY => break,
-                other => bail!("refused with {other:?}"),
+            match timeout(WAIT, publisher.publish(STORED, &payload(number))).await.ok().transpose()? {
+                Some(ReasonCode::SUCCESS) => acknowledged.push(payload(number)),
+                Some(ReasonCode::SERVER_BUSY) => break,
+                Some(other) => bail!("refused with {other:?}"),
+                None => break waiting.push((publisher, number)),
             }
         }
     }
@@ -157,6 +165,10 @@ pub(crate) async fn a_full_disk_refuses_and_recovers() -> Result<()> {
         ensure!(topic == PASSING, "{topic}");
     }
     fs::remove_file(filler)?;
+    for (mut publisher, number) in waiting {
+        ensure!(publisher.answer().await? == ReasonCode::SUCCESS, "a publisher that has waited is disconnected");
+        acknowledged.push(payload(number));
+    }
     let number = until_stored(&dial, 100).await?;
     acknowledged.push(payload(number));
     nodes[0].until_storage(StorageState::Healthy).await?;
@@ -241,7 +253,7 @@ pub(crate) async fn a_full_disk_refuses_exactly_once() -> Result<()> {
     // Some are still stored by the publisher's shard, but the shard of the receiving session has no space.
     let length = fs::metadata(&filler)?.len();
     File::options().write(true).open(&filler)?.set_len(length - (24 << 10))?;
-    while exact.publish(8).await? {
+    while timeout(WAIT, exact.publish(8)).await.unwrap_or(Ok(false))? {
         ensure!(exact.count < 120, "no publish was refused");
     }
     nodes[0].until_storage(StorageState::Full).await?;
@@ -299,6 +311,7 @@ pub(crate) async fn one_full_disk_of_three_loses_nothing() -> Result<()> {
     let other = nodes[1].dial();
     let _passing = subscribe(&other).await?;
     let mut publisher = Publisher::connect(&other, "publisher").await?;
+    let mut stranded = Publisher::connect(&nodes[0].dial(), "stranded").await?;
     let filler = fill(&nodes[0])?;
     let mut acknowledged = Vec::new();
     for number in 0..200 {
@@ -311,6 +324,8 @@ pub(crate) async fn one_full_disk_of_three_loses_nothing() -> Result<()> {
     ensure!(acknowledged.len() > 100, "a majority has space, but only {} were stored", acknowledged.len());
     nodes[0].until_storage(StorageState::Full).await?;
     nodes[1].until_storage(StorageState::Healthy).await.context("it is full where it is full")?;
+    let answer = stranded.publish(STORED, &payload(200)).await.context("it waits although other nodes have room")?;
+    acknowledged.extend((answer == ReasonCode::SUCCESS).then(|| payload(200)));
     fs::remove_file(filler)?;
     nodes[0].until_failover_ready().await.context("the node with the full disk has not caught up")?;
     // Now the node that was full is needed for a majority.

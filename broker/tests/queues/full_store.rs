@@ -5,6 +5,7 @@ use serde_json::json;
 
 use super::quotas::{flood, numbers, retain};
 use super::scene::{declare, succeeds, until_figure};
+use super::waiting::fill;
 use super::*;
 
 const QUOTA_EXCEEDED: u8 = 0x97;
@@ -28,46 +29,45 @@ fn refusal(address: SocketAddr, flags: u8, topic: &str) -> Option<String> {
 
 #[test]
 #[ignore = "e2e/test processes"]
-fn retained_messages_that_fill_a_store_are_named_and_refused_and_cost_nobody_a_message() {
+fn retained_messages_that_fill_a_store_are_named_and_cost_nobody_a_message() {
     let cluster = Cluster::start(1, SMALL_STORE);
     let (address, broker) = (cluster.addresses[0], &cluster.brokers[0]);
     leave_subscribed(address, "backend");
     assert_eq!(flood(address, "backend", 0..64).len(), 64);
-    let is_stored = |number: &usize| retain(address, &format!("r/{number}"), &payload(0, *number)) < 0x80;
-    assert!((500..1_200).contains(&(0..2_000).take_while(is_stored).count()));
+    let is_stored = |number: &usize| broker.offer(&format!("r/{number}"), &payload(0, *number), true);
+    let stored = (0..2_000).take_while(is_stored).count();
+    assert!((500..1_200).contains(&stored));
 
     broker.until("the finding names the cause", || {
         let health = broker.ask("GET /api/v1/health");
-        health.contains("100 % full: messages are refused.") && health.contains("Largest holders: retained messages (")
+        health.contains("100 % full: publishers wait.") && health.contains("Largest holders: retained messages (")
     });
     assert!(broker.ask("GET /metrics").contains("mqtt_broker_storage_held_bytes{kind=\"retained messages\"} 1"));
     // The first refusal was that of one shard, and the others may have some room left.
-    let refused = |number| Some((number, refusal(address, 2 | 1, &format!("r/new/{number}"))?));
-    let (number, words) = (0..200).find_map(refused).expect("a refusal");
-    assert_eq!(
-        words,
-        format!("the retained messages are full, because the store is short of space; topic r/new/{number}")
-    );
+    let number = (stored..stored + 200).find(|number| !is_stored(number)).expect("a refusal");
+    let (mut device, _) = connected(address, &Connect::clean(V5, "device"));
+    let id = device.publish_with(2 | 1, &format!("r/{number}"), &[], &payload(0, number));
+    assert!(!is_stored(&number));
+    device.nothing();
     assert!(retain(address, "r/0", "smaller") < 0x80 && retain(address, "r/1", "") < 0x80);
     assert_eq!(flood(address, "backend", 64..128).len(), 64);
     assert_eq!(numbers(&mut connected(address, &Connect::kept(V5, "backend")).0, 128), Vec::from_iter(0..128));
+    (2..200).for_each(|number| assert!(retain(address, &format!("r/{number}"), "") < 0x80));
+    assert!(device.answered(PUBACK, id) < 0x80);
 }
 
 #[test]
 #[ignore = "e2e/test processes"]
-fn sessions_of_a_sixteenth_drop_unless_the_floor_is_raised() {
+fn k14_sessions_that_fill_a_store_together_lose_nothing() {
     const SESSIONS: usize = 16;
-    for (setting, drops) in [("", true), ("queues: { drop_floor_percent: 12.5 }", false)] {
-        let cluster = Cluster::start(1, &format!("{SMALL_STORE}\n{setting}"));
-        let (address, broker) = (cluster.addresses[0], &cluster.brokers[0]);
-        let names = Vec::from_iter((0..SESSIONS).map(|number| format!("device-{number}")));
-        names.iter().for_each(|name| leave_subscribed(address, name));
-        let rounds = (0..12).flat_map(|_| &names);
-        let stored: usize = rounds.map(|name| flood(address, name, 0..8).len()).sum();
-        let sessions = broker.call("GET /api/v1/sessions", "").1;
-        let dropped =
-            sessions["sessions"].as_array().unwrap().iter().filter(|session| session["dropped_messages"] != 0);
-        assert_eq!((stored == 12 * 8 * SESSIONS, dropped.count() > 0), (drops, drops), "{setting}: {stored} stored");
+    let cluster = Cluster::start(1, SMALL_STORE);
+    let (address, broker) = (cluster.addresses[0], &cluster.brokers[0]);
+    let names = Vec::from_iter((0..SESSIONS).map(|number| format!("device-{number}")));
+    names.iter().for_each(|name| leave_subscribed(address, name));
+    let stored = fill(broker, &names);
+    for (place, name) in names.iter().enumerate() {
+        let own = Vec::from_iter(stored.iter().copied().filter(|number| number % SESSIONS == place));
+        assert_eq!(numbers(&mut connected(address, &Connect::kept(V5, name)).0, own.len()), own, "{name}");
     }
 }
 
@@ -97,20 +97,27 @@ fn qos_2_stays_exactly_once_beside_a_full_queue() {
         till.send(&publish(version, 0x34, "pay/till", 7, &[], format!("{version:?}")));
         till
     };
-    (0..3).for_each(|_| charge(V3).end());
+    // With MQTT 3.1.1 the message waits, and a till that loses patience repeats it on a new connection.
+    let mut waiting = charge(V3);
+    reader.gets("V3");
+    for _ in 0..2 {
+        waiting.nothing();
+        waiting = charge(V3);
+    }
     // With MQTT 5 the refusal ends the exchange, so the same packet id and payload are a new message.
     let mut till = charge(V5);
     assert_eq!(till.answered(PUBREC, 7), QUOTA_EXCEEDED);
     till.send(&publish(V5, 0x34, "pay/till", 7, &[], "V5"));
     assert_eq!(till.answered(PUBREC, 7), QUOTA_EXCEEDED);
+    waiting.nothing();
     succeeds(broker, "POST", "archive/purge", "");
-    assert_eq!(charge(V3).answered(PUBREC, 7), 0);
+    assert_eq!(waiting.answered(PUBREC, 7), 0);
 
     until_figure(broker, "archive", "/backlog", 1);
     let (mut last, _) = connected(address, &Connect::clean(V5, "last"));
     last.publish(1, "pay/end", "end");
-    for payload in [format!("{V3:?}"), "V5".to_owned(), "V5".to_owned(), "end".to_owned()] {
-        reader.gets(&payload);
+    for payload in ["V5", "V5", "end"] {
+        reader.gets(payload);
     }
 }
 

@@ -67,28 +67,6 @@ fn a_replaced_disk_and_damaged_or_deleted_segments_are_mended_from_other_nodes()
 
 #[test]
 #[ignore = "e2e/test processes"]
-fn in_a_small_store_a_forgotten_session_loses_its_oldest_messages_and_stops_nobody() {
-    const STORE_BYTES: usize = 32 << 20;
-    const ROUNDS: usize = 20;
-    const EACH_ROUND: usize = STORE_BYTES / LARGE_BYTES / 16;
-    let settings = format!("storage: {{ size_bytes: {STORE_BYTES} }}\nreplication: {{ shards: 2 }}");
-    let (broker, address) = start_with(tempfile::tempdir().unwrap(), &settings);
-    let mut forgotten = Numbered::subscribe(address, "forgotten", LARGE_BYTES);
-    let mut others = ["a", "b", "c", "d"].map(|name| Numbered::subscribe(address, name, 4 << 10));
-    for round in 0..ROUNDS {
-        others.iter_mut().for_each(|other| other.publish(address, round..round + 1));
-        forgotten.publish(address, round * EACH_ROUND..(round + 1) * EACH_ROUND);
-    }
-    others.iter().for_each(|other| other.receive(address, 0..ROUNDS));
-    let kept = forgotten.receive_newest(address, ROUNDS * EACH_ROUND);
-    assert!(kept.start > 0 && kept.len() * LARGE_BYTES > STORE_BYTES / 16, "it has kept {kept:?}");
-    assert_eq!(forgotten.repeated(), 0, "its publisher was disconnected");
-    let log = fs::read_to_string(broker.path("log")).unwrap();
-    assert!(!log.contains("cannot write") && !log.contains("replica stopped"), "{log}");
-}
-
-#[test]
-#[ignore = "e2e/test processes"]
 fn limits_that_are_set_hold_for_queues_in_segments() {
     const LIMIT: usize = 100;
     let settings = format!(

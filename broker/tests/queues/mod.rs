@@ -6,7 +6,7 @@
 //! - [`health`]: what each surface says of a broken consumer. [`flow`]: where a message has gone.
 //! - [`presence`]: its events in both kinds of queues, through a kill and a restore.
 //! - [`quotas`]: both kinds of queues, and retained messages, within the quota of a team. [`full_store`]: who is refused, and how.
-//! - [`absent_sessions`]: a store that they have filled, and who is served all the same.
+//! - [`absent_sessions`]: a store that they have filled, and who is served all the same. [`waiting`]: publishers that find no room.
 //! - [`stops`]: planned stops repeat no job, log no error, and close the log.
 //! - [`read_rules`]: unreadable messages after a restore or an upgrade. [`lost_majority`]: a restart while a shard has no leader.
 //! - [`backup`]: all of it in a backup, and restored. [`backup_s3`]: in S3. [`backup_sent`]: restored by `ctl`. These two run
@@ -40,6 +40,7 @@ mod s3_model;
 mod scene;
 mod settings;
 mod stops;
+pub(crate) mod waiting;
 
 use std::collections::{BTreeSet, VecDeque};
 use std::net::SocketAddr;

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use mqtt_test_support::cluster::Cluster;
 use serde_json::{Value, json};
 
-use super::scene::{declare, take};
+use super::scene::{declare, succeeds, take};
 use super::*;
 
 const PRESENCE: &str = "presence: { client_ids: [device-*] }";
@@ -125,7 +125,7 @@ fn each_end_of_a_connection_has_its_reason_and_a_reload_finds_the_connected_clie
 
 #[test]
 #[ignore = "e2e/test processes"]
-fn an_old_client_that_meets_a_full_queue_is_not_blamed_for_the_end_of_its_connection() {
+fn an_old_client_that_meets_a_full_queue_stays_online() {
     let cluster = Cluster::start(1, PRESENCE);
     let broker = &cluster.brokers[0];
     declare(
@@ -135,12 +135,12 @@ fn an_old_client_that_meets_a_full_queue_is_not_blamed_for_the_end_of_its_connec
     );
     let mut publisher = device(cluster.addresses[0], 0);
     publisher.publishes(0x02, "jobs/a", &[], "stored");
-    publisher.publish(1, "jobs/a", "refused");
-    publisher.end();
-    until_count(broker, 0, 1);
-    let (presence, why) = (ctl(broker, "presence"), ctl(broker, "why device-00"));
-    assert!(presence.contains("server_disconnect: Quota exceeded"), "{presence}");
-    assert!(!why.contains("without a DISCONNECT"), "{why}");
+    let id = publisher.publish(1, "jobs/a", "held");
+    assert!(!broker.offer("jobs/a", "refused", false));
+    publisher.nothing();
+    until_count(broker, 1, 0);
+    succeeds(broker, "POST", "jobs/purge", "");
+    publisher.answered(PUBACK, id);
 }
 
 #[test]

@@ -6,6 +6,7 @@ use mqtt_test_support::cluster::Cluster;
 use serde_json::json;
 
 use super::scene::{declare, take, text_of, until_figure};
+use super::waiting::dropped;
 use super::*;
 
 const QUOTA_BYTES: u64 = 2 << 20;
@@ -58,7 +59,11 @@ fn a_team_over_its_quota_pays_alone() {
     let mut cluster = Cluster::start(3, &format!("quotas:\n{}{}", quota_of("a"), quota_of("b")));
     cluster.until_replicated();
     let (address, broker) = (cluster.addresses[0], &cluster.brokers[0]);
-    declare(broker, "a-jobs", json!({ "filters": ["a/jobs/#"], "overflow": "refuse", "groups": [{ "name": "g" }] }));
+    declare(
+        broker,
+        "a-jobs",
+        json!({ "filters": ["a/jobs/#"], "overflow": "drop_oldest", "groups": [{ "name": "g" }] }),
+    );
     for (client_id, topic) in [("a-forgotten", "a/events"), ("b-away", "b/events")] {
         let (mut client, _) = connected(address, &Connect::kept(V5, client_id));
         assert_eq!(client.subscribe(topic, 1), 1);
@@ -67,23 +72,27 @@ fn a_team_over_its_quota_pays_alone() {
     assert_eq!(flood(address, "b/events", 0..32).len(), 32);
     assert!(retain(address, "a/state", "the first") < 0x80);
 
-    // A session loses its oldest messages, and its publisher notices nothing.
-    assert_eq!(flood(address, "a/events", 0..TOO_MANY).len(), TOO_MANY);
-    let is_within =
-        || metric(broker, "used_bytes", "a").is_some_and(|bytes| (QUOTA_BYTES / 2..=QUOTA_BYTES).contains(&bytes));
-    broker.until("the quota holds", || metric(broker, "messages_dropped_total", "a") >= Some(64) && is_within());
+    // A session loses nothing. MQTT 5.0 is refused, and MQTT 3.1.1 waits.
+    let mut kept = flood(address, "a/events", 0..TOO_MANY);
+    let bytes = (kept.len() * PAYLOAD_BYTES) as u64;
+    assert!((QUOTA_BYTES / 8 * 7..QUOTA_BYTES / 8 * 9).contains(&bytes), "{bytes}");
+    let (mut older, _) = connected(address, &Connect::clean(V3, "older"));
+    let id = older.publish(1, "a/events", &payload(0, TOO_MANY));
+    assert_eq!(flood(address, "a/events", 0..1), [0; 0]);
+    older.nothing();
+    kept.push(TOO_MANY);
     broker.until("a finding names it", || broker.ask("GET /api/v1/health").contains("Quota team-a "));
     let log = || std::fs::read_to_string(broker.path("log")).unwrap();
     broker.until("the log names it", || {
         log().lines().any(|line| line.contains("quota is used up") && line.contains("team-a"))
     });
     let (mut forgotten, _) = connected(address, &Connect::kept(V5, "a-forgotten"));
-    let oldest = numbers(&mut forgotten, 1)[0];
-    assert_eq!(numbers(&mut forgotten, TOO_MANY - 1 - oldest), Vec::from_iter(oldest + 1..TOO_MANY));
+    assert_eq!(numbers(&mut forgotten, kept.len()), kept);
+    older.answered(PUBACK, id);
     broker.until("the quota is free", || metric(broker, "used_bytes", "a") < Some(1_000));
-    assert_eq!(metric(broker, "messages_dropped_total", "a"), Some(oldest as u64));
+    assert_eq!(dropped(broker), 0);
 
-    // A queue that may not drop refuses, also after all nodes were killed.
+    // A message queue refuses whatever its `overflow` says, also after all nodes were killed.
     let mut stored = flood(address, "a/jobs/1", 0..TOO_MANY);
     let bytes = (stored.len() * PAYLOAD_BYTES) as u64;
     assert!((QUOTA_BYTES / 8 * 7..QUOTA_BYTES / 8 * 9).contains(&bytes), "{bytes}");
@@ -116,9 +125,8 @@ fn a_team_over_its_quota_pays_alone() {
     broker.until("the quota is lifted", || flood(address, "a/jobs/1", 0..WINDOW).len() == WINDOW);
 
     broker.until("only the other quota is shown", || metric(broker, "used_bytes", "a").is_none());
-    let of_b =
-        ["limit_bytes", "messages_dropped_total", "messages_refused_total"].map(|name| metric(broker, name, "b"));
-    assert_eq!(of_b, [Some(QUOTA_BYTES), Some(0), Some(0)]);
+    let of_b = ["limit_bytes", "messages_refused_total"].map(|name| metric(broker, name, "b"));
+    assert_eq!(of_b, [Some(QUOTA_BYTES), Some(0)]);
     assert_eq!(numbers(&mut connected(address, &Connect::kept(V5, "b-away")).0, 64), Vec::from_iter(0..64));
 }
 

@@ -1,4 +1,4 @@
-//! Stores that are small: what was delivered never fills them, live data is refused in time, and a full one frees itself.
+//! Stores that are small: what was delivered never fills them, live data is held back in time, and a full one frees itself.
 
 use std::fs::{self, File};
 use std::io::{BufRead as _, BufReader, ErrorKind, Write as _};
@@ -7,6 +7,7 @@ use std::ops::Range;
 use std::path::PathBuf;
 use std::process::{Child, Command, Stdio};
 use std::thread;
+use std::time::Duration;
 
 use mqtt_test_support::broker::{Broker, free_address};
 use mqtt_test_support::client::{Client, connected};
@@ -18,13 +19,12 @@ use crate::storage::clusters::{Cluster, until_led, until_whole};
 
 const MIB: usize = 1 << 20;
 const SUCCESS: u8 = 0;
-const DISCONNECT: u8 = 0xE0;
-const SERVER_BUSY: u8 = 0x89;
-const QUOTA_EXCEEDED: u8 = 0x97;
+/// A publisher that has no answer for so long is taken to wait for room.
+const WAIT: Duration = Duration::from_secs(3);
 /// Bytes that a publisher sends before it waits for their acknowledgements, in at most so many messages.
 const WINDOW_BYTES: usize = 100_000;
 const WINDOW_MESSAGES: usize = 50;
-/// With a limit for the queues of a shard there is no disk budget: the store fills up before a queue drops anything.
+/// With a limit for the queues of a shard there is no disk budget: one queue can fill the whole store.
 const WITHOUT_BUDGET: &str = "queues: { per_shard: { queue_bytes_max: 268435456 } }";
 
 /// A file system in memory, mounted in the namespace of a process that ends with the test.
@@ -167,32 +167,31 @@ fn pass_through(address: SocketAddr, total: usize, message_bytes: usize) {
     });
 }
 
-/// Whether a publish is acknowledged; otherwise the broker must have ended the connection because it is busy.
-fn is_acknowledged(client: &mut Client, id: u16) -> bool {
-    let answer = client.next();
-    if answer.first == DISCONNECT {
-        assert_eq!(answer.body[0], SERVER_BUSY);
-        return false;
-    }
-    let reason = *answer.body.get(2).unwrap_or(&SUCCESS);
-    assert_eq!((answer.first, &answer.body[..2], reason), (PUBACK, &id.to_be_bytes()[..], SUCCESS));
-    true
-}
-
-/// Publishes to a session that is away, until a message is refused or `bytes_max` are stored. Returns the number of those stored.
-fn queue(address: SocketAddr, topic: &str, bytes_max: usize) -> usize {
+/// Publishes `bytes` to a session that is away. Returns the number of messages.
+fn queue(address: SocketAddr, topic: &str, bytes: usize) -> usize {
     subscriber(address, topic).disconnect();
-    append(address, topic, 0..bytes_max / WINDOW_BYTES)
+    let mut writer = connected(address, &Connect::clean(V5, "writer"));
+    (0..bytes / WINDOW_BYTES).for_each(|number| writer.publishes(2, topic, &[], &payload(number, WINDOW_BYTES)));
+    bytes / WINDOW_BYTES
 }
 
-/// Publishes the messages with these numbers, until one is refused. Returns the number of those stored.
-fn append(address: SocketAddr, topic: &str, numbers: Range<usize>) -> usize {
+/// Publishes to a session that is away until a message waits, which must be within `bytes_max`. Returns the publisher and its packet id.
+fn publish_until_it_waits(address: SocketAddr, topic: &str, bytes_max: usize) -> (Client, u16) {
+    subscriber(address, topic).disconnect();
     let mut writer = connected(address, &Connect::clean(V5, "writer"));
-    let is_stored = |number: &usize| {
-        let id = writer.publish(1, topic, &payload(*number, WINDOW_BYTES));
-        is_acknowledged(&mut writer, id)
-    };
-    numbers.take_while(is_stored).count()
+    for number in 0..bytes_max / WINDOW_BYTES {
+        let id = writer.publish(1, topic, &payload(number, WINDOW_BYTES));
+        if writer.is_silent_for(WAIT) {
+            return (writer, id);
+        }
+        assert_eq!(writer.answered(PUBACK, id), SUCCESS);
+    }
+    panic!("{bytes_max} bytes were acknowledged");
+}
+
+/// Publishes the messages with these numbers, until one has no room. Returns the number of those stored.
+fn append(broker: &Broker, topic: &str, numbers: Range<usize>) -> usize {
+    numbers.take_while(|number| broker.offer(topic, &payload(*number, WINDOW_BYTES), false)).count()
 }
 
 /// Fills the store with messages for a session that is away, until it reports that and refuses a retained message too. Returns their
@@ -203,19 +202,14 @@ fn append(address: SocketAddr, topic: &str, numbers: Range<usize>) -> usize {
 fn fill(broker: &Broker, address: SocketAddr, topic: &str) -> usize {
     subscriber(address, topic).disconnect();
     let mut queued = 0;
-    let refuses_retained = || {
-        let mut client = connected(address, &Connect::clean(V5, "client"));
-        let id = client.publish_with(3, "more", &[], "retained");
-        !is_acknowledged(&mut client, id)
-    };
     broker.until("it is full", || {
         if space(broker, "live_bytes") >= queued * WINDOW_BYTES {
             let left = (space(broker, "size_bytes") / 4 * 3 / WINDOW_BYTES).saturating_sub(queued);
-            queued += append(address, topic, queued..queued + (left / 2).max(1));
+            queued += append(broker, topic, queued..queued + (left / 2).max(1));
         }
         node(broker)["storage"]["state"] == "full"
             && broker.ask("GET /metrics").contains("\nmqtt_broker_storage_fill_percent 100\n")
-            && refuses_retained()
+            && !broker.offer("more", "retained", true)
     });
     queued
 }
@@ -346,7 +340,7 @@ mod twenty_times {
 
 #[test]
 #[ignore = "e2e/test databases"]
-fn live_data_is_refused_before_a_write_fails_and_can_be_taken_or_deleted() {
+fn live_data_waits_before_a_write_fails_and_can_be_taken_or_deleted() {
     let (volume, (_server, in_redis)) = (Volume::of(32 * MIB), redis(32 * MIB));
     for place in [volume.place(), in_redis] {
         let (broker, address) = start(&format!("{place}\n{WITHOUT_BUDGET}"));
@@ -363,8 +357,9 @@ fn live_data_is_refused_before_a_write_fails_and_can_be_taken_or_deleted() {
         until_storage(&broker, "healthy");
         broker.until("the space is free", || space(&broker, "used_bytes") < 14 * MIB);
 
-        let at_full_speed = queue(address, "away", 32 * MIB);
-        assert!(at_full_speed < 32 * MIB / WINDOW_BYTES, "nothing was refused in {place}");
+        let (mut writer, id) = publish_until_it_waits(address, "away", 32 * MIB);
+        assert!(broker.ask("DELETE /api/v1/sessions/away").contains(" 204 "));
+        assert!(writer.answered(PUBACK, id) < 0x80);
         assert_no_write_failed(&broker);
     }
 }
@@ -397,7 +392,7 @@ fn a_full_store_takes_no_retained_message_from_an_administrator() {
     assert_eq!(store(), 204);
     let mut queued = fill(&broker, address, "away");
     broker.until("it is refused", || {
-        queued += append(address, "away", queued..32 * MIB / WINDOW_BYTES);
+        queued += append(&broker, "away", queued..32 * MIB / WINDOW_BYTES);
         store() == 503
     });
     assert_eq!(broker.call("DELETE /api/v1/retained/a", "").0, 204);
@@ -463,26 +458,29 @@ fn finding(broker: &Broker, kind: &str) -> Option<String> {
 
 #[test]
 #[ignore = "e2e/test databases"]
-fn the_warning_names_the_largest_queue_well_before_the_first_drop() {
+fn the_warning_names_the_largest_queue_well_before_publishers_wait() {
     let (broker, address) = start(&format!("data_dir: FOLDER/data\nstorage: {{ size_bytes: {} }}", 32 * MIB));
     let mut queued = queue(address, "away", 0);
     // A rate needs two samples, and a fast machine would fill this store before the second.
     broker.until("the node has measured the growth", || {
-        queued += append(address, "away", queued..queued + 1);
+        queued += append(&broker, "away", queued..queued + 1);
         broker.ask("GET /metrics").contains("\nmqtt_broker_storage_seconds_until_full ")
     });
-    queued += append(address, "away", queued..12 * MIB / WINDOW_BYTES);
+    queued += append(&broker, "away", queued..12 * MIB / WINDOW_BYTES);
     while finding(&broker, "storage_filling").is_none() {
         assert!(queued * WINDOW_BYTES < 32 * MIB, "no warning");
-        assert_eq!(append(address, "away", queued..queued + 4), 4);
+        assert_eq!(append(&broker, "away", queued..queued + 4), 4);
         queued += 4;
         // The status is published at intervals.
         let counted = format!("\nmqtt_broker_queued_messages {queued}\n");
         broker.until("all are queued", || broker.ask("GET /metrics").contains(&counted));
     }
-    append(address, "away", queued..queued + queued / 20);
+    append(&broker, "away", queued..queued + queued / 20);
     let words = finding(&broker, "storage_filling").expect("a finding");
-    assert!(words.contains("are dropped at 100 %, in about") && words.contains("queues: session away ("), "{words}");
+    assert!(
+        words.contains("publishers wait at 100 %, in about") && words.contains("queues: session away ("),
+        "{words}"
+    );
     assert!(broker.ask("GET /metrics").contains("largest_queue_bytes{kind=\"session\",name=\"away\"}"));
     assert_eq!(broker.call("GET /api/v1/sessions", "").1["sessions"][0]["dropped_messages"], 0);
 }
@@ -491,21 +489,15 @@ fn the_warning_names_the_largest_queue_well_before_the_first_drop() {
 #[ignore = "e2e/test databases"]
 fn one_message_for_each_absent_device_does_not_fill_the_store() {
     const STORE_BYTES: usize = 128 * MIB;
-    let (broker, address) = start(&format!(
-        "data_dir: FOLDER/data\nstorage: {{ size_bytes: {STORE_BYTES} }}\nqueues: {{ overflow: refuse }}"
-    ));
+    let (broker, address) = start(&format!("data_dir: FOLDER/data\nstorage: {{ size_bytes: {STORE_BYTES} }}"));
     let devices = Vec::from_iter((0..STORE_BYTES / WINDOW_BYTES).map(|number| format!("device-{number}")));
     devices.iter().for_each(|device| subscriber(address, device).disconnect());
-    let mut writer = connected(address, &Connect::clean(V5, "writer"));
-    let reasons = Vec::from_iter(devices.iter().map(|device| {
-        let id = writer.publish(1, device, &payload(0, WINDOW_BYTES));
-        writer.answered(PUBACK, id)
-    }));
-    let stored = reasons.iter().filter(|reason| **reason == SUCCESS).count();
-    assert!(stored > devices.len() / 2 && reasons.last() == Some(&QUOTA_EXCEEDED), "{stored} were stored");
+    let had_room = Vec::from_iter(devices.iter().map(|device| append(&broker, device, 0..1) == 1));
+    let stored = had_room.iter().filter(|had_room| **had_room).count();
+    assert!(stored > devices.len() / 2 && had_room.last() == Some(&false), "{stored} were stored");
 
     let mut bystander = subscriber(address, "bystander");
-    assert_eq!(append(address, "bystander", 0..1), 1);
+    assert_eq!(append(&broker, "bystander", 0..1), 1);
     bystander.gets(&payload(0, WINDOW_BYTES));
     assert_eq!(node(&broker)["storage"]["state"], "healthy");
     let log = fs::read_to_string(broker.path("log")).expect("a log");
@@ -531,9 +523,9 @@ fn dead_rows_of_postgres_are_reclaimed_and_fill_the_store_only_while_a_transacti
     let mut reader =
         psql.args(["-Xq", "-d", &server.own_url()]).stdin(Stdio::piped()).stdout(Stdio::null()).spawn().expect("psql");
     writeln!(reader.stdin.as_ref().expect("a pipe"), "BEGIN ISOLATION LEVEL REPEATABLE READ; SELECT 1;").expect("sent");
-    assert!(queue(address, "away", 2 * SIZE) < 2 * SIZE / WINDOW_BYTES, "nothing was refused");
+    publish_until_it_waits(address, "away", 2 * SIZE);
     broker.until("it says why", || {
-        append(address, "away", 0..5);
+        append(&broker, "away", 0..5);
         finding(&broker, "storage_full").is_some_and(|words| words.contains("Dead rows"))
     });
     // This closes its input, which ends the transaction.

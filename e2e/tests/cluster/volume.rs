@@ -1,4 +1,4 @@
-//! A full volume: messages that cannot be stored are not acknowledged, publishers and the status get the reason, and
+//! A full volume: messages that cannot be stored are not acknowledged, the status gives the reason, and
 //! everything continues once there is space again.
 
 use std::net::{IpAddr, SocketAddr};
@@ -17,9 +17,9 @@ use super::side::{self, SIDE, small};
 
 const VOLUME: &str = "brim";
 const ROOM_DEADLINE: Duration = Duration::from_secs(90);
-/// A broker answers a publish within this time, or the connection has failed.
+/// A broker answers a publish within this time, unless it waits for room or the connection has failed.
 const ANSWER_DEADLINE: Duration = Duration::from_secs(30);
-/// What `mosquitto_pub` prints for DISCONNECT 0x89 Server busy, the answer while the volume is full.
+/// What `mosquitto_pub` prints for DISCONNECT 0x89 Server busy, the answer when a write fails.
 const SERVER_BUSY: &str = "DISCONNECT (137)";
 /// The test sends at most this many large messages.
 const MESSAGES_MAX: usize = 200;
@@ -56,8 +56,8 @@ pub(crate) async fn a_full_volume_refuses_and_goes_on(cluster: &Cluster) -> Resu
     let fill = format!("dd if=/dev/zero of={ballast} bs=4096 2>&1; true");
     let said = cluster.node("exec", &[node, "bash", "-c", &fill]).await?;
     ensure!(said.contains("No space left"), "the volume has no end: {said}");
-    // A segment of the log may have reserved space. After that nothing is acknowledged: the publisher is disconnected, so
-    // that it sends the message again.
+    // A segment of the log may have reserved space. After that nothing is acknowledged: the publisher waits, or is
+    // disconnected because a write has failed.
     let large = "x".repeat(50_000);
     for sent in 0.. {
         ensure!(sent < MESSAGES_MAX, "of {MESSAGES_MAX} large messages none is refused");
@@ -66,7 +66,9 @@ pub(crate) async fn a_full_volume_refuses_and_goes_on(cluster: &Cluster) -> Resu
             Err(failure) => {
                 println!("a full volume: {failure:#}");
                 // After another end of its connection, the publisher may be refused at CONNECT.
-                if publisher.client.take().is_none() || format!("{failure:#}").contains(SERVER_BUSY) {
+                let words = format!("{failure:#}");
+                let waits = !words.contains("lost its connection");
+                if publisher.client.take().is_none() || waits || words.contains(SERVER_BUSY) {
                     break;
                 }
             }

@@ -172,6 +172,15 @@ impl Broker {
         (200..300).contains(&response.status).then(|| serde_json::from_value(response.json()).ok())?
     }
 
+    /// Publishes at QoS 1, and returns whether the message had room. The admin API says so at once, where a client would wait.
+    #[track_caller]
+    pub fn offer(&self, topic: &str, payload: &str, retain: bool) -> bool {
+        let message = serde_json::json!({ "topic": topic, "payload": payload, "qos": 1, "retain": retain });
+        let (status, answer) = self.call("POST /api/v1/publish", &message.to_string());
+        assert!(matches!(status, 200 | 429 | 503), "{status} {answer}");
+        status == 200
+    }
+
     /// Waits until the cluster, as this broker describes it, meets a condition.
     #[track_caller]
     pub fn until_cluster(&self, what: &str, is_met: impl Fn(&Cluster) -> bool) {

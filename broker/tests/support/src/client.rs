@@ -130,6 +130,15 @@ impl Client {
         self.expect(PINGRESP);
     }
 
+    /// Whether neither a packet nor the end arrives for so long. It sends nothing, so it also suits a client that is not read.
+    pub fn is_silent_for(&mut self, time: Duration) -> bool {
+        self.stream.set_read_timeout(Some(time)).unwrap();
+        let is_timeout = |error: std::io::Error| matches!(error.kind(), ErrorKind::WouldBlock | ErrorKind::TimedOut);
+        let is_silent = self.early.is_empty() && self.stream.peek(&mut [0]).is_err_and(is_timeout);
+        self.stream.set_read_timeout(Some(PATIENCE)).unwrap();
+        is_silent
+    }
+
     /// The connection must end without another packet.
     #[track_caller]
     pub fn end(&mut self) {

@@ -78,12 +78,7 @@ impl Numbered {
     /// The session must get exactly these messages. One comes twice only if it was published twice or is marked as a duplicate.
     #[track_caller]
     pub fn receive(&self, address: SocketAddr, numbers: Range<usize>) {
-        assert_eq!(self.receive_newest(address, numbers.end), numbers, "the messages of {}", self.name);
-    }
-
-    /// The same for a session that may have lost its oldest messages; returns those that it got.
-    #[track_caller]
-    pub fn receive_newest(&self, address: SocketAddr, end: usize) -> Range<usize> {
+        let end = numbers.end;
         let (mut client, present) = connected(address, &Connect::kept(V5, &self.name));
         assert!(present, "the session {}", self.name);
         let (mut got, mut progress): (Option<Range<usize>>, _) = (None, Instant::now());
@@ -109,7 +104,7 @@ impl Numbered {
             client.send(&answer(PUBACK, message.id));
         }
         client.disconnect();
-        got.unwrap()
+        assert_eq!(got, Some(numbers), "the messages of {}", self.name);
     }
 
     fn payload(&self, number: usize) -> String {
