@@ -12,7 +12,7 @@ use mqtt_auth::{AuthHandle, PasswordChecker, Policy};
 use mqtt_cluster::control::state::RUN_BITS;
 use mqtt_cluster::control::status::Status;
 use mqtt_cluster::node::api::{
-    self, ClusterConfig, ClusterHandle, ClusterRequest, ClusterWorld, Contents, Founding, QueueRequest,
+    self, ClusterConfig, ClusterHandle, ClusterRequest, ClusterWorld, Founding, QueueRequest,
 };
 use mqtt_cluster::node::network::NetworkStatus;
 use mqtt_cluster::node::users::UserStore;
@@ -67,7 +67,6 @@ pub(crate) struct Brokers {
     pub has_stored_users: Cell<bool>,
     /// See [`Brokers::reload`].
     edit_policy: RefCell<EditPolicy>,
-    pub space: watch::Sender<api::SpaceSettings>,
     /// For the brokers that start from now on.
     pub slowness: Cell<Slowness>,
     spoil: Spoil,
@@ -105,7 +104,6 @@ impl Brokers {
             presence: RefCell::default(),
             has_stored_users: Cell::new(false),
             edit_policy: RefCell::new(Box::new(|_| {})),
-            space: watch::Sender::default(),
             slowness: Cell::default(),
             spoil,
             damaged: Cell::new(0),
@@ -184,10 +182,6 @@ impl Brokers {
     /// The stored users through a host, if it runs.
     pub(crate) fn users(&self, host: &str) -> Option<UserStore> {
         Some(UserStore::new(self.running.borrow().get(host)?.cluster.requests.clone()))
-    }
-
-    pub(crate) fn contents(&self, host: &str) -> Option<Contents> {
-        self.running.borrow().get(host)?.cluster.contents.borrow().clone()
     }
 
     fn statuses(&self) -> Vec<Status> {
@@ -396,7 +390,7 @@ async fn run(place: Place, brokers: &Rc<Brokers>) -> anyhow::Result<()> {
         commit_delay: None,
         pause_max: mqtt_cluster::limits::PAUSE_MAX_DEFAULT,
         quotas: watch::Sender::default().subscribe(),
-        space: brokers.space.subscribe(),
+        space: watch::Sender::default().subscribe(),
         user_of_token: |_, _| None,
         take_over: None,
         settings: Settings {

@@ -15,7 +15,7 @@ use crate::{chaos, clocks, groups, k1, k3, k6, k10, k14, k16, k19, k20, k21, lin
 const SEEDS: u64 = 200;
 
 /// Histories that are made for one bug: chaos seldom gets there. Each panics if something is wrong.
-const STAGED: [(Bug, fn(u64)); 31] = [
+const STAGED: [(Bug, fn(u64)); 26] = [
     (Bug::ForgetVote, groups::votes_of_a_node_that_dies),
     (Bug::VoteFromEmptyReplica, groups::vote_of_a_node_without_its_disk),
     (Bug::ForgetLeases, k1::deaths_of_borrowers),
@@ -35,18 +35,13 @@ const STAGED: [(Bug, fn(u64)); 31] = [
     (Bug::RevokeLocally, k20::users_under_faults),
     (Bug::ForgetWithheld, k21::rights_under_faults),
     (Bug::SendWithheld, k21::rights_under_faults),
-    (Bug::DropForForeignFiles, space::everything_in_one_store),
     (Bug::CountEveryCopy, space::everything_in_one_store),
     (Bug::KeepHistory, space::everything_in_one_store),
     (Bug::SkipPreVote, links::a_node_that_flaps),
     (Bug::SkipProbation, links::a_node_that_flaps),
-    (Bug::DropFromSmaller, space::a_small_queue_beside_a_large_holder),
     (Bug::OverfillDeadLetters, space::dead_letters_beyond_the_store),
-    (Bug::RefuseReplacements, space::holders_that_cannot_shrink),
+    (Bug::RefuseReplacements, space::holders_of_every_kind),
     (Bug::HideCopies, space::live_clients_beside_absent_ones),
-    (Bug::SpareForgotten, space::live_clients_beside_absent_ones),
-    (Bug::DropForOtherReceivers, space::a_roll_on_full_stores),
-    (Bug::IgnoreDropFloor, space::live_clients_beside_absent_ones),
 ];
 
 fn chaos(seed: u64) {

@@ -1,13 +1,18 @@
-//! K14: on a full store, only forgotten sessions and queues over the floor lose messages, and other new data is refused.
+//! K14: without an explicit limit or expiry, every acknowledged message arrives. On a full store, publishers wait, and continue by themselves.
 //!
-//! A run is a list of [`Step`]s on nodes with small stores. The `driver` takes them with the `clients` of the `queues`, and shows
-//! the `judge` what every queue has after each burst of messages. In the end all queues are read.
+//! A run is a list of [`Step`]s on `nodes` with small stores. The `driver` takes them with `clients` that stay and `visits` that do not.
+//! These show the `judge` all `messages` that are sent, acknowledged and received. In the end all `queues` are read.
 
 mod clients;
 mod driver;
 mod judge;
+mod messages;
 mod nodes;
 mod queues;
+mod visits;
+
+use std::cell::RefCell;
+use std::rc::Rc;
 
 use rand::rngs::StdRng;
 use rand::{Rng as _, SeedableRng as _};
@@ -15,18 +20,20 @@ use rand::{Rng as _, SeedableRng as _};
 use self::driver::Driver;
 use self::judge::Judge;
 use self::nodes::Nodes;
-use self::queues::{ARCHIVE, BACK_END, JOBS, LASTING, ORDERS, PERISHABLE, Queue};
+use self::queues::{
+    ARCHIVE, BACK_END, BILLING, DASHBOARD, FEED, JOBS, LASTING, ORDERS, PERISHABLE, Queue, RECORDER, SAMPLES,
+};
 use crate::seeds::try_all;
 use crate::world::simulate;
 
 /// Steps of a random run.
-const STEPS: usize = 12;
+const STEPS: usize = 10;
 /// Those that follow once its store is full.
-const STEPS_WHEN_FULL: usize = 3;
-/// The values of `queues.drop_floor_percent` that runs have. The default is the most frequent.
-const FLOOR_PERCENTS: [f64; 5] = [0.5, 2.0, 2.0, 5.0, 12.5];
+const STEPS_WHEN_FULL: usize = 6;
 /// The room is two thirds of a store, less this.
 const ROOM_DEDUCTION_BYTES: usize = 4 << 20;
+/// No store has room for so many percent of its size.
+const TOO_MUCH: usize = 70;
 
 /// The sizes of a run.
 #[derive(Clone, Copy, Debug)]
@@ -35,57 +42,62 @@ struct Shape {
     shards: u16,
     partitions: u16,
     devices: usize,
-    /// All messages but the commands of sensors are of one size.
+    /// All messages but wills are of one size.
     payload_bytes: usize,
-    /// Publishers leave the nodes time to show their fill level. Otherwise they send as fast as they can.
-    is_paced: bool,
-    floor_percent: f64,
     nodes: usize,
 }
 
-/// Amounts are in percent of a store.
+/// Amounts are in percent of a store. Each publisher draws its protocol version, its QoS, its kind of session and its window.
 #[derive(Clone, Copy, Debug)]
 enum Step {
     /// Messages for a queue whose reader is away.
     Fill(Queue, usize),
     /// The same for two queues in turn, so that they share segments.
     FillBoth([Queue; 2], usize),
-    /// Messages of which most expire, and the time for that.
-    Expire(Queue, usize),
     /// The same messages for all devices.
     Broadcast(usize),
-    /// A device of MQTT 3.1.1 publishes to all devices, and to a reader that is connected, with a persistent session or not.
-    Telemetry(usize, bool),
-    /// Apps with ever new ids each leave a message unacknowledged, a retained one that is then deleted or not. In the end they are pruned.
-    Vanish(usize, bool),
-    /// Messages for a connected reader that acknowledges nothing for a while, and then reads them.
-    Stall(usize),
-    /// The nodes are restarted one by one as planned, while two back ends receive the same messages.
-    Roll,
-    /// From now on, a session is forgotten as soon as its client has left.
-    Forget,
     /// Messages for each device in turn.
     Firmware(usize),
-    /// Jobs for a worker that is connected, and rejects them all.
-    Reject(usize),
-    /// Clients with ever new ids come and go, and leave their presence states.
-    Visitors(usize),
     /// One message for each device.
     Commands,
+    /// Messages of which most expire, and the time for that.
+    Expire(Queue, usize),
+    /// Jobs for a worker that is connected, and rejects them all.
+    Reject(usize),
+    /// Apps with ever new ids each leave a message unacknowledged, a retained one that is then deleted or not. In the end they are pruned.
+    Vanish(usize, bool),
+    /// Clients with ever new ids come and go, and leave their presence states.
+    Visitors(usize),
+    /// Messages for a connected reader that acknowledges nothing for a while, and then reads them.
+    Stall(usize),
     /// A reader returns and takes everything.
     Read(Queue),
-    /// All devices but a few forgotten ones return together, and are slow.
+    /// All devices but a few return together.
     FleetReturns,
+    /// A reader returns, and publishes to another queue or to all devices while it takes everything.
+    Consume(Queue, Option<Queue>),
     /// All sessions connect, and leave without acknowledging anything.
     Reconnect,
+    /// A session is ended, and made again.
+    Delete(Queue),
+    /// The connections of all waiting publishers break for good.
+    GiveUp,
+    /// Exactly so many publishers must be waiting.
+    Waiting(usize),
+    /// Another program takes all free space of all nodes for a while, in which a device publishes.
+    FullDisks,
     /// Another program takes so many percent of the free space of one node, until the next step that concerns nodes.
     ForeignFile(u64),
-    /// The same on all nodes, for a while in which nothing is published.
-    ForeignFiles(u64),
     /// The power of a node fails.
     Restart,
     /// A node gets an empty volume, to which all shards are copied.
     ReplaceVolume,
+    /// The power of a node fails during [`Step::Fill`].
+    KillWhileFilling(Queue, usize),
+    /// The same during [`Step::Read`], while held messages are repeated.
+    KillWhileReading(Queue),
+    /// The nodes are restarted one by one as planned.
+    Roll,
     /// The run goes on in a new cluster of the same size, from a backup.
     Restore,
 }
@@ -100,15 +112,8 @@ impl Shape {
             partitions: rng.random_range(1..=3),
             devices: rng.random_range(12..=20),
             payload_bytes: rng.random_range(8_000..24_000),
-            is_paced: rng.random(),
-            floor_percent: FLOOR_PERCENTS[rng.random_range(0..FLOOR_PERCENTS.len())],
             nodes: 3,
         }
-    }
-
-    /// The same with the highest floor, below which the queues of all devices stay.
-    fn with_high_floor(seed: u64) -> Shape {
-        Shape { floor_percent: 12.5, ..Shape::of(seed) }
     }
 
     /// Whether every node has a replica of every shard.
@@ -120,45 +125,37 @@ impl Shape {
         self.store_bytes / 3 * 2 - ROOM_DEDUCTION_BYTES
     }
 
-    fn floor_bytes(&self) -> usize {
-        (self.room_bytes() as f64 * self.floor_percent / 100.0) as usize
-    }
-
-    /// Telemetry that fills the store with the sessions of absent devices. Each shard stores a copy.
-    fn leftovers(&self, is_persistent: bool) -> Step {
-        Step::Telemetry(70 / usize::from(self.shards) + 5, is_persistent)
-    }
-
     /// So many percent of a store, in messages.
     fn messages(&self, percent: usize) -> usize {
         self.store_bytes / 100 * percent / self.payload_bytes
     }
 }
 
-fn draw_steps(rng: &mut StdRng, shape: Shape) -> Vec<Step> {
+fn draw_queue(rng: &mut StdRng) -> Queue {
+    LASTING[rng.random_range(0..LASTING.len())]
+}
+
+/// Steps that may or may not fill the store.
+fn draw_history(rng: &mut StdRng, shape: Shape) -> Vec<Step> {
     let mut steps = Vec::new();
-    if rng.random_ratio(1, 4) {
-        steps.extend([shape.leftovers(rng.random()), Step::FleetReturns]);
-    }
     while steps.len() < STEPS {
-        let [one, other] = [(); 2].map(|()| LASTING[rng.random_range(0..LASTING.len())]);
-        let percent = rng.random_range(10..50);
-        match rng.random_range(0..25) {
+        let ([one, other], percent) = ([(); 2].map(|()| draw_queue(rng)), rng.random_range(10..50));
+        match rng.random_range(0..26) {
             0..4 => steps.push(Step::Fill(one, percent + 15)),
             4 => steps.push(Step::FillBoth([one, other], percent)),
             5 => steps.extend([Step::FillBoth([one, other], percent), Step::Read(one)]),
             6 => steps.extend([Step::Fill(ARCHIVE, percent), Step::Read(ARCHIVE)]),
             7 => steps.extend([Step::Fill(ORDERS, percent), Step::Read(ORDERS)]),
             8 => steps.push(Step::Expire(PERISHABLE[rng.random_range(0..PERISHABLE.len())], percent)),
-            9 | 10 => steps.push(Step::Broadcast(rng.random_range(1..5))),
-            11 => steps.push(Step::Commands),
+            9 | 10 => steps.push(Step::Broadcast(percent / 2)),
+            11 => steps.push(Step::KillWhileFilling(one, percent)),
             12 => steps.push(Step::Read(one)),
             13 => steps.push(Step::FleetReturns),
             14 => steps.push(Step::Reconnect),
             // These move replicas between stores, of which the judge knows nothing.
             15 | 18 | 24 if !shape.has_equal_stores() => steps.push(Step::Restart),
             15 => steps.push(Step::ForeignFile(rng.random_range(50..=100))),
-            16 => steps.push(Step::ForeignFiles(rng.random_range(50..90))),
+            16 => steps.push(Step::FullDisks),
             17 => steps.push(Step::Restart),
             18 => steps.push(Step::ReplaceVolume),
             19 => steps.push(Step::Firmware(percent + 15)),
@@ -166,73 +163,90 @@ fn draw_steps(rng: &mut StdRng, shape: Shape) -> Vec<Step> {
             21 => steps.push(Step::Visitors(percent / 2)),
             22 => steps.push(Step::Fill(Queue::Retained, percent + 15)),
             23 => steps.push(Step::Read([Queue::Retained, Queue::Rejected][rng.random_range(0..2)])),
-            _ => steps.push(Step::Restore),
+            24 => steps.push(Step::Restore),
+            _ => steps.push(Step::Commands),
         }
     }
-    // Whatever has been counted wrongly shows once the store is full.
-    let is_one_queue = !shape.has_equal_stores() || rng.random();
-    let filling = if is_one_queue { Step::Fill(BACK_END, 65) } else { Step::Firmware(65) };
-    steps.extend([filling, Step::Commands]);
-    for _ in 0..STEPS_WHEN_FULL {
-        let percent = rng.random_range(2..5);
-        steps.push(match rng.random_range(0..8) {
-            0 => Step::Firmware(10 * percent),
-            // More would use up the reserve of connected readers.
-            1 => Step::Vanish(percent, false),
-            2 => Step::Read(LASTING[rng.random_range(0..LASTING.len())]),
-            3 => Step::Forget,
-            4 => Step::Broadcast(percent),
-            5 => Step::Stall(percent),
-            _ => Step::Roll,
-        });
-    }
-    // Forgotten sessions stop no live client, however short their queues are.
-    steps.extend([Step::Forget, Step::Telemetry(2, rng.random())]);
     steps
 }
 
-/// Panics if the rule is broken, or if the store never became short.
+/// Steps that fill the store, and follow while publishers wait.
+fn draw_shortage(rng: &mut StdRng, shape: Shape) -> Vec<Step> {
+    let full = draw_queue(rng);
+    // On five nodes, only the queue of one session is certain to be in one store.
+    let mut steps = match rng.random_range(0..3) {
+        _ if !shape.has_equal_stores() => vec![Step::Fill(BACK_END, TOO_MUCH)],
+        0 => vec![Step::Firmware(TOO_MUCH)],
+        _ => vec![Step::Fill(full, TOO_MUCH)],
+    };
+    for _ in 0..STEPS_WHEN_FULL {
+        let (any, percent) = (draw_queue(rng), rng.random_range(2..5));
+        let session = [BILLING, RECORDER, DASHBOARD][rng.random_range(0..3)];
+        steps.push(match rng.random_range(0..14) {
+            0 => Step::Firmware(10 * percent),
+            1 | 2 => Step::Fill([full, any, BACK_END][rng.random_range(0..3)], 10 * percent),
+            3 | 4 => Step::Broadcast(percent),
+            // More would use up the reserve of connected readers.
+            5 => Step::Vanish(percent, false),
+            6 => Step::Stall(percent),
+            7 => Step::Read(any),
+            8 => Step::Consume(any, [None, Some(BACK_END), Some(full)][rng.random_range(0..3)]),
+            9 => Step::Delete(session),
+            10 => Step::GiveUp,
+            11 => Step::KillWhileReading(full),
+            12 => Step::Restart,
+            _ => Step::Roll,
+        });
+    }
+    steps
+}
+
+/// Panics if the rule is broken, or if no publisher ever had to wait.
 fn run(seed: u64, shape: Shape, steps: &[Step]) {
     println!("seed {seed}: {shape:?} {steps:?}");
-    let (mut judge, mut backup) = (Judge::new(shape), None);
+    let (judge, mut backup, mut steps_left) = (Rc::new(RefCell::new(Judge::new(shape))), None, steps.len());
     for (restores, steps) in (0..).zip(steps.split_inclusive(|step| matches!(step, Step::Restore))) {
-        let (judge, restored) = (&mut judge, backup.take());
+        let (judge, restored) = (judge.clone(), backup.take());
         (backup, _) = simulate(seed.wrapping_add(restores << 32), async move |world| {
             let nodes = Nodes::boot(&world, shape, restores);
-            let mut driver = Driver::start(&world, nodes, judge, restored).await;
+            let driver = Driver::start(world, nodes, judge, restored, steps_left).await;
             for step in steps {
                 driver.take(*step).await;
             }
             driver.finish().await
         });
+        steps_left -= steps.len();
     }
-    println!("seed {seed}: {} drops and {} refusals were judged", judge.drops, judge.refusals);
-    assert!(judge.losses() > 0, "the store never became short");
+    let waits = judge.borrow().waits;
+    println!("seed {seed}: {waits} waits were judged");
+    assert!(waits > 0, "the store never became full");
 }
 
 #[test]
 #[ignore = "e2e/test simulation"]
-fn every_drop_and_refusal_follows_the_rule() {
-    try_all("space::every_drop_and_refusal_follows_the_rule", 3, |seed| {
+fn every_acknowledged_message_arrives() {
+    try_all("space::every_acknowledged_message_arrives", 12, |seed| {
         let mut rng = StdRng::seed_from_u64(!seed);
         let shape = Shape { nodes: if rng.random_ratio(1, 3) { 5 } else { 3 }, ..Shape::of(seed) };
-        run(seed, shape, &draw_steps(&mut rng, shape));
+        run(seed, shape, &[draw_history(&mut rng, shape), draw_shortage(&mut rng, shape)].concat());
     });
 }
 
-/// Each part of the rule matters in this run, whatever the seed.
+/// Nobody waits for space that a broadcast, history or the foreign file of one node only seems to take.
 pub(crate) fn everything_in_one_store(seed: u64) {
     let steps = [
-        Step::Broadcast(3),
-        Step::Fill(ARCHIVE, 25),
+        Step::Broadcast(5),
+        Step::Fill(BACK_END, 10),
+        Step::Waiting(0),
+        Step::FleetReturns,
+        Step::Fill(ARCHIVE, 30),
         Step::Read(ARCHIVE),
-        Step::Fill(BACK_END, 15),
         Step::ForeignFile(90),
         Step::Fill(BACK_END, 10),
+        Step::Waiting(0),
         Step::Restart,
         Step::Fill(BACK_END, 40),
         Step::Restore,
-        Step::FleetReturns,
         Step::Fill(JOBS, 35),
         Step::Commands,
     ];
@@ -241,16 +255,14 @@ pub(crate) fn everything_in_one_store(seed: u64) {
 
 #[test]
 #[ignore = "e2e/test simulation"]
-fn a_broadcast_history_a_foreign_file_and_a_restore_cost_nobody_a_message() {
-    let test = "space::a_broadcast_history_a_foreign_file_and_a_restore_cost_nobody_a_message";
-    try_all(test, 1, everything_in_one_store);
+fn a_broadcast_history_and_a_foreign_file_make_nobody_wait() {
+    try_all("space::a_broadcast_history_and_a_foreign_file_make_nobody_wait", 1, everything_in_one_store);
 }
 
-/// Dead letters, retained messages, firmware and presence states each fill the store in turn.
-pub(crate) fn holders_that_cannot_shrink(seed: u64) {
+/// Dead letters, firmware, presence states and retained messages each fill the store in turn.
+pub(crate) fn holders_of_every_kind(seed: u64) {
     let steps = [
-        Step::Fill(BACK_END, 10),
-        Step::Reject(70),
+        Step::Reject(TOO_MUCH),
         Step::Firmware(30),
         Step::Read(Queue::Rejected),
         Step::FleetReturns,
@@ -265,85 +277,80 @@ pub(crate) fn holders_that_cannot_shrink(seed: u64) {
 
 #[test]
 #[ignore = "e2e/test simulation"]
-fn what_cannot_be_dropped_is_refused_and_costs_nobody_a_message() {
-    let test = "space::what_cannot_be_dropped_is_refused_and_costs_nobody_a_message";
-    try_all(test, 1, holders_that_cannot_shrink);
+fn dead_letters_and_retained_messages_make_publishers_wait() {
+    try_all("space::dead_letters_and_retained_messages_make_publishers_wait", 1, holders_of_every_kind);
 }
 
-/// Devices that are away fill the store with short queues. Apps vanish with what they got from the reserve, and then the devices become
-/// forgotten.
+/// Queues that would drop at a limit of their own fill the store in turn, while the commands of small queues pass.
+pub(crate) fn queues_that_overflow_by_dropping(seed: u64) {
+    let steps = [DASHBOARD, RECORDER, FEED, SAMPLES, Queue::Shared]
+        .map(|queue| [Step::Fill(queue, TOO_MUCH), Step::Commands, Step::Waiting(1), Step::Read(queue)]);
+    run(seed, Shape::of(seed), steps.as_flattened());
+}
+
+#[test]
+#[ignore = "e2e/test simulation"]
+fn no_value_of_overflow_drops_without_a_limit() {
+    try_all("space::no_value_of_overflow_drops_without_a_limit", 1, queues_that_overflow_by_dropping);
+}
+
+/// Devices that are away fill the store with short queues. Apps vanish with what they got from the reserve, and a reader stalls.
 pub(crate) fn live_clients_beside_absent_ones(seed: u64) {
-    let steps = [
-        Step::Vanish(10, true),
-        Step::Firmware(65),
-        Step::Vanish(4, false),
-        Step::Forget,
-        Step::Fill(JOBS, 30),
-        Step::Telemetry(1, true),
-    ];
-    run(seed, Shape::with_high_floor(seed), &steps);
+    let steps = [Step::Vanish(10, true), Step::Firmware(TOO_MUCH), Step::Vanish(4, false), Step::Stall(4)];
+    run(seed, Shape::of(seed), &steps);
 }
 
 #[test]
 #[ignore = "e2e/test simulation"]
-fn clients_keep_what_they_got_from_the_reserve_and_forgotten_sessions_make_room() {
-    let test = "space::clients_keep_what_they_got_from_the_reserve_and_forgotten_sessions_make_room";
-    try_all(test, 1, live_clients_beside_absent_ones);
+fn connected_readers_keep_their_reserve() {
+    try_all("space::connected_readers_keep_their_reserve", 1, live_clients_beside_absent_ones);
 }
 
-/// Sessions that were left on the topic of a live device fill the store.
-pub(crate) fn leftover_sessions(seed: u64) {
-    let shape = Shape::of(seed);
-    run(seed, shape, &[shape.leftovers(false), Step::Telemetry(3, true)]);
-}
-
+/// Two sessions fill the store. One returns, and publishes to the other while it reads. That one is then deleted.
 #[test]
 #[ignore = "e2e/test simulation"]
-fn leftover_sessions_stop_no_live_client() {
-    try_all("space::leftover_sessions_stop_no_live_client", 1, leftover_sessions);
-}
-
-/// The nodes are restarted as planned, while short queues fill their stores.
-pub(crate) fn a_roll_on_full_stores(seed: u64) {
-    run(seed, Shape::with_high_floor(seed), &[Step::Firmware(65), Step::Roll]);
-}
-
-#[test]
-#[ignore = "e2e/test simulation"]
-fn a_planned_restart_costs_no_back_end_a_message() {
-    try_all("space::a_planned_restart_costs_no_back_end_a_message", 1, a_roll_on_full_stores);
-}
-
-#[test]
-#[ignore = "e2e/test simulation"]
-fn a_stalled_reader_below_the_floor_loses_nothing() {
-    try_all("space::a_stalled_reader_below_the_floor_loses_nothing", 1, |seed| {
-        run(seed, Shape::with_high_floor(seed), &[Step::Firmware(65), Step::Stall(4)]);
+fn a_consumer_that_publishes_reads_its_backlog() {
+    try_all("space::a_consumer_that_publishes_reads_its_backlog", 2, |seed| {
+        let steps = [
+            Step::Fill(BACK_END, 5),
+            Step::Fill(BILLING, TOO_MUCH),
+            Step::Consume(BACK_END, Some(BILLING)),
+            Step::Waiting(1),
+            Step::Delete(BILLING),
+            Step::Waiting(0),
+        ];
+        run(seed, Shape::of(seed), &steps);
     });
 }
 
-/// A message queue fills the stores, and only absent sessions subscribe. No node has a replica of every shard.
 #[test]
 #[ignore = "e2e/test simulation"]
-fn five_nodes_refuse_what_no_session_has_room_for() {
-    try_all("space::five_nodes_refuse_what_no_session_has_room_for", 1, |seed| {
-        let shape = Shape { nodes: 5, shards: 4, partitions: 4, ..Shape::with_high_floor(seed) };
-        run(seed, shape, &[Step::Fill(JOBS, 90), Step::Broadcast(4), Step::Broadcast(4), Step::Broadcast(4)]);
+fn publishers_wait_through_a_roll_a_kill_and_full_disks() {
+    try_all("space::publishers_wait_through_a_roll_a_kill_and_full_disks", 1, |seed| {
+        let steps = [
+            Step::FullDisks,
+            Step::Fill(BACK_END, TOO_MUCH),
+            Step::Fill(BACK_END, 5),
+            Step::Roll,
+            Step::Waiting(2),
+            Step::KillWhileReading(BACK_END),
+        ];
+        run(seed, Shape::of(seed), &steps);
+    });
+}
+
+/// A message queue fills the stores, and then the devices have no room. No node has a replica of every shard.
+#[test]
+#[ignore = "e2e/test simulation"]
+fn publishers_wait_for_stores_of_other_nodes() {
+    try_all("space::publishers_wait_for_stores_of_other_nodes", 1, |seed| {
+        let shape = Shape { nodes: 5, shards: 4, partitions: 4, ..Shape::of(seed) };
+        let broadcast = Step::Broadcast(4);
+        run(seed, shape, &[Step::Fill(JOBS, 2 * TOO_MUCH), broadcast, broadcast, broadcast, Step::Read(JOBS)]);
     });
 }
 
 /// A worker rejects more than a store can hold.
 pub(crate) fn dead_letters_beyond_the_store(seed: u64) {
     run(seed, Shape::of(seed), &[Step::Fill(BACK_END, 10), Step::Reject(130), Step::Commands]);
-}
-
-/// A queue that may drop grows beyond the floor, beside a far larger one that cannot shrink.
-pub(crate) fn a_small_queue_beside_a_large_holder(seed: u64) {
-    run(seed, Shape::of(seed), &[Step::Fill(JOBS, 50), Step::Fill(BACK_END, 30)]);
-}
-
-#[test]
-#[ignore = "e2e/test simulation"]
-fn no_queue_drops_for_a_far_larger_holder() {
-    try_all("space::no_queue_drops_for_a_far_larger_holder", 1, a_small_queue_beside_a_large_holder);
 }

@@ -1,281 +1,447 @@
-//! Takes the steps of a run in one cluster, and tells the judge what happens.
+//! Takes the steps of a run in one cluster. A publisher that has to wait stays connected through the following steps.
 
+use std::cell::{Cell, RefCell};
+use std::rc::Rc;
 use std::time::Duration;
 
 use futures_util::future::join_all;
+use mqtt_model::message::QoS;
+use mqtt_model::protocol::Version;
 use tokio::time::{Instant, sleep};
 
-use super::Step;
-use super::clients::{self, EXPIRY, Publisher, Subscriber, Telemetry, VISITOR_ID_BYTES};
-use super::judge::{Judge, Message};
+use super::clients::{Client, Role};
+use super::judge::Judge;
+use super::messages::{EXPIRY, Kind, Message};
 use super::nodes::{Backup, Nodes};
-use super::queues::{Queue, READER, SMALL_BACK_END};
+use super::queues::{ABSENT_MEMBER, BACK_END, Queue, READER, STRAY_ORDER};
+use super::visits::{self, Courier, SILENCE, VISITOR_ID_BYTES};
+use super::{Shape, Step};
+use crate::SETTLE_TIMEOUT;
+use crate::client::Identity;
 use crate::world::World;
 
-/// The judge looks at the queues whenever so many percent of a store have been published.
-const BURST_PERCENT: usize = 2;
 /// The time that a step gets to have all its effects.
 const REST: Duration = Duration::from_secs(2);
-/// The pause of a paced publisher after each burst.
-const PACE: Duration = Duration::from_millis(300);
-/// The messages that a live device has in flight.
-const TELEMETRY_WINDOW: usize = 20;
+/// An objection of the judge may last so long, since the nodes learn of free space a little later.
+const PATIENCE: Duration = Duration::from_secs(10);
+const POLL: Duration = Duration::from_millis(100);
+/// Before a fault, all acknowledgements that readers have sent so far are stored within this time.
+const QUIET: Duration = Duration::from_millis(500);
+/// A publisher that waits keeps so many unsent messages. They follow the held ones when there is room.
+const TAIL: usize = 40;
+/// The windows of publishers.
+const WINDOWS: [usize; 6] = [1, 20, 20, 100, 100, UNREAD_WINDOW];
+/// With this window, a publisher sends more than its node holds for it, and is then not read any more.
+const UNREAD_WINDOW: usize = 1_000;
+/// The messages that a consumer publishes at most.
+const CONSUMER_MESSAGES: usize = 20;
+/// A publisher that uses both levels of QoS changes after so many messages.
+const QOS_RUN: usize = 5;
 /// Visitors that connect at the same time.
 const VISITORS_AT_ONCE: usize = 50;
 /// Devices that return only at the end.
-const FORGOTTEN: usize = 2;
+const LEFT_BEHIND: usize = 2;
 /// Among messages that expire, one in so many does not.
 const LASTING_EVERY: usize = 10;
-/// A stalled reader acknowledges nothing for so long, which is longer than its publishers wait for it.
-const STALL: Duration = Duration::from_secs(45);
-/// The client id of a back end that reads the same messages as [`READER`].
-const SECOND_READER: &str = "second reader";
+/// A stalled reader acknowledges nothing for so long, which is longer than its publishers wait for it and than their Keep Alive lasts.
+const STALL: Duration = Duration::from_secs(50);
 
-pub(super) struct Driver<'d> {
-    world: &'d World,
-    nodes: Nodes,
-    judge: &'d mut Judge,
-    backup: Option<Backup>,
+/// For whom the message with each index is.
+type Address<'a> = &'a dyn Fn(usize) -> Option<Queue>;
+
+pub(super) struct Driver {
+    world: Rc<World>,
+    nodes: Rc<Nodes>,
+    shape: Shape,
+    judge: Rc<RefCell<Judge>>,
+    /// All that have not disconnected.
+    clients: RefCell<Vec<Rc<Client>>>,
+    /// The retained messages that are left to delete.
+    notices: Cell<usize>,
+    backup: Cell<Option<Backup>>,
 }
 
-impl<'d> Driver<'d> {
-    /// Restores the queues from a backup, or makes them.
-    pub(super) async fn start(world: &'d World, nodes: Nodes, judge: &'d mut Judge, from: Option<Backup>) -> Self {
-        let mut driver = Driver { world, nodes, judge, backup: None };
+impl Driver {
+    /// Restores the queues from a backup, or makes them. So many steps will follow, in this cluster and in later ones.
+    pub(super) async fn start(
+        world: Rc<World>,
+        nodes: Nodes,
+        judge: Rc<RefCell<Judge>>,
+        from: Option<Backup>,
+        steps: usize,
+    ) -> Driver {
+        let (shape, nodes, (clients, notices, backup)) = (nodes.shape, Rc::new(nodes), Default::default());
+        let driver = Driver { world, nodes, shape, judge, clients, notices, backup };
         match from {
             Some(backup) => driver.nodes.restore(&backup).await,
-            None => driver.make_queues().await,
+            None => driver.make_queues(steps).await,
         }
-        driver.rest(false).await;
+        driver.notices.set(steps);
+        let watchers = Queue::WATCHERS.map(|queue| driver.start_client(driver.reader_of(queue), Vec::new()));
+        driver.until("the watchers are served", || watchers.iter().all(|watcher| watcher.is_served())).await;
+        driver.rest().await;
         driver
     }
 
-    pub(super) async fn take(&mut self, step: Step) {
+    pub(super) async fn take(&self, step: Step) {
         self.world.note(format_args!("{step:?}"));
-        let (shape, begun) = (self.judge.shape, Instant::now());
+        let shape = self.shape;
         match step {
-            Step::Fill(queue, percent) => return self.publish(shape.messages(percent), |_| (Some(queue), false)).await,
-            Step::FillBoth(queues, percent) => {
-                return self.publish(shape.messages(percent), |index| (Some(queues[index % 2]), false)).await;
-            }
-            Step::Broadcast(percent) => return self.publish(shape.messages(percent), |_| (None, false)).await,
+            Step::Fill(queue, percent) => self.publish(shape.messages(percent), &|_| Some(queue)).await,
+            Step::FillBoth(both, percent) => self.publish(shape.messages(percent), &|at| Some(both[at % 2])).await,
+            Step::Broadcast(percent) => self.publish(shape.messages(percent), &|_| None).await,
             Step::Firmware(percent) => {
-                return self
-                    .publish(shape.messages(percent), |index| (Some(Queue::Device(index % shape.devices)), false))
-                    .await;
+                self.publish(shape.messages(percent), &|at| Some(Queue::Device(at % shape.devices))).await;
             }
-            Step::Telemetry(percent, is_persistent) => {
-                self.send_telemetry(shape.messages(percent), is_persistent).await
-            }
-            Step::Vanish(percent, is_retained) => self.let_vanish(shape.messages(percent), is_retained).await,
-            Step::Stall(percent) => self.stall(shape.messages(percent)).await,
-            Step::Roll => self.roll().await,
-            Step::Forget => {
-                self.nodes.forget_sessions();
-                self.judge.forgets = true;
-            }
+            Step::Commands => self.publish(shape.devices, &|at| Some(Queue::Device(at))).await,
+            Step::Expire(queue, percent) => self.let_expire(queue, shape.messages(percent)).await,
             Step::Reject(percent) => {
                 let dial = self.nodes.dial();
                 tokio::select! {
                     biased;
-                    () = clients::reject_all(&dial) => {}
-                    () = self.publish(shape.messages(percent), |_| (Some(Queue::Rejected), false)) => {}
+                    () = visits::reject_all(&dial) => {}
+                    () = self.publish(shape.messages(percent), &|_| Some(Queue::Rejected)) => {}
                 }
             }
-            Step::Visitors(percent) => {
-                // A state has the id in its topic and in its payload.
-                for _ in 0..shape.store_bytes / 100 * percent / (2 * VISITOR_ID_BYTES) / VISITORS_AT_ONCE {
-                    let visitors = (0..VISITORS_AT_ONCE).map(|_| (self.nodes.dial(), self.world.draw(0..u64::MAX)));
-                    join_all(visitors.map(|(dial, number)| async move { clients::pass_by(&dial, number).await })).await;
-                }
+            Step::Vanish(percent, is_retained) => self.let_vanish(shape.messages(percent), is_retained).await,
+            Step::Visitors(percent) => self.let_visit(percent).await,
+            Step::Stall(percent) => self.stall(shape.messages(percent)).await,
+            Step::Read(queue) => self.read(&[queue]).await,
+            Step::FleetReturns => self.read(&Vec::from_iter(Queue::devices(shape).skip(LEFT_BEHIND))).await,
+            Step::Consume(queue, to) => self.consume(queue, to).await,
+            Step::Reconnect => self.reconnect().await,
+            Step::Delete(queue) => self.delete(queue).await,
+            Step::GiveUp => self.give_up(),
+            Step::Waiting(count) => return assert_eq!(self.publishers().len(), count, "the publishers that wait"),
+            Step::FullDisks => self.fill_all_disks().await,
+            Step::ForeignFile(percent) => self.disturb(self.nodes.grow_foreign_file(percent)).await,
+            Step::Restart => self.disturb(self.nodes.restart(true)).await,
+            Step::ReplaceVolume => self.disturb(self.nodes.restart(false)).await,
+            Step::KillWhileFilling(queue, percent) => {
+                self.kill_during(self.publish(shape.messages(percent), &|_| Some(queue))).await;
             }
-            Step::Commands => return self.publish(shape.devices, |index| (Some(Queue::Device(index)), false)).await,
-            Step::Expire(queue, percent) => {
-                self.publish(shape.messages(percent), |index| (Some(queue), index % LASTING_EVERY > 0)).await;
-                assert!(begun.elapsed() < EXPIRY, "the publisher was held up for {:?}", begun.elapsed());
-                sleep(EXPIRY).await;
-                self.judge.expired();
+            Step::KillWhileReading(queue) => self.kill_during(self.read(&[queue])).await,
+            Step::Roll => self.disturb(self.roll()).await,
+            Step::Restore => {
+                self.give_up();
+                self.rest().await;
+                return self.backup.set(Some(self.nodes.back_up().await));
             }
-            Step::Read(Queue::Rejected) => return self.read_rejected().await,
-            Step::Read(queue) => self.read(vec![queue], Duration::ZERO).await,
-            Step::FleetReturns => self.read(Queue::devices(shape).skip(FORGOTTEN).collect(), REST).await,
-            Step::Reconnect => {
-                let (nodes, sessions) = (&self.nodes, Queue::all(shape).filter(|queue| queue.is_session()));
-                join_all(sessions.map(|queue| async move { clients::visit(&nodes.dial(), queue).await })).await;
-            }
-            Step::ForeignFile(percent) => {
-                self.nodes.remove_foreign_files().await;
-                let host = self.nodes.any_host();
-                self.nodes.grow_foreign_files(&[host], percent).await;
-            }
-            Step::ForeignFiles(percent) => {
-                self.nodes.remove_foreign_files().await;
-                self.nodes.grow_foreign_files(&self.nodes.hosts.clone(), percent).await;
-                sleep(REST).await;
-                self.nodes.remove_foreign_files().await;
-            }
-            Step::Restart => self.nodes.restart(true).await,
-            Step::ReplaceVolume => self.nodes.restart(false).await,
-            Step::Restore => self.backup = Some(self.nodes.back_up().await),
         }
-        self.rest(false).await;
+        self.rest().await;
+        self.check_reserves().await;
     }
 
-    /// Returns the backup with which the run goes on. If there is none, all readers return together.
-    pub(super) async fn finish(mut self) -> Option<Backup> {
-        if self.backup.is_none() {
-            self.read_rejected().await;
+    /// Returns the backup with which the run goes on. If there is none, all readers return together, and all publishers must finish.
+    pub(super) async fn finish(self) -> Option<Backup> {
+        let backup = self.backup.take();
+        if backup.is_none() {
             self.world.note("all readers return");
-            self.read(Queue::all(self.judge.shape).collect(), REST).await;
+            let queues = Vec::from_iter(Queue::unattended(self.shape));
+            self.read_until(&queues, || self.publishers().is_empty()).await;
+            self.rest().await;
         }
-        self.backup
+        backup
     }
 
-    async fn make_queues(&mut self) {
+    async fn make_queues(&self, notices: usize) {
         self.nodes.until_balanced().await;
-        let shape = self.judge.shape;
-        for queue in Queue::all(shape) {
-            for declaration in queue.declarations(shape) {
+        for queue in Queue::all(self.shape) {
+            for declaration in queue.declarations(self.shape) {
                 self.nodes.brokers.declare(declaration).await;
             }
-            if queue.is_session() {
-                clients::make_session(&self.nodes.dial(), queue).await;
+            if queue.is_persistent() {
+                visits::make_session(&self.nodes.dial(), &queue.name(), queue).await;
             }
         }
-        Publisher::connect(&self.nodes.dial()).await.publish_stray_order().await;
-        self.publish(Queue::sensors().len(), |index| (Some(Queue::Sensor(index)), false)).await;
-        self.publish(shape.messages(BURST_PERCENT), |_| (Some(SMALL_BACK_END), false)).await;
-    }
-
-    /// Publishes in bursts. `address` tells for whom each message is, and whether it expires.
-    async fn publish(&mut self, count: usize, address: impl Fn(usize) -> (Option<Queue>, bool)) {
-        let messages = (0..count).map(address).map(|(to, expires)| self.judge.new_message(to, expires));
-        let (messages, shape): (Vec<Message>, _) = (messages.collect(), self.judge.shape);
-        let losses_before = self.judge.losses();
-        let mut publisher = Publisher::connect(&self.nodes.dial()).await;
-        for burst in messages.chunks(shape.messages(BURST_PERCENT)) {
-            let accepted = publisher.publish(burst, shape).await;
-            for (index, message) in burst.iter().enumerate() {
-                self.judge.published(*message, accepted.get(index).copied());
-            }
-            if accepted.len() < burst.len() {
-                self.nodes.until_snapshots_are_released().await;
-                publisher = Publisher::connect(&self.nodes.dial()).await;
-            }
-            if shape.is_paced {
-                sleep(PACE).await;
-            }
-            self.judge.check(self.nodes.look().await, true);
+        visits::make_session(&self.nodes.dial(), ABSENT_MEMBER, Queue::Shared).await;
+        Courier::connect(&self.nodes.dial(), "courier").await.publish(STRAY_ORDER, b"stray").await;
+        for number in 0..notices {
+            visits::post_notice(&self.nodes.dial(), &self.judge, number, b"on").await;
         }
-        self.rest(true).await;
-        self.judge.check_warning(losses_before);
+        visits::check_bystander(&self.nodes.dial(), self.shape.payload_bytes).await;
     }
 
-    async fn send_telemetry(&mut self, count: usize, is_persistent: bool) {
+    /// A new publisher sends messages until it has none left, or has to wait.
+    async fn publish(&self, count: usize, address: Address<'_>) {
+        let messages = self.draw_messages(count, address);
+        self.start_client(self.publisher_of(&messages), messages);
+        self.until_publishers_rest().await;
+    }
+
+    async fn let_expire(&self, queue: Queue, count: usize) {
+        let publisher = self.judge.borrow().new_publisher();
+        let kinds = (0..count).map(|at| if at % LASTING_EVERY == 0 { Kind::Lasting } else { Kind::Expiring });
+        let message = |kind| self.judge.borrow_mut().new_message(publisher, Some(queue), QoS::AtLeastOnce, kind);
+        let messages = Vec::from_iter(kinds.map(message));
+        let mut role = self.publisher_of(&messages);
+        role.identity.version = Version::V5;
+        self.start_client(role, messages);
+        self.until_publishers_rest().await;
+        let expiring = Vec::from_iter(self.judge.borrow().undelivered(queue).filter(|of| of.kind == Kind::Expiring));
+        sleep(EXPIRY).await;
+        self.judge.borrow_mut().expired(queue, &expiring);
+    }
+
+    async fn let_vanish(&self, count: usize, is_retained: bool) {
         self.nodes.remove_foreign_files().await;
-        let (messages, shape) =
-            (Vec::from_iter((0..count).map(|_| self.judge.new_message(None, false))), self.judge.shape);
-        let mut telemetry = Telemetry::connect(&self.nodes.dial(), &self.nodes.dial(), is_persistent).await;
-        for burst in messages.chunks(TELEMETRY_WINDOW) {
-            telemetry.publish(burst, shape).await;
-            burst.iter().for_each(|message| self.judge.published(*message, Some(true)));
-            sleep(PACE).await;
-            self.judge.check(self.nodes.look().await, true);
+        let (apps, bytes) =
+            (Vec::from_iter((0..count).map(|number| format!("app-{number}"))), self.shape.payload_bytes);
+        let mut courier = Courier::connect(&self.nodes.dial(), "courier").await;
+        for app in &apps {
+            visits::vanish(&self.nodes.dial(), &mut courier, app, bytes, is_retained).await;
         }
-        telemetry.end(&self.nodes.dial()).await;
-        self.rest(true).await;
-    }
-
-    async fn let_vanish(&mut self, count: usize, is_retained: bool) {
-        self.nodes.remove_foreign_files().await;
-        let (apps, shape) = (Vec::from_iter((0..count).map(|number| format!("app-{number}"))), self.judge.shape);
-        let mut publisher = Publisher::connect(&self.nodes.dial()).await;
-        for some in apps.chunks(shape.messages(BURST_PERCENT)) {
-            for app in some {
-                clients::vanish(&self.nodes.dial(), &mut publisher, app, shape.payload_bytes, is_retained).await;
-            }
-            self.judge.stray_bytes += some.len() * shape.payload_bytes;
-            sleep(PACE).await;
-            self.judge.check(self.nodes.look().await, true);
-        }
-        self.rest(true).await;
-        if is_retained {
-            self.judge.check_holders();
+        self.judge.borrow_mut().stray_bytes = count * bytes;
+        self.rest().await;
+        if self.shape.has_equal_stores() {
+            let held_bytes = self.nodes.look().await.held_bytes;
+            assert!(held_bytes >= count * bytes, "the holders have {held_bytes} of {} bytes", count * bytes);
         }
         for app in &apps {
-            if !self.judge.forgets {
-                clients::reappear(&self.nodes.dial(), app).await;
-            }
-            clients::prune(&self.nodes.dial(), app).await;
+            visits::reappear(&self.nodes.dial(), app).await;
+            visits::prune(&self.nodes.dial(), app).await;
         }
-        self.judge.stray_bytes = 0;
+        self.judge.borrow_mut().stray_bytes = 0;
+    }
+
+    async fn let_visit(&self, percent: usize) {
+        // A state has the id in its topic and in its payload.
+        for _ in 0..self.shape.store_bytes / 100 * percent / (2 * VISITOR_ID_BYTES) / VISITORS_AT_ONCE {
+            let visitors = (0..VISITORS_AT_ONCE).map(|_| (self.nodes.dial(), self.world.draw(0..u64::MAX)));
+            join_all(visitors.map(|(dial, number)| async move { visits::pass_by(&dial, number).await })).await;
+        }
     }
 
     /// The reader stays connected, and acknowledges nothing for a while.
-    async fn stall(&mut self, count: usize) {
-        self.nodes.remove_foreign_files().await;
-        self.judge.present = Some(READER);
-        let mut reader = Subscriber::connect(&self.nodes.dial(), &READER.name(), READER).await;
-        let publish = async {
-            self.publish(count, |_| (Some(READER), false)).await;
-            sleep(STALL).await;
-            self.publish(count / 4, |_| (Some(READER), false)).await;
-        };
-        tokio::select! {
-            biased;
-            () = reader.receive(false) => {}
-            () = publish => {}
-        }
-        drop(reader);
-        self.read(vec![READER], Duration::ZERO).await;
-        self.judge.present = None;
+    async fn stall(&self, count: usize) {
+        let reader = self.start_client(Role { is_stalled: true, ..self.reader_of(READER) }, Vec::new());
+        self.until("the stalled reader is served", || reader.is_served()).await;
+        self.publish(count, &|_| Some(READER)).await;
+        sleep(STALL).await;
+        assert!(!reader.is_gone());
+        reader.vanish();
+        self.read(&[READER]).await;
     }
 
-    /// Restarts each node in turn. That disconnects the reader, and a second one on another node receives the messages meanwhile.
-    async fn roll(&mut self) {
-        self.nodes.remove_foreign_files().await;
-        for host in self.nodes.hosts.clone() {
-            let reader = Subscriber::connect(&self.nodes.brokers.dial(host), &READER.name(), READER).await;
-            self.nodes.stop(host).await;
-            drop(reader);
-            // With a period of a second, the reader is forgotten before it returns.
-            sleep(2 * REST).await;
-            let mut second = Subscriber::connect(&self.nodes.dial(), SECOND_READER, READER).await;
-            tokio::select! {
-                biased;
-                () = second.receive(true) => {}
-                () = self.publish(self.judge.shape.messages(1), |_| (Some(READER), false)) => {}
+    /// All sessions connect, and vanish without acknowledging anything.
+    async fn reconnect(&self) {
+        let sessions = Queue::unattended(self.shape).filter(|queue| queue.is_session());
+        let stall = |queue| self.start_client(Role { is_stalled: true, ..self.reader_of(queue) }, Vec::new());
+        let readers = Vec::from_iter(sessions.map(stall));
+        self.until("the sessions are served", || readers.iter().all(|reader| reader.is_served())).await;
+        sleep(SILENCE).await;
+        readers.iter().for_each(|reader| reader.vanish());
+    }
+
+    /// The readers return, and stay until the publishers that wait only for their queues have finished.
+    async fn read(&self, queues: &[Queue]) {
+        self.read_until(queues, || !self.publishers().iter().any(|publisher| publisher.publishes_only_to(queues)))
+            .await;
+    }
+
+    async fn read_until(&self, queues: &[Queue], is_over: impl Fn() -> bool) {
+        let others = queues.iter().filter(|queue| **queue != Queue::Retained);
+        let readers = Vec::from_iter(others.map(|queue| self.start_client(self.reader_of(*queue), Vec::new())));
+        let deadline = Instant::now() + SETTLE_TIMEOUT;
+        while queues.contains(&Queue::Retained) && Instant::now() < deadline {
+            visits::collect_retained(&self.nodes.dial(), &self.judge).await;
+            if is_over() && self.judge.borrow().owed(Queue::Retained).is_none() {
+                break;
             }
-            clients::prune(&self.nodes.dial(), SECOND_READER).await;
+        }
+        self.until("the publishers have continued", is_over).await;
+        self.dismiss(queues, &readers).await;
+    }
+
+    /// A reader publishes while it reads.
+    async fn consume(&self, queue: Queue, to: Option<Queue>) {
+        let consumer = self.start_client(self.reader_of(queue), self.draw_messages(CONSUMER_MESSAGES, &|_| to));
+        let is_over = || !self.publishers().iter().any(|publisher| publisher.publishes_only_to(&[queue]));
+        self.until("the publishers have continued", is_over).await;
+        self.dismiss(&[queue], &[consumer]).await;
+    }
+
+    /// Lets readers leave when they have all acknowledged messages of these queues.
+    async fn dismiss(&self, queues: &[Queue], readers: &[Rc<Client>]) {
+        let owed = || queues.iter().find_map(|queue| Some((*queue, self.judge.borrow().owed(*queue)?)));
+        let deadline = Instant::now() + SETTLE_TIMEOUT;
+        while let Some((queue, message)) = owed() {
+            assert!(Instant::now() < deadline, "{queue:?} has not got {message:?}\n{}", self.describe().await);
+            self.poll().await;
+        }
+        // A copy would arrive now.
+        sleep(SILENCE).await;
+        if queues.contains(&BACK_END) {
+            self.until("all presence events and deletions have arrived", || self.judge.borrow().owed_notices == 0)
+                .await;
+        }
+        readers.iter().for_each(|reader| reader.leave());
+        self.until("the readers have left", || readers.iter().all(|reader| reader.is_gone())).await;
+    }
+
+    /// Ends a session, which lets its publishers finish, and makes it again.
+    async fn delete(&self, queue: Queue) {
+        visits::prune(&self.nodes.dial(), &queue.name()).await;
+        let is_over = || !self.publishers().iter().any(|publisher| publisher.publishes_only_to(&[queue]));
+        self.until("the publishers of a deleted session have continued", is_over).await;
+        visits::make_session(&self.nodes.dial(), &queue.name(), queue).await;
+        self.judge.borrow_mut().subscribed(queue);
+    }
+
+    fn give_up(&self) {
+        self.publishers().iter().for_each(|publisher| publisher.vanish());
+    }
+
+    /// No disk has a free byte for a while, which is no reason to disconnect a publisher.
+    async fn fill_all_disks(&self) {
+        self.nodes.remove_foreign_files().await;
+        let messages = self.draw_messages(TAIL, &|_| Some(BACK_END));
+        let publisher = self.start_client(Role { pause: POLL, ..self.publisher_of(&messages) }, messages);
+        self.until("the publisher is served", || publisher.is_served()).await;
+        self.nodes.set_foreign_files(&self.nodes.hosts, 100).await;
+        sleep(PATIENCE).await;
+        self.nodes.remove_foreign_files().await;
+    }
+
+    /// Restarts each node in turn. Meanwhile a back end is away, and is sent messages.
+    async fn roll(&self) {
+        self.nodes.remove_foreign_files().await;
+        for host in &self.nodes.hosts {
+            self.nodes.stop(host).await;
+            self.publish(self.shape.messages(1), &|_| Some(READER)).await;
             self.nodes.start(host).await;
-            self.read(vec![READER], Duration::ZERO).await;
-            self.rest(false).await;
         }
+        self.read(&[READER]).await;
     }
 
-    async fn read(&mut self, queues: Vec<Queue>, delay: Duration) {
-        let (nodes, shape) = (&self.nodes, self.judge.shape);
-        let read = |queue: Queue| async move {
-            (queue, clients::read(&nodes.dial(), queue, delay, queue.payload_bytes(shape)).await)
+    async fn kill_during(&self, step: impl Future<Output = ()>) {
+        self.nodes.remove_foreign_files().await;
+        let kill = async {
+            self.world.wait_ms(0..1_000).await;
+            self.nodes.restart(true).await;
         };
-        for (queue, received) in join_all(queues.into_iter().map(read)).await {
-            self.judge.read(queue, &received);
+        self.disturb(async { drop(tokio::join!(step, kill)) }).await;
+    }
+
+    /// Clients may be disconnected from now until the next rest without a foreign file.
+    async fn disturb(&self, fault: impl Future<Output = ()>) {
+        self.judge.borrow_mut().is_disturbed = true;
+        sleep(QUIET).await;
+        fault.await;
+    }
+
+    /// Panics if the judge keeps objecting, or if a waiting publisher is not served in other ways.
+    async fn rest(&self) {
+        sleep(REST).await;
+        let mut deadline = None;
+        loop {
+            self.until_publishers_rest().await;
+            let (look, waiting) = (self.nodes.look().await, self.publishers().len());
+            let Some(objection) = self.judge.borrow().objection(&look, waiting) else {
+                self.world.note(self.judge.borrow().describe(&look));
+                break;
+            };
+            let deadline = *deadline.get_or_insert(Instant::now() + PATIENCE);
+            assert!(Instant::now() < deadline, "{objection}\n{}", self.describe().await);
+            sleep(QUIET).await;
+        }
+        let mut publishers = self.publishers();
+        self.judge.borrow_mut().waits += publishers.len();
+        publishers.retain(|publisher| publisher.role().window < UNREAD_WINDOW);
+        publishers.iter().for_each(|publisher| publisher.ask_for_echo());
+        let is_served = || publishers.iter().all(|publisher| publisher.is_gone() || publisher.is_served());
+        self.until("waiting publishers subscribe, and publish at QoS 0", is_served).await;
+        self.judge.borrow_mut().is_disturbed = self.nodes.has_foreign_file();
+    }
+
+    /// What works on a full store.
+    async fn check_reserves(&self) {
+        visits::check_bystander(&self.nodes.dial(), self.shape.payload_bytes).await;
+        visits::die(&self.nodes.dial(), &self.judge).await;
+        self.notices.update(|left| left - 1);
+        visits::post_notice(&self.nodes.dial(), &self.judge, self.notices.get(), b"").await;
+        sleep(QUIET).await;
+    }
+
+    /// Each publisher has then finished, or waits.
+    async fn until_publishers_rest(&self) {
+        let is_resting = || {
+            let waiting = self.publishers().into_iter().map(|publisher| {
+                let is_waiting = publisher.is_waiting();
+                if is_waiting {
+                    publisher.shorten(TAIL);
+                }
+                is_waiting
+            });
+            waiting.filter(|is_waiting| !is_waiting).count() == 0
+        };
+        self.until_within(5 * SETTLE_TIMEOUT, "all publishers finish or wait", is_resting).await;
+    }
+
+    async fn until(&self, what: &str, condition: impl Fn() -> bool) {
+        self.until_within(SETTLE_TIMEOUT, what, condition).await;
+    }
+
+    async fn until_within(&self, limit: Duration, what: &str, condition: impl Fn() -> bool) {
+        let deadline = Instant::now() + limit;
+        while !condition() {
+            assert!(Instant::now() < deadline, "not within {limit:?}: {what}\n{}", self.describe().await);
+            self.poll().await;
         }
     }
 
-    /// A member lets the held dead letters move on, and they are new data.
-    async fn read_rejected(&mut self) {
-        self.read(vec![Queue::Rejected], Duration::ZERO).await;
-        self.rest(true).await;
+    /// Lets a little time pass, and panics if a client has failed.
+    async fn poll(&self) {
+        sleep(POLL).await;
+        self.clients.borrow_mut().retain(|client| !client.is_gone());
     }
 
-    async fn rest(&mut self, has_new_data: bool) {
-        sleep(REST).await;
-        self.judge.check(self.nodes.look().await, has_new_data);
-        self.world.note(self.judge.describe());
-        // Its message is new data, which may cost the largest holder some of its own.
-        clients::check_bystander(&self.nodes.dial(), self.judge.shape.payload_bytes).await;
-        sleep(REST).await;
-        self.judge.check(self.nodes.look().await, true);
+    async fn describe(&self) -> String {
+        let look = self.nodes.look().await;
+        let clients = Vec::from_iter(self.publishers().iter().map(|publisher| publisher.describe()));
+        format!("{}\n{}", self.judge.borrow().describe(&look), clients.join("\n"))
+    }
+
+    /// The clients that only publish, and have not finished.
+    fn publishers(&self) -> Vec<Rc<Client>> {
+        let clients = self.clients.borrow();
+        clients.iter().filter(|client| !client.is_gone() && client.role().reads.is_none()).cloned().collect()
+    }
+
+    fn start_client(&self, role: Role, messages: Vec<Message>) -> Rc<Client> {
+        let client = Rc::new(Client::start(&self.nodes, &self.judge, role, messages));
+        self.clients.borrow_mut().push(client.clone());
+        client
+    }
+
+    /// The messages of one publisher: at QoS 1, at QoS 2, or at both.
+    fn draw_messages(&self, count: usize, address: Address<'_>) -> Vec<Message> {
+        let (one, two) = (QoS::AtLeastOnce, QoS::ExactlyOnce);
+        let (levels, judge) = (self.choose(&[[one, one], [one, one], [two, two], [two, two], [one, two]]), &self.judge);
+        let publisher = judge.borrow().new_publisher();
+        let message = |at: usize| {
+            let qos = if address(at) == Some(Queue::Retained) { one } else { levels[at / QOS_RUN % 2] };
+            judge.borrow_mut().new_message(publisher, address(at), qos, Kind::Lasting)
+        };
+        (0..count).map(message).collect()
+    }
+
+    fn publisher_of(&self, messages: &[Message]) -> Role {
+        let identity = self.identity(format!("publisher-{}", messages[0].publisher), self.choose(&[false, true]));
+        let pause = Duration::from_millis(self.choose(&[0, 0, 10]));
+        Role { identity, reads: None, is_stalled: false, window: self.choose(&WINDOWS), pause }
+    }
+
+    fn reader_of(&self, queue: Queue) -> Role {
+        let identity = self.identity(queue.name(), queue.is_persistent());
+        Role { identity, reads: Some(queue), is_stalled: false, window: CONSUMER_MESSAGES, pause: Duration::ZERO }
+    }
+
+    fn identity(&self, client_id: String, persistent: bool) -> Identity {
+        Identity { client_id, version: self.choose(&[Version::V3_1_1, Version::V5]), persistent }
+    }
+
+    fn choose<T: Copy>(&self, choices: &[T]) -> T {
+        choices[self.world.draw(0..choices.len() as u64) as usize]
     }
 }

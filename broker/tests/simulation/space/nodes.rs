@@ -1,11 +1,12 @@
 //! Three or five nodes with small stores: what happens to them, and what an administrator asks of them.
 
+use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 use std::time::Duration;
 
 use mqtt_backup::{Limits, Summary};
-use mqtt_cluster::node::api::{ClusterRequest, DropFloor, QueueRequest, SessionRequest};
+use mqtt_cluster::node::api::{ClusterRequest, QueueRequest, SessionRequest};
 use mqtt_model::presence;
 use mqtt_shard::SessionsWanted;
 use mqtt_shard::backup::Failure;
@@ -14,9 +15,9 @@ use mqtt_storage::{Crash, Disk as _};
 use tokio::time::{Instant, sleep, timeout};
 
 use super::Shape;
-use super::clients::VISITOR;
 use super::judge::{Look, Report};
-use super::queues::{self, ARCHIVE, DEAD_LETTERS, Queue};
+use super::queues::{self, ABSENT_MEMBER, DEAD_LETTERS, Queue};
+use super::visits::VISITOR;
 use crate::brokers::{Brokers, HOSTS, SPARES};
 use crate::client::Dial;
 use crate::k10::until;
@@ -27,13 +28,13 @@ use crate::{SETTLE_TIMEOUT, spoilt};
 const RESTORE_AFTER_MS: u64 = 60 * 60 * 1000;
 /// A foreign file grows in so many portions, a second apart.
 const PORTIONS: u64 = 3;
-/// Within this time, the offer of a snapshot to a full node has failed.
-const OFFER_TIME: Duration = Duration::from_secs(3);
 /// Within this time, replicas and leaders have moved to the nodes that joined a new cluster last.
 const BALANCING_TIME: Duration = Duration::from_secs(10);
 /// The clients that a draining worker disconnects in a second, and the longest time of a drain.
 const DRAIN_RATE: u32 = 1_000;
 const DRAIN_TIME: Duration = Duration::from_secs(20);
+/// No run has more persistent sessions.
+const SESSIONS_MAX: usize = 1_000;
 
 pub(super) struct Backup {
     file: Vec<u8>,
@@ -43,10 +44,10 @@ pub(super) struct Backup {
 pub(super) struct Nodes {
     pub brokers: Rc<Brokers>,
     world: Rc<World>,
-    shape: Shape,
+    pub shape: Shape,
     pub hosts: Vec<&'static str>,
     /// The hosts that run, and have no foreign file. The others may refuse their clients.
-    roomy: Vec<&'static str>,
+    roomy: RefCell<Vec<&'static str>>,
 }
 
 impl Nodes {
@@ -63,14 +64,12 @@ impl Nodes {
             ..Default::default()
         }));
         brokers.awaits_restore.set(restores > 0);
-        let floor = DropFloor::from_percent(shape.floor_percent).expect("a valid floor");
-        brokers.space.send_modify(|settings| settings.floor = Some(floor));
         let hosts = Vec::from_iter(HOSTS.into_iter().chain(SPARES).take(shape.nodes));
         for host in &hosts {
             brokers.boot(host);
             world.set_clocks(host, 0, (restores * RESTORE_AFTER_MS) as i64);
         }
-        Nodes { brokers, world: world.clone(), shape, roomy: hosts.clone(), hosts }
+        Nodes { brokers, world: world.clone(), shape, roomy: hosts.clone().into(), hosts }
     }
 
     pub(super) async fn until_balanced(&self) {
@@ -81,43 +80,48 @@ impl Nodes {
         }
     }
 
-    /// From now on, a session is forgotten after a second.
-    pub(super) fn forget_sessions(&self) {
-        self.brokers.space.send_modify(|settings| settings.forgotten_after_seconds = Some(1));
+    pub(super) fn has_foreign_file(&self) -> bool {
+        *self.roomy.borrow() != self.hosts
     }
 
     pub(super) fn any_host(&self) -> &'static str {
-        self.roomy[self.world.draw(0..self.roomy.len() as u64) as usize]
+        let roomy = self.roomy.borrow();
+        roomy[self.world.draw(0..roomy.len() as u64) as usize]
     }
 
     pub(super) fn dial(&self) -> Dial {
         self.brokers.dial(self.any_host())
     }
 
-    /// Lets a file grow to so many percent of the free space of each host.
-    pub(super) async fn grow_foreign_files(&mut self, hosts: &[&str], percent: u64) {
-        self.roomy.retain(|host| !hosts.contains(host));
+    /// Lets a file grow to so many percent of the free space of one host, which clients then avoid.
+    pub(super) async fn grow_foreign_file(&self, percent: u64) {
+        self.remove_foreign_files().await;
+        let host = self.any_host();
+        self.roomy.borrow_mut().retain(|other| *other != host);
         for portion in 1..=PORTIONS {
-            for host in hosts {
-                let disk = self.world.disk(host).expect("a host of the world");
-                let space = disk.space().await.expect("a disk that works");
-                let bytes = (space.size_bytes - space.own_bytes) * percent / 100 * portion / PORTIONS;
-                disk.set_foreign_bytes(bytes);
-                self.world.note(format_args!("{host} has a foreign file of {bytes} bytes"));
-            }
+            self.set_foreign_files(&[host], percent * portion / PORTIONS).await;
             sleep(Duration::from_secs(1)).await;
         }
     }
 
-    pub(super) async fn remove_foreign_files(&mut self) {
-        if self.roomy != self.hosts {
-            self.hosts.iter().filter_map(|host| self.world.disk(host)).for_each(|disk| disk.set_foreign_bytes(0));
-            self.roomy = self.hosts.clone();
-            self.until_well().await;
+    /// Gives each of these hosts a file of so many percent of the space that its node leaves.
+    pub(super) async fn set_foreign_files(&self, hosts: &[&str], percent: u64) {
+        for host in hosts {
+            let disk = self.world.disk(host).expect("a host of the world");
+            let space = disk.space().await.expect("a disk that works");
+            let bytes = (space.size_bytes - space.own_bytes) * percent / 100;
+            disk.set_foreign_bytes(bytes);
+            self.world.note(format_args!("{host} has a foreign file of {bytes} bytes"));
         }
     }
 
-    pub(super) async fn restart(&mut self, keeps_volume: bool) {
+    pub(super) async fn remove_foreign_files(&self) {
+        self.hosts.iter().filter_map(|host| self.world.disk(host)).for_each(|disk| disk.set_foreign_bytes(0));
+        self.roomy.replace(self.hosts.clone());
+        self.until_well().await;
+    }
+
+    pub(super) async fn restart(&self, keeps_volume: bool) {
         self.remove_foreign_files().await;
         let host = self.any_host();
         self.brokers.kill(host, Crash::PowerCut);
@@ -129,26 +133,18 @@ impl Nodes {
     }
 
     /// Drains a node and stops it, as a planned restart does.
-    pub(super) async fn stop(&mut self, host: &str) {
-        self.roomy.retain(|other| *other != host);
+    pub(super) async fn stop(&self, host: &str) {
+        self.roomy.borrow_mut().retain(|other| *other != host);
         let drain = |done| ClusterRequest::Drain { rate: DRAIN_RATE, patience: DRAIN_TIME, done };
         self.brokers.ask_host(host, drain).await.expect("the node drains");
         self.brokers.kill(host, Crash::Kill);
     }
 
-    pub(super) async fn start(&mut self, host: &str) {
+    pub(super) async fn start(&self, host: &str) {
         self.brokers.boot(host);
         self.brokers.until_serving(host).await;
-        self.roomy = self.hosts.clone();
+        self.roomy.replace(self.hosts.clone());
         self.until_well().await;
-    }
-
-    /// A leader keeps the segments of a snapshot that it offers to a full node. Only that may fill another store, and only briefly.
-    pub(super) async fn until_snapshots_are_released(&self) {
-        assert!(self.roomy != self.hosts, "a store is full, and no node has a foreign file");
-        let has_room = |host: &&str| self.brokers.status(host).is_some_and(|status| !status.fill.is_full);
-        sleep(OFFER_TIME).await;
-        assert!(self.roomy.iter().all(has_room), "a foreign file keeps the store of another node full");
     }
 
     async fn until_well(&self) {
@@ -157,7 +153,7 @@ impl Nodes {
         until(SETTLE_TIMEOUT, "no store is full", || self.hosts.iter().all(has_room)).await;
     }
 
-    pub(super) async fn back_up(&mut self) -> Backup {
+    pub(super) async fn back_up(&self) -> Backup {
         self.remove_foreign_files().await;
         let ask = async |request| {
             let answer = self.brokers.ask_host(HOSTS[0], |answer| ClusterRequest::Backup(request, answer)).await;
@@ -184,18 +180,18 @@ impl Nodes {
     /// What an administrator sees. A node with a foreign file may lack shards, and is not asked about its store.
     pub(super) async fn look(&self) -> Look {
         let reports = self.reports().await;
-        let outlooks = Vec::from_iter(
-            self.roomy.iter().map(|host| self.brokers.status(host)?.outlook).map(Option::unwrap_or_default),
-        );
-        let states = self.roomy.iter().filter_map(|host| Some(self.brokers.contents(host)?.offline_state_bytes));
+        let roomy = Vec::from_iter(self.roomy.borrow().iter().filter_map(|host| self.brokers.status(host)));
+        let outlooks = Vec::from_iter(roomy.iter().map(|status| status.outlook.clone().unwrap_or_default()));
         // Where the stores differ, the fullest one warns.
         let percents = outlooks.iter().map(|outlook| outlook.percent);
         let fill_percent = if self.shape.has_equal_stores() { percents.min() } else { percents.max() };
+        let waiting = self.hosts.iter().filter_map(|host| Some(self.brokers.status(host)?.waiting));
         Look {
             reports,
             held_bytes: outlooks.iter().map(|outlook| outlook.used_bytes).min().unwrap_or(0) as usize,
             fill_percent: fill_percent.unwrap_or(0),
-            offline_state_bytes: states.min().unwrap_or(0) as usize,
+            waiting_publishers: waiting.map(|waiting| waiting.publishers_for_store as usize).sum(),
+            has_full_disk: roomy.iter().any(|status| status.fill.is_full),
         }
     }
 
@@ -205,13 +201,14 @@ impl Nodes {
         loop {
             if let (Some(mut reports), Some(more)) = tokio::join!(self.sessions(), self.message_queues()) {
                 reports.extend(more);
+                let with = |one: Report, other: &str| Report {
+                    unread: one.unread + reports[other].unread,
+                    dropped: one.dropped + reports[other].dropped,
+                };
                 let report = |queue: Queue| match queue {
-                    Queue::Retained => Report::default(),
-                    Queue::Rejected => [&reports[&queue.name()], &reports[DEAD_LETTERS]]
-                        .into_iter()
-                        .max_by_key(|of| of.unread)
-                        .copied()
-                        .unwrap_or_default(),
+                    Queue::Retained | Queue::Watcher { is_persistent: false } => Report::default(),
+                    Queue::Rejected => with(reports[&queue.name()], DEAD_LETTERS),
+                    Queue::Shared => with(reports[&queue.name()], ABSENT_MEMBER),
                     _ => reports[&queue.name()],
                 };
                 return Queue::all(self.shape).map(report).collect();
@@ -225,17 +222,12 @@ impl Nodes {
         let (mut reports, mut shards) = (BTreeMap::new(), BTreeSet::new());
         for host in self.hosts.iter().filter(|host| self.brokers.status(host).is_some()) {
             let (order, search, after) = Default::default();
-            let wanted = SessionsWanted {
-                order,
-                search,
-                after,
-                count: 2 * Queue::all(self.shape).count() + self.shape.messages(20),
-            };
+            let wanted = SessionsWanted { order, search, after, count: SESSIONS_MAX };
             let list = |answer| ClusterRequest::SessionQueues(SessionRequest::List(wanted, answer));
             let led = self.brokers.ask_host(host, list).await?;
             shards.extend(led.shards);
             for session in led.sessions.into_iter().map(|(_, listed)| listed.stored) {
-                let report = Report { unread: session.queued_messages, history: 0, dropped: session.dropped_messages };
+                let report = Report { unread: session.queued_messages, dropped: session.dropped_messages };
                 reports.insert(session.client_id.to_string(), report);
             }
         }
@@ -254,10 +246,6 @@ impl Nodes {
                 let QueryAnswer::Status(status) = self.brokers.ask_host(host, query).await? else { return None };
                 report.unread += status.backlog as usize;
                 report.dropped += status.dropped;
-                if *name == *ARCHIVE.name() {
-                    let kept = status.bytes as usize / self.shape.payload_bytes;
-                    report.history += kept.saturating_sub(status.backlog as usize);
-                }
             }
         }
         Some(reports)
