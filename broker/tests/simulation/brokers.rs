@@ -390,7 +390,6 @@ async fn run(place: Place, brokers: &Rc<Brokers>) -> anyhow::Result<()> {
         commit_delay: None,
         pause_max: mqtt_cluster::limits::PAUSE_MAX_DEFAULT,
         quotas: watch::Sender::default().subscribe(),
-        space: watch::Sender::default().subscribe(),
         user_of_token: |_, _| None,
         take_over: None,
         settings: Settings {

@@ -15,7 +15,7 @@ use crate::{chaos, clocks, groups, k1, k3, k6, k10, k14, k16, k19, k20, k21, lin
 const SEEDS: u64 = 200;
 
 /// Histories that are made for one bug: chaos seldom gets there. Each panics if something is wrong.
-const STAGED: [(Bug, fn(u64)); 26] = [
+const STAGED: [(Bug, fn(u64)); 29] = [
     (Bug::ForgetVote, groups::votes_of_a_node_that_dies),
     (Bug::VoteFromEmptyReplica, groups::vote_of_a_node_without_its_disk),
     (Bug::ForgetLeases, k1::deaths_of_borrowers),
@@ -42,6 +42,9 @@ const STAGED: [(Bug, fn(u64)); 26] = [
     (Bug::OverfillDeadLetters, space::dead_letters_beyond_the_store),
     (Bug::RefuseReplacements, space::holders_of_every_kind),
     (Bug::HideCopies, space::live_clients_beside_absent_ones),
+    (Bug::DropWhenFull, space::queues_that_overflow_by_dropping),
+    (Bug::NeverResume, space::queues_that_overflow_by_dropping),
+    (Bug::OvertakeHeld, space::queues_that_overflow_by_dropping),
 ];
 
 fn chaos(seed: u64) {

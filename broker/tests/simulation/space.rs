@@ -80,7 +80,7 @@ enum Step {
     Reconnect,
     /// A session is ended, and made again.
     Delete(Queue),
-    /// The connections of all waiting publishers break for good.
+    /// The connections of waiting publishers break for good.
     GiveUp,
     /// Exactly so many publishers must be waiting.
     Waiting(usize),

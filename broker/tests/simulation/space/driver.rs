@@ -123,8 +123,8 @@ impl Driver {
             Step::KillWhileReading(queue) => self.kill_during(self.read(&[queue])).await,
             Step::Roll => self.disturb(self.roll()).await,
             Step::Restore => {
-                self.give_up();
-                self.rest().await;
+                self.publishers().iter().for_each(|publisher| publisher.vanish());
+                sleep(REST).await;
                 return self.backup.set(Some(self.nodes.back_up().await));
             }
         }
@@ -288,8 +288,9 @@ impl Driver {
         self.judge.borrow_mut().subscribed(queue);
     }
 
+    /// A node asks the kernel whether a client that it does not read has gone, and the simulation has no kernel.
     fn give_up(&self) {
-        self.publishers().iter().for_each(|publisher| publisher.vanish());
+        self.publishers_that_are_read().iter().for_each(|publisher| publisher.vanish());
     }
 
     /// No disk has a free byte for a while, which is no reason to disconnect a publisher.
@@ -320,7 +321,7 @@ impl Driver {
             self.world.wait_ms(0..1_000).await;
             self.nodes.restart(true).await;
         };
-        self.disturb(async { drop(tokio::join!(step, kill)) }).await;
+        self.disturb(async { tokio::join!(step, kill).0 }).await;
     }
 
     /// Clients may be disconnected from now until the next rest without a foreign file.
@@ -345,9 +346,8 @@ impl Driver {
             assert!(Instant::now() < deadline, "{objection}\n{}", self.describe().await);
             sleep(QUIET).await;
         }
-        let mut publishers = self.publishers();
-        self.judge.borrow_mut().waits += publishers.len();
-        publishers.retain(|publisher| publisher.role().window < UNREAD_WINDOW);
+        self.judge.borrow_mut().waits += self.publishers().len();
+        let publishers = self.publishers_that_are_read();
         publishers.iter().for_each(|publisher| publisher.ask_for_echo());
         let is_served = || publishers.iter().all(|publisher| publisher.is_gone() || publisher.is_served());
         self.until("waiting publishers subscribe, and publish at QoS 0", is_served).await;
@@ -406,6 +406,10 @@ impl Driver {
     fn publishers(&self) -> Vec<Rc<Client>> {
         let clients = self.clients.borrow();
         clients.iter().filter(|client| !client.is_gone() && client.role().reads.is_none()).cloned().collect()
+    }
+
+    fn publishers_that_are_read(&self) -> Vec<Rc<Client>> {
+        self.publishers().into_iter().filter(|publisher| publisher.role().window < UNREAD_WINDOW).collect()
     }
 
     fn start_client(&self, role: Role, messages: Vec<Message>) -> Rc<Client> {
