@@ -53,9 +53,6 @@ pub(crate) struct Refusals {
 }
 
 impl Flow {
-    /// The least of all.
-    pub const FIRST: Flow = Flow(0);
-
     /// The flow of a message for queues; `None` at QoS 0, which nobody sends again.
     pub(crate) fn to_queues(message: &MessageView<'_>) -> Option<Flow> {
         Flow::of(message.publisher, message.topic, message.qos, Target::Queues(message.recipient))

@@ -196,6 +196,11 @@ fn message(topic: &str, payload: &str) -> Message {
     })
 }
 
+/// The refusal by a holder, from cluster version 9 on.
+fn full(name: &str, limit: Limit) -> Outcome {
+    Outcome::Refused(Refusal::Full(FullHolder::new(name, limit)))
+}
+
 fn connection(slot: u32) -> ConnectionId {
     ConnectionId { worker: 0, slot, generation: 1 }
 }

@@ -44,10 +44,6 @@ fn fill(replicas: &mut Replicas, address: impl Fn(Message) -> Message) -> (usize
     outcomes.find(|(_, outcome)| !matches!(outcome, Outcome::Stored(1..))).unwrap()
 }
 
-fn full(name: &str, limit: Limit) -> Outcome {
-    Outcome::Refused(Refusal::Full(FullHolder::new(name, limit)))
-}
-
 fn length(replicas: &Replicas, client_id: &str) -> usize {
     replicas.leader.sessions.get(client_id).unwrap().durable.queue.len()
 }

@@ -579,7 +579,7 @@ fn k19_a_full_message_queue_that_refuses_messages_stores_presence_events() {
     queues.replicas.say(NODE_A, Command::SetVersion(ClusterVersion::V5));
     queues.replicas.upgrade();
     assert_eq!(queues.replicas.say(NODE_B, event()), Outcome::Stored(1));
-    assert_eq!(queues.publish(2..3, 1), [refused]);
+    assert_eq!(queues.publish(2..3, 1), [full("jobs", Limit::Own)]);
 }
 
 #[test]

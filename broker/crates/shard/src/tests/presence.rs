@@ -305,7 +305,7 @@ fn k19_a_full_queue_that_refuses_messages_stores_events_within_its_reserve() {
         given.subscribe("watcher", epoch, filter, QoS::AtLeastOnce);
     }
     given.say(NODE_A, close("watcher", epoch, CloseCause::Normal));
-    assert_eq!([(); 2].map(|()| given.publish("t", "x")), [Outcome::Stored(1), Outcome::Refused(Refusal::Quota)]);
+    assert_eq!([(); 2].map(|()| given.publish("t", "x")), [Outcome::Stored(1), full("watcher", Limit::Own)]);
     (0..3).for_each(|number| _ = given.arrive(NODE_A, &device(number), peer("192.0.2.7:1")));
     let batch = given.batch(&Fanout { here: true, ..Fanout::default() });
     given.say(NODE_B, PresenceCommand::Publish(batch).into());

@@ -234,7 +234,7 @@ fn k13_a_broadcast_holds_up_its_shard_only_for_a_quota_that_may_refuse_it() {
         let outcome = given.publish("all", "x");
         let is_pending = pending_broadcasts(&given.shard) == 1;
         given.tick_through_broadcasts();
-        (is_pending, outcome == REFUSED)
+        (is_pending, outcome == super::full("full", Limit::Quota))
     };
     let filling = QuotaLimits { queues: Limits { is_filling: true, ..roomy().queues }, ..roomy() };
     let full = QuotaLimits { droppable_ceiling_bytes: 0, ..filling.clone() };
@@ -262,5 +262,5 @@ fn a_reader_that_keeps_up_is_served_beyond_the_ceiling() {
     replicas.limit_quota("a", QuotaLimits { droppable_ceiling_bytes: 0, protected_ceiling_bytes: 0, ..roomy() });
     assert_eq!(replicas.say(NODE_A, Command::Publish(numbered("t", 0).into())), Outcome::Stored(1));
     replicas.say(NODE_A, close("a-reader", epoch, CloseCause::Normal));
-    assert_eq!(replicas.say(NODE_A, Command::Publish(numbered("t", 1).into())), REFUSED);
+    assert_eq!(replicas.say(NODE_A, Command::Publish(numbered("t", 1).into())), full("a-reader", Limit::Quota));
 }

@@ -1,13 +1,13 @@
 //! The messages that this node holds until there is room for them, and the order in which they are repeated. Pure.
 //!
-//! A *part* is what one shard is to store of a message. The held parts of one connection and [`Flow`] are repeated in order (K5). Such a
-//! flow either stands in the *line* of the holder that has no room, or has repetitions in flight. Only the first of a line is tried.
+//! A *part* is what one shard is to store of a message. The held parts of one connection, topic and receiver are a *flow*, and are repeated
+//! in order (K5). A flow either stands in the *line* of the holder that has no room, or has repetitions in flight. Only the first of a line is tried.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::ops::Bound;
 
 use mqtt_model::identity::{ConnectionId, ShardId};
-use mqtt_shard::{Command, Flow, FullHolder, Limit};
+use mqtt_shard::{Command, FullHolder, Limit};
 
 use super::publishes::{Publisher, Receipt};
 use crate::control::status::Waiting;
@@ -20,7 +20,8 @@ const PART_BYTES: usize = 512;
 pub(crate) struct FlowKey {
     pub connection: ConnectionId,
     pub shard: ShardId,
-    pub flow: Flow,
+    /// A hash of the topic and of the receivers in the shard.
+    pub way: u64,
 }
 
 /// The flows that wait for one holder in one shard.
@@ -194,7 +195,7 @@ impl Held {
     }
 
     fn flows_of(&mut self, connection: ConnectionId) -> impl Iterator<Item = (&FlowKey, &mut HeldFlow)> {
-        let first = FlowKey { connection, shard: ShardId(0), flow: Flow::FIRST };
+        let first = FlowKey { connection, shard: ShardId(0), way: 0 };
         self.flows.range_mut(first..).take_while(move |(key, _)| key.connection == connection)
     }
 

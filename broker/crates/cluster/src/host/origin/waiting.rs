@@ -3,11 +3,12 @@
 //! At each tick, the first flow of each line is tried, unless this node's replica shows that its holder is still full. Each part that is
 //! stored lets two more follow, so a line of any length needs one try while it waits, and few round trips to get through.
 
+use mqtt_model::encoding::encoded;
 use mqtt_model::faults::{self, Bug};
 use mqtt_model::flow::Amount;
-use mqtt_model::identity::{ConnectionId, ShardId};
+use mqtt_model::identity::{ConnectionId, ShardId, keyed_hash};
 use mqtt_shard::bus::{Patience, ToWorker};
-use mqtt_shard::{Command, Flow, FullHolder, Limit, Outcome, Refusal};
+use mqtt_shard::{Command, FullHolder, Limit, Outcome, Refusal};
 
 use super::command_stream::command_bytes;
 use super::held::{FlowKey, Held, Line, Part};
@@ -266,5 +267,8 @@ impl Origin {
 }
 
 fn flow_key(receipt: &Receipt, shard: ShardId, command: &Command) -> Option<FlowKey> {
-    Some(FlowKey { connection: receipt.publisher.connection, shard, flow: Flow::of_command(command)? })
+    let message = refusal_cause::message_of(command)?;
+    let (is_retained, is_relayed) = (matches!(command, Command::Retain { .. }), command.as_publish_once().is_some());
+    let way = keyed_hash(&encoded(&(&*receipt.topic, message.view().recipient, is_retained, is_relayed)));
+    Some(FlowKey { connection: receipt.publisher.connection, shard, way })
 }

@@ -18,6 +18,7 @@ use mqtt_runtime::testing::clock_for_test;
 use mqtt_shard::bus::{
     Fallback, LeaseEnd, Patience, Recipient, RouteOwner, SelectionRequest, Targets, ToCluster, ToWorker,
 };
+use mqtt_shard::refusal_cause::RefusalNote;
 use mqtt_shard::window::Window;
 use mqtt_shard::{Ack, Close, CloseCause, Expected, Open, Outcome, QueuePolicy, RightsChange, RightsReport, Shard};
 use mqtt_storage::{Log, MemoryDisk, Options};
@@ -252,6 +253,7 @@ impl Inner {
             ToWorker::Subscribed { token, outcome, .. } => {
                 self.subscribed.borrow_mut().insert(token, outcome);
             }
+            ToWorker::Published { outcome, .. } if RefusalNote::of(&outcome).is_some() => {}
             ToWorker::Published { connection, token, outcome } => {
                 if let Outcome::Refused(_) = outcome {
                     self.unheard.borrow_mut().push((at, ToCluster::HeardRefusal { connection, token }));
