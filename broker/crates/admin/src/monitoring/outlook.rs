@@ -45,7 +45,7 @@ pub(super) fn of(status: &Status, contents: Option<&Contents>, rate: &FillRate, 
 }
 
 fn shown_contents(contents: &Contents, room_bytes: u64) -> node::Contents {
-    let holder = |holder: &Holder, bytes| {
+    let holder = |(holder, bytes): &(Holder, u64)| {
         let (kind, name) = match holder {
             Holder::Queue(QueueName::Session(client_id)) => (HolderKind::Session, &**client_id),
             Holder::Queue(QueueName::MessageQueue(name)) => (HolderKind::MessageQueue, &**name),
@@ -53,7 +53,7 @@ fn shown_contents(contents: &Contents, room_bytes: u64) -> node::Contents {
             Holder::Retained => (HolderKind::RetainedMessages, ""),
             Holder::User(name) => (HolderKind::User, &**name),
         };
-        LargeHolder { kind, name: shortened(name), bytes }
+        LargeHolder { kind, name: shortened(name), bytes: *bytes }
     };
     node::Contents {
         room_bytes,
@@ -63,7 +63,7 @@ fn shown_contents(contents: &Contents, room_bytes: u64) -> node::Contents {
         history_bytes: contents.history_bytes,
         offline_state_bytes: contents.offline_state_bytes,
         other_bytes: contents.other_bytes,
-        largest_holders: contents.largest.iter().map(|large| holder(&large.0, large.1)).collect(),
+        largest_holders: contents.largest.iter().map(holder).collect(),
     }
 }
 
