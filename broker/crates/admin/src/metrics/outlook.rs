@@ -49,8 +49,7 @@ impl Collector for Metrics {
         let help = "1 while health warns that the store fills; the label has the arguments of ctl that free it or show what to delete";
         let mut family = encoder.encode_descriptor("storage_remedy", help, None, Gauge)?;
         if self.is_filling {
-            // Of the characters that a label must escape, a command has only the backslash.
-            let command = self.outlook.remedy().1.replace('\\', r"\\");
+            let (_, command) = self.outlook.remedy();
             gauge(1).encode(family.encode_family(&[("command", command.as_str())])?)?;
         }
         let help =
