@@ -75,7 +75,8 @@ pub(super) async fn post_notice(dial: &Dial, judge: &RefCell<Judge>, number: usi
 
 /// [`MORTAL`] connects, and its connection breaks. Its will and both presence events are owed then.
 pub(super) async fn die(dial: &Dial, judge: &RefCell<Judge>) {
-    let (will, shape) = (judge.borrow_mut().new_will(), judge.borrow().shape);
+    let shape = judge.borrow().shape;
+    let will = judge.borrow_mut().new_will();
     let (topic, payload) = (will.topic(), String::from_utf8(will.payload(shape)).expect("digits"));
     let connection = client::connect_with_will(dial, &identity(MORTAL, false), Some((&topic, &payload))).await;
     drop(connection.expect("a client with a small will connects"));
