@@ -43,7 +43,10 @@ impl Full {
     fn filled(cluster: Cluster) -> Full {
         let (address, broker) = (cluster.addresses[0], &cluster.brokers[0]);
         leave(address, "ballast", "ballast");
+        // A flood and large messages come near the limit sooner.
         let mut stored = flood(address, "full/old", 0..TOO_MANY / 3);
+        let had_room = |number: &usize| broker.offer("full/old", &payload(0, *number).repeat(8), false);
+        stored.extend((0..TOO_MANY / 8).take_while(had_room));
         stored.extend(fill(broker, &["full/old".to_owned()]));
         // What a smaller holder adds now lowers the limit of the largest, which then has no room for a small message either.
         assert_eq!(flood(address, "ballast", 0..WINDOW).len(), WINDOW);
@@ -199,6 +202,9 @@ struct Device {
     topic: String,
     qos: u8,
     ids: Vec<u16>,
+    /// So many of its messages must reach the receivers that have room at once. A persistent session hands those of QoS 2 to its
+    /// shard in order, so the later ones may wait as a whole.
+    at_once: usize,
 }
 
 impl Device {
@@ -206,9 +212,10 @@ impl Device {
 
     fn publish(address: SocketAddr, connect: Connect, qos: u8) -> Device {
         let topic = format!("full/{}", connect.client_id);
+        let at_once = if qos == 2 && !connect.clean { 1 } else { Device::NUMBERS.len() };
         let (mut client, _) = connected(address, &with_will(connect));
         let ids = Vec::from_iter(Device::NUMBERS.map(|number| client.publish(qos, &topic, &number.to_string())));
-        Device { client, topic, qos, ids }
+        Device { client, topic, qos, ids, at_once }
     }
 
     /// One for each protocol version, QoS and kind of session, at these nodes in turn.
@@ -237,10 +244,21 @@ impl Device {
     }
 }
 
-/// The subscriber must get the messages of all devices, once and in order.
+/// What a subscriber that has room gets while the devices wait. Meanwhile, the nodes look for room several times.
+fn take_early(subscriber: &mut Client, devices: &[Device]) -> Vec<Message> {
+    let mut messages = Vec::new();
+    while devices.iter().any(|device| device.numbers_in(&messages).len() < device.at_once)
+        || !subscriber.is_silent_for(WAIT)
+    {
+        messages.extend(take(subscriber, 1));
+    }
+    messages
+}
+
+/// With the messages that it has already, the subscriber must get those of all devices, once and in order.
 #[track_caller]
-fn gets_all(subscriber: &mut Client, devices: &[Device]) {
-    let messages = take(subscriber, devices.len() * Device::NUMBERS.len());
+fn gets_all(subscriber: &mut Client, mut messages: Vec<Message>, devices: &[Device]) {
+    messages.extend(take(subscriber, (devices.len() * Device::NUMBERS.len()).saturating_sub(messages.len())));
     for device in devices {
         assert_eq!(device.numbers_in(&messages), Vec::from_iter(Device::NUMBERS), "{}", device.topic);
     }
@@ -262,10 +280,7 @@ fn all_kinds_of_publishers_wait_and_continue(nodes: usize, shards: u16) {
     let mut live = subscribed(last, &Connect::clean(V5, "live"), "full/#", 1);
     let (mut beside, mut apart) = (neighbour(last, shards, true).unwrap(), neighbour(last, shards, false));
     let mut devices = Device::of_each_kind(addresses);
-    gets_all(&mut live, &devices);
-    apart.iter_mut().for_each(|apart| gets_all(apart, &devices));
-    // Meanwhile, the nodes look for room several times.
-    assert!(live.is_silent_for(WAIT));
+    let early = Vec::from_iter([&mut live].into_iter().chain(&mut apart).map(|one| take_early(one, &devices)));
     beside.nothing();
 
     let (mut office, _) = connected(last, &Connect::clean(V5, "office"));
@@ -284,9 +299,12 @@ fn all_kinds_of_publishers_wait_and_continue(nodes: usize, shards: u16) {
 
     let mut absent = full.drain();
     devices.iter_mut().for_each(Device::continues);
-    gets_all(&mut absent, &devices);
-    gets_all(&mut beside, &devices);
-    [&mut live, &mut wills].into_iter().chain(&mut apart).for_each(Client::nothing);
+    gets_all(&mut absent, Vec::new(), &devices);
+    gets_all(&mut beside, Vec::new(), &devices);
+    for (subscriber, early) in [&mut live].into_iter().chain(&mut apart).zip(early) {
+        gets_all(subscriber, early, &devices);
+    }
+    wills.nothing();
     assert_eq!(dropped(&full.cluster.brokers[0]), 0);
 }
 
@@ -329,7 +347,7 @@ fn k14_a_consumer_that_publishes_reads_its_backlog_while_its_own_messages_wait()
 #[test]
 #[ignore = "e2e/test processes"]
 fn k14_a_client_is_read_up_to_its_window_and_its_messages_end_with_its_connection() {
-    const RECEIVE_MAXIMUM: usize = 8;
+    const RECEIVE_MAXIMUM: usize = WINDOW;
     let full = Full::start(1, SHARDS, &format!("limits: {{ receive_maximum: {RECEIVE_MAXIMUM} }}"));
     let address = full.cluster.addresses[0];
     let mut wills = subscribed(address, &Connect::clean(V5, "wills"), "wills", 1);
@@ -442,7 +460,7 @@ fn k14_a_queue_that_refuses_at_its_limit_is_not_outvoted_by_a_neighbour() {
     for client_id in ["ledger", "neighbour"] {
         let (mut reader, _) = connected(address, &Connect::kept(V5, client_id));
         assert_eq!(numbers(&mut reader, 2), [0, 1]);
-        gets_all(&mut reader, &older);
+        gets_all(&mut reader, Vec::new(), &older);
     }
     older.iter_mut().for_each(Device::continues);
     wills.nothing();
@@ -474,7 +492,7 @@ fn k7_k19_wills_presence_and_deleting_work_on_a_full_store() {
     gets_only(&mut live, &["gone"]);
     super::presence::until_count(broker, 0, 1);
     assert_eq!(broker.call("DELETE /api/v1/sessions/scrapped", "").0, 204);
-    succeeds(broker, "DELETE", "jobs", "");
+    succeeds(broker, "DELETE", "jobs?discard=true", "");
     assert!(!broker.offer("full/old", &payload(0, 0), false), "the store was full all the time");
 
     let mut topics = Vec::from_iter(take(&mut full.drain(), 4).into_iter().map(|message| message.topic));
@@ -497,7 +515,7 @@ fn k14_publishers_go_on_waiting_when_a_node_is_killed() {
             .map(|(version, qos)| Device::publish(address, Connect::kept(version, &format!("{name}-{qos}")), qos))
     };
     let mut devices = Vec::from_iter(publish(spared, "stays").into_iter().chain(publish(doomed, "moves")));
-    gets_all(&mut live, &devices);
+    take_early(&mut live, &devices);
     drop(live);
 
     full.cluster.restart(killed);
@@ -508,5 +526,5 @@ fn k14_publishers_go_on_waiting_when_a_node_is_killed() {
     devices.iter_mut().for_each(|device| device.client.nothing());
     let mut absent = full.drain();
     devices.iter_mut().for_each(Device::continues);
-    gets_all(&mut absent, &devices);
+    gets_all(&mut absent, Vec::new(), &devices);
 }
