@@ -4,6 +4,7 @@
 //! - [`full_cluster`]: the same upgrade with full stores.
 //! - [`reopening`]: what a release has stored opens, and its log gives the recorded state.
 //! - [`killed_clusters`]: the same for clusters with a lagging follower and an uncommitted tail.
+//! - [`former_limits`]: the limits that old clusters got by default are lifted.
 //! - [`first_release`]: what release 0.1 has stored is exported and restored.
 //! - [`backups`]: what the backups of this build have, and which release restores them.
 //! - [`shard_snapshots`]: the same commands give the same bytes.
@@ -17,6 +18,7 @@
 mod backups;
 mod client_events;
 mod first_release;
+mod former_limits;
 mod full_cluster;
 mod killed_clusters;
 mod logs;

@@ -6,7 +6,7 @@ use std::rc::Rc;
 use std::time::{Duration, Instant};
 
 use mqtt_admin_api::cluster::finalize_cluster;
-use mqtt_admin_api::settings::get_queue_limits;
+use mqtt_shard::limits::UNLIMITED;
 use mqtt_test_support::broker::{Broker, PATIENCE, program};
 use mqtt_test_support::client::Client;
 use mqtt_test_support::ledger::client::{Dial, Wire};
@@ -19,7 +19,9 @@ use tokio::net::TcpStream;
 use tokio::sync::watch;
 
 use crate::upgrades::nodes::{Alone, FILES, Nodes, files, log, ready};
-use crate::upgrades::{long_queues, read_rules, rejections_and_terms, releases, state, stored_users, suspensions};
+use crate::upgrades::{
+    former_limits, long_queues, read_rules, rejections_and_terms, releases, state, stored_users, suspensions,
+};
 
 const NODES: usize = 3;
 const SHAPE: Shape = Shape { publishers: 2, persistent: 4, passing: 0, contended: 0, pace: Duration::from_millis(20) };
@@ -148,16 +150,14 @@ impl Cluster {
         self
     }
 
-    /// The finalized cluster keeps the limits that it had, until they are lifted.
+    /// The finalized cluster loses the limits that it got by default, and keeps its class until that is deleted.
     fn outgrows_its_limits(&self, mut long: Numbered) {
         let (broker, address) = (&self.brokers[0], self.nodes.clients[0]);
         let mut earlier_segments = Vec::new();
         if self.release.has_long_queues() {
             earlier_segments = broker.queue_segments();
         } else {
-            let limits = broker.answer(get_queue_limits()).unwrap();
-            let defaults = [limits.messages_max, limits.bytes_max, limits.per_shard.queue_bytes_max];
-            assert_eq!(defaults, [100_000, 64 << 20, 256 << 20], "{limits:?}");
+            former_limits::until_limits(broker, [UNLIMITED; 3]);
         }
         long.publish(address, QUEUE_LIMIT + 10..QUEUE_LIMIT + 20);
         assert_eq!(broker.call("PUT /api/v1/queues", "{}").0, 200);

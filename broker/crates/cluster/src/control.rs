@@ -6,6 +6,7 @@ pub(super) mod bootstrap;
 pub mod fitness;
 pub(super) mod leases;
 pub(super) mod placement;
+pub mod queue_file;
 pub(super) mod reconfiguration;
 pub mod recovery;
 pub(super) mod replica;

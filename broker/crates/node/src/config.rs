@@ -29,6 +29,7 @@ pub use devices::Devices;
 pub use error::ConfigError;
 use mqtt_auth::limits::ConsumerStall;
 use mqtt_auth::{AclMode, ClientIdRule, IssuerSettings, LoginServerSettings, Policy};
+use mqtt_cluster::control::queue_file::WrittenKeys;
 pub use mqtt_frontend::listener::settings::{
     CertificateFiles, ClientCertificates, Listen, ListenTls, Network, TlsVersion, UserFrom,
 };
@@ -152,8 +153,10 @@ pub struct Config {
     pub replication_factor: Option<u8>,
     /// Number of shards, if this node founds the cluster.
     pub shards: u16,
-    /// Limits of the session queues, if this node founds the cluster.
+    /// Limits of the session queues.
     pub queues: QueuePolicy,
+    /// Those of them that the file has.
+    pub queue_keys: WrittenKeys,
     /// When a consumer counts as stalled.
     pub consumer_stall: ConsumerStall,
     /// Limits on what teams store.
@@ -327,7 +330,10 @@ impl Config {
 
     fn read(path: &Path, text: &str, run: &Run) -> Result<Config, ConfigError> {
         CHANGES.check(path, text, run).map_err(ConfigError::Outdated)?;
-        Config::validate(parse(path, text)?, run).map_err(|error| error.at(path, text))
+        let config = Config::validate(parse(path, text)?, run).map_err(|error| error.at(path, text))?;
+        let file: serde_yaml::Value = serde_yaml::from_str(text).unwrap_or_default();
+        let is_written = |key: &str| !key.split('.').fold(&file["queues"], |above, name| &above[name]).is_null();
+        Ok(Config { queue_keys: WrittenKeys::new(&config.queues, is_written), ..config })
     }
 
     fn validate(file: file::File, run: &Run) -> Result<Config, ConfigError> {
@@ -413,6 +419,7 @@ impl Config {
             },
             consumer_stall: queues.consumer_stall_seconds.map(|seconds| ConsumerStall { seconds }).unwrap_or_default(),
             queues: queue_policy(queues)?,
+            queue_keys: WrittenKeys::default(),
             quotas: Quotas::new(file.quotas.unwrap_or_default())
                 .map_err(|error| ConfigError::value(&error.key, &error.value, &error.remedy))?,
             repair_after_seconds: match replication.repair_after_seconds {

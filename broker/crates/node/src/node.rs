@@ -48,7 +48,7 @@ pub use zone_file::with_zone_from_file;
 use crate::config::flags::Run;
 use crate::config::{Config, Listen, Peers, StorageSize};
 use crate::limits;
-use crate::reload::{AdminTokens, ReloadRequest, Reloader, SetLogFilter};
+use crate::reload::{AdminTokens, QueueReloader, ReloadRequest, Reloader, SetLogFilter};
 
 /// A running node.
 pub struct Node {
@@ -153,9 +153,18 @@ pub async fn start(config: Config, run: Run, set_log_filter: Option<SetLogFilter
 
     let listener_states: Vec<Arc<ListenerState>> =
         listeners.iter().map(|(_, listener)| listener.state.clone()).collect();
+    let (has_tried_queues, queues_tried) = watch::channel(false);
     for (sockets, listener) in listeners {
         for socket in sockets {
-            accept_clients(socket, listener.clone(), &handles, &cluster, &auth, client_log.clone());
+            accept_clients(
+                socket,
+                listener.clone(),
+                &handles,
+                &cluster,
+                &auth,
+                client_log.clone(),
+                queues_tried.clone(),
+            );
         }
     }
     if let Some(seconds) = config.sys_interval_seconds {
@@ -175,6 +184,7 @@ pub async fn start(config: Config, run: Run, set_log_filter: Option<SetLogFilter
     let monitor = Monitor::new(&config.node_name, clock.clone());
     let peer_files = config.cluster.as_ref().map(peer_files);
     let absence_seconds_max = Arc::new(AtomicU32::new(config.absence_seconds_max));
+    let queues = QueueReloader::new(cluster.clone(), &config, has_tried_queues);
     let reloader = Reloader {
         run,
         config,
@@ -185,7 +195,7 @@ pub async fn start(config: Config, run: Run, set_log_filter: Option<SetLogFilter
     };
     let quotas_in_force = quotas.subscribe();
     let (told, absence) = (monitor.clone(), absence_seconds_max.clone());
-    tokio::spawn(reloader.run(requests, move |report, Reloader { config, .. }| {
+    tokio::spawn(reloader.run(requests, queues, move |report, Reloader { config, .. }| {
         told.reloaded(report);
         quotas.send_replace(config.quotas.clone());
         absence.store(config.absence_seconds_max, Ordering::Relaxed);
@@ -255,12 +265,14 @@ fn accept_clients(
     cluster: &ClusterHandle,
     auth: &AuthHandle,
     client_log: Arc<ClientLog>,
+    mut queues_tried: watch::Receiver<bool>,
 ) {
     let accepted = workers.iter().map(|worker| worker.accepted.clone()).collect();
     let mut status = cluster.status.clone();
     let mut catching_up = auth.checker().verified().catching_up().subscribe();
     let started = async move {
         let _ = status.wait_for(|status| status.serving).await;
+        let _ = queues_tried.wait_for(|tried| *tried).await;
         let _ = catching_up.wait_for(|catching_up| !catching_up).await;
     };
     tokio::spawn(async move {

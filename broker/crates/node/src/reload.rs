@@ -8,6 +8,7 @@
 mod changes;
 mod issuer_keys;
 mod passwords;
+mod queues;
 mod sources;
 #[cfg(test)]
 mod tests;
@@ -37,6 +38,7 @@ use tokio::time::{MissedTickBehavior, interval};
 
 pub(crate) use self::passwords::at_start as passwords_at_start;
 pub use self::passwords::of_user as passwords_of_user;
+pub use self::queues::QueueReloader;
 pub(crate) use self::sources::at_start as sources_at_start;
 use self::text::Text;
 use crate::config::flags::Run;
@@ -146,6 +148,7 @@ impl Reloader {
     pub async fn run(
         mut self,
         mut requests: mpsc::Receiver<ReloadRequest>,
+        mut queues: QueueReloader,
         mut tell: impl FnMut(&Report, &Reloader),
     ) -> Result<()> {
         use tokio::signal::unix::{SignalKind, signal};
@@ -182,6 +185,11 @@ impl Reloader {
                     None => return Ok(()),
                 },
                 _ = hangup.recv() => None,
+                () = queues.due() => match queues.catch_up(&self.config).await {
+                    // Another reload replaces the report of the failure.
+                    true => None,
+                    false => continue,
+                },
                 _ = look.tick() => {
                     let now = self.stamps();
                     if now == seen || std::mem::replace(&mut before, now.clone()) != now {
@@ -193,8 +201,10 @@ impl Reloader {
             // Remember the files' state before reading them: a change meanwhile is then noticed at the next check.
             seen = self.stamps();
             // Large files take a while, and this thread accepts connections and answers health checks.
-            let report;
+            let mut report;
             (report, self) = spawn_blocking(move || (self.reload(), self)).await?;
+            queues.reload(&self.config, &mut report).await;
+            report.ignored.iter().for_each(|words| tracing::warn!("{words}"));
             for key in &report.restart_needed {
                 tracing::warn!(key, "the setting has changed and takes effect after a restart");
             }

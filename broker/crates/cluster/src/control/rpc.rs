@@ -14,6 +14,7 @@ use mqtt_shard::{QueuePolicy, policy_record};
 use serde::{Deserialize, Serialize};
 
 use crate::control::fitness::{LinkReports, Standings};
+use crate::control::queue_file::QueueEdit;
 use crate::control::recovery::Survivor;
 use crate::control::restore::RestoreStep;
 use crate::control::route_locks::RouteLockStep;
@@ -170,6 +171,8 @@ pub(crate) enum ControlRequest {
     RouteLocks(RouteLockStep),
     /// To one node: it answers once it has applied this version of the control state.
     AwaitVersion(u64),
+    /// Apply the section `queues` of a node's file. Sent only from cluster version 9 on.
+    EditQueues(Box<QueueEdit>),
 }
 
 /// The leader's answer.

@@ -12,6 +12,7 @@ use mqtt_shard::message_queue::{Catalog, CatalogError, Declaration, QueueId};
 use mqtt_shard::{QueuePolicy, policy_record};
 use serde::{Deserialize, Serialize};
 
+use crate::control::queue_file::{QueueEdit, WrittenKeys};
 use crate::control::recovery::{Recovery, Survivor};
 use crate::control::restore::{Restore, RestoreStep};
 use crate::control::route_locks::RouteLockStep;
@@ -76,6 +77,9 @@ pub struct Control {
     /// The shards whose routes are locked, and since which version. A snapshot has them after the suspensions, if there are any.
     #[serde(skip)]
     pub route_locks: BTreeMap<ShardId, u64>,
+    /// The keys of `queues` that each node has last applied, by its name. A snapshot has them after the locks, if there are any.
+    #[serde(skip)]
+    pub queue_files: BTreeMap<String, WrittenKeys>,
 }
 
 /// A member of the cluster.
@@ -240,6 +244,8 @@ pub enum ControlCommand {
     Suspension(NodeIncarnation, SuspensionStep),
     /// Lock or unlock the routes of shards. From cluster version 7 on.
     RouteLocks(RouteLockStep),
+    /// Apply the section `queues` of a node's file. From cluster version 9 on.
+    EditQueues(Box<QueueEdit>),
 }
 
 /// A node that joins.
@@ -331,6 +337,7 @@ impl Control {
             ControlCommand::ChangeBans { change, now_ms } => self.change_bans(change, *now_ms),
             ControlCommand::Suspension(origin, step) => self.step_suspension(*origin, step),
             ControlCommand::RouteLocks(step) => self.step_route_locks(step),
+            ControlCommand::EditQueues(edit) => self.edit_queues(edit),
         };
         match changed {
             Ok(changed) => {

@@ -66,6 +66,7 @@ impl ClusterNode {
             ClusterRequest::Leave { name, leaving, answer } => send(answer, self.set_leaving(name, leaving).await),
             ClusterRequest::Queues { set, answer } => send(answer, self.queue_policy(set).await),
             ClusterRequest::SetQueues { policy, answer } => send(answer, self.set_queue_policy(policy).await),
+            ClusterRequest::ApplyQueueFile(file, answer) => send(answer, self.apply_queue_file(&file).await),
             ClusterRequest::MessageQueues(request) => self.queue_request(request).await,
             ClusterRequest::Bans(request) => self.ban_request(request).await,
             ClusterRequest::Users(request) => self.user_request(request).await,

@@ -26,6 +26,7 @@ use mqtt_storage::Log;
 use tokio::sync::{mpsc, oneshot, watch};
 use tokio::time::{MissedTickBehavior, interval};
 
+use crate::control::queue_file::QueueFile;
 use crate::control::status::Status;
 use crate::host::ShardHost;
 pub use crate::host::session_queues::{LedSessions, Peek, SessionRequest};
@@ -178,6 +179,8 @@ pub enum ClusterRequest {
         /// Receives the result.
         answer: oneshot::Sender<Result<QueuePolicy, QueueError>>,
     },
+    /// Applies the edits of this node's section `queues`, and answers with the cluster version at which it did.
+    ApplyQueueFile(Box<QueueFile>, oneshot::Sender<Result<ClusterVersion, QueueError>>),
     /// A request about message queues.
     MessageQueues(QueueRequest),
     /// A request about bans.

@@ -30,6 +30,8 @@ pub(super) struct Bootstrap {
     begins_anew: bool,
     /// Why this node has not bootstrapped a cluster, while it belongs to none.
     obstacle: Option<String>,
+    /// This process has bootstrapped its cluster.
+    has_founded: bool,
 }
 
 /// Whether this node is about to bootstrap a cluster.
@@ -46,6 +48,10 @@ enum Claim {
 }
 
 impl Bootstrap {
+    pub(super) fn has_founded(&self) -> bool {
+        self.has_founded
+    }
+
     pub(super) fn obstacle(&self) -> Option<&str> {
         self.obstacle.as_deref()
     }
@@ -192,6 +198,7 @@ impl ClusterNode {
         let (queues, founder) = (self.config.queues.clone().for_version(version)?, self.joiner());
         let version = self.apply(ControlCommand::Found { cluster, shards, factor, queues, founder }).await?;
         tracing::info!(shards, "bootstrapped the cluster");
+        self.bootstrap.borrow_mut().has_founded = true;
         self.save_identity(cluster, false).await?;
         self.belongs_from(version);
         if self.bootstrap.borrow().begins_anew {

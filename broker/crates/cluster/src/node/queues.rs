@@ -4,12 +4,14 @@ use std::rc::Rc;
 use std::sync::Arc;
 use std::time::Duration;
 
+use mqtt_model::cluster_version::ClusterVersion;
 use mqtt_model::encoding::encoded;
 use mqtt_model::identity::{ShardId, stable_hash};
 use mqtt_shard::QueuePolicy;
 use mqtt_shard::message_queue::{Catalog, CatalogError, Declaration, DeclaredQueue, PartitionId};
 use tokio::time::{sleep, timeout};
 
+use crate::control::queue_file::{QueueEdit, QueueFile};
 use crate::control::rpc::ControlRequest;
 use crate::control::state::{Control, ControlAnswer};
 use crate::node::ClusterNode;
@@ -20,6 +22,8 @@ use crate::node::api::{QueueError, QueueRequest};
 const APPLIED_TIMEOUT: Duration = Duration::from_secs(2);
 /// The pause between two checks of that.
 const APPLIED_POLL: Duration = Duration::from_millis(5);
+/// How often a file is offered while other changes of the control state come in between.
+const EDIT_ATTEMPTS_MAX: usize = 16;
 
 impl ClusterNode {
     pub(super) async fn set_queue_policy(&self, policy: QueuePolicy) -> Result<QueuePolicy, QueueError> {
@@ -28,6 +32,35 @@ impl ClusterNode {
             Some(ControlAnswer::Done(_)) => Ok(policy),
             _ => Err(QueueError::Unavailable),
         }
+    }
+
+    pub(super) async fn apply_queue_file(&self, file: &QueueFile) -> Result<ClusterVersion, QueueError> {
+        let (node, has_founded) = (&self.config.name, self.bootstrap.borrow().has_founded());
+        for _ in 0..EDIT_ATTEMPTS_MAX {
+            let control = self.confirmed_control().await.map_err(|_| QueueError::Unavailable)?;
+            let (version, checked) = (control.cluster_version, control.version);
+            let queues = file.policy_for(&control, node, has_founded);
+            let queues = queues.for_version(version).map_err(CatalogError::Conflict)?;
+            let is_changed = queues != control.queues;
+            let request = if version.has_queue_files() && control.queue_files.get(node) != Some(&file.keys) {
+                let edit = QueueEdit { checked, node: node.clone(), keys: file.keys.clone(), queues: queues.clone() };
+                ControlRequest::EditQueues(Box::new(edit))
+            } else if is_changed {
+                ControlRequest::SetQueues(queues.clone())
+            } else {
+                return Ok(version);
+            };
+            match self.command(request).await {
+                Some(ControlAnswer::Done(done)) => drop(self.control_from(done).await),
+                Some(ControlAnswer::Outdated) => continue,
+                _ => break,
+            }
+            if is_changed {
+                tracing::info!(before = ?control.queues, now = ?queues, "changed the limits of queues");
+            }
+            return Ok(version);
+        }
+        Err(QueueError::Unavailable)
     }
 
     pub(super) async fn queue_request(&self, request: QueueRequest) {

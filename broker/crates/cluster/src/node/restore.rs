@@ -7,6 +7,7 @@ use mqtt_shard::ban::BanChange;
 use mqtt_shard::message_queue::Declaration;
 use tokio::sync::oneshot;
 
+use crate::control::queue_file::without_former_defaults;
 use crate::control::restore::{Restore, RestoreStep};
 use crate::control::rpc::ControlRequest;
 use crate::control::state::ControlAnswer;
@@ -126,7 +127,7 @@ impl ClusterNode {
         mut declarations: Vec<Declaration>,
     ) -> Result<(), QueueError> {
         if let Some(queues) = queues {
-            self.set_queue_policy(queues).await?;
+            self.set_queue_policy(without_former_defaults(queues)).await?;
         }
         // Dead-letter queues come before those that name them.
         declarations.sort_by_key(|declaration| !declaration.dead_letters);

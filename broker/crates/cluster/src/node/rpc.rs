@@ -149,6 +149,7 @@ impl ClusterNode {
             },
             ControlRequest::IncarnationEnded(origin) => ControlCommand::Unreachable(origin),
             ControlRequest::SetQueues(queues) => ControlCommand::SetQueues(queues),
+            ControlRequest::EditQueues(edit) => ControlCommand::EditQueues(edit),
             ControlRequest::Leave { name, leaving } => ControlCommand::Leave { name, leaving },
             ControlRequest::SetFactor(factor) => ControlCommand::SetFactor(factor),
             ControlRequest::SetVersion { version, checked } => ControlCommand::SetVersion { version, checked },

@@ -3,10 +3,12 @@
 use mqtt_model::cluster_version::ClusterVersion;
 use mqtt_model::identity::ShardId;
 use mqtt_replication::StateMachine as _;
+use mqtt_shard::QueuePolicy;
 use mqtt_shard::ban::Bans;
 use mqtt_test_support::golden;
 use mqtt_test_support::golden::check_golden_bytes;
 
+use crate::control::queue_file::WrittenKeys;
 use crate::control::rpc::{ControlRequest, ControlResponse};
 use crate::control::state::{Control, Proposal};
 use crate::links::frames::{Frame, Hello};
@@ -41,7 +43,8 @@ fn golden_bytes_of_the_control_group() {
             format!("{control:?}")
                 .replace(&no_bans, "")
                 .replace(", suspensions: {}", "")
-                .replace(", route_locks: {}", ""),
+                .replace(", route_locks: {}", "")
+                .replace(", queue_files: {}", ""),
         ))
     };
     for version in ClusterVersion::ALL {
@@ -50,6 +53,10 @@ fn golden_bytes_of_the_control_group() {
     let (cluster_version, route_locks) = (ClusterVersion::V7, [(ShardId(1), 129)].into());
     let locked = Control { cluster_version, route_locks, ..Control::default() }.snapshot().to_bytes().to_vec();
     golden::check_lines("control-snapshot-7-locks", vec![("RouteLocks".to_owned(), locked)], read);
+    let queue_files = [("a".to_owned(), WrittenKeys::new(&QueuePolicy::unlimited(), |_| true))].into();
+    let control = Control { cluster_version: ClusterVersion::V9, queue_files, ..Control::default() };
+    let with_files = vec![("QueueFiles".to_owned(), control.snapshot().to_bytes().to_vec())];
+    golden::check_lines("control-snapshot-9-queue-files", with_files, read);
     let with_bans = |(name, bans)| (name, samples(ClusterVersion::V4, &bans).remove(0).1);
     golden::check_lines(
         "control-snapshot-4-bans",

@@ -101,11 +101,12 @@ pub struct File {
     pub sessions: Option<Sessions>,
     /// The retained state of each client on `$SYS/presence/CLIENT_ID`. It needs the same settings on every node.
     pub presence: Option<Presence>,
-    /// Queues of persistent sessions, of the cluster that this node bootstraps. `PUT /api/v1/queues` of the admin API changes them
-    /// later. Only `consumer_stall_seconds` is a setting of each node.
+    /// Queues of persistent sessions. Only `consumer_stall_seconds` is a setting of each node. The other keys belong to the whole cluster,
+    /// which has the value of the last edit: in the file of any node, at its reload or start, or by `PUT /api/v1/queues`. A key that you
+    /// delete returns to its default. See [Limits of queues](../operating/changes.md#limits-of-queues).
     pub queues: Option<Queues>,
-    /// Limits on what teams store: at most 256, with 4096 prefixes in all. The prefixes of two quotas must not overlap. Give all nodes the
-    /// same list; see [Quotas](../sizing.md#quotas).
+    /// Limits on what teams store: at most 256, with 4096 prefixes in all. The prefixes of two quotas must not overlap. A full quota
+    /// drops nothing: a publisher of MQTT 5.0 gets 0x97, and one of 3.1.1 waits. Give all nodes the same list; see [Quotas](../sizing.md#quotas).
     pub quotas: Option<Vec<Quota>>,
     /// Limits of each client and connection. A `packet_bytes_max` above its range, up to 268435455, is lowered with a warning.
     pub limits: Option<Limits>,
@@ -388,22 +389,26 @@ pub struct Provisioner {
 #[derive(Clone, Debug, Default, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Queues {
-    /// What happens at a limit: `drop_oldest`, `drop_newest`, or `refuse`, which refuses the publish (0x97) if no other queue
-    /// takes it.
+    /// What happens at a queue's own `messages_max` or `bytes_max`: `drop_oldest`, `drop_newest` or `refuse`. With `refuse`, a publisher of
+    /// MQTT 5.0 gets 0x97 and one of 3.1.1 waits, whatever other queues do. A full store or quota drops nothing.
     /// Default: `drop_oldest`.
+    /// Reload: yes.
     pub overflow: Option<Overflow>,
     /// Messages in one queue. With `drop_oldest`, messages that may be in flight to a connected client do not count.
-    /// Default: what the disk holds.
+    /// Default: no limit; publishers wait when the store is full.
     /// Range: 1 to 1000000000000000.
+    /// Reload: yes.
     pub messages_max: Option<u64>,
     /// Size of those messages together, with topics, properties and 64 bytes for each.
-    /// Default: what the disk holds.
+    /// Default: no limit.
     /// Range: 1 to 1000000000000000.
+    /// Reload: yes.
     pub bytes_max: Option<u64>,
     /// Up to 32 classes of sessions with other limits, by user or client id. The first class that matches a session applies.
     /// Default: none.
+    /// Reload: yes.
     pub classes: Option<Vec<QueueClass>>,
-    /// Limits of each shard. One user gets about half of the sessions and of the retained messages.
+    /// Limits of each shard, which drop nothing. One user gets about half of the sessions and of the retained messages.
     pub per_shard: Option<ShardLimits>,
     /// How long the oldest message of a group, a bridge or a connected client may stay unfinished before health reports
     /// [a stall](../operating/monitoring.md#consumers). Raise it for groups whose workers run only now and then. 0 reports no stalls.

@@ -210,6 +210,7 @@ fn every_default_that_is_a_value_is_the_parsers() {
         let Some(value) = literal.filter(is_value) else { continue };
         let (said, silent) = (load(&file_with(&key.path, Some(value))), load(&file_with(&key.path, None)));
         let (mut said, silent) = (said.unwrap(), silent.unwrap());
+        said.queue_keys = silent.queue_keys.clone();
         // Each of these is also the default of another limit, but only if it is set.
         match key.path.as_str() {
             "limits.packet_bytes_max" => said.edge_packet_bytes_max = silent.edge_packet_bytes_max,

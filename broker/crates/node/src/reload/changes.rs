@@ -46,11 +46,11 @@ impl Reloader {
             // Flags and variables do not change.
             user: _,
             has_unused_certificate: _,
-            // Of a cluster that is founded; the API changes both later.
-            replication_factor: _,
-            queues: _,
-            restore_from: _,
-            awaits_restore: _,
+            replication_factor,
+            queues,
+            queue_keys,
+            restore_from,
+            awaits_restore,
             quotas,
             shards,
             repair_after_seconds,
@@ -65,6 +65,18 @@ impl Reloader {
             presence,
         } = new;
         old.source = source;
+        // `QueueReloader` applies and reports these.
+        (old.queues, old.queue_keys) = (queues, queue_keys);
+        for (key, is_edited, remedy) in [
+            ("replication.factor", replication_factor != old.replication_factor, "use PUT /api/v1/replication"),
+            ("replication.shards", shards != old.shards, "restore a backup into a new cluster"),
+            ("restore_from", restore_from.is_some() && restore_from != old.restore_from, "start a new cluster"),
+            ("awaits_restore", awaits_restore && !old.awaits_restore, "start a new cluster"),
+        ] {
+            report
+                .ignored
+                .extend(is_edited.then(|| format!("{key}: counts only when a cluster is bootstrapped; {remedy}")));
+        }
         let mut changed = |key: &str, is_same: bool| {
             if !is_same {
                 report.restart_needed.push(key.to_owned());
@@ -84,7 +96,6 @@ impl Reloader {
         changed("probe_interval_seconds", probe_interval_seconds == old.probe_interval_seconds);
         changed("telemetry", telemetry == old.telemetry);
         changed("cluster", cluster == old.cluster);
-        changed("replication.shards", shards == old.shards);
         changed("replication.repair_after_seconds", repair_after_seconds == old.repair_after_seconds);
         changed("replication.commit_delay_ms", commit_delay_ms == old.commit_delay_ms);
         changed("replication.pause_max_ms", pause_max_ms == old.pause_max_ms);

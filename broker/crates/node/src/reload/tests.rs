@@ -47,6 +47,22 @@ fn other_proxies_need_a_restart_at_every_reload() {
     }
 }
 
+#[test]
+fn a_key_that_only_a_bootstrap_reads_is_reported_as_ignored() {
+    let (mut reloader, file) = reloader("");
+    for (text, key) in [
+        ("replication: {factor: 5}", "replication.factor"),
+        ("replication: {shards: 2}", "replication.shards"),
+        ("restore_from: backup", "restore_from"),
+        ("awaits_restore: true", "awaits_restore"),
+    ] {
+        fs::write(&file, text).unwrap();
+        let report = reloader.reload();
+        assert!(matches!(&report.ignored[..], [words] if words.starts_with(key)), "{report:?}");
+        assert!(report.failed.is_empty() && report.restart_needed.is_empty(), "{report:?}");
+    }
+}
+
 #[tokio::test(start_paused = true)]
 async fn a_change_during_the_start_is_reloaded_and_not_reported_before() {
     let (reloader, file) = reloader("");
@@ -55,7 +71,9 @@ async fn a_change_during_the_start_is_reloaded_and_not_reported_before() {
     let ((ask, requests), (answer, first), (tell, mut told)) =
         (mpsc::channel(1), oneshot::channel(), mpsc::unbounded_channel());
     ask.send(ReloadRequest::Last(answer)).await.unwrap();
-    tokio::spawn(reloader.run(requests, move |report, _| tell.send(report.clone()).unwrap()));
+    let (_channels, cluster) = mqtt_cluster::node::api::channels();
+    let queues = QueueReloader::new(cluster, &reloader.config, watch::Sender::new(false));
+    tokio::spawn(reloader.run(requests, queues, move |report, _| tell.send(report.clone()).unwrap()));
     assert_eq!(first.await.unwrap().config_sha256, Some(source::sha256("")));
     let report = tokio::time::timeout(10 * LOOK, told.recv()).await.unwrap().unwrap();
     assert_eq!((report.config_sha256, report.reloaded), (Some(source::sha256(text)), vec!["limits".to_owned()]));

@@ -83,6 +83,10 @@ impl StateMachine for Control {
         };
         // The state consists of maps of known length and plain values, which postcard can always encode.
         let encoded = match self.cluster_version.has_message_queues() {
+            true if !self.queue_files.is_empty() => {
+                let earlier = (self, &self.catalog, &self.restore, &self.bans, &self.suspensions, &self.route_locks);
+                postcard::to_extend(&(earlier, &self.queue_files), header)
+            }
             true if !self.route_locks.is_empty() => {
                 let all = (self, &self.catalog, &self.restore, &self.bans, &self.suspensions, &self.route_locks);
                 postcard::to_extend(&all, header)
@@ -114,8 +118,9 @@ impl StateMachine for Control {
         };
         let (bans, rest) = take_optional(rest).map_err(|error| invalid(error.to_string()))?;
         let (suspensions, rest) = take_optional(rest).map_err(|error| invalid(error.to_string()))?;
-        let (route_locks, _) = take_optional(rest).map_err(|error| invalid(error.to_string()))?;
-        *self = Control { cluster_version, catalog, restore, bans, suspensions, route_locks, ..state };
+        let (route_locks, rest) = take_optional(rest).map_err(|error| invalid(error.to_string()))?;
+        let (queue_files, _) = take_optional(rest).map_err(|error| invalid(error.to_string()))?;
+        *self = Control { cluster_version, catalog, restore, bans, suspensions, route_locks, queue_files, ..state };
         Ok(())
     }
 }
