@@ -178,7 +178,7 @@ spec:
                     type: integer
                 type: object
               messagesMax:
-                description: 'Most messages; each partition gets an equal share. Unset: the disk is the limit.'
+                description: 'Most messages; each partition gets an equal share. Unset: no limit, and publishers wait when the store is full.'
                 format: int64
                 maximum: 1000000000000000.0
                 minimum: 1.0
@@ -186,7 +186,9 @@ spec:
                 type: integer
               overflow:
                 default: Refuse
-                description: 'What happens at a limit: `Refuse`, which refuses the publish (0x97) whatever other queues do, `DropOldest` or `DropNewest`.'
+                description: |-
+                  What happens at `messagesMax` or `bytesMax`: `Refuse`, `DropOldest` or `DropNewest`. With `Refuse`, a publisher of MQTT 5.0 gets 0x97
+                  and one of 3.1.1 waits, whatever other queues do. A full store or quota drops nothing.
                 enum:
                 - DropOldest
                 - DropNewest

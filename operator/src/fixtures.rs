@@ -84,7 +84,7 @@ pub(crate) fn record() -> ClusterRecord {
     ClusterRecord {
         token: "token".to_owned(),
         resource: "uid-mqtt".to_owned(),
-        unlimited_queues: true,
+        stored_defaults: Some(Vec::new()),
         ..ClusterRecord::default()
     }
 }

@@ -40,7 +40,7 @@ fn the_broker_takes_every_setting_of_the_resource() {
     let config = load(&config_file("full.yaml")).unwrap();
     let tls: Vec<bool> = config.listeners.iter().map(|listener| listener.tls.is_some()).collect();
     assert_eq!(tls, [false, true, false, true, true]);
-    assert_eq!((config.queues.classes.len(), config.queues.per_shard.sessions_max), (1, 4_000_000));
+    assert_eq!(config.queue_keys, Default::default(), "the file would compete with the operator's requests");
 }
 
 #[test]

@@ -54,8 +54,8 @@ pub(crate) struct ClusterRecord {
     pub pod_ids: PodIds,
     /// Its brokers get default CPU and memory. A cluster from before there were defaults may need more, and must not get a limit.
     pub default_resources: bool,
-    /// Limits of queues that its resource leaves unset stand for the disk; see `queue_limits::unset_is_unlimited`.
-    pub unlimited_queues: bool,
+    /// The fields of `queue_limits::stored_defaults`; `None` in the record of an earlier operator.
+    pub stored_defaults: Option<Vec<String>>,
     /// It admits anonymous clients although its resource does not ask for that; see `legacy::stays_open`.
     pub stays_open: bool,
     /// Its pods of release 0.1, for as long as its volumes may have data of that release.
@@ -82,6 +82,8 @@ const LISTENERS: &str = "listeners";
 const DISRUPTION_BUDGET: &str = "disruption-budget";
 const POD_IDS: &str = "pod-ids";
 const DEFAULT_RESOURCES: &str = "default-resources";
+const STORED_DEFAULTS: &str = "stored-defaults";
+/// Without this key, an operator of 0.7 gives unset limits of queues the defaults of release 0.2.
 const UNLIMITED_QUEUES: &str = "unlimited-queues";
 const STAYS_OPEN: &str = "stays-open";
 const LEGACY_PODS: &str = "legacy-pods";
@@ -121,7 +123,7 @@ impl ClusterRecord {
             disruption_budget: reader.json(DISRUPTION_BUDGET).unwrap_or_default(),
             pod_ids: reader.json(POD_IDS).unwrap_or_default(),
             default_resources: reader.text(DEFAULT_RESOURCES).is_some(),
-            unlimited_queues: reader.text(UNLIMITED_QUEUES).is_some(),
+            stored_defaults: reader.json(STORED_DEFAULTS),
             stays_open: reader.text(STAYS_OPEN).is_some(),
             legacy_pods: reader.json(LEGACY_PODS),
             restore: reader.json(RESTORE),
@@ -166,7 +168,7 @@ impl ClusterRecord {
             disruption_budget,
             pod_ids,
             default_resources,
-            unlimited_queues,
+            stored_defaults,
             stays_open,
             legacy_pods,
             restore,
@@ -194,7 +196,8 @@ impl ClusterRecord {
             ),
             (POD_IDS, (*pod_ids != PodIds::Image).then(|| json!(pod_ids).to_string())),
             (DEFAULT_RESOURCES, default_resources.then(|| "true".to_owned())),
-            (UNLIMITED_QUEUES, unlimited_queues.then(|| "true".to_owned())),
+            (STORED_DEFAULTS, stored_defaults.as_ref().map(|fields| json!(fields).to_string())),
+            (UNLIMITED_QUEUES, Some("true".to_owned())),
             (STAYS_OPEN, stays_open.then(|| "true".to_owned())),
             (LEGACY_PODS, legacy_pods.as_ref().map(|pods| json!(pods).to_string())),
             (RESTORE, restore.map(|stage| json!(stage).to_string())),
@@ -241,7 +244,7 @@ mod tests {
         let in_database = ClusterRecord { in_database: [0, 2].into(), database: Some(database), ..founded.clone() };
         let with_defaults = ClusterRecord {
             default_resources: true,
-            unlimited_queues: true,
+            stored_defaults: Some(Vec::new()),
             stays_open: true,
             inherited: true,
             salt_key: Some("k".to_owned()),

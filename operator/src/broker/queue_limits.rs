@@ -1,26 +1,38 @@
-//! The limits of the queues of sessions (`spec.queues`). The configuration file has them when a cluster is founded; later the brokers
-//! are told. Deliberately absent: declared queues (`queues`).
+//! The limits of the queues of sessions (`spec.queues`), which the brokers are told through their admin API. Deliberately absent: declared
+//! queues (`queues`).
 
-use kube::Resource;
+use kube::{Resource, ResourceExt};
+use serde_json::Value;
 
 use crate::{
     broker::{cluster_record::ClusterRecord, observe::Observed},
     broker_client::{self, QueueLimits},
     controller::Context,
     kubernetes::event::Event,
-    resources::{MqttBroker, Queues, UNLIMITED},
+    resources::{MqttBroker, UNLIMITED},
 };
 
-/// Whether limits that the resource leaves unset stand for the disk.
+/// The manifest of the last `kubectl apply`, which has no defaults.
+const LAST_APPLIED: &str = "kubectl.kubernetes.io/last-applied-configuration";
+
+/// The fields that have the default which the definition of release 0.2 stored in each resource. They count as unset.
 ///
-/// The definition of release 0.2 stored its defaults in each resource, so removing one is a request. A resource that has none
-/// although its cluster is from then has asked for nothing: it keeps those defaults until it has had all three. A cluster whose record
-/// is lost gets the disk, since lower limits would drop messages.
-pub(crate) fn unset_is_unlimited(queues: &Queues, record: &ClusterRecord, observed: &Observed) -> bool {
-    let before = observed.cluster_record.as_deref().and_then(ClusterRecord::read);
-    let is_from_then = before.is_some_and(|before| before.token == record.token && !before.unlimited_queues);
-    !is_from_then
-        || [queues.messages_max, queues.bytes_max, queues.per_shard.queue_bytes_max].iter().all(Option::is_some)
+/// Such a resource has all three limits, or at least that of a shard. One without a record may be a saved copy or a new one, so it needs
+/// all three defaults. A field is chosen for good once it has had another value, or a manifest is known to have it.
+pub(crate) fn stored_defaults(broker: &MqttBroker, observed: &Observed) -> Vec<String> {
+    let (queues, record) = (&broker.spec.queues, observed.cluster_record.as_deref().and_then(ClusterRecord::read));
+    let mut fields = QueueLimits::from(queues).former_defaults();
+    let limits = [queues.messages_max, queues.bytes_max, queues.per_shard.queue_bytes_max];
+    match record.map(|record| record.stored_defaults) {
+        Some(Some(known)) => fields.retain(|field| known.iter().any(|known| known == field)),
+        Some(None) if limits.iter().all(Option::is_some) || fields.iter().any(|field| field.contains("perShard")) => {}
+        None if fields.len() == limits.len() => {}
+        Some(None) | None => fields.clear(),
+    }
+    let manifest = broker.annotations().get(LAST_APPLIED).and_then(|text| serde_json::from_str::<Value>(text).ok());
+    let manifest = manifest.unwrap_or_default();
+    fields.retain(|field| field.split('.').fold(&manifest, |above, name| &above[name]).is_null());
+    fields.into_iter().map(str::to_owned).collect()
 }
 
 /// Has the brokers hold the limits of the resource, as far as their cluster version can.
@@ -32,11 +44,12 @@ pub(crate) async fn keep(
     context: &Context,
 ) -> Result<(), String> {
     let Ok(cluster) = observed.known_cluster() else { return Ok(()) };
-    let asked = QueueLimits::new(&broker.spec.queues, record.unlimited_queues);
+    let stored_defaults = record.stored_defaults.as_deref().unwrap_or_default();
+    let asked = QueueLimits::new(&broker.spec.queues, stored_defaults);
     let wanted = asked.clone().for_version(cluster.cluster_version);
     let told = context.brokers.keep_queues(&observed.brokers(), token, &wanted).await;
     let is_news = told.map_err(|error| format!("the brokers can't be told what queues may hold: {error}"))?;
-    let advice = advice(asked, cluster.cluster_version, record.unlimited_queues);
+    let advice = advice(&asked, cluster.cluster_version, stored_defaults);
     for event in is_news.then(|| change(&wanted)).into_iter().chain(advice) {
         context.recorder.tell(&broker.object_ref(&()), event, &context.metrics, (context.now)()).await;
     }
@@ -56,24 +69,20 @@ fn change(limits: &QueueLimits) -> Event {
     )
 }
 
-/// What to do for longer queues, if the cluster has lower limits than its user may expect.
-fn advice(asked: QueueLimits, cluster_version: u32, unset_is_unlimited: bool) -> Option<Event> {
+/// Why the cluster has other limits than its resource.
+fn advice(asked: &QueueLimits, cluster_version: u32, stored_defaults: &[String]) -> Option<Event> {
     if !broker_client::cluster_version(cluster_version).has_long_queues() {
         let note = format!(
             "spec.queues has limits above those of cluster version {cluster_version}, whose greatest apply: upgrade the brokers, and \
              finalize the upgrade"
         );
-        return (asked.clone().for_file() != asked).then(|| Event::warning("QueuesLimited", note));
+        return asked.needs_long_queues().then(|| Event::warning("QueuesLimited", note));
     }
-    let kept = asked.former_defaults().join(", ");
-    let remedy = match unset_is_unlimited {
-        true => "remove these fields from the MqttBroker".to_owned(),
-        false => format!("set these fields of the MqttBroker to {UNLIMITED}"),
-    };
     let note = format!(
-        "queues of sessions keep the former defaults of {kept}: to let them grow as large as the disk, {remedy}"
+        "the defaults of release 0.2 in {} are lifted: remove these fields, and set them again only if you want a limit",
+        stored_defaults.join(", ")
     );
-    (!kept.is_empty()).then(|| Event::normal("QueuesLimited", note))
+    (!stored_defaults.is_empty()).then(|| Event::normal("QueuesLimited", note))
 }
 
 #[cfg(test)]
@@ -81,23 +90,18 @@ mod tests {
     use super::*;
 
     #[test]
-    fn who_has_lower_limits_than_need_be_is_told_how_to_raise_them() {
-        let rows = [
-            ("{}", 4, true, ""),
-            ("{messagesMax: 5}", 4, true, ""),
-            (
-                "{messagesMax: 100000}",
-                4,
-                true,
-                "of queues.messagesMax (100000): to let them grow as large as the disk, remove",
-            ),
-            ("{}", 4, false, "queueBytesMax (268435456): to let them grow as large as the disk, set these"),
-            ("{messagesMax: 100000}", 3, true, ""),
-            ("{classes: [{name: a, user: u, bytesMax: 200000000}]}", 3, true, "above those of cluster version 3"),
+    fn who_has_other_limits_than_the_resource_is_told_why() {
+        let stored = ["spec.queues.messagesMax".to_owned()];
+        let rows: [(_, _, &[String], _); _] = [
+            ("{}", 4, &[], ""),
+            ("{messagesMax: 100000}", 4, &[], ""),
+            ("{messagesMax: 100000}", 4, &stored, "in spec.queues.messagesMax are lifted"),
+            ("{messagesMax: 100000}", 3, &stored, ""),
+            ("{classes: [{name: a, user: u, bytesMax: 200000000}]}", 3, &[], "above those of cluster version 3"),
         ];
-        for (queues, version, unlimited, words) in rows {
-            let asked = QueueLimits::new(&serde_yaml::from_str(queues).unwrap(), unlimited);
-            let note = advice(asked, version, unlimited).map(|event| event.note).unwrap_or_default();
+        for (queues, version, stored, words) in rows {
+            let asked = QueueLimits::new(&serde_yaml::from_str(queues).unwrap(), stored);
+            let note = advice(&asked, version, stored).map(|event| event.note).unwrap_or_default();
             assert!(note.contains(words) && note.is_empty() == words.is_empty(), "{queues} at {version}: {note}");
         }
     }

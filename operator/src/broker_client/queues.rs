@@ -1,5 +1,4 @@
-//! `spec.queues` in the form of the brokers, which is the same in their configuration file and in their admin API. Unlike the
-//! types of `mqtt_admin_api`, it leaves out what is unset, so that the file has no nulls.
+//! `spec.queues` in the form of the brokers' admin API.
 
 use serde::{Deserialize, Serialize};
 
@@ -11,6 +10,9 @@ const FORMER_MESSAGES: Former = Former { default: 100_000, max: 10_000_000 };
 const FORMER_BYTES: Former = Former { default: 64 << 20, max: 128 << 20 };
 /// `per_shard.queue_bytes_max` before them.
 const FORMER_SHARD_BYTES: Former = Former { default: 256 << 20, max: 2 << 30 };
+
+/// The fields of these three limits.
+const FIELDS: [&str; 3] = ["spec.queues.messagesMax", "spec.queues.bytesMax", "spec.queues.perShard.queueBytesMax"];
 
 /// A limit before long queues.
 #[derive(Clone, Copy)]
@@ -64,13 +66,11 @@ pub struct ShardLimits {
 }
 
 impl QueueLimits {
-    /// The limits of a resource. Those that are unset stand for the disk, or else get their former defaults.
-    pub(crate) fn new(queues: &resources::Queues, unset_is_unlimited: bool) -> Self {
+    /// The limits of a resource, without the fields that have a default which nobody has chosen.
+    pub(crate) fn new(queues: &resources::Queues, stored_defaults: &[String]) -> Self {
         let mut limits = Self::from(queues);
-        if !unset_is_unlimited {
-            for (limit, former) in limits.of_all_sessions() {
-                limit.get_or_insert(former.default);
-            }
+        for (field, (limit, _)) in FIELDS.iter().zip(limits.of_all_sessions()) {
+            limit.take_if(|_| stored_defaults.iter().any(|stored| stored == field));
         }
         limits
     }
@@ -87,18 +87,17 @@ impl QueueLimits {
         self
     }
 
-    /// Without the values that brokers of the previous release refuse. The file only matters until the new cluster is told its limits.
-    pub fn for_file(mut self) -> Self {
-        self.for_each(|limit, former| *limit = limit.filter(|limit| *limit <= former.max));
-        self
+    /// Whether a limit is above the greatest that a cluster without long queues can have.
+    pub fn needs_long_queues(&self) -> bool {
+        let mut within = self.clone();
+        within.for_each(|limit, former| *limit = limit.filter(|limit| *limit <= former.max));
+        within != *self
     }
 
-    /// The fields of the resource whose limit is its former default, with their values.
-    pub fn former_defaults(mut self) -> Vec<String> {
-        let fields = ["queues.messagesMax", "queues.bytesMax", "queues.perShard.queueBytesMax"];
-        let limits = fields.into_iter().zip(self.of_all_sessions());
-        let kept = limits.filter(|(_, (limit, former))| **limit == Some(former.default));
-        kept.map(|(field, (_, former))| format!("{field} ({})", former.default)).collect()
+    /// The fields whose limit is its former default.
+    pub fn former_defaults(mut self) -> Vec<&'static str> {
+        let limits = FIELDS.into_iter().zip(self.of_all_sessions());
+        limits.filter(|(_, (limit, former))| **limit == Some(former.default)).map(|(field, _)| field).collect()
     }
 
     fn of_all_sessions(&mut self) -> [(&mut Option<i64>, Former); 3] {

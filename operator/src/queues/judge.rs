@@ -86,12 +86,13 @@ impl Verdict {
 
     /// A queue that drops its oldest messages still stores every new one, and may be meant to be full.
     fn full(MessageQueue { declaration, quota, .. }: &MessageQueue) -> Self {
-        let (ready, effect) = match declaration.overflow {
-            Some(OverflowPolicy::DropOldest) => (true, "its oldest messages are dropped"),
-            Some(OverflowPolicy::DropNewest) => (false, "new messages are dropped"),
-            _ => (false, "new messages are refused"),
+        let limit = declaration.messages_max.or(declaration.bytes_max);
+        let (ready, effect) = match limit.and(declaration.overflow) {
+            Some(OverflowPolicy::DropOldest) => (true, "at its own limit its oldest messages are dropped"),
+            Some(OverflowPolicy::DropNewest) => (false, "at its own limit new messages are dropped"),
+            _ => (false, "new messages wait or are refused"),
         };
-        let room = match (declaration.messages_max.or(declaration.bytes_max), quota) {
+        let room = match (limit, quota) {
             (Some(_), None) => "raise messagesMax, bytesMax or the size of the brokers' stores",
             (None, None) => "enlarge the brokers' stores",
             (Some(_), Some(_)) => "raise messagesMax, bytesMax or the namespace's storedBytesMax",

@@ -115,17 +115,18 @@ limits! {
 #[derive(Serialize, Deserialize, KubeSchema, Clone, Debug, Default, PartialEq)]
 #[serde(rename_all = "camelCase")]
 pub(crate) struct Queues {
-    /// What happens at a limit: `DropOldest`, `DropNewest`, or `Refuse`, which refuses the publish (0x97) if no other queue takes it.
+    /// What happens at a queue's own `messagesMax` or `bytesMax`: `DropOldest`, `DropNewest` or `Refuse`. With `Refuse`, a publisher of
+    /// MQTT 5.0 gets 0x97 and one of 3.1.1 waits, whatever other queues do. A full store or quota drops nothing.
     #[serde(default)]
     pub overflow: Overflow,
 
-    /// Messages in one queue. With `DropOldest`, messages that may be in flight to a connected client do not count. Unset: the disk is
-    /// the limit.
+    /// Messages in one queue. With `DropOldest`, messages that may be in flight to a connected client do not count. Unset: no limit,
+    /// and publishers wait when the store is full.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 1, max = UNLIMITED))]
     pub messages_max: Option<i64>,
 
-    /// Size of those messages together, with topics, properties and 64 bytes for each. Unset: the disk is the limit.
+    /// Size of those messages together, with topics, properties and 64 bytes for each. Unset: no limit.
     #[serde(default, skip_serializing_if = "Option::is_none", deserialize_with = "super::size::read")]
     #[schemars(schema_with = "super::size::positive")]
     pub bytes_max: Option<i64>,
@@ -145,7 +146,7 @@ pub(crate) struct Queues {
     )]
     pub classes: Vec<QueueClass>,
 
-    /// Limits of each shard. One user gets about half of the sessions and of the retained messages.
+    /// Limits of each shard, which drop nothing. One user gets about half of the sessions and of the retained messages.
     #[serde(default)]
     pub per_shard: ShardLimits,
 
@@ -182,7 +183,7 @@ pub(crate) struct QueueClass {
     #[schemars(length(min = 1, max = 128))]
     pub client_id: Option<String>,
 
-    /// What happens at a limit. Defaults to `queues.overflow`.
+    /// What happens at the `messagesMax` or `bytesMax` of its queues. Defaults to `queues.overflow`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub overflow: Option<Overflow>,
 
@@ -209,7 +210,7 @@ pub(crate) struct ShardLimits {
     #[schemars(range(min = 1_048_576, max = 8_589_934_592i64))]
     pub sessions_bytes_max: i64,
 
-    /// Retained messages in one shard. Further ones are refused (0x97).
+    /// Retained messages in one shard. For a further one, a publisher of MQTT 5.0 gets 0x97, and one of 3.1.1 waits.
     #[schemars(range(min = 100, max = 5_000_000))]
     pub retained_messages_max: i64,
 
@@ -217,7 +218,8 @@ pub(crate) struct ShardLimits {
     #[schemars(range(min = 1_048_576, max = 1_073_741_824))]
     pub retained_bytes_max: i64,
 
-    /// Size of all queues of one shard; a message in several queues counts once. Unset: the disk is the limit.
+    /// Size of all queues of one shard; a message in several queues counts once. At this limit publishers wait, as on a full store.
+    /// Unset: the disk is the limit.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 16_777_216, max = UNLIMITED))]
     pub queue_bytes_max: Option<i64>,
@@ -235,7 +237,7 @@ impl Default for ShardLimits {
     }
 }
 
-/// What happens at the limit of a queue.
+/// What happens at a queue's own limit. A full store or quota drops nothing.
 #[derive(Serialize, Deserialize, JsonSchema, Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) enum Overflow {
     /// The oldest message is dropped.
@@ -243,7 +245,7 @@ pub(crate) enum Overflow {
     DropOldest,
     /// The new message is dropped.
     DropNewest,
-    /// The new message is refused.
+    /// The new message is not acknowledged: a publisher of MQTT 5.0 gets 0x97, and one of 3.1.1 waits.
     Refuse,
 }
 

@@ -24,7 +24,7 @@ pub(crate) struct ConfinedNamespace {
     pub name_prefixes: Vec<String>,
 
     /// Most bytes of its sessions' queues, message queues and retained messages together, counting one copy: a number, or a quantity
-    /// such as `1Gi`. Unset: the disk is the limit.
+    /// such as `1Gi`. At the limit nothing is dropped: a publisher of MQTT 5.0 gets 0x97, and one of 3.1.1 waits. Unset: the disk is the limit.
     #[serde(default, skip_serializing_if = "Option::is_none", deserialize_with = "super::size::read")]
     #[schemars(schema_with = "super::size::positive")]
     pub stored_bytes_max: Option<i64>,

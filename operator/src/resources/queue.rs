@@ -85,7 +85,7 @@ pub(crate) struct MqttQueueSpec {
     #[serde(default = "yes")]
     pub store_qos0: bool,
 
-    /// Most messages; each partition gets an equal share. Unset: the disk is the limit.
+    /// Most messages; each partition gets an equal share. Unset: no limit, and publishers wait when the store is full.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 1, max = UNLIMITED))]
     pub messages_max: Option<i64>,
@@ -95,7 +95,8 @@ pub(crate) struct MqttQueueSpec {
     #[schemars(schema_with = "super::size::positive")]
     pub bytes_max: Option<i64>,
 
-    /// What happens at a limit: `Refuse`, which refuses the publish (0x97) whatever other queues do, `DropOldest` or `DropNewest`.
+    /// What happens at `messagesMax` or `bytesMax`: `Refuse`, `DropOldest` or `DropNewest`. With `Refuse`, a publisher of MQTT 5.0 gets 0x97
+    /// and one of 3.1.1 waits, whatever other queues do. A full store or quota drops nothing.
     #[serde(default = "default_overflow")]
     pub overflow: Overflow,
 

@@ -50,7 +50,8 @@ fn is_upgraded(name: &str) {
     let map = objects(&release, "full.yaml").into_iter().find(|object| object["kind"] == "ConfigMap").unwrap();
     let [written, mut released] = [&*config(&server, "ns"), map["data"]["config.yaml"].as_str().unwrap()]
         .map(|text| serde_yaml::from_str::<Value>(text).unwrap());
-    released.as_object_mut().unwrap().remove("drop_floor_percent");
+    // The limits of queues reach the brokers through their admin API, and the floor is removed.
+    released.as_object_mut().unwrap().retain(|key, _| !["queues", "drop_floor_percent"].contains(&key.as_str()));
     // Releases 0.6 and 0.7 wrote these keys at the top, and read them in their sections too.
     for (section, key) in [
         ("queues", "consumer_stall_seconds"),

@@ -22,7 +22,6 @@ use crate::broker::listeners::{Listeners, Served};
 use crate::broker::names::{ADMIN_PORT, ADMIN_TLS_PORT, Names, PEER_PORT, PROBE_PORT, READ_TOKEN_KEY};
 use crate::broker::peer_pki::CERTIFICATE_SUFFIX;
 use crate::broker::plan::storage;
-use crate::broker_client::QueueLimits;
 use crate::confinement::{self, Confinement};
 use crate::kubernetes::quantity;
 use crate::resources::{
@@ -175,7 +174,7 @@ fn content(input: &BuildInput<'_>) -> BTreeMap<String, Value> {
     content.insert("admin".to_owned(), admin);
     content.insert("cluster".to_owned(), cluster);
     content.insert("replication".to_owned(), replication);
-    for (section, settings) in behaviour(spec, &input.plan.record) {
+    for (section, settings) in behaviour(spec) {
         if !settings.is_empty() {
             let mut merged = content.get(section).and_then(Value::as_object).cloned().unwrap_or_default();
             merged.extend(settings);
@@ -205,22 +204,14 @@ fn storage(database: &Database, schema: &str) -> Value {
 }
 
 /// The sections that say how brokers treat clients, without what nobody has set.
-fn behaviour(spec: &MqttBrokerSpec, record: &ClusterRecord) -> [(&'static str, Map<String, Value>); 7] {
+fn behaviour(spec: &MqttBrokerSpec) -> [(&'static str, Map<String, Value>); 7] {
     let format = spec.log.format.map(|format| match format {
         LogFormat::Text => json!("text"),
         LogFormat::Json => json!("json"),
     });
     let strategy = spec.shared_subscriptions.strategy.map(|strategy| json!(strategy.of_broker()));
-    let QueueLimits { overflow, messages_max, bytes_max, classes, per_shard } =
-        QueueLimits::new(&spec.queues, record.unlimited_queues).for_file();
-    let queues = [
-        ("overflow", Some(json!(overflow))),
-        ("messages_max", messages_max.map(|max| json!(max))),
-        ("bytes_max", bytes_max.map(|max| json!(max))),
-        ("classes", (!classes.is_empty()).then(|| json!(classes))),
-        ("per_shard", Some(json!(per_shard))),
-        ("consumer_stall_seconds", spec.queues.consumer_stall_seconds.map(Value::from)),
-    ];
+    // Brokers are told the limits of queues. They would also apply them from a file, which reaches each pod late.
+    let queues = [("consumer_stall_seconds", spec.queues.consumer_stall_seconds.map(Value::from))];
     let mut limits = set([("wait_for_slow_subscribers", spec.limits.wait_for_slow_subscribers.map(Value::from))]);
     limits.extend(spec.limits.set().map(|(name, value)| (name.to_owned(), json!(value))));
     [

@@ -69,7 +69,7 @@ pub(super) async fn gather(
     look_for_named_secrets(observed, &valid, &context.client).await.map_err(Error::observe)?;
     let (credentials, renews_certificates) = complete_credentials(&valid, observed, context)?;
     let salt_key = stored.and_then(|record| record.salt_key).map_or_else(new_token, Ok).map_err(Error::Pki)?;
-    let foundation = complete_record(&valid, stays_open, &salt_key, observed, context).await?;
+    let foundation = complete_record(&valid, broker, stays_open, &salt_key, observed, context).await?;
     let users = users::reconcile(&valid, observed, &salt_key, context).await?;
     Ok(Inputs { valid, credentials, renews_certificates, foundation, users })
 }
@@ -102,20 +102,21 @@ fn complete_credentials(
 /// The cluster record as it is to be stored, and whether to bootstrap a cluster.
 async fn complete_record(
     valid: &ValidBroker,
+    broker: &MqttBroker,
     stays_open: bool,
     salt_key: &str,
     observed: &mut Observed,
     context: &Context,
 ) -> Result<(ClusterRecord, FoundingStep), Error> {
     let (record, founding) = decide_founding(valid, observed, context).await?;
-    let unlimited_queues = queue_limits::unset_is_unlimited(&valid.spec.queues, &record, observed);
+    let stored_defaults = Some(queue_limits::stored_defaults(broker, observed));
     let restore = backups::restore::stage(valid.spec.restore_from.is_some(), &record, &founding, observed);
     let legacy_pods = record.legacy_pods.or_else(|| LegacyPods::find(valid, observed));
     let pod_ids = pod_ids::find(valid, observed, &context.client).await.map_err(Error::observe)?;
     let record = ClusterRecord {
         disruption_budget: valid.spec.pod_disruption_budget.clone(),
         pod_ids,
-        unlimited_queues,
+        stored_defaults,
         stays_open,
         legacy_pods,
         salt_key: Some(salt_key.to_owned()),

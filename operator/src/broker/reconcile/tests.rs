@@ -75,7 +75,8 @@ impl Stage {
         let reload = Arc::new(Mutex::new(Value::Null));
         let connected = Arc::new(Mutex::new(Value::Null));
         let catalog = Arc::<Mutex<message_queues::Catalog>>::default();
-        let limits = Arc::new(Mutex::new(json!(QueueLimits::new(&crate::resources::Queues::default(), false))));
+        let limits =
+            Arc::new(Mutex::new(json!(QueueLimits::new(&crate::resources::Queues::default(), &[]).for_version(2))));
         let admin_api = admin_api(cluster.clone(), node.clone(), reload.clone(), connected.clone(), limits.clone());
         let balance = Arc::<Mutex<rebalance::Balance>>::default();
         let admin_api = admin_api.merge(rebalance::admin_api(balance.clone()));

@@ -117,6 +117,7 @@ data:
   image: bG9jYWxob3N0L21xdHQtYnJva2VyOmRldg==
   listeners: W3siZm9ybWVyTmFtZXMiOltdLCJpc1B1Ymxpc2hlZCI6dHJ1ZSwiaXNSZW1vdmVkIjpmYWxzZSwibGlzdGVuZXIiOnsiYWxsb3dBbm9ueW1vdXMiOmZhbHNlLCJuYW1lIjoibXF0dCIsInR5cGUiOiJtcXR0In0sInBvZFBvcnQiOjE4ODMsInNlcnZpY2UiOiJtcXR0In1d
   resource: dWlkLW1xdHQ=
+  stored-defaults: W10=
   token: dG9rZW4=
   unlimited-queues: dHJ1ZQ==
 metadata:
@@ -170,13 +171,6 @@ data:
     listeners:
     - allow_anonymous: false
       url: mqtt://0.0.0.0:1883
-    queues:
-      overflow: drop_oldest
-      per_shard:
-        retained_bytes_max: 134217728
-        retained_messages_max: 500000
-        sessions_bytes_max: 4294967296
-        sessions_max: 2000000
     replication:
       shards: 16
   storage-size: |

@@ -141,13 +141,6 @@ data:
     presence:
       emqx_events: true
       enabled: true
-    queues:
-      overflow: drop_oldest
-      per_shard:
-        retained_bytes_max: 134217728
-        retained_messages_max: 500000
-        sessions_bytes_max: 4294967296
-        sessions_max: 2000000
     replication:
       shards: 16
   storage-size: |

@@ -424,7 +424,7 @@ async fn a_queue_is_not_ready_while_its_messages_are_refused() {
     stage.round().await;
     stage.catalog.lock().unwrap().refused = 3;
     stage.round().await;
-    stage.says("ns/jobs", "False", "Full", "new messages are refused");
+    stage.says("ns/jobs", "False", "Full", "new messages wait or are refused");
     stage.round().await;
     stage.says("ns/jobs", "True", "Storing", "");
     stage.node.lock().unwrap()["memory_scarce"] = json!(true);
@@ -464,11 +464,18 @@ async fn a_full_queue_says_what_happens_to_messages_until_it_has_room() {
     let mut stage = Stage::with_catalog().await;
     stage.queue("ns/jobs", JOBS);
     stage.queue("ns/ring", "{filters: [ring], overflow: DropOldest, messagesMax: 40}");
+    stage.queue("ns/endless", "{filters: [endless], overflow: DropOldest}");
     stage.round().await;
     stage.catalog.lock().unwrap().is_full = true;
     stage.round().await;
-    stage.says("ns/jobs", "False", "Full", "new messages are refused: add members to its groups, purge it, or enlarge");
+    stage.says(
+        "ns/jobs",
+        "False",
+        "Full",
+        "new messages wait or are refused: add members to its groups, purge it, or enlarge",
+    );
     stage.says("ns/ring", "True", "Full", "oldest messages are dropped");
+    stage.says("ns/endless", "False", "Full", "new messages wait or are refused");
     stage.catalog.lock().unwrap().is_full = false;
     stage.round().await;
     stage.says("ns/jobs", "True", "Storing", "");

@@ -19,11 +19,11 @@ async fn limits(stage: &mut Stage, queues: &str, cluster_version: u32) -> [i64; 
     [&held["messages_max"], &held["bytes_max"], &held["per_shard"]["queue_bytes_max"]].map(|one| one.as_i64().unwrap())
 }
 
-/// A cluster whose record the operator of release 0.2 has written.
+/// A cluster whose record an earlier operator has written.
 async fn existing() -> Stage {
     let mut stage = Stage::settled().await;
     stage.server.change("/api/v1/namespaces/ns/secrets/mqtt-cluster", |secret| {
-        secret["data"].as_object_mut().unwrap().remove("unlimited-queues").unwrap();
+        secret["data"].as_object_mut().unwrap().remove("stored-defaults").unwrap();
     });
     stage.writers.sync(&stage.server);
     stage
@@ -38,30 +38,39 @@ async fn unset_limits_stand_for_the_disk_from_cluster_version_4_on() {
 }
 
 #[tokio::test]
-async fn a_limit_that_older_brokers_refuse_waits_for_the_upgrade_and_is_not_in_their_file() {
+async fn a_limit_that_older_brokers_refuse_waits_for_the_upgrade_and_no_limit_is_in_their_file() {
     let mut stage = Stage::settled().await;
     let queues = "{messagesMax: 20000001, classes: [{name: a, user: u, bytesMax: 20000001000}]}";
     assert_eq!(limits(&mut stage, queues, 2).await, [10_000_000, FORMER[1], FORMER[2]]);
     assert_eq!(stage.limits.lock().unwrap()["classes"][0]["bytes_max"], 128 << 20);
     assert_eq!(limits(&mut stage, queues, 4).await, [20_000_001, UNLIMITED, UNLIMITED]);
     let file = config_text(&stage.context.caches.config_maps.state()[0]).unwrap().clone();
-    assert!(file.contains("classes") && !file.contains("20000001"), "{file}");
+    assert!(!file.contains("queues"), "{file}");
 }
 
 #[tokio::test]
-async fn an_existing_cluster_keeps_its_stored_defaults_until_they_are_removed() {
+async fn stored_defaults_are_lifted_until_somebody_chooses_them() {
     let mut stage = existing().await;
-    assert_eq!(limits(&mut stage, FORMER_DEFAULTS, 4).await, FORMER);
-    assert_eq!(limits(&mut stage, "{}", 4).await, [UNLIMITED; 3]);
+    assert_eq!(limits(&mut stage, FORMER_DEFAULTS, 3).await, FORMER);
+    assert_eq!(limits(&mut stage, FORMER_DEFAULTS, 4).await, [UNLIMITED; 3]);
+    assert_eq!(limits(&mut stage, &FORMER_DEFAULTS.replace("100000", "7"), 4).await, [7, UNLIMITED, UNLIMITED]);
+    assert_eq!(limits(&mut stage, FORMER_DEFAULTS, 4).await, [FORMER[0], UNLIMITED, UNLIMITED]);
 }
 
 #[tokio::test]
-async fn an_existing_cluster_whose_resource_has_no_limits_keeps_its_own_too() {
+async fn a_limit_that_is_known_to_be_chosen_stays() {
+    let only_messages = [FORMER[0], UNLIMITED, UNLIMITED];
+    assert_eq!(limits(&mut Stage::settled().await, FORMER_DEFAULTS, 4).await, FORMER);
+    assert_eq!(limits(&mut existing().await, "{messagesMax: 100000}", 4).await, only_messages);
+
     let mut stage = existing().await;
-    assert_eq!(limits(&mut stage, "{}", 4).await, FORMER);
-    assert_eq!(limits(&mut stage, "{messagesMax: 7}", 4).await, [7, FORMER[1], FORMER[2]]);
-    let raised =
-        format!("{{messagesMax: {UNLIMITED}, bytesMax: {UNLIMITED}, perShard: {{queueBytesMax: {UNLIMITED}}}}}");
-    assert_eq!(limits(&mut stage, &raised, 4).await, [UNLIMITED; 3]);
-    assert_eq!(limits(&mut stage, "{}", 4).await, [UNLIMITED; 3]);
+    let manifest = json!({"spec": {"queues": {"messagesMax": 100_000}}}).to_string();
+    let annotations = Arc::make_mut(&mut stage.broker).metadata.annotations.get_or_insert_default();
+    annotations.insert("kubectl.kubernetes.io/last-applied-configuration".to_owned(), manifest);
+    assert_eq!(limits(&mut stage, FORMER_DEFAULTS, 4).await, only_messages);
+}
+
+#[tokio::test]
+async fn an_existing_cluster_whose_resource_has_no_limits_gets_the_disk() {
+    assert_eq!(limits(&mut existing().await, "{}", 4).await, [UNLIMITED; 3]);
 }
