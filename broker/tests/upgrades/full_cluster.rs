@@ -1,4 +1,4 @@
-//! A cluster whose stores are full keeps every message through its upgrade, and then follows the rule for space (K14).
+//! A cluster whose stores are full keeps every message through its upgrade, and then makes publishers wait and drops nothing (K14).
 
 use std::collections::BTreeSet;
 use std::ops::Range;
@@ -30,7 +30,7 @@ const CALM: Duration = Duration::from_secs(3);
 
 #[test]
 #[ignore = "e2e/test upgrade"]
-fn a_full_cluster_is_upgraded_without_a_loss_and_then_spares_small_queues() {
+fn a_full_cluster_is_upgraded_without_a_loss_and_then_drops_nothing() {
     if let Some(previous) = releases::broker(Release::last().name) {
         is_upgraded(Release::last(), &previous);
     }
@@ -66,12 +66,14 @@ fn is_upgraded(release: Release, previous: &Path) {
     // The session outgrows the budget of its shard. Under the rule for space, it stays below an equal share and is spared.
     let sent = STORE_MESSAGES / if release.has_space_rule() { 8 } else { 4 };
     forgotten.publish(address, 0..sent);
-    let jobs = cluster.publish_jobs(0..STORE_MESSAGES * 3 / 4);
+    let offered = 0..STORE_MESSAGES * 3 / 4;
+    let jobs =
+        if previous == program() { cluster.offer_jobs(offered.clone()) } else { cluster.publish_jobs(offered.clone()) };
     cluster.calm_lengths();
     devices.iter_mut().for_each(|device| device.publish(address, 0..COMMANDS));
     let before = cluster.calm_lengths();
     println!("{} jobs, and sessions with {before:?} messages", jobs.len());
-    assert!(cluster.queue()["refused"].as_u64() > Some(0), "the stores are not full");
+    assert!(jobs.len() < offered.len(), "the stores are not full");
     assert_eq!(before[DEVICES] == sent, release.has_space_rule(), "whether the session has all {sent} messages");
     assert_eq!(before[..DEVICES], [COMMANDS; DEVICES]);
 
@@ -82,7 +84,7 @@ fn is_upgraded(release: Release, previous: &Path) {
     assert_eq!(cluster.queue()["backlog"], jobs.len());
 
     let more = STORE_MESSAGES..STORE_MESSAGES + 16;
-    assert_eq!(cluster.publish_jobs(more), BTreeSet::new(), "the largest queue meets its policy");
+    assert_eq!(cluster.offer_jobs(more), BTreeSet::new(), "the largest queue has no room");
     cluster.serves_a_reader();
     // Cluster version 4 can fill a store beyond the reserve for small queues. Those then have room once the jobs are finished.
     let mut command_devices = || devices.iter_mut().for_each(|device| device.publish(address, COMMANDS..2 * COMMANDS));
@@ -95,12 +97,16 @@ fn is_upgraded(release: Release, previous: &Path) {
         command_devices();
     }
 
-    // The space of the jobs is free again, and only the session that outgrows it loses messages.
-    let end = sent + STORE_MESSAGES * 3 / 4;
-    forgotten.publish(address, sent..end);
-    let kept = cluster.calm_lengths()[DEVICES];
-    assert!((STORE_MESSAGES * 45 / 100..end - sent).contains(&kept), "{kept} messages in a store of {STORE_MESSAGES}");
-    forgotten.receive(address, end - kept..end);
+    // The space of the jobs is free again. The session that outgrows it loses nothing, and its publisher goes on when it is read.
+    let stored = sent + STORE_MESSAGES * 45 / 100;
+    forgotten.publish(address, sent..stored);
+    let has_no_room = |number: &usize| !cluster.brokers[0].offer(FORGOTTEN, &job(*number), false);
+    let end = (stored..sent + STORE_MESSAGES).find(has_no_room).expect("the stores do not fill");
+    assert_eq!(cluster.calm_lengths()[DEVICES], end - sent);
+    let (mut publisher, _) = connected(address, &Connect::clean(V5, "waits"));
+    let id = publisher.publish(1, FORGOTTEN, &job(end));
+    forgotten.receive(address, sent..end + 1);
+    assert_eq!(publisher.answered(PUBACK, id), 0);
     devices.iter().for_each(|device| device.receive(address, 0..2 * COMMANDS));
 }
 
@@ -158,7 +164,12 @@ impl Cluster {
         lengths
     }
 
-    /// Returns the jobs that were accepted.
+    /// Returns the jobs that had room.
+    fn offer_jobs(&self, numbers: Range<usize>) -> BTreeSet<usize> {
+        numbers.filter(|number| self.brokers[1].offer(&format!("jobs/{number}"), &job(*number), false)).collect()
+    }
+
+    /// The same for the program of a release, which refuses a publisher where this build makes it wait.
     fn publish_jobs(&self, numbers: Range<usize>) -> BTreeSet<usize> {
         let (mut client, _) = connected(self.nodes.clients[1], &Connect::clean(V5, "shop"));
         let is_accepted = |number: &usize| {
