@@ -6,7 +6,7 @@
 use std::net::IpAddr;
 use std::sync::LazyLock;
 
-use anyhow::{Context as _, Result};
+use anyhow::{Result, ensure};
 use hyper::Uri;
 use hyper::http::uri::Authority;
 use hyper_util::client::proxy::matcher::{Intercept, Matcher};
@@ -23,8 +23,10 @@ pub(super) struct Proxies {
 
 struct Variable {
     name: &'static str,
-    /// `None` if its value is not the address of an HTTP proxy.
-    matcher: Option<Matcher>,
+    /// Whether its value is the address of an HTTP proxy.
+    is_usable: bool,
+    /// Without a usable value, it only tells which hosts need a proxy.
+    matcher: Matcher,
 }
 
 pub(super) struct Proxy {
@@ -41,9 +43,9 @@ impl Proxies {
         let listed = Vec::from_iter(listed.split(',').map(without_port)).join(",");
         let variable = |name: &'static str| {
             let value = read(name).filter(|value| !value.trim().is_empty())?;
-            let value = value.trim();
-            let matcher = Matcher::builder().all(value).no(&listed).build_strict().ok().filter(|_| is_usable(value));
-            Some(Variable { name, matcher })
+            let is_usable = is_usable(value.trim());
+            let address = if is_usable { value.trim() } else { "http://unusable.invalid" };
+            Some(Variable { name, is_usable, matcher: Matcher::builder().all(address).no(&listed).build_lossy() })
         };
         Proxies {
             http: ["HTTP_PROXY", "http_proxy"].into_iter().find_map(variable),
@@ -54,15 +56,16 @@ impl Proxies {
     /// The proxy for this address; `None` if it is reached directly. Fails if the proxy that it needs cannot be used.
     pub(super) fn find(&self, uri: &Uri) -> Result<Option<Proxy>> {
         let variable = if uri.scheme_str() == Some("https") { &self.https } else { &self.http };
-        let Some(Variable { name, matcher }) = variable.as_ref().filter(|_| !is_internal(uri)) else { return Ok(None) };
-        let matcher = matcher.as_ref().with_context(|| unusable(name))?;
-        Ok(matcher.intercept(uri).map(|intercept| Proxy { variable: name, intercept }))
+        let Some(variable) = variable.as_ref().filter(|_| !is_internal(uri)) else { return Ok(None) };
+        let Some(intercept) = variable.matcher.intercept(uri) else { return Ok(None) };
+        ensure!(variable.is_usable, unusable(variable.name));
+        Ok(Some(Proxy { variable: variable.name, intercept }))
     }
 
     /// What is wrong with each variable that cannot be used.
     pub(super) fn warnings(&self) -> Vec<String> {
         let variables = self.http.iter().chain(&self.https);
-        variables.filter(|variable| variable.matcher.is_none()).map(|variable| unusable(variable.name)).collect()
+        variables.filter(|variable| !variable.is_usable).map(|variable| unusable(variable.name)).collect()
     }
 }
 
@@ -87,8 +90,8 @@ fn is_usable(value: &str) -> bool {
 /// Without the value, which may have a password.
 fn unusable(variable: &str) -> String {
     format!(
-        "{variable} is not the address of an HTTP proxy, so requests to outside hosts fail; write http://[USER:PASSWORD@]HOST:PORT or \
-         the same with https://, with percent-encoding in USER and PASSWORD"
+        "{variable} is not the address of an HTTP proxy, so requests to outside hosts fail unless NO_PROXY lists them; write \
+         http://[USER:PASSWORD@]HOST:PORT or the same with https://, with percent-encoding in USER and PASSWORD"
     )
 }
 
@@ -163,12 +166,15 @@ mod tests {
             "ann:hid/den@proxy",
             "http://ann:hid/den@proxy:3128",
         ] {
-            let proxies = proxies(&[("HTTP_PROXY", value)]);
+            let proxies = proxies(&[("HTTP_PROXY", value), ("NO_PROXY", "b.example")]);
             let find = |uri| proxies.find(&Uri::from_static(uri)).map(|proxy| proxy.is_some());
             let error = find("http://a.example").expect_err(value).to_string();
             assert!(error.starts_with("HTTP_PROXY is not") && !error.contains("den"), "{error}");
             assert_eq!(proxies.warnings(), [error]);
             assert!(!find("https://a.example").unwrap() && !find("http://10.1.2.3").unwrap(), "{value}");
+            assert!(!find("http://b.example").unwrap(), "{value}");
+            let for_none = self::proxies(&[("HTTP_PROXY", value), ("NO_PROXY", "*")]);
+            assert!(for_none.find(&Uri::from_static("http://a.example")).unwrap().is_none(), "{value}");
         }
     }
 
