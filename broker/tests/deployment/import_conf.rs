@@ -276,6 +276,13 @@ fn a_folder_gets_the_bridges_that_the_resources_have() {
     let (is_done, _, notes) = run(folder.path(), "mosquitto-conf m.conf --root . --out out");
     let declare = "`mqtt-broker ctl queue declare the-cloud --filter 'sensors/#' --filter 'state/#' --group bridge`";
     assert!(is_done && notes.contains(declare), "{notes}");
+    for command in [
+        "`mqtt-broker --config out/broker.yaml --admin 127.0.0.1:2883`",
+        "`mqtt-bridge --config out/bridge-the-cloud.yaml`",
+        "`mqtt-bridge --config out/bridge-weather.yaml`",
+    ] {
+        assert!(notes.contains(command), "no {command} in {notes}");
+    }
     let text = |path: &Value| fs::read_to_string(folder.path().join("out").join(path.as_str().unwrap())).unwrap();
     let [broker, cloud, weather] = ["broker.yaml", "bridge-the-cloud.yaml", "bridge-weather.yaml"]
         .map(|name| serde_yaml::from_str::<Value>(&text(&json!(name))).unwrap());

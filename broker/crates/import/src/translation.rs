@@ -103,6 +103,16 @@ impl<'a> Translation<'a> {
         self.out.is_some()
     }
 
+    /// A written file, as a word of a command.
+    pub(crate) fn written(&self, name: &str) -> String {
+        for_shell(&self.out.unwrap_or(Path::new("")).join(name).to_string_lossy())
+    }
+
+    /// How the broker must run for `ctl` to find it. Its file opens no admin API, since the original had none that needs no login.
+    pub(crate) fn with_admin_api(&self) -> String {
+        format!("while `mqtt-broker --config {} --admin 127.0.0.1:2883` runs", self.written(folder::CONFIGURATION))
+    }
+
     /// A path of the other broker's machine, below `--root` if that is given.
     pub(crate) fn rooted(&self, path: &str) -> PathBuf {
         self.root.map_or_else(|| path.into(), |root| root.join(path.trim_start_matches('/')))

@@ -66,7 +66,7 @@ pub(super) fn translate(
         }
         translation.manifest.bridges.push((name.clone(), spec));
         if translation.writes_folder() {
-            translation.note(&head, &how_to_start(name, outbound));
+            translation.note(&head, &how_to_start(name, outbound, translation));
         }
     }
     leftovers::name(section, translation);
@@ -74,16 +74,16 @@ pub(super) fn translate(
 }
 
 /// Without the operator, the user declares the queue of a bridge, and runs its program.
-fn how_to_start(bridge: &str, outbound: &[Topic]) -> String {
+fn how_to_start(bridge: &str, outbound: &[Topic], translation: &Translation<'_>) -> String {
     let filters: String = outbound.iter().map(|topic| format!(" --filter {}", for_shell(&topic.local))).collect();
-    let declare = match outbound {
-        [] => String::new(),
-        _ => format!("`mqtt-broker ctl queue declare {bridge}{filters} --group {BRIDGE_GROUP}` once, and then "),
+    let first = match outbound {
+        [] => "while the broker runs, run".to_owned(),
+        _ => format!(
+            "{}, run `mqtt-broker ctl queue declare {bridge}{filters} --group {BRIDGE_GROUP}` once, and then",
+            translation.with_admin_api()
+        ),
     };
-    format!(
-        "is a program of its own: when the broker runs, run {declare}`mqtt-bridge --config {}`",
-        bridge_file(bridge)
-    )
+    format!("is a program of its own: {first} `mqtt-bridge --config {}`", translation.written(&bridge_file(bridge)))
 }
 
 fn why_left_out(section: &Section) -> Option<&'static str> {

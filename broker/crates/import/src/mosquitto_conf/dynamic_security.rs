@@ -12,9 +12,9 @@ pub(super) fn name_command(file: &Setting, translation: &mut Translation<'_>) {
     let path = translation.path(file);
     let path = if may_exist(&path) { path.display().to_string() } else { file.value.clone() };
     let way = if translation.writes_folder() {
-        "when the broker runs"
+        translation.with_admin_api()
     } else {
-        "with `kubectl port-forward` to the admin port"
+        "with `kubectl port-forward` to the admin port".to_owned()
     };
     let what = format!(
         "turns on stored users, and nobody of that file can log in until you import it: {way}, run `mqtt-broker ctl user import {}`",
