@@ -9,16 +9,35 @@ use serde::de::{DeserializeSeed, Deserializer, Error as _, IgnoredAny, MapAccess
 
 /// The line of the key at `path` (`listeners[1].url`), or of the closest key above it in the file.
 pub fn line_of(text: &str, path: &str) -> Option<usize> {
-    let steps: Vec<&str> = path.split(['.', '[']).map(|step| step.trim_end_matches(']')).collect();
-    (1..=steps.len()).rev().find_map(|count| {
-        let stopped = Find(&steps[..count]).deserialize(serde_yaml::Deserializer::from_str(text)).err()?;
-        Some(stopped.location()?.line())
-    })
+    let steps = steps_of(path);
+    (1..=steps.len()).rev().find_map(|count| Find { steps: &steps[..count], passes_first: false }.line_in(text))
+}
+
+/// If the parser has `said` that a key is there twice: the line of the second, and words for it. The parser gives the line of their section.
+pub fn repeated_key(text: &str, said: &str) -> Option<(usize, String)> {
+    let (above, rest) = said.split_once("duplicate field `")?;
+    let path = above.replace(": ", ".") + rest.split_once('`')?.0;
+    let (first, second) = (line_of(text, &path)?, Find { steps: &steps_of(&path), passes_first: true }.line_in(text)?);
+    Some((second, format!("duplicate key `{path}`, which line {first} has already; merge the two")))
+}
+
+fn steps_of(path: &str) -> Vec<&str> {
+    path.split(['.', '[']).map(|step| step.trim_end_matches(']')).collect()
 }
 
 /// Follows the steps of a path, and ends with an error at the last one.
 #[derive(Clone, Copy)]
-struct Find<'a>(&'a [&'a str]);
+struct Find<'a> {
+    steps: &'a [&'a str],
+    /// The last step is the second key of its name.
+    passes_first: bool,
+}
+
+impl Find<'_> {
+    fn line_in(self, text: &str) -> Option<usize> {
+        Some(self.deserialize(serde_yaml::Deserializer::from_str(text)).err()?.location()?.line())
+    }
+}
 
 impl<'de> DeserializeSeed<'de> for Find<'_> {
     type Value = ();
@@ -39,11 +58,12 @@ impl<'de> Visitor<'de> for Find<'_> {
         Ok(())
     }
 
-    fn visit_map<A: MapAccess<'de>>(self, mut map: A) -> Result<(), A::Error> {
-        let Some((name, rest)) = self.0.split_first() else { return Err(A::Error::custom("found")) };
-        while let Some(matches) = map.next_key_seed(Key { name, last: rest.is_empty() })? {
-            match matches {
-                true => map.next_value_seed(Find(rest))?,
+    fn visit_map<A: MapAccess<'de>>(mut self, mut map: A) -> Result<(), A::Error> {
+        let Some((name, rest)) = self.steps.split_first() else { return Err(A::Error::custom("found")) };
+        while let Some(matches) = map.next_key_seed(Key { name, last: rest.is_empty() && !self.passes_first })? {
+            self.passes_first &= !(matches && rest.is_empty());
+            match matches && !rest.is_empty() {
+                true => map.next_value_seed(Find { steps: rest, ..self })?,
                 false => map.next_value().map(|IgnoredAny| ())?,
             }
         }
@@ -51,11 +71,11 @@ impl<'de> Visitor<'de> for Find<'_> {
     }
 
     fn visit_seq<A: SeqAccess<'de>>(self, mut sequence: A) -> Result<(), A::Error> {
-        let Some((index, rest)) = self.0.split_first() else { return Err(A::Error::custom("found")) };
+        let Some((index, rest)) = self.steps.split_first() else { return Err(A::Error::custom("found")) };
         for at in 0_usize.. {
             let found = index.parse() == Ok(at);
             let more = match found {
-                true => sequence.next_element_seed(Find(rest))?,
+                true => sequence.next_element_seed(Find { steps: rest, ..self })?,
                 false => sequence.next_element()?.map(|IgnoredAny| ()),
             };
             if more.is_none() {

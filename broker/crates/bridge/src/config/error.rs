@@ -9,6 +9,9 @@ const OF_THE_RESOURCE: [(&str, &str); 3] = [
 
 pub(super) fn explain(error: &serde_yaml::Error, text: &str) -> String {
     let said = error.to_string();
+    if let Some((line, what)) = mqtt_runtime::yaml_lines::repeated_key(text, &said) {
+        return format!("line {line}: {what}");
+    }
     if let Some((above, rest)) = said.split_once("unknown field `")
         && let Some((written, known)) = rest.rsplit_once("`, expected ")
     {

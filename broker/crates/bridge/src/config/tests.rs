@@ -42,6 +42,8 @@ fn a_mistake_is_named_and_no_secret_is() {
         ("\"levels[1]\"", "levels[1]", "in quotes"),
         ("at: time", "at: tiem", "to.postgres.columns.at: tiem: there is no variable `tiem`; did you mean `time`?"),
         ("at: time", "temp: time", "columns.temp is there twice"),
+        ("to:", "where: retain\nto:", "line 4: duplicate key `where`, which line 3 has already; merge the two"),
+        ("    columns:", "    url: x\n    columns:", "line 7: duplicate key `to.postgres.url`, which line 6"),
         ("has(json.temp)", "has(json.temp", "where: "),
         ("where:", "onMissingPosition: fill\nwhere:", "`stop` or `replay`"),
         ("where:", "onUnknownError: retry\nwhere:", "`reject` or `wait`"),
