@@ -87,12 +87,7 @@ impl Config {
             (name, queue, group, destination)
         };
         let compile = |key: &'static str, source: Option<String>| {
-            let expression = source.map(|source| Expression::compile(&source).context(key)).transpose()?;
-            ensure!(
-                !expression.as_ref().is_some_and(Expression::needs_element),
-                "{key}: it is about the whole message, so it has no `item` or `index`"
-            );
-            Ok(expression)
+            source.map(|source| Expression::compile(&source).context(key)).transpose()
         };
         ensure!(
             each.is_none() || destination.takes_elements(),

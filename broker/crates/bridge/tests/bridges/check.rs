@@ -36,6 +36,17 @@ fn a_check_and_a_start_list_all_steps_of_an_upgrade_before_they_connect() {
 }
 
 #[test]
+fn a_step_hides_no_other_and_advises_only_what_the_format_takes() {
+    let config = format!(
+        "broker: {{ url: 'mqtt://{0}' }}\nfrom: {{ queue: q, group: g }}\nwhere: item.ok\n\
+         to: {{ http: {{ url: 'http://{0}', path: item.id }} }}\n",
+        mqtt_test_support::broker::free_address()
+    );
+    let said = expect(&config, ":3: where: it is about the whole message");
+    assert!(said.contains(":4: to.http.path: the format single") && !said.contains("each"), "{said}");
+}
+
+#[test]
 #[ignore = "e2e/test databases"]
 fn a_table_that_would_refuse_every_row_fails() {
     let mut scene = Scene::new("--partitions 1");
