@@ -159,6 +159,11 @@ impl File<'_> {
         lists.map(|block| self.content(block)).collect()
     }
 
+    /// The label and the content of each block that is not damaged.
+    pub fn blocks(&self) -> impl Iterator<Item = (&str, &[u8])> {
+        self.blocks.iter().filter_map(|block| Some((block.label.as_str(), block.content.as_deref()?)))
+    }
+
     /// The error for a file without the `wanted` content: what it has instead.
     pub fn lacks(&self, wanted: &str) -> String {
         let path = self.path.display();

@@ -1,19 +1,19 @@
 //! The keys of an issuer, and the algorithms that each verifies. Deliberately absent: fetching them; `reload` does that.
 
+use std::io;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use anyhow::{Context as _, bail};
+use anyhow::{Context as _, anyhow, bail};
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use jsonwebtoken::jwk::{AlgorithmParameters, EllipticCurve, Jwk, PublicKeyUse};
 use jsonwebtoken::{Algorithm, AlgorithmFamily, DecodingKey, DecodingKeyKind, crypto};
-use mqtt_runtime::settings_file;
+use mqtt_runtime::{pem, settings_file};
 use serde::Deserialize;
 use serde_json::Value;
 use x509_parser::oid_registry::OID_SIG_ED25519;
-use x509_parser::pem::parse_x509_pem;
-use x509_parser::prelude::{FromDer as _, SubjectPublicKeyInfo};
+use x509_parser::prelude::{FromDer as _, SubjectPublicKeyInfo, X509Certificate};
 use x509_parser::public_key::{PublicKey, RSAPublicKey};
 
 use crate::limits::{TOKEN_KEYS_BYTES_MAX, TOKEN_KEYS_MAX};
@@ -70,9 +70,10 @@ impl KeySource {
                 return KeySet::parse(text(path)?.as_bytes()).map(Some).map_err(anyhow::Error::msg).with_context(name);
             }
             KeySource::Pem(path) => {
-                of_pem(&text(path)?).context("has no public key or certificate in PEM (RSA, P-256, P-384 or Ed25519)")
+                let key = pem::File::read(path)?.blocks().next().and_then(|(label, content)| of_pem(label, content));
+                key.context("has no public key or certificate in PEM (RSA, P-256, P-384 or Ed25519)")
             }
-            KeySource::Secret { path, is_base64 } => of_secret(&read_secret(path)?, *is_base64),
+            KeySource::Secret { path, is_base64 } => of_secret(&read_secret(path).map_err(advise_base64)?, *is_base64),
         };
         Ok(Some(KeySet(vec![Key { id: None, algorithm: None, material: material.with_context(name)? }])))
     }
@@ -168,6 +169,15 @@ impl PartialEq for Key {
     }
 }
 
+fn advise_base64(error: anyhow::Error) -> anyhow::Error {
+    match error.downcast_ref().map(io::Error::kind) {
+        Some(io::ErrorKind::InvalidData) => {
+            anyhow!("{error:#}, or write a binary secret in Base64, with `secret_base64: true`")
+        }
+        _ => error,
+    }
+}
+
 fn of_secret(text: &str, is_base64: bool) -> anyhow::Result<DecodingKey> {
     if text.contains("PUBLIC KEY-----") || text.contains("CERTIFICATE-----") {
         bail!("is public, so anybody could sign with it; name it in public_key_file");
@@ -181,14 +191,13 @@ fn of_secret(text: &str, is_base64: bool) -> anyhow::Result<DecodingKey> {
 }
 
 /// The library's reader of PEM takes private keys, and may take the kind of a certificate's signature for that of its key.
-fn of_pem(text: &str) -> Option<DecodingKey> {
-    let (_, pem) = parse_x509_pem(&text.as_bytes()[text.find("-----BEGIN")?..]).ok()?;
-    let info = match pem.label.as_str() {
-        "CERTIFICATE" => pem.parse_x509().ok()?.tbs_certificate.subject_pki,
+fn of_pem(label: &str, content: &[u8]) -> Option<DecodingKey> {
+    let info = match label {
+        "CERTIFICATE" => X509Certificate::from_der(content).ok()?.1.tbs_certificate.subject_pki,
         "RSA PUBLIC KEY" => {
-            return RSAPublicKey::from_der(&pem.contents).ok().map(|(_, key)| of_rsa(key.modulus, key.exponent));
+            return RSAPublicKey::from_der(content).ok().map(|(_, key)| of_rsa(key.modulus, key.exponent));
         }
-        _ => SubjectPublicKeyInfo::from_der(&pem.contents).ok()?.1,
+        _ => SubjectPublicKeyInfo::from_der(content).ok()?.1,
     };
     let point = &info.subject_public_key.data;
     match (info.parsed().ok()?, point.len()) {

@@ -1,7 +1,7 @@
 use aws_lc_rs::rand::SystemRandom;
 use aws_lc_rs::rsa::KeySize;
 use aws_lc_rs::signature::{self, EcdsaKeyPair, Ed25519KeyPair, KeyPair as _, RsaEncoding, RsaKeyPair};
-use base64::engine::general_purpose::{STANDARD, URL_SAFE};
+use base64::engine::general_purpose::URL_SAFE;
 use mqtt_test_support::token::{TokenKey, encode};
 use rcgen::SigningKey as _;
 use serde_json::json;
@@ -32,14 +32,13 @@ fn an_rsa_key_verifies_each_of_its_algorithms_however_its_numbers_are_written() 
     let pair = RsaKeyPair::generate(KeySize::Rsa2048).unwrap();
     let (_, public) = RSAPublicKey::from_der(pair.public_key().as_ref()).unwrap();
     let clean = json!({ "kty": "RSA", "n": encode(&public.modulus[1..]), "e": "AQAB" });
-    let pem = format!(
-        "-----BEGIN RSA PUBLIC KEY-----\n{}\n-----END RSA PUBLIC KEY-----\n",
-        STANDARD.encode(pair.public_key())
-    );
     let key = of_set(&clean).unwrap();
     assert_eq!(key, of_set(&with(&clean, "n", URL_SAFE.encode(public.modulus))).unwrap(), "with a zero and padding");
     assert_eq!(key, of_set(&with(&clean, "x5c", "not a list")).unwrap());
-    assert_eq!(key, Key { id: None, algorithm: None, material: of_pem(&pem).unwrap() });
+    assert_eq!(
+        key,
+        Key { id: None, algorithm: None, material: of_pem("RSA PUBLIC KEY", pair.public_key().as_ref()).unwrap() }
+    );
     let for_one = of_set(&with(&clean, "alg", "PS384")).unwrap();
     let paddings: [(Algorithm, &'static dyn RsaEncoding); 6] = [
         (Algorithm::RS256, &signature::RSA_PKCS1_SHA256),
@@ -109,7 +108,7 @@ fn a_certificate_gives_its_own_key_whatever_has_signed_it_and_a_private_key_give
         [&rcgen::PKCS_RSA_SHA256, &rcgen::PKCS_ED25519].map(|kind| rcgen::KeyPair::generate_for(kind).unwrap());
     let authority = rcgen::Issuer::new(rcgen::CertificateParams::default(), of_authority);
     let certificate = rcgen::CertificateParams::default().signed_by(&own, &authority).unwrap();
-    let key = Key { id: None, algorithm: None, material: of_pem(&certificate.pem()).unwrap() };
+    let key = Key { id: None, algorithm: None, material: of_pem("CERTIFICATE", certificate.der()).unwrap() };
     assert_eq!(accepted(&key, &own.sign(MESSAGE.as_bytes()).unwrap()), [Algorithm::RS256]);
-    assert!(of_pem(&own.serialize_pem()).is_none());
+    assert!(of_pem("PRIVATE KEY", &own.serialize_der()).is_none());
 }
