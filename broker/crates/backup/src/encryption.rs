@@ -13,6 +13,7 @@ use anyhow::{Context as _, Result, anyhow, bail, ensure};
 
 const MAGIC: &[u8] = b"age-encryption.org/";
 const ARMOR_MAGIC: &[u8] = b"-----BEGIN AGE ENCR";
+const BYTE_ORDER_MARK: char = '\u{feff}';
 const RECIPIENTS_MAX: usize = 128;
 /// The library sets no bound to the header of an age file, and parses it again after each line.
 const HEADER_BYTES_MAX: u64 = 256 << 10;
@@ -55,6 +56,9 @@ impl Keys {
             match (line.parse(), line.parse()) {
                 (Ok(identity), _) => self.add_classic(identity),
                 (_, Ok(identity)) => self.add_post_quantum(identity),
+                _ if line.starts_with(BYTE_ORDER_MARK) => {
+                    bail!("line {number} begins with a byte order mark; remove the mark")
+                }
                 _ if line.starts_with("age1") => bail!("line {number} is a public key; {remedy}"),
                 _ => bail!("line {number} is not a secret key; {remedy}"),
             }
@@ -70,6 +74,7 @@ impl Keys {
             (Ok(recipient), _) => add_once(&mut self.classic, recipient),
             (_, Ok(recipient)) => add_once(&mut self.post_quantum, recipient),
             _ if Keys::is_secret(text) => bail!("it is a secret key; {remedy}"),
+            _ if text.trim().starts_with(BYTE_ORDER_MARK) => bail!("it begins with a byte order mark; remove the mark"),
             _ => bail!("it is not an age public key; {remedy}"),
         }
         let count = self.classic.len() + self.post_quantum.len();
@@ -278,6 +283,16 @@ mod tests {
         }
         for byte in *b"a\n" {
             assert_eq!(read(&keys, MAGIC.chain(io::repeat(byte))), Err(DAMAGED.to_owned()));
+        }
+    }
+
+    #[test]
+    fn a_byte_order_mark_before_a_key_is_named() {
+        let (identity, mut keys) = (x25519::Identity::generate(), Keys::default());
+        let joined = format!("{0}\n\u{feff}{0}", identity.to_string().expose_secret());
+        for refused in [keys.add_recipient(&format!("\u{feff}{}", identity.to_public())), keys.add_identities(&joined)]
+        {
+            assert!(refused.unwrap_err().to_string().contains("begins with a byte order mark"));
         }
     }
 
