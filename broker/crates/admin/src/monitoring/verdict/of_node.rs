@@ -10,9 +10,8 @@ use crate::monitoring::journal::shortened;
 use crate::monitoring::slow_subscriber;
 
 pub(super) fn findings(name: &str, node: &NodeFacts) -> Vec<Finding> {
-    let own =
-        [of_store::state(name, node), damage(name, node), probe(name, node), reload(name, node), memory(name, node)];
-    let faults = node.faults.iter().map(finding);
+    let own = [of_store::state(name, node), damage(name, node), probe(name, node), memory(name, node)];
+    let faults = node.reload_errors.iter().map(|error| reload(name, error)).chain(node.faults.iter().map(finding));
     let slow = node.slow_subscriber.as_ref().map(slow_subscriber::finding);
     let own = own.into_iter().flatten().chain(faults).chain(slow).map(|finding| finding.on(name));
     own.chain(queues(node)).chain(fights(node)).chain(emqx_topics(node)).chain(of_store::unknown_size(node)).collect()
@@ -38,11 +37,12 @@ fn probe(name: &str, node: &NodeFacts) -> Option<Finding> {
     node.probe_lost.then(|| Finding::new("probe_lost", Critical, what, next_step))
 }
 
-fn reload(name: &str, node: &NodeFacts) -> Option<Finding> {
-    let what =
-        format!("The last reload of {name} has failed, so an edit is not in force: {}", node.reload_errors.join("; "));
-    let next_step = "Correct the file; it is read again when it changes. The node cannot restart until then.";
-    (!node.reload_errors.is_empty()).then(|| Finding::new("reload_failed", Warning, what, next_step))
+/// A node names only its first errors.
+fn reload(name: &str, error: &str) -> Finding {
+    let what = format!("The last reload of {name} has failed, so an edit is not in force: {error}");
+    let next_step = "Correct the file; it is read again when it changes. The node cannot restart until then. \
+                     `GET /api/v1/reload` of that node lists all errors in full.";
+    Finding::new("reload_failed", Warning, what, next_step)
 }
 
 fn memory(name: &str, node: &NodeFacts) -> Option<Finding> {
