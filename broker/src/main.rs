@@ -5,12 +5,12 @@ mod environment;
 use std::io::{ErrorKind, IsTerminal as _, Write as _};
 use std::process::ExitCode;
 
-use anyhow::{Context as _, Result};
+use anyhow::{Context as _, Result, ensure};
 use clap::{Args as _, CommandFactory as _, FromArgMatches as _};
 use mqtt_ctl::flags::Question;
 use mqtt_log::Filter;
 use mqtt_node::cli::{self, Cli, Command, Run};
-use mqtt_node::config::Config;
+use mqtt_node::config::{Config, ConfigError};
 use mqtt_node::log_format::Lines;
 use mqtt_node::reload::{LOG_FILTER_DEFAULT, SetLogFilter};
 use mqtt_node::{certificates, local, log_target, node, upgrade_steps};
@@ -161,13 +161,23 @@ fn run(
     }
 }
 
+/// A removed key hides neither a warning nor a file that cannot be read, since each may be a further step of an upgrade.
 async fn check_config(run: Run) -> Result<()> {
-    let config = Config::load(&node::with_zone_from_file(run).await?)?;
-    node::check_files(&config)?;
+    let run = node::with_zone_from_file(run).await?;
+    let (config, mut errors) = match Config::load(&run) {
+        Err(ConfigError::Outdated(outdated)) if let Ok(rest) = Config::check(&run, &outdated.rest) => {
+            (rest, vec![outdated.to_string()])
+        }
+        loaded => (loaded?, Vec::new()),
+    };
     let of_log = Filter::parse(config.log_filter.as_deref().unwrap_or_default()).warnings("log.filter");
-    for warning in config.warnings().into_iter().chain(of_log).chain(node::check_peer_certificate(&config)?) {
-        terminal::print(&warning)?;
+    let mut warnings = Vec::from_iter(config.warnings().into_iter().chain(of_log));
+    match node::check_files(&config).and_then(|()| node::check_peer_certificate(&config)) {
+        Ok(warning) => warnings.extend(warning),
+        Err(error) => errors.push(format!("{error:#}")),
     }
+    warnings.iter().try_for_each(|warning| terminal::print(warning))?;
+    ensure!(errors.is_empty(), errors.join("\n"));
     Ok(terminal::print("the configuration is valid")?)
 }
 

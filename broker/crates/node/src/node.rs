@@ -421,15 +421,22 @@ fn spawn_cluster(
 /// Reads every file that a configuration names, like [`start`], without using it.
 ///
 /// # Errors
-/// The first file that cannot be read or is invalid, with its key and name.
+/// A line for each listener, source or section with a file that cannot be read or is invalid, with its key and name.
 pub fn check_files(config: &Config) -> Result<()> {
-    for listen in &config.listeners {
-        Listener::new(listen, &Arc::default()).with_context(|| format!("listener {}", listen.url))?;
-    }
-    policy(config)?;
-    config.admin.as_ref().map(AdminTokens::read).transpose()?;
-    config.telemetry.as_ref().map(spans::check).transpose().context("telemetry")?;
-    config.cluster.as_ref().map(|peers| peer_files(peers).load()).transpose().context("cluster.tls")?;
+    let listeners = config.listeners.iter().map(|listen| {
+        Listener::new(listen, &Arc::default()).map(drop).with_context(|| format!("listener {}", listen.url))
+    });
+    let sources = config.all_sources().into_iter().map(|settings| crate::reload::source_at_start(settings).map(drop));
+    let sections = [
+        config.acl_file.as_deref().map(crate::reload::read_acl).transpose().map(drop).context("auth.acl_file"),
+        crate::reload::passwords_at_start(config).map(drop),
+        config.admin.as_ref().map(AdminTokens::read).transpose().map(drop),
+        config.telemetry.as_ref().map(spans::check).transpose().map(drop).context("telemetry"),
+        config.cluster.as_ref().map(|peers| peer_files(peers).load()).transpose().map(drop).context("cluster.tls"),
+    ];
+    let errors = listeners.chain(sources).chain(sections).filter_map(Result::err);
+    let errors = Vec::from_iter(errors.map(|error| format!("{error:#}")));
+    anyhow::ensure!(errors.is_empty(), errors.join("\n"));
     Ok(())
 }
 

@@ -39,10 +39,10 @@ use tokio::time::{MissedTickBehavior, interval};
 pub(crate) use self::passwords::at_start as passwords_at_start;
 pub use self::passwords::of_user as passwords_of_user;
 pub use self::queues::QueueReloader;
-pub(crate) use self::sources::at_start as sources_at_start;
+pub(crate) use self::sources::{at_start as sources_at_start, one_at_start as source_at_start};
 use self::text::Text;
 use crate::config::flags::Run;
-use crate::config::{Admin, Config, Source, Stamp, file, source};
+use crate::config::{Admin, Config, ConfigError, Source, Stamp, file, source};
 use crate::limits::VALUE_FILE_BYTES_MAX;
 
 /// Interval at which files are checked. A changed file is read when it looks the same twice, so that a file is not read
@@ -224,7 +224,11 @@ impl Reloader {
     pub fn reload(&mut self) -> Report {
         let mut report = self.report();
         if let Err(error) = self.reload_config(&mut report) {
-            report.failed.push(error.to_string());
+            match error.downcast() {
+                Ok(ConfigError::Outdated(outdated)) => report.failed.extend(outdated.steps),
+                Ok(error) => report.failed.push(error.to_string()),
+                Err(error) => report.failed.push(error.to_string()),
+            }
         }
         for (listen, listener_state) in self.config.listeners.iter().zip(&self.listener_states) {
             if let (Some(files), Some(certificates)) = (&listen.tls, &listener_state.tls) {

@@ -5,7 +5,6 @@
 
 use std::path::Path;
 
-use anyhow::{Result, bail};
 use serde_yaml::Value;
 
 use crate::yaml_limits;
@@ -30,12 +29,22 @@ pub struct Step {
     pub remedy: String,
 }
 
+/// A file that needs steps.
+#[derive(Debug, thiserror::Error)]
+#[error("the configuration needs these steps for this release:\n{}", steps.join("\n"))]
+pub struct Outdated {
+    /// A line for each, with its place.
+    pub steps: Vec<String>,
+    /// The file without its removed keys, for further checks. Its lines are not those of the file.
+    pub rest: String,
+}
+
 impl<Context: ?Sized> Changes<Context> {
     /// Checks the `text` of the file at `path`. Other mistakes are left to the program's parser.
     ///
     /// # Errors
     /// If the file needs any step. The message has a line for each.
-    pub fn check(&self, path: &Path, text: &str, context: &Context) -> Result<()> {
+    pub fn check(&self, path: &Path, text: &str, context: &Context) -> Result<(), Outdated> {
         if yaml_limits::check(text).is_err() {
             return Ok(());
         }
@@ -47,13 +56,12 @@ impl<Context: ?Sized> Changes<Context> {
                 steps.push(Step { key: (*key).to_owned(), remedy: format!("this key has been removed; {remedy}") });
             }
         }
-        let rest = if steps.is_empty() { text.to_owned() } else { serde_yaml::to_string(&file)? };
+        let rest = if steps.is_empty() { text.to_owned() } else { serde_yaml::to_string(&file).unwrap_or_default() };
         steps.extend(self.rules.iter().flat_map(|rule| rule(&rest, context)));
         if steps.is_empty() {
             return Ok(());
         }
-        let lines: Vec<String> = steps.iter().map(|step| step.describe(path, text)).collect();
-        bail!("the configuration needs these steps for this release:\n{}", lines.join("\n"))
+        Err(Outdated { steps: steps.iter().map(|step| step.describe(path, text)).collect(), rest })
     }
 }
 

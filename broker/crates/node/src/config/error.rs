@@ -4,8 +4,9 @@ use std::fmt::Display;
 use std::io;
 use std::path::Path;
 
+use mqtt_runtime::upgrade_steps::Outdated;
 use mqtt_runtime::yaml_limits::Excess;
-use mqtt_runtime::yaml_lines::line_of;
+use mqtt_runtime::yaml_lines::{line_of, repeated_key};
 
 /// An error in a configuration.
 #[derive(Debug, thiserror::Error)]
@@ -28,7 +29,7 @@ pub enum ConfigError {
     },
     /// It was written for the previous release; the error lists all steps that it needs.
     #[error(transparent)]
-    Outdated(anyhow::Error),
+    Outdated(Outdated),
     /// The value of a key is invalid.
     #[error("{place}{key}: {value}: {remedy}")]
     Value {
@@ -80,6 +81,9 @@ impl ConfigError {
     /// Converts an error of the YAML parser.
     pub(super) fn malformed(path: &Path, text: &str, error: &serde_yaml::Error) -> ConfigError {
         let said = error.to_string();
+        if let Some((line, what)) = repeated_key(text, &said) {
+            return ConfigError::Malformed { place: written_at(path, Some(line)), what };
+        }
         // If the message names a second place, which tells what is not closed, keep both.
         let said = match said.split_once(" at line ") {
             Some((what, place)) if !place.contains(" at line ") => what,

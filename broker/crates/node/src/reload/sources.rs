@@ -11,11 +11,13 @@ use crate::config::Config;
 /// # Errors
 /// If a file cannot be read or is invalid; the error names it.
 pub(crate) fn at_start(config: &Config) -> Result<Sources> {
-    let open = |settings: SourceSettings| {
-        let key = key(&settings);
-        Entry::open(settings).and_then(|entry| entry.reload().map(|()| entry)).context(key)
-    };
-    Ok(Sources { entries: config.all_sources().into_iter().map(open).collect::<Result<_>>()?, access: config.access() })
+    let entries = config.all_sources().into_iter().map(one_at_start).collect::<Result<_>>()?;
+    Ok(Sources { entries, access: config.access() })
+}
+
+pub(crate) fn one_at_start(settings: SourceSettings) -> Result<Arc<Entry>> {
+    let key = key(&settings);
+    Entry::open(settings).and_then(|entry| entry.reload().map(|()| entry)).context(key)
 }
 
 /// If the files of a new or changed source cannot be read, the previous list stays as a whole: a part of it could allow more.
