@@ -1,6 +1,7 @@
 //! The `mqtt-operator` binary: parses the command line, and runs the controller whenever it is the leader.
 
 use std::{
+    io::{ErrorKind, Write as _, stdout},
     net::{IpAddr, SocketAddr},
     time::Duration,
 };
@@ -111,8 +112,10 @@ async fn main() -> anyhow::Result<()> {
     let arguments = Arguments::parse();
     if let Some(Command::Crd { plural }) = arguments.command {
         let crds = mqtt_operator::crds()?.into_iter().filter(|(name, _)| plural.as_ref().is_none_or(|one| one == name));
-        print!("{}", crds.map(|(_, text)| text).collect::<Vec<_>>().join("---\n"));
-        return Ok(());
+        return match stdout().write_all(crds.map(|(_, text)| text).collect::<Vec<_>>().join("---\n").as_bytes()) {
+            Err(error) if error.kind() == ErrorKind::BrokenPipe => Ok(()),
+            written => Ok(written?),
+        };
     }
     telemetry::start_logging(arguments.log_format);
 
