@@ -38,6 +38,28 @@ fn a_backup_is_whole_although_nothing_was_written_since_the_cluster_was_finalize
 }
 
 #[test]
+#[ignore = "e2e/test processes"]
+fn a_cluster_that_is_too_old_for_a_backup_takes_it_once_it_is_finalized() {
+    let (old, new) = (Alone::new(FILES), Alone::new(&format!("{FILES}\nawaits_restore: true")));
+    let source = old.start(&program(), tempdir().unwrap());
+    state::store(&source, old.address);
+    let _connected = state::connect_with_a_will(old.address);
+    assert!(source.ctl(["backup"]).arg(source.path("backup")).output().unwrap().status.success());
+
+    let broker = Broker::spawn_at_version(&program(), tempdir().unwrap(), &new.config, 8);
+    broker.until("it awaits a restore", || broker.ask("GET /readyz").contains("restore"));
+    let restore = || broker.ctl(["backup", "restore"]).arg(source.path("backup")).output().unwrap();
+    let refusal = String::from_utf8(restore().stderr).unwrap();
+    assert!(refusal.contains("run `mqtt-broker ctl finalize`"), "{refusal}");
+    for output in [broker.ctl(["finalize"]).output().unwrap(), restore()] {
+        assert!(output.status.success(), "{output:?}");
+    }
+    broker.until_ready();
+    state::check(new.address);
+    state::check_will_of_connected(new.address);
+}
+
+#[test]
 #[ignore = "e2e/test upgrade"]
 fn the_previous_release_restores_the_backup_of_a_cluster_that_is_not_finalized() {
     let Some(previous) = releases::broker(Release::last().name) else { return };

@@ -43,7 +43,7 @@ impl ClusterNode {
             Some(ControlAnswer::Done(version)) => self.control_from(version).await,
             _ => None,
         };
-        let why = "no majority of the cluster answers, or a node runs a release without backups";
+        let why = "no majority of the cluster answers";
         control.filter(|control| control.cluster != 0).ok_or_else(|| Failure::Temporary(why.to_owned()))
     }
 
@@ -99,7 +99,7 @@ impl ClusterNode {
             }
         };
         let answers = join_all((0..shards).map(ShardId).map(ask)).await.into_iter().enumerate();
-        let silent = |shard| format!("shard {shard} has no leader that answers, or one of a release without backups");
+        let silent = |shard| format!("shard {shard} has no leader that answers");
         answers.map(|(shard, position)| position.ok_or_else(|| Failure::Temporary(silent(shard)))).collect()
     }
 }

@@ -117,7 +117,7 @@ impl ClusterNode {
         let needed = ClusterVersion::first_with(capability);
         Err(Failure::Final(format!(
             "its {records} need cluster version {needed}, and this cluster has {version}; \
-             empty the data of all nodes, and let a node of this release found the cluster"
+             once all nodes have this release, run `mqtt-broker ctl finalize`, and restore the same backup again"
         )))
     }
 
