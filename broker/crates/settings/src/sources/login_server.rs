@@ -68,8 +68,8 @@ mod declaration {
         /// What happens while the server does not answer: `Refuse` tells clients to try again later, `AllowKnown` accepts those that the same
         /// broker has accepted before with the same password and address. Defaults to `Refuse`.
         ///
-        /// What happens during an outage of the server (no answer, or status 408, 429 or 5xx): `refuse` tells clients to try again later;
-        /// `allow_known` accepts those that it has accepted before with the same password and address, on the same node.
+        /// What happens during an outage of the server (no answer, status 408, 429 or 5xx, or 407 from a proxy): `refuse` tells clients
+        /// to try again later; `allow_known` accepts those that it has accepted before with the same password and address, on the same node.
         /// Default: `refuse`.
         /// Reload: yes.
         pub without_answer: Option<WithoutAnswer>,
