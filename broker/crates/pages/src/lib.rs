@@ -14,7 +14,7 @@ use std::fmt;
 pub use page::{Entry, Id, Page, PageError};
 pub use properties::{
     BRIDGE_ID_PREFIX, CHECK_PROPERTY, DEAD_LETTERS_PROPERTY, HISTORIES_MAX, PARTITIONS_PROPERTY, PEEK_PROPERTY,
-    REASON_BYTES_MAX, Rejection, Resume, STRICT_PROPERTY,
+    REASON_BYTES_MAX, Rejection, Resume, STRICT_PROPERTY, WAITS_WHEN_FULL,
 };
 
 /// What the topic of every partition begins with.

@@ -1,7 +1,9 @@
-//! The user properties of SUBSCRIBE, SUBACK and PUBACK. The logs of shards hold these types, so their fields never change.
+//! The user properties of CONNACK, SUBSCRIBE, SUBACK and PUBACK. The logs of shards hold these types, so their fields never change.
 
 use serde::{Deserialize, Serialize};
 
+/// In CONNACK, if CONNECT had a Request Problem Information of 1: the broker answers each PUBLISH, if only when its store has room.
+pub const WAITS_WHEN_FULL: (&str, &str) = ("when-full", "wait");
 /// In SUBACK: the number of the queue's partitions.
 pub const PARTITIONS_PROPERTY: &str = "partitions";
 /// In SUBSCRIBE, with the value `true`: the reader gets the messages that the group has not finished, and changes nothing.

@@ -20,6 +20,8 @@ pub(crate) struct Opening {
     pub keep_alive_seconds: u16,
     /// The broker has lowered the Keep Alive and must tell the client ([MQTT-3.1.2-21]).
     pub keep_alive_lowered: bool,
+    /// The client has asked for problem information itself, instead of leaving it at the default.
+    pub asks_about_problems: bool,
 }
 
 /// Refuses a CONNECT that asks for something the broker does not offer.
@@ -77,7 +79,8 @@ pub(crate) fn opening(connect: &Connect<'_>, client_id: ClientId, limits: &Clien
             .map_or(0, |maximum| limits.topic_aliases_max.min(maximum as u16)),
     };
     let keep_alive_seconds = if keep_alive_lowered { bound } else { asked };
-    Opening { params, keep_alive_seconds, keep_alive_lowered }
+    let asks_about_problems = properties.int(PropertyId::RequestProblemInformation) == Some(1);
+    Opening { params, keep_alive_seconds, keep_alive_lowered, asks_about_problems }
 }
 
 /// The will, for the shard to store.

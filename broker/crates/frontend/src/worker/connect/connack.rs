@@ -6,6 +6,7 @@ use mqtt_auth::{Policy, TopicRequest};
 use mqtt_model::identity::ClientId;
 use mqtt_model::message::{QoS, Subscription};
 use mqtt_model::protocol::{ConnAck, Explained, Packet, PropertiesBuilder, PropertyId, ReasonCode, Version};
+use mqtt_pages::WAITS_WHEN_FULL;
 use mqtt_shard::bus::ToCluster;
 use mqtt_shard::refusal_cause::NO_MEMORY;
 use mqtt_shard::{Close, CloseCause, Outcome, Refusal, RetainedPosition};
@@ -19,6 +20,9 @@ use crate::worker::availability::{MEMORY_FULL, Outage};
 use crate::worker::subscribe::filter_work;
 use crate::worker::timeouts::silence_ticks_max;
 use crate::worker::{Core, Counters, Ending};
+
+/// Bytes of [`WAITS_WHEN_FULL`] and of the parts of a CONNACK that are no properties.
+const WAITS_WHEN_FULL_BYTES_MAX: usize = WAITS_WHEN_FULL.0.len() + WAITS_WHEN_FULL.1.len() + 16;
 
 /// A session whose subscriptions are being restored.
 #[derive(Debug)]
@@ -281,6 +285,11 @@ pub(super) fn encode_connack(
         }
         if params.is_assigned {
             properties = properties.text(PropertyId::AssignedClientIdentifier, &params.client_id);
+        }
+        // [MQTT-3.2.2-20]
+        let has_room = properties.raw().len() + WAITS_WHEN_FULL_BYTES_MAX <= params.packet_bytes_max as usize;
+        if opening.asks_about_problems && has_room {
+            properties = properties.user(WAITS_WHEN_FULL.0, WAITS_WHEN_FULL.1);
         }
     }
     let mut packet = Vec::new();
