@@ -1,15 +1,18 @@
 //! The client of our own programs, against real brokers.
 
-use std::io;
+use std::io::{self, Write as _};
+use std::net::TcpListener;
+use std::process::{Command, Stdio};
 use std::sync::Arc;
 use std::time::Duration;
 
 use mqtt_client::{
-    Address, Backoff, Client, Connector, Credentials, Event, Message, Options, QoS, ReasonCode, Subscription,
-    Transport, Version,
+    Address, Backoff, Client, Connection, Connector, Credentials, Event, Message, Options, QoS, ReasonCode,
+    Subscription, Transport, Version,
 };
+use mqtt_model::protocol::PropertyValue;
 use mqtt_test_support::authority::Authority;
-use mqtt_test_support::broker::{Broker, PATIENCE, free_address};
+use mqtt_test_support::broker::{Broker, PATIENCE, free_address, program};
 use tokio::time::timeout;
 
 use crate::deployment::old_broker::{Mosquitto, mosquitto_passwd};
@@ -115,4 +118,41 @@ async fn mosquitto_is_reached_with_tls_in_both_versions_and_its_refusals_are_per
             assert!(error.is_permanent() && error.to_string().contains(words), "{error}");
         }
     }
+}
+
+#[tokio::test]
+async fn a_client_that_asks_about_problems_learns_that_a_full_broker_makes_it_wait() {
+    let address = free_address();
+    let _broker = Broker::start(tempfile::tempdir().unwrap(), &format!("listeners: [{{ url: 'mqtt://{address}' }}]"));
+    for (asks_about_problems, packet_bytes_max, is_told) in [(true, 100, true), (false, 100, false), (true, 30, false)]
+    {
+        let options = Options { client_id: "own".into(), asks_about_problems, packet_bytes_max, ..Options::default() };
+        let stream = tokio::net::TcpStream::connect(address).await.unwrap();
+        let connection = Connection::<()>::open(stream, &options, &Credentials::default()).await.unwrap();
+        let mut stated = connection.accepted().properties().iter();
+        assert_eq!(stated.any(|(_, value)| value == PropertyValue::Pair("when-full", "wait")), is_told);
+    }
+}
+
+#[test]
+#[ignore = "e2e/test processes"]
+fn ctl_names_a_full_store_when_no_acknowledgement_comes() {
+    let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+    let url = format!("mqtt://{}", listener.local_addr().unwrap());
+    let mut command = Command::new(program());
+    let ctl = command.args(["ctl", "pub", "--url", &url, "t", "payload"]).stderr(Stdio::piped()).spawn().unwrap();
+    // It answers CONNECT and pings, and withholds the PUBACK.
+    std::thread::spawn(move || {
+        let mut stream = listener.accept()?.0;
+        stream.write_all(&[0x20, 3, 0, 0, 0])?;
+        let mut bytes = [0; 256];
+        while let count @ 1.. = io::Read::read(&mut stream, &mut bytes)? {
+            if bytes[..count] == [0xc0, 0] {
+                stream.write_all(&[0xd0, 0])?;
+            }
+        }
+        io::Result::Ok(())
+    });
+    let said = String::from_utf8(ctl.wait_with_output().unwrap().stderr).unwrap();
+    assert!(said.contains("no acknowledgement within 10 s, as when its store is full"), "{said}");
 }

@@ -26,6 +26,12 @@ pub enum Error {
     /// A packet of this name has not come in time.
     #[error("the broker has sent no {0} within {seconds} s", seconds = .1.as_secs())]
     Late(&'static str, Duration),
+    /// A message has had no PUBACK or PUBREC for as long as the caller waits.
+    #[error(
+        "the broker has sent no acknowledgement within {} s, as when its store is full; see `mqtt-broker ctl status`",
+        .0.as_secs()
+    )]
+    Unacknowledged(Duration),
     /// Not even a PINGRESP has come.
     #[error("the broker has been silent for {} s", .0.as_secs())]
     Silent(Duration),
@@ -83,7 +89,12 @@ impl Error {
             }
             // A broker also disconnects a client whose token has expired, and accepts it with the next one.
             Error::Disconnected(_) => false,
-            Error::Closed | Error::Late(..) | Error::Silent(_) | Error::Protocol(_) | Error::Full => false,
+            Error::Closed
+            | Error::Late(..)
+            | Error::Unacknowledged(_)
+            | Error::Silent(_)
+            | Error::Protocol(_)
+            | Error::Full => false,
         }
     }
 

@@ -34,6 +34,8 @@ pub struct Options {
     /// The broker is not told `packet_bytes_max`, and a message that is larger or invalid becomes an
     /// [`Event::Unreadable`](crate::Event::Unreadable).
     pub reports_unreadable: bool,
+    /// CONNECT has a Request Problem Information of 1, instead of leaving it at that default.
+    pub asks_about_problems: bool,
     /// The message that the broker publishes if a connection ends without DISCONNECT.
     pub will: Option<Message>,
 }
@@ -72,6 +74,7 @@ impl Default for Options {
             receive_maximum: u16::MAX,
             packet_bytes_max: 16 << 20,
             reports_unreadable: false,
+            asks_about_problems: false,
             will: None,
         }
     }

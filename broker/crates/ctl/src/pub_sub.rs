@@ -24,9 +24,12 @@ pub(super) fn publish(to: &MqttAccess, locator: &Locator, message: Message) -> R
         let mut connection = brokers.connect().await?;
         connection.publish(message, ())?;
         let result = |event| if let Event::Published((), result) = event { Some(result) } else { None };
-        wait_for(&mut connection, "acknowledgement", result).await?.map_err(escaped)?;
+        wait_for(&mut connection, Error::Unacknowledged(TIMEOUT), result).await?.map_err(escaped)?;
         if qos == QoS::ExactlyOnce {
-            wait_for(&mut connection, "PUBCOMP", |event| (event == Event::Completed).then_some(())).await?;
+            wait_for(&mut connection, Error::Late("PUBCOMP", TIMEOUT), |event| {
+                (event == Event::Completed).then_some(())
+            })
+            .await?;
         }
         Ok(connection.disconnect().await?)
     })
@@ -85,18 +88,14 @@ fn line(message: &Message, output: Output) -> String {
 }
 
 /// Waits for an event of which `answer` makes something.
-async fn wait_for<T>(
-    connection: &mut Connection,
-    what: &'static str,
-    answer: impl Fn(Event) -> Option<T>,
-) -> Result<T> {
+async fn wait_for<T>(connection: &mut Connection, late: Error, answer: impl Fn(Event) -> Option<T>) -> Result<T> {
     let end = Instant::now() + TIMEOUT;
-    loop {
-        let event = next_before(connection, Some(end)).await?.ok_or(Error::Late(what, TIMEOUT))?;
+    while let Some(event) = next_before(connection, Some(end)).await? {
         if let Some(answer) = answer(event) {
             return Ok(answer);
         }
     }
+    Err(late.into())
 }
 
 /// The next event; `None` from `end` on.

@@ -65,7 +65,7 @@ impl<C: Connector> Shared<C> {
                     let is_connected = me.client.accepted().is_some();
                     let late = load.acknowledgement_timeout.filter(|most| is_connected && waits_since.elapsed() > *most);
                     if let Some(most) = late {
-                        me.reconnect(Error::Late("acknowledgement", most));
+                        me.reconnect(Error::Unacknowledged(most));
                     } else if is_connected && self.is_publishing.load(Ordering::Relaxed) {
                         let message = Message::new(format!("{}/{publisher}", load.topic), next.to_string(), load.qos);
                         if me.client.publish(message, next).is_ok() {

@@ -117,6 +117,9 @@ fn encode_connect(options: &Options, credentials: &Credentials, out: &mut Vec<u8
     if !options.reports_unreadable {
         properties = properties.int(PropertyId::MaximumPacketSize, options.packet_bytes_max);
     }
+    if options.asks_about_problems {
+        properties = properties.int(PropertyId::RequestProblemInformation, 1);
+    }
     if let Some((method, data)) = &credentials.authentication {
         properties =
             properties.text(PropertyId::AuthenticationMethod, method).binary(PropertyId::AuthenticationData, data);
