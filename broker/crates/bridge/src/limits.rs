@@ -117,7 +117,11 @@ pub(crate) const INBOUND_BYTES_MAX: usize = 8 << 20;
 pub(crate) const MESSAGE_OVERHEAD_BYTES: usize = 256;
 /// Bytes of a payload that an inbound dead letter keeps.
 pub(crate) const DEAD_LETTER_BYTES_MAX: usize = 64 << 10;
-/// How long a link waits for the next PUBACK.
+/// A link sends no further message while so many bytes are in flight. At 8 MiB, a full broker would not read its PINGREQ either.
+pub(crate) const LINK_BYTES_IN_FLIGHT_MAX: usize = 6 << 20;
+/// After so long without a PUBACK, the status says that a link waits for a broker that may be full.
+pub(crate) const ACKNOWLEDGEMENT_DELAY_NOTED: Duration = Duration::from_secs(10);
+/// How long a link waits for the next PUBACK of a broker that may discard messages.
 pub(crate) const ACKNOWLEDGEMENT_TIMEOUT: Duration = Duration::from_secs(60);
 /// That timeout grows by a second for so many bytes in flight.
 pub(crate) const LINK_BYTES_PER_SECOND_MIN: usize = 4 << 10;

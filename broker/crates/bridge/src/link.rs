@@ -2,6 +2,8 @@
 //! rejected for its content. It reports what holds it up to the bridge's health.
 
 mod pace;
+#[cfg(test)]
+mod tests;
 mod window;
 
 use std::num::NonZeroU32;
@@ -16,7 +18,8 @@ use mqtt_client::{
     Connection, Error, Event, Message, Options, PublishError, QoS, Reason, ReasonCode, Receipt, Subscription,
     Unreadable, Version,
 };
-use mqtt_model::protocol::{PropertiesBuilder, PropertyId};
+use mqtt_model::protocol::{PropertiesBuilder, PropertyId, PropertyValue};
+use mqtt_pages::WAITS_WHEN_FULL;
 use tokio::time::{Instant, sleep, sleep_until};
 
 use self::pace::Pace;
@@ -26,7 +29,8 @@ use crate::broker::Broker;
 use crate::evidence::{Cause, Refusal};
 use crate::health::{Health, Part};
 use crate::limits::{
-    ACKNOWLEDGEMENT_TIMEOUT, BACKOFF, FLOW_CHECK_INTERVAL, LINK_BYTES_PER_SECOND_MIN, SUBSCRIBE_FILTERS_MAX,
+    ACKNOWLEDGEMENT_DELAY_NOTED, ACKNOWLEDGEMENT_TIMEOUT, BACKOFF, FLOW_CHECK_INTERVAL, LINK_BYTES_IN_FLIGHT_MAX,
+    LINK_BYTES_PER_SECOND_MIN, SUBSCRIBE_FILTERS_MAX,
 };
 use crate::send_queue::SendQueue;
 
@@ -83,12 +87,15 @@ struct Connected {
     subscribes: usize,
     /// The last answer was a refusal. If the broker closes the connection now, that is the reason.
     has_refused: bool,
+    /// The status says that the broker withholds its answers.
+    is_held_up: bool,
 }
 
 impl<'a, T> Link<'a, T> {
     pub(crate) fn new(broker: &'a Broker, mut settings: Settings, health: &'a Health, part: Part) -> Link<'a, T> {
         health.starting(part);
-        settings.options.window = settings.in_flight_max;
+        (settings.options.window, settings.options.window_bytes) = (settings.in_flight_max, LINK_BYTES_IN_FLIGHT_MAX);
+        settings.options.asks_about_problems = true;
         let (window, pace) = (Window::new(), Pace::new(settings.rate, Instant::now()));
         let phase = Phase::connecting(broker, &settings.options, Duration::ZERO);
         Link { broker, settings, health, part, window, pace, phase, has_subscribed: false, failures: 0, setbacks: 0 }
@@ -169,14 +176,24 @@ impl<'a, T> Link<'a, T> {
         let event = tokio::select! {
             biased;
             event = connected.connection.next() => event?,
-            () = sleep_until(wake_at) => return connected.check_silence(&self.window).map(|()| None),
+            () = sleep_until(wake_at) => {
+                if connected.check_silence(&self.window)? && !std::mem::replace(&mut connected.is_held_up, true) {
+                    let error = anyhow!("the bridge waits for its acknowledgements; its store may be full");
+                    self.health.failing(self.part, State::Waiting, &self.broker.blame(error));
+                }
+                return Ok(None);
+            }
         };
         match event {
             Event::Message(message, receipt) => return Ok(Some(Report::Received(Ok(message), receipt))),
             Event::Unreadable(message, receipt) => return Ok(Some(Report::Received(Err(message), receipt))),
             Event::Published(number, result) => {
                 (connected.answered_at, connected.has_refused) = (Instant::now(), result.is_err());
+                let was_held_up = std::mem::take(&mut connected.is_held_up);
                 self.answered(number, result);
+                if was_held_up {
+                    self.recover_unless_set_back();
+                }
             }
             Event::Subscribed { granted, .. } => {
                 let granted = granted.map_err(Error::from)?;
@@ -215,6 +232,7 @@ impl<'a, T> Link<'a, T> {
             flow_checked_at: now,
             subscribes: packets.len(),
             has_refused: false,
+            is_held_up: false,
         }));
         self.recover_unless_set_back();
         Ok(())
@@ -358,16 +376,23 @@ impl Connected {
         self.answered_at + ACKNOWLEDGEMENT_TIMEOUT + transfer
     }
 
-    /// Some brokers discard messages beyond their rate without a word, and go on answering PINGREQ.
-    fn check_silence<T>(&mut self, window: &Window<T>) -> Result<()> {
+    /// Returns whether a full broker may be withholding its answers. A repetition would give its other subscribers a copy, so the link
+    /// waits, and the connection's PINGREQ finds out whether the broker lives.
+    ///
+    /// That needs the broker's promise to answer: some discard messages beyond their rate without a word, and go on answering PINGREQ.
+    fn check_silence<T>(&mut self, window: &Window<T>) -> Result<bool> {
         self.flow_checked_at = Instant::now();
         if self.send_queue.as_mut().is_some_and(SendQueue::has_shrunk) {
             self.answered_at = self.flow_checked_at;
             self.connection.note_progress();
         }
+        let promise = PropertyValue::Pair(WAITS_WHEN_FULL.0, WAITS_WHEN_FULL.1);
+        if self.connection.accepted().properties().iter().any(|(_, value)| value == promise) {
+            return Ok(window.in_flight() > 0 && self.answered_at.elapsed() >= ACKNOWLEDGEMENT_DELAY_NOTED);
+        }
         let is_in_time = window.in_flight() == 0 || Instant::now() < self.answer_deadline(window);
         ensure!(is_in_time, "it has acknowledged no message for {} s", self.answered_at.elapsed().as_secs());
-        Ok(())
+        Ok(false)
     }
 }
 

@@ -47,7 +47,8 @@ impl Publisher<'_> {
                 () = bridge.stopping() => return self.take_leave(connection).await,
                 _ = changes.changed() => is_stale = true,
                 _ = counting.tick() => is_stale |= self.status() != published || not_before.elapsed() >= STATUS_INTERVAL_MAX,
-                () = sleep_until(not_before), if is_stale => {
+                // A full broker acknowledges nothing, and a new connection would publish the will.
+                () = sleep_until(not_before), if is_stale && connection.has_room() => {
                     published = self.status();
                     connection.publish(self.message(published.clone()), false)?;
                     (is_stale, not_before) = (false, Instant::now() + STATUS_INTERVAL_MIN);
