@@ -154,6 +154,15 @@ impl<'a, T> Link<'a, T> {
         }
     }
 
+    /// The same if the caller has room for messages. Otherwise it only keeps the connection, whose end would make the broker repeat them.
+    pub(crate) async fn next_if(&mut self, has_room: bool) -> Report<T> {
+        match &mut self.phase {
+            _ if has_room => self.next().await,
+            Phase::Connected(connected) => match connected.connection.stay_alive().await {},
+            Phase::Connecting(_) => std::future::pending().await,
+        }
+    }
+
     /// Sends the acknowledgements that wait, and leaves.
     pub(crate) async fn disconnect(self) {
         if let Phase::Connected(connected) = self.phase {

@@ -5,6 +5,8 @@ mod handshake;
 mod keep_alive;
 mod wire;
 
+use std::convert::Infallible;
+
 use mqtt_model::protocol::{Properties, PropertiesBuilder, ReasonCode};
 
 pub(crate) use self::driver::Driver;
@@ -38,6 +40,11 @@ impl<T> Connection<T> {
     /// It is cancel-safe: dropping the future loses nothing.
     pub async fn next(&mut self) -> Result<Event<T>, Error> {
         self.driver.next(&mut self.session).await
+    }
+
+    /// Sends and obeys the Keep Alive without receiving, for a caller that has no room for messages. It is cancel-safe.
+    pub async fn stay_alive(&mut self) -> Infallible {
+        self.driver.stay_alive(&mut self.session).await
     }
 
     /// Whether the window has room for another message. Room only appears with an event.

@@ -114,3 +114,19 @@ async fn fewer_bytes_are_in_flight_than_a_full_broker_reads() {
     let bytes = withhold(&mut link, &mut far).await.ok().unwrap();
     assert!((LINK_BYTES_IN_FLIGHT_MAX..8 << 20).contains(&bytes), "{bytes}");
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_link_without_room_for_messages_obeys_its_keep_alive() {
+    let (broker, health) = (broker(), Health::new());
+    let (mut link, mut far) = connected(&broker, &health, &[]).await;
+    let keep_alive = Duration::from_secs(Options::default().keep_alive_seconds.into());
+    let expect_pings = async {
+        for _ in 0..10 {
+            assert_eq!(timeout(keep_alive, read_packet(&mut far)).await.unwrap().0, PINGREQ);
+        }
+    };
+    tokio::select! {
+        _ = link.next_if(false) => panic!("the link has given up"),
+        () = expect_pings => {}
+    }
+}

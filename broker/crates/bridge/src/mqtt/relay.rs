@@ -95,7 +95,7 @@ impl<'a> Relay<'a> {
                 () = &mut stopping, if !is_stopping => is_stopping = true,
                 Some(job) = jobs.recv() => self.start(job),
                 _ = idle, if awaits_batches => {}
-                report = self.link.next(), if may_read => match report {
+                report = self.link.next_if(may_read) => match report {
                     Report::Finished(_, token, outcome) => self.finish(token, outcome),
                     // Without its acknowledgement, the message comes again after the next start.
                     Report::Received(..) if is_stopping => {}

@@ -1,6 +1,7 @@
 //! Moves packets between a stream and a session. Reading never waits for writing, so a broker that writes without reading causes no
 //! deadlock.
 
+use std::convert::Infallible;
 use std::future::poll_fn;
 use std::task::{Context, Poll};
 use std::time::Duration;
@@ -67,6 +68,23 @@ impl Driver {
                 self.wire.write(context);
             }
             polled
+        })
+        .await
+    }
+
+    pub(crate) async fn stay_alive<T>(&mut self, session: &mut Session<T>) -> Infallible {
+        poll_fn(|context| {
+            loop {
+                let now = Instant::now();
+                // The broker's answers are not read, so its silence says nothing.
+                self.keep_alive.heard(now);
+                let has_written = self.write(context, session, now);
+                if self.keep_alive.poll_ping(context, now).is_ready() {
+                    session.ping();
+                } else if !has_written {
+                    return Poll::Pending;
+                }
+            }
         })
         .await
     }
