@@ -45,7 +45,8 @@ pub(crate) mod condition {
 #[serde(rename_all = "camelCase")]
 pub(crate) struct MqttBrokerStatus {
     /// The conditions `Ready`, `Available`, `Progressing`, `Degraded`, `FailoverReady`, `ConfigApplied` and `Paused`; and while they are
-    /// true, `Exposed`, `VolumesDiffer`, `SubscriptionsSuspended`, `Reconciling` and `Stalled`. With `restoreFrom`, also `Restored`.
+    /// true, `Exposed`, `VolumesDiffer`, `SubscriptionsSuspended`, `PublishersWaiting`, `Reconciling` and `Stalled`. With `restoreFrom`,
+    /// also `Restored`.
     #[serde(default)]
     #[schemars(schema_with = "conditions")]
     pub conditions: Vec<Condition>,
@@ -154,7 +155,7 @@ pub(crate) struct StoreStatus {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub free_bytes: Option<i64>,
 
-    /// Fill level. At 100, the first message is dropped or refused.
+    /// Fill level. At 100, the publishers of the largest holder wait.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub fill_percent: Option<i64>,
 }

@@ -112,8 +112,9 @@ impl Leader {
         let (now_ms, at_ms) = (self.io.deps.clock.cluster_ms(), self.io.deps.clock.wall_ms());
         let (all, dropped_messages) = self.read(|state| state.dropped_messages(client_id));
         let (OverflowLog { counted, logged_ms }, mut shared) = (&mut self.overflows, self.shared.borrow_mut());
-        shared.overflows.messages += all.saturating_sub(std::mem::replace(counted, all));
-        if dropped_messages > 0 {
+        let lost_messages = all.saturating_sub(std::mem::replace(counted, all));
+        shared.overflows.messages += lost_messages;
+        if lost_messages > 0 && dropped_messages > 0 {
             shared.overflows.last = Some(Overflowed { client_id: client_id.clone(), dropped_messages, at_ms });
         }
         if logged_ms.get(client_id).is_some_and(|at_ms| now_ms < at_ms + OVERFLOW_LOG_MS) {
