@@ -65,11 +65,10 @@ pub(crate) async fn a_stopped_roll_outlasts_a_network_fault(cluster: &Cluster) -
 
 /// With the file of the new template, the reload would fail on the unknown key.
 async fn an_old_pod_reloads_its_own_file(cluster: &Cluster, broker: &Resource<'_>, pod: &str) -> Result<()> {
-    broker.patch(&json!({ "sessions": { "forgottenAfterSeconds": 90_000 } })).await?;
+    broker.patch(&json!({ "sessions": { "absenceSecondsMax": 90_000 } })).await?;
     wait::until("the old pod has reloaded the setting", ROLL_DEADLINE, async || {
         let log = cluster.kubectl(["logs", pod, "-n", NAMESPACE]).output().await?;
-        let has_reloaded =
-            log.lines().any(|line| line.contains("reloaded") && line.contains("forgotten_after_seconds"));
+        let has_reloaded = log.lines().any(|line| line.contains("reloaded") && line.contains("absence_seconds_max"));
         Ok(seen(has_reloaded, || format!("its last line is {:?}", log.lines().last())))
     })
     .await

@@ -75,15 +75,11 @@ pub(crate) async fn the_previous_release_is_upgraded(cluster: &Cluster) -> Resul
         ensure!(!cluster.kubectl(events).output().await?.is_empty(), "no Event says that the upgrade is finalized");
     }
     if !release.has_long_queues() {
-        wait::until(
-            "an Event says how to raise the limits of queues that the cluster keeps",
-            TRAFFIC_DEADLINE,
-            async || {
-                let events = ["get", "events", "-n", NAMESPACE, "--field-selector=reason=QueuesLimited"];
-                let events = cluster.kubectl(events).output().await?;
-                Ok(seen(events.contains("queues.messagesMax (100000)"), || events.clone()))
-            },
-        )
+        wait::until("an Event says that the stored limits of queues are lifted", TRAFFIC_DEADLINE, async || {
+            let events = ["get", "events", "-n", NAMESPACE, "--field-selector=reason=QueuesLimited"];
+            let events = cluster.kubectl(events).output().await?;
+            Ok(seen(events.contains("the defaults of release 0.2 in spec.queues.messagesMax"), || events.clone()))
+        })
         .await?;
     }
 

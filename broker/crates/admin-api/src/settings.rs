@@ -77,6 +77,9 @@ pub struct Report {
     /// Keys whose new values need a restart.
     #[serde(default)]
     pub restart_needed: Vec<String>,
+    /// Keys whose values in the file are not in force and that no restart applies, each with the remedy. Absent if there are none.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub ignored: Vec<String>,
     /// Errors; the previous settings stay in force.
     pub failed: Vec<String>,
 }

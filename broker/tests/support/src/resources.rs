@@ -15,11 +15,23 @@ pub fn of_release(release: &str) -> Vec<Value> {
         serde_yaml::Deserializer::from_str(&text).map(|resource| Value::deserialize(resource).unwrap()).collect();
     for resource in &mut resources {
         resource["metadata"]["namespace"] = json!("new");
-        if let Some(Value::Object(sessions)) = resource.pointer_mut("/spec/sessions") {
-            sessions.remove("dropForOtherReceivers");
-        }
+        delete_removed_fields(&mut resource["spec"]);
     }
     resources
+}
+
+/// Deletes the fields of a `spec` that this release has removed without a replacement.
+pub fn delete_removed_fields(spec: &mut Value) {
+    for (section, field) in [
+        ("/sessions", "dropForOtherReceivers"),
+        ("/sessions", "forgottenAfterSeconds"),
+        ("/queues", "dropFloorPercent"),
+        ("/config/queues", "drop_floor_percent"),
+    ] {
+        if let Some(Value::Object(fields)) = spec.pointer_mut(section) {
+            fields.remove(field);
+        }
+    }
 }
 
 /// Panics unless `kept` has every value of `given`. It may have further fields, such as defaults.

@@ -140,7 +140,7 @@ pub(super) async fn start_beating(
                 ClusterRequest::Retained { filter, after, count, answer } => {
                     let _ = answer.send(retained(&filter, after.as_deref(), count));
                 }
-                ClusterRequest::LedRetained(_) => {}
+                ClusterRequest::LedRetained(_) | ClusterRequest::ApplyQueueFile(..) => {}
                 ClusterRequest::Retain { answer, .. } => {
                     let _ = answer.send(true);
                 }

@@ -148,6 +148,8 @@ capabilities! {
 
     /// Backups have the wills, and the open QoS 2 exchanges of publishers: `docs/internals/backups.md`.
     has_whole_backups: V9..;
+    /// The control state remembers the keys of `queues` in each node's file, so a start applies an edit.
+    has_queue_files: V9..;
     /// A shard drops nothing for lack of space. It stores a message in all its queues or in none, and names the holder that has no room.
     has_lossless_space: V9..;
 }
