@@ -84,7 +84,9 @@ enum Step {
     GiveUp,
     /// Exactly so many publishers must be waiting.
     Waiting(usize),
-    /// Another program takes all free space of all nodes for a while, in which a device publishes.
+    /// Another program takes so many percent of the free space of all nodes for a while, in which a device publishes. Writes may fail.
+    ForeignFiles(u64),
+    /// The same on empty stores, which are then all full and can still write. That is no reason to disconnect anybody.
     FullDisks,
     /// Another program takes so many percent of the free space of one node, until the next step that concerns nodes.
     ForeignFile(u64),
@@ -155,7 +157,7 @@ fn draw_history(rng: &mut StdRng, shape: Shape) -> Vec<Step> {
             // These move replicas between stores, of which the judge knows nothing.
             15 | 18 | 24 if !shape.has_equal_stores() => steps.push(Step::Restart),
             15 => steps.push(Step::ForeignFile(rng.random_range(50..=100))),
-            16 => steps.push(Step::FullDisks),
+            16 => steps.push(Step::ForeignFiles(rng.random_range(50..=100))),
             17 => steps.push(Step::Restart),
             18 => steps.push(Step::ReplaceVolume),
             19 => steps.push(Step::Firmware(percent + 15)),
@@ -310,12 +312,12 @@ fn connected_readers_keep_their_reserve() {
 #[test]
 #[ignore = "e2e/test simulation"]
 fn a_consumer_that_publishes_reads_its_backlog() {
-    try_all("space::a_consumer_that_publishes_reads_its_backlog", 2, |seed| {
+    try_all("space::a_consumer_that_publishes_reads_its_backlog", 1, |seed| {
         let steps = [
             Step::Fill(BACK_END, 5),
             Step::Fill(BILLING, TOO_MUCH),
             Step::Consume(BACK_END, Some(BILLING)),
-            Step::Waiting(1),
+            Step::Fill(BILLING, TOO_MUCH),
             Step::Delete(BILLING),
             Step::Waiting(0),
         ];

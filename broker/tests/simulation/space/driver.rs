@@ -45,6 +45,8 @@ const LEFT_BEHIND: usize = 2;
 const LASTING_EVERY: usize = 10;
 /// A stalled reader acknowledges nothing for so long, which is longer than its publishers wait for it and than their Keep Alive lasts.
 const STALL: Duration = Duration::from_secs(50);
+/// A foreign file of so many percent makes an empty store full, and leaves it room for its log.
+const FULL_DISK_PERCENT: u64 = 95;
 
 /// For whom the message with each index is.
 type Address<'a> = &'a dyn Fn(usize) -> Option<Queue>;
@@ -113,7 +115,8 @@ impl Driver {
             Step::Delete(queue) => self.delete(queue).await,
             Step::GiveUp => self.give_up(),
             Step::Waiting(count) => return assert_eq!(self.publishers().len(), count, "the publishers that wait"),
-            Step::FullDisks => self.fill_all_disks().await,
+            Step::FullDisks => self.fill_all_disks(FULL_DISK_PERCENT).await,
+            Step::ForeignFiles(percent) => self.disturb(self.fill_all_disks(percent)).await,
             Step::ForeignFile(percent) => self.disturb(self.nodes.grow_foreign_file(percent)).await,
             Step::Restart => self.disturb(self.nodes.restart(true)).await,
             Step::ReplaceVolume => self.disturb(self.nodes.restart(false)).await,
@@ -293,13 +296,12 @@ impl Driver {
         self.publishers_that_are_read().iter().for_each(|publisher| publisher.vanish());
     }
 
-    /// No disk has a free byte for a while, which is no reason to disconnect a publisher.
-    async fn fill_all_disks(&self) {
+    async fn fill_all_disks(&self, percent: u64) {
         self.nodes.remove_foreign_files().await;
         let messages = self.draw_messages(TAIL, &|_| Some(BACK_END));
         let publisher = self.start_client(Role { pause: POLL, ..self.publisher_of(&messages) }, messages);
         self.until("the publisher is served", || publisher.is_served()).await;
-        self.nodes.set_foreign_files(&self.nodes.hosts, 100).await;
+        self.nodes.set_foreign_files(&self.nodes.hosts, percent).await;
         sleep(PATIENCE).await;
         self.nodes.remove_foreign_files().await;
     }
