@@ -14,7 +14,7 @@ use crate::limits;
 use crate::message_queue::QueueCommand;
 use crate::presence::Reason;
 use crate::publish::Publisher;
-use crate::refusals::{Flow, Path};
+use crate::refusals::{Flow, Path, Target};
 use crate::session::connections::{held, opened};
 use crate::session::subscriptions::{QUOTA_EXCEEDED, Request, SESSION_WORK, SUCCESS, filter_work};
 use crate::snapshot::{self, Draft};
@@ -289,7 +289,13 @@ impl Shard {
                 self.defer(Rest::ContinueBroadcast(limits::BROADCAST_BATCH));
                 Outcome::Done
             }
-            Command::Retain { message, .. } if self.follows_refusal(origin, || Flow::to_retained(&message)) => {
+            Command::Retain { message, .. }
+                if self.follows_refusal(
+                    origin,
+                    (&message.publisher, &message.topic, message.qos),
+                    Target::Retained,
+                ) =>
+            {
                 Outcome::Refused(Refusal::Quota)
             }
             Command::Retain { message, publisher_epoch } => {

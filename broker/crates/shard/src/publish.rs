@@ -17,7 +17,7 @@ use crate::queue::stored::{Outline, Stored};
 use crate::queue_policy::Overflow;
 use crate::receivers::{Match, Receivers};
 use crate::refusal_cause::Limit;
-use crate::refusals::{Flow, Path};
+use crate::refusals::{Flow, Path, Target};
 use crate::session::subscriptions::filter_work;
 use crate::space::reserve::Claim;
 use crate::space::{Assurance, NoRoom, Shortage};
@@ -120,7 +120,11 @@ impl Shard {
         self.space.publishes += 1;
         let message = encoded.view();
         if let Publisher::Command(requester) = publisher
-            && self.follows_refusal(requester.0, || Flow::to_queues(&message))
+            && self.follows_refusal(
+                requester.0,
+                (message.publisher, message.topic, message.qos),
+                Target::Queues(message.recipient),
+            )
         {
             return self.answer_publish(requester, Outcome::Refused(Refusal::Quota), effects);
         }

@@ -23,8 +23,8 @@ use crate::state_machine::Shard;
 pub struct Flow(u64);
 
 /// Who is to store the messages of a flow.
-#[derive(Serialize)]
-enum Target<'t> {
+#[derive(Clone, Copy, Serialize)]
+pub(crate) enum Target<'t> {
     /// This recipient, or else the sessions of a shard.
     Queues(Option<&'t str>),
     Retained,
@@ -148,9 +148,19 @@ impl Shard {
         }
     }
 
-    /// Whether a node has sent a message of this flow before it knew that an earlier one was refused.
+    /// Whether a node has sent a message before it knew that an earlier one of its flow was refused. From cluster version 9 on, that
+    /// may have had the other QoS, since it is held and not sent again by its publisher.
     #[inline]
-    pub(crate) fn follows_refusal(&self, origin: NodeIncarnation, flow: impl FnOnce() -> Option<Flow>) -> bool {
-        !self.refusals.is_empty() && self.refusals.get(Path::FromNode(origin), flow).is_some()
+    pub(crate) fn follows_refusal(
+        &self,
+        origin: NodeIncarnation,
+        (publisher, topic, qos): (&str, &str, QoS),
+        target: Target<'_>,
+    ) -> bool {
+        let is_refused =
+            |qos| self.refusals.get(Path::FromNode(origin), || Flow::of(publisher, topic, qos, target)).is_some();
+        let other_qos = if qos == QoS::AtLeastOnce { QoS::ExactlyOnce } else { QoS::AtLeastOnce };
+        let may_follow = !self.refusals.is_empty() && qos > QoS::AtMostOnce;
+        may_follow && (is_refused(qos) || (self.version.has_lossless_space() && is_refused(other_qos)))
     }
 }

@@ -21,7 +21,7 @@ use crate::limits;
 use crate::outbox::Requester;
 use crate::outbox::{OnBehalfOf, OutboxEntry};
 use crate::queue::stored::Stored;
-use crate::refusals::Flow;
+use crate::refusals::{Flow, Target};
 use crate::space::Assurance;
 use crate::state_machine::Shard;
 
@@ -126,7 +126,8 @@ impl Shard {
         effects: &mut Vec<Effect>,
     ) -> Outcome {
         let is_lossless = self.version.has_lossless_space();
-        if is_lossless && self.follows_refusal(requester.0, || Flow::of_copy(&message)) {
+        let target = Target::Queues(message.recipient.as_deref());
+        if is_lossless && self.follows_refusal(requester.0, (&message.publisher, &message.topic, message.qos), target) {
             return Outcome::Refused(Refusal::Quota);
         }
         let has_room = self.has_room_for(message.size());

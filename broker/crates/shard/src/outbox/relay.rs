@@ -4,7 +4,7 @@
 use std::sync::Arc;
 
 use mqtt_model::identity::{ClientId, NodeIncarnation, ShardId};
-use mqtt_model::message::{EncodedMessage, Message, MessageView, WILL_SERIAL};
+use mqtt_model::message::{EncodedMessage, Message, MessageView, QoS, WILL_SERIAL};
 use mqtt_model::presence;
 
 use crate::command::*;
@@ -15,7 +15,7 @@ use crate::outbox::{Digest, Exchange, OnBehalfOf, OutboxEntry, Pending, RefusedC
 use crate::publish::Publisher;
 use crate::queue::stored::Stored;
 use crate::recovery::begins_anew;
-use crate::refusals::{Flow, Path};
+use crate::refusals::{Flow, Path, Target};
 use crate::session::connections::held;
 use crate::state_machine::Shard;
 use crate::steps::Rest;
@@ -40,8 +40,11 @@ impl Shard {
         effects: &mut Vec<Effect>,
     ) -> Option<Outcome> {
         let PublishOnce { client_id, epoch, packet_id, message, fanout } = publish;
-        let follows_refusal =
-            self.follows_refusal(requester.0, || Flow::of_exchange(&message.publisher, &message.topic));
+        let follows_refusal = self.follows_refusal(
+            requester.0,
+            (&message.publisher, &message.topic, QoS::ExactlyOnce),
+            Target::Exchanges,
+        );
         let Some(session) = held(&mut self.sessions, &client_id, epoch) else { return Some(Outcome::Stale) };
         if session.durable.exchanges.get(&packet_id).is_some_and(|exchange| !exchange.is_repeated_by(&message)) {
             abandon(&session.durable.exchanges.remove(&packet_id), effects);

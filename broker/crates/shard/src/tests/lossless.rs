@@ -74,6 +74,22 @@ fn k14_a_full_store_refuses_for_all_queues_of_the_shard_whatever_an_older_leader
 }
 
 #[test]
+fn k5_a_message_does_not_pass_a_refused_one_of_the_other_qos() {
+    let at = |qos, payload: &str| Message::new(MessageFields { qos, ..message("t", payload).into_fields() });
+    for (first, second) in [(QoS::AtLeastOnce, QoS::ExactlyOnce), (QoS::ExactlyOnce, QoS::AtLeastOnce)] {
+        let mut replicas =
+            replicas(QueuePolicy { overflow: Overflow::Refuse, bytes_max: 1000, ..QueuePolicy::unlimited() });
+        replicas.leave_subscribed("full", "t");
+        let large = Command::Publish(at(first, &"x".repeat(2000)).into());
+        assert_eq!(replicas.say(NODE_B, large.clone()), full("full", Limit::Own));
+        assert_eq!(publish(&mut replicas, at(second, "small")), Outcome::Refused(Refusal::Quota));
+
+        replicas.say(NODE_B, Command::HeardRefusal(Flow::of_command(&large).unwrap(), u64::MAX));
+        assert_eq!(publish(&mut replicas, at(second, "small")), Outcome::Stored(1));
+    }
+}
+
+#[test]
 fn k14_a_queue_that_refuses_at_its_limit_fails_the_message_beside_a_neighbour() {
     let class = QueueClass {
         name: "limited".into(),
