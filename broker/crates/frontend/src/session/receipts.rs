@@ -74,8 +74,8 @@ struct Receipt {
     reason: u8,
     /// Set while shards are storing the message.
     storing: Option<Storing>,
-    /// The way of the message, if the cluster thread has held some of it.
-    held: Option<Storing>,
+    /// The cluster thread has held some of the message, and the receipt is not complete yet.
+    is_held: bool,
 }
 
 /// The way of a message through shards.
@@ -83,19 +83,14 @@ struct Receipt {
 pub(crate) enum Storing {
     /// Directly to the shards of persistent sessions, with this hash of its topic. Other subscribers do not wait for that.
     Direct(u32),
-    /// To the publisher's shard, which relays it to all subscribers: QoS 2 of a persistent session. With the same hash.
-    Relayed(u32),
+    /// To the publisher's shard, which relays it to all subscribers: QoS 2 of a persistent session.
+    Relayed,
 }
 
 impl Storing {
     /// The direct way of a message with this topic.
     pub(crate) fn direct(topic: &str) -> Storing {
         Storing::Direct(topic_hash(topic))
-    }
-
-    /// The other way.
-    pub(crate) fn relayed(topic: &str) -> Storing {
-        Storing::Relayed(topic_hash(topic))
     }
 }
 
@@ -147,7 +142,7 @@ impl Receipts {
         let pending = &mut *self.pending;
         pending.bytes += bytes;
         pending.storing += u32::from(storing.is_some());
-        pending.relaying += u32::from(matches!(storing, Some(Storing::Relayed(_))));
+        pending.relaying += u32::from(storing == Some(Storing::Relayed));
         let (bytes, outstanding) = (bytes as u32, outstanding.max(1));
         pending.receipts.push_back(Receipt {
             packet_id,
@@ -157,14 +152,15 @@ impl Receipts {
             outstanding,
             reason: 0,
             storing,
-            held: None,
+            is_held: false,
         });
         token
     }
 
     /// Adds a receipt that is complete but has to wait for earlier ones.
     pub(crate) fn push_complete(&mut self, packet_id: u16, qos: QoS, reason: u8, read_us: u32) {
-        let receipt = Receipt { packet_id, qos, read_us, bytes: 0, outstanding: 0, reason, storing: None, held: None };
+        let receipt =
+            Receipt { packet_id, qos, read_us, bytes: 0, outstanding: 0, reason, storing: None, is_held: false };
         self.pending.receipts.push_back(receipt);
     }
 
@@ -199,7 +195,7 @@ impl Receipts {
     pub(super) fn storing_topics(&self) -> impl Iterator<Item = u32> {
         self.pending.receipts.iter().filter_map(|receipt| match receipt.storing? {
             Storing::Direct(hash) => Some(hash),
-            Storing::Relayed(_) => None,
+            Storing::Relayed => None,
         })
     }
 
@@ -217,9 +213,7 @@ impl Receipts {
         let (Some(at), Some(pending)) = (token.checked_sub(self.first), self.pending.if_any()) else { return };
         if let Some(receipt) = pending.receipts.get_mut(at as usize) {
             receipt.outstanding += 1;
-            // A message that is only retained has no way of its own.
-            let way = receipt.storing.unwrap_or(Storing::Direct(0));
-            pending.held += u32::from(receipt.held.replace(way).is_none());
+            pending.held += u32::from(!std::mem::replace(&mut receipt.is_held, true));
             pending.is_over_budget = is_over_budget;
         }
     }
@@ -227,11 +221,6 @@ impl Receipts {
     /// Whether any receipt waits for room.
     pub(crate) fn awaits_room(&self) -> bool {
         self.pending.held > 0
-    }
-
-    /// Whether a message waits for room on this way.
-    pub(crate) fn is_held_on(&self, way: Storing) -> bool {
-        self.pending.receipts.iter().any(|receipt| receipt.held == Some(way) && receipt.outstanding > 0)
     }
 
     /// Whether the node may hold no further messages of this client.
@@ -243,7 +232,7 @@ impl Receipts {
     pub(crate) fn stored(&mut self, token: u64, matches: u32) {
         let (Some(at), Some(pending)) = (token.checked_sub(self.first), self.pending.if_any()) else { return };
         if let Some(storing) = pending.receipts.get_mut(at as usize).and_then(|receipt| receipt.storing.take()) {
-            pending.relaying -= u32::from(matches!(storing, Storing::Relayed(_)));
+            pending.relaying -= u32::from(storing == Storing::Relayed);
             pending.storing -= 1;
             pending.stored += 1;
             // What a client publishes next costs about as much; it may cost less after a while.
@@ -268,7 +257,7 @@ impl Receipts {
         };
         receipt.outstanding -= 1;
         receipt.reason = receipt.reason.max(reason);
-        pending.held -= u32::from(receipt.held.is_some() && receipt.outstanding == 0);
+        pending.held -= u32::from(receipt.is_held && receipt.outstanding == 0);
         receipt.outstanding == 0
     }
 

@@ -2,13 +2,15 @@
 //!
 //! A *part* is what one shard is to store of a message. The held parts of one connection, topic and receiver are a *flow*, and are repeated
 //! in order (K5). A flow either stands in the *line* of the holder that has no room, or has repetitions in flight. Only the first of a line is tried.
+//! A persistent session has two *ways*, one for QoS 1 and one for QoS 2, so a flow may also stand *behind* a held message of the other way.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::ops::Bound;
 
-use mqtt_model::identity::{ConnectionId, ShardId};
+use mqtt_model::identity::{ConnectionId, ShardId, keyed_hash};
 use mqtt_shard::{Command, FullHolder, Limit};
 
+use super::command_stream::command_bytes;
 use super::publishes::{Publisher, Receipt};
 use crate::control::status::Waiting;
 
@@ -21,7 +23,26 @@ pub(crate) struct FlowKey {
     pub connection: ConnectionId,
     pub shard: ShardId,
     /// A hash of the topic and of the receivers in the shard.
-    pub way: u64,
+    pub hash: u64,
+}
+
+/// The messages of a connection on one topic that are relayed by its shard, or those that are not.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+struct Way {
+    connection: ConnectionId,
+    topic_hash: u64,
+    is_relayed: bool,
+}
+
+impl Way {
+    fn of(receipt: &Receipt, is_relayed: bool) -> Way {
+        Way { connection: receipt.publisher.connection, topic_hash: keyed_hash(receipt.topic.as_bytes()), is_relayed }
+    }
+
+    /// The way that a part does not take.
+    fn beside(receipt: &Receipt, command: &Command) -> Way {
+        Way::of(receipt, command.as_publish_once().is_none())
+    }
 }
 
 /// The flows that wait for one holder in one shard.
@@ -42,6 +63,10 @@ pub(super) struct Held {
     messages: BTreeMap<(ConnectionId, u64), HeldMessage>,
     /// The memory of those.
     bytes: usize,
+    /// Their tokens.
+    tokens: BTreeSet<(Way, u64)>,
+    /// The flows that stand behind a message of each way.
+    behind: BTreeMap<Way, BTreeSet<FlowKey>>,
 }
 
 #[derive(Default)]
@@ -60,6 +85,7 @@ pub(super) struct HeldFlow {
 }
 
 struct HeldMessage {
+    way: Way,
     parts: u32,
     bytes: usize,
     since_ms: u64,
@@ -78,12 +104,14 @@ impl Held {
         self.flows.get_mut(&key)
     }
 
-    /// Counts a further part of a message of this size. True if it is the only one.
-    pub(super) fn begin_part(&mut self, publisher: Publisher, message_bytes: usize, now_ms: u64) -> bool {
-        let new = HeldMessage { parts: 0, bytes: 0, since_ms: now_ms };
+    /// Counts a further part of a message. True if it is the only one.
+    pub(super) fn begin_part(&mut self, receipt: &Receipt, command: &Command, now_ms: u64) -> bool {
+        let (publisher, way) = (receipt.publisher, Way::of(receipt, command.as_publish_once().is_some()));
+        let new = HeldMessage { way, parts: 0, bytes: 0, since_ms: now_ms };
         let message = self.messages.entry((publisher.connection, publisher.token)).or_insert(new);
+        self.tokens.insert((message.way, publisher.token));
         // All parts share the bytes of the message.
-        let bytes = PART_BYTES + if message.parts == 0 { message_bytes } else { 0 };
+        let bytes = PART_BYTES + if message.parts == 0 { command_bytes(command) } else { 0 };
         (message.parts, message.bytes) = (message.parts + 1, message.bytes + bytes);
         self.bytes += bytes;
         message.parts == 1
@@ -97,6 +125,7 @@ impl Held {
         let is_over = message.parts == 0 || is_refused;
         if is_over {
             self.bytes -= message.bytes;
+            self.tokens.remove(&(message.way, publisher.token));
             self.messages.remove(&key);
         }
         is_over
@@ -105,6 +134,22 @@ impl Held {
     /// Whether the publisher of a message still waits for held parts.
     pub(super) fn is_awaited(&self, publisher: Publisher) -> bool {
         self.messages.contains_key(&(publisher.connection, publisher.token))
+    }
+
+    /// Whether an earlier message of a part's topic is held on the other way. If so, the part's flow stands behind it from now on.
+    pub(super) fn stays_behind(&mut self, key: FlowKey, receipt: &Receipt, command: &Command) -> bool {
+        let other = Way::beside(receipt, command);
+        let is_behind = self.tokens.range((other, 0)..(other, receipt.publisher.token)).next().is_some();
+        if is_behind {
+            self.behind.entry(other).or_default().insert(key);
+        }
+        is_behind
+    }
+
+    /// Takes the flows that have stood behind a message of this connection and topic.
+    pub(super) fn take_flows_behind(&mut self, receipt: &Receipt) -> Vec<FlowKey> {
+        let ways = self.behind.extract_if(Way::of(receipt, false)..=Way::of(receipt, true), |_, _| true);
+        ways.flat_map(|(_, flows)| flows).collect()
     }
 
     /// Puts a part in its place in its flow.
@@ -191,11 +236,16 @@ impl Held {
             (flow.parts, flow.stored, flow.is_abandoned) = (VecDeque::new(), Vec::new(), true);
         }
         let ended = self.messages.extract_if((connection, 0)..=(connection, u64::MAX), |_, _| true);
-        self.bytes -= ended.map(|(_, message)| message.bytes).sum::<usize>();
+        for ((_, token), HeldMessage { way, bytes, .. }) in Vec::from_iter(ended) {
+            self.bytes -= bytes;
+            self.tokens.remove(&(way, token));
+            // They stand in no line, so their turn would never come.
+            self.behind.remove(&way).into_iter().flatten().for_each(|key| drop(self.end_flow(key)));
+        }
     }
 
     fn flows_of(&mut self, connection: ConnectionId) -> impl Iterator<Item = (&FlowKey, &mut HeldFlow)> {
-        let first = FlowKey { connection, shard: ShardId(0), way: 0 };
+        let first = FlowKey { connection, shard: ShardId(0), hash: 0 };
         self.flows.range_mut(first..).take_while(move |(key, _)| key.connection == connection)
     }
 

@@ -50,8 +50,10 @@ impl Origin {
         if self.waits.held.is_empty() {
             return self.push(shard, command, reply_to);
         }
-        let key = self.receipt_of(&reply_to).and_then(|receipt| flow_key(receipt, shard, &command));
-        if let Some(key) = key.filter(|key| self.waits.held.flow(*key).is_some() && !faults::has(Bug::OvertakeHeld)) {
+        if let Some(receipt) = self.receipt_of(&reply_to).cloned()
+            && let Some(key) = flow_key(&receipt, shard, &command).filter(|_| !faults::has(Bug::OvertakeHeld))
+            && (self.waits.held.flow(key).is_some() || self.waits.held.stays_behind(key, &receipt, &command))
+        {
             return self.hold(key, command, reply_to, None);
         }
         // An exchange goes to its shard in any case, which gives the message to all receivers that have room.
@@ -114,7 +116,7 @@ impl Origin {
             self.waits.in_flight -= Amount::item(repetition.bytes);
         } else {
             let (Publisher { connection, token }, held) = (receipt.publisher, &mut self.waits.held);
-            if held.begin_part(receipt.publisher, command_bytes(&command), self.io.deps.clock.cluster_ms()) {
+            if held.begin_part(&receipt, &command, self.io.deps.clock.cluster_ms()) {
                 self.io.to_worker(connection, ToWorker::AwaitRoom { connection, token, held_bytes: held.bytes() });
             }
             self.reply(reply_to, Outcome::Stored(0));
@@ -173,6 +175,11 @@ impl Origin {
     fn repeat(&mut self, key: FlowKey, holder: FullHolder) {
         let Some(flow) = self.waits.held.flow(key).filter(|flow| flow.waits_for.is_none()) else { return };
         if let Some(part) = flow.parts.pop_front() {
+            if self.waits.held.stays_behind(key, &part.receipt, &part.command) {
+                self.waits.held.insert(key, part);
+                let stored = self.waits.held.flow(key).map(|flow| std::mem::take(&mut flow.stored));
+                return self.end_stored_parts(stored.unwrap_or_default());
+            }
             if self.must_wait(key.shard, &part.command, holder) {
                 self.waits.held.insert(key, part);
                 return self.join_line(key, holder);
@@ -219,16 +226,25 @@ impl Origin {
 /// How waits end.
 impl Origin {
     fn end_stored_parts(&mut self, stored: impl IntoIterator<Item = Receipt>) {
-        for Receipt { publisher, .. } in stored {
-            if self.waits.held.end_part(publisher, false) {
-                self.published(publisher, Outcome::Done);
+        for receipt in stored {
+            if self.waits.held.end_part(receipt.publisher, false) {
+                self.published(receipt.publisher, Outcome::Done);
+                self.repeat_flows_behind(&receipt);
             }
+        }
+    }
+
+    /// The wait of a message has ended, so those of the other way may be next.
+    fn repeat_flows_behind(&mut self, receipt: &Receipt) {
+        for key in self.waits.held.take_flows_behind(receipt) {
+            self.repeat(key, FullHolder::unknown(Limit::Store));
         }
     }
 
     fn refuse_held(&mut self, receipt: Receipt, refusal: Refusal) {
         if self.waits.held.end_part(receipt.publisher, true) {
-            self.answer_publisher(receipt, Outcome::Refused(refusal));
+            self.answer_publisher(receipt.clone(), Outcome::Refused(refusal));
+            self.repeat_flows_behind(&receipt);
         }
     }
 
@@ -250,6 +266,7 @@ impl Origin {
             if self.waits.held.end_part(receipt.publisher, true) {
                 self.refusals.add(&receipt, refusal);
                 self.published(receipt.publisher, Outcome::Refused(refusal));
+                self.repeat_flows_behind(&receipt);
             }
             let stored = self.waits.held.end_flow(key);
             self.end_stored_parts(stored);
@@ -269,6 +286,6 @@ impl Origin {
 fn flow_key(receipt: &Receipt, shard: ShardId, command: &Command) -> Option<FlowKey> {
     let message = refusal_cause::message_of(command)?;
     let (is_retained, is_relayed) = (matches!(command, Command::Retain { .. }), command.as_publish_once().is_some());
-    let way = keyed_hash(&encoded(&(&*receipt.topic, message.view().recipient, is_retained, is_relayed)));
-    Some(FlowKey { connection: receipt.publisher.connection, shard, way })
+    let hash = keyed_hash(&encoded(&(&*receipt.topic, message.view().recipient, is_retained, is_relayed)));
+    Some(FlowKey { connection: receipt.publisher.connection, shard, hash })
 }

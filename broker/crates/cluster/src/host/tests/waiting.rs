@@ -56,6 +56,25 @@ fn k14_held_messages_arrive_once_and_in_order_over_changes_of_leader() {
 }
 
 #[test]
+fn k5_held_messages_of_a_persistent_session_keep_their_order_across_qos() {
+    simulate(1, async |world: &World| {
+        let (reader, at) = beside_absent_session(world, Patience::Always).await;
+        let publisher = world.open("publisher", at).await;
+        for (number, payload) in (0..).zip(numbers(30)) {
+            match number % 5 < 2 {
+                true => world.publish_once(publisher, number + 1, "t", &payload),
+                false => world.publish_from(publisher, "t", &payload),
+            }
+            // A worker changes the way only when the earlier messages are stored or held.
+            world.within(10, || (world.all_are_answered() || world.held() + 2 == number.into()).then_some(())).await;
+        }
+        world.limit_queues(100).await;
+        world.within(2, || (world.all_are_answered() && world.received(reader).len() >= 30).then_some(())).await;
+        assert_eq!(world.received(reader), numbers(30));
+    });
+}
+
+#[test]
 fn k14_a_thousand_held_messages_cost_one_try_in_a_tick_and_continue_within_two() {
     simulate(1, async |world: &World| {
         let (_, at) = beside_absent_session(world, Patience::Always).await;

@@ -513,22 +513,35 @@ impl World {
     }
 
     pub(super) fn publish(&self, at: NodeId, topic: &str, payload: &str) {
-        self.publish_to(at, topic, payload, &[RouteOwner::Shard(SHARD)], Vec::new());
+        self.publish_to((at, ConnectionId::default()), topic, payload, &[RouteOwner::Shard(SHARD)], Vec::new());
+    }
+
+    /// Publishes at QoS 1 from the client at `slot`.
+    pub(super) fn publish_from(&self, slot: u32, topic: &str, payload: &str) {
+        let at = self.0.clients.borrow()[&slot].node;
+        self.publish_to((at, connection(slot)), topic, payload, &[RouteOwner::Shard(SHARD)], Vec::new());
     }
 
     /// Publishes to the ephemeral member of [`SHARED`] at `to`; `fallback` gets the message if that fails.
     pub(super) fn publish_leased(&self, at: NodeId, payload: &str, to: NodeId, fallback: &str) {
-        self.publish_to(at, "t", payload, &[], vec![holder(to, fallback)]);
+        self.publish_to((at, ConnectionId::default()), "t", payload, &[], vec![holder(to, fallback)]);
     }
 
     /// Publishes to a persistent member of [`SHARED`].
     pub(super) fn publish_shared(&self, at: NodeId, payload: &str, client_id: &str) {
         let recipient =
             Recipient { owner: RouteOwner::Shard(SHARD), text: member(Kind::Connected, client_id), fallback: None };
-        self.publish_to(at, "t", payload, &[], vec![recipient]);
+        self.publish_to((at, ConnectionId::default()), "t", payload, &[], vec![recipient]);
     }
 
-    fn publish_to(&self, at: NodeId, topic: &str, payload: &str, targets: &[RouteOwner], recipients: Vec<Recipient>) {
+    fn publish_to(
+        &self,
+        (at, connection): (NodeId, ConnectionId),
+        topic: &str,
+        payload: &str,
+        targets: &[RouteOwner],
+        recipients: Vec<Recipient>,
+    ) {
         let token = self.0.published.borrow().len() as u64;
         self.0.published.borrow_mut().insert(token, None);
         let message = Message::new(MessageFields {
@@ -537,7 +550,7 @@ impl World {
             qos: QoS::AtLeastOnce,
             ..Default::default()
         });
-        let (connection, targets) = (ConnectionId::default(), Targets::from_slice(targets));
+        let targets = Targets::from_slice(targets);
         let publish = ToCluster::Publish {
             connection,
             token,

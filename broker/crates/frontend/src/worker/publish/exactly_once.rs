@@ -46,8 +46,7 @@ impl Core {
         session.extras.exchanges.begin(packet_id, Digest::of(&routed.message.topic, &routed.message.payload));
         let placeholder = placeholder_of(&routed);
         let awaited = 1 + u16::from(placeholder.is_some());
-        let (read_us, bytes) = (self.observers.turn_us(), routed.message.size());
-        let storing = Some(Storing::relayed(&routed.message.topic));
+        let (read_us, bytes, storing) = (self.observers.turn_us(), routed.message.size(), Some(Storing::Relayed));
         let token = session.receipts.push_pending(packet_id, QoS::ExactlyOnce, awaited, read_us, bytes, storing);
         let (client_id, epoch) = (session.params.client_id.clone(), session.params.epoch);
         self.connections.counters.forwarded_to_cluster += 1;

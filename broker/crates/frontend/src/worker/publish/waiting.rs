@@ -1,16 +1,16 @@
 //! A client whose message has no room stays connected, and waits for its acknowledgement (K14). The cluster thread holds the message.
 //!
 //! The client is still read, so that it can ping, subscribe, publish at QoS 0, and free the space by acknowledging. Only a message that
-//! would exceed its window or the node's budget stops that, or one that would pass a held one.
+//! would exceed its window or the node's budget stops that.
 
 use mqtt_model::message::QoS;
-use mqtt_model::protocol::{Packet, PacketType, ReasonCode, Version, decode};
+use mqtt_model::protocol::{PacketType, ReasonCode, Version};
 use mqtt_shard::bus::{Patience, ToCluster};
 
 use super::receipts::is_at_bound;
 use crate::connection::{ConnectionKey, Pause};
 use crate::limits::{HELD_BUDGET_BYTES_MAX, HELD_BUDGET_PARTS, HELD_BYTES_MAX_PARTS, WAITING_PEER_CHECK_MS};
-use crate::session::{Session, Storing};
+use crate::session::Session;
 use crate::transport::is_closed_by_peer;
 use crate::worker::{Core, Ending, ticks};
 
@@ -50,7 +50,6 @@ impl Core {
             session.receipts.len() >= receive_maximum
                 || session.receipts.is_over_budget()
                 || is_at_bound(session, receive_maximum)
-                || would_pass_held(session, input)
         };
         let needs_receipt =
             |first: &u8| first >> 4 == PacketType::Publish as u8 && first >> 1 & 3 != QoS::AtMostOnce as u8;
@@ -81,13 +80,4 @@ impl Core {
         self.probe_by_keep_alive(key);
         Some(self.now() + ticks(WAITING_PEER_CHECK_MS))
     }
-}
-
-/// Whether `input` begins with a whole PUBLISH, and a message of its topic is held on the other way (K5). Only a persistent session has
-/// two ways: one for QoS 1, and one for QoS 2.
-fn would_pass_held(session: &Session, input: &[u8]) -> bool {
-    let packet = session.params.persistent.then(|| decode(input, session.params.version, usize::MAX));
-    let Some(Ok(Some((Packet::Publish(publish), _)))) = packet else { return false };
-    let other_way = if publish.qos == QoS::ExactlyOnce { Storing::direct } else { Storing::relayed };
-    session.receipts.is_held_on(other_way(session.aliased_topic(&publish).as_deref().unwrap_or(publish.topic)))
 }

@@ -64,22 +64,6 @@ fn k14_a_waiting_client_is_read_up_to_the_first_message_beyond_its_window() {
 }
 
 #[test]
-fn k5_qos_2_of_a_persistent_session_does_not_pass_a_held_message_of_its_topic() {
-    run_test(async {
-        let node = node();
-        let mut client = node.connect_persistent(0, Version::V5, "publisher").await;
-        publish_held(&node, &mut client, 0, 0).await;
-        client.publish(QoS::ExactlyOnce, 2, "stored", "x").await;
-        assert!(client.is_silent().await);
-        let is_relayed =
-            |cluster: &mut Cluster| cluster.told.iter().any(|what| matches!(what, ToCluster::PublishOnce { .. }));
-        assert!(!is_relayed(&mut node.cluster.borrow_mut()));
-        store(&node, 0);
-        node.until("it follows", is_relayed).await;
-    });
-}
-
-#[test]
 fn k9_beyond_the_budget_of_the_node_only_waiting_clients_add_no_message() {
     run_test(async {
         let node = node();
