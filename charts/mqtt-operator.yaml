@@ -3036,7 +3036,7 @@ spec:
                         storedBytesMax:
                           description: |-
                             Most bytes of its sessions' queues, message queues and retained messages together, counting one copy: a number, or a quantity
-                            such as `1Gi`. Unset: the disk is the limit.
+                            such as `1Gi`. At the limit nothing is dropped: a publisher of MQTT 5.0 gets 0x97, and one of 3.1.1 waits. Unset: the disk is the limit.
                           maximum: 1000000000000000.0
                           minimum: 1.0
                           nullable: true
@@ -4551,7 +4551,7 @@ spec:
                 description: |-
                   Settings of the broker's configuration file that have no field here, with the names that they have there, such as
                   `sys_interval_seconds`. Its sections with fields here are refused, except `log`, `presence`, `sessions` and `shared_subscriptions`, where the
-                  fields take precedence. `consumer_stall_seconds` and `drop_floor_percent` are accepted at the top or in `queues`, and
+                  fields take precedence. `consumer_stall_seconds` is accepted at the top or in `queues`, and
                   `tcp_keepalive_seconds` and `wait_for_slow_subscribers` at the top or in `limits`; they must agree with their fields.
                   At most 32 KiB as JSON, 16 levels, and 1,000 elements in a list.
                 properties:
@@ -4566,6 +4566,13 @@ spec:
                     x-kubernetes-preserve-unknown-fields: true
                   data_dir:
                     type: string
+                  drop_floor_percent:
+                    description: 'Removed: delete it, since a full store drops nothing and makes publishers wait (to lose old messages instead, set sessions.absenceSecondsMax, or queues.messagesMax or queues.bytesMax with queues.overflow).'
+                    type: number
+                    x-kubernetes-validations:
+                    - message: 'spec.config.drop_floor_percent has been removed: delete it, since a full store drops nothing and makes publishers wait (to lose old messages instead, set sessions.absenceSecondsMax, or queues.messagesMax or queues.bytesMax with queues.overflow)'
+                      optionalOldSelf: true
+                      rule: oldSelf.hasValue()
                   limits:
                     properties:
                       tcp_keepalive_seconds:
@@ -4587,7 +4594,12 @@ spec:
                       consumer_stall_seconds:
                         type: integer
                       drop_floor_percent:
+                        description: 'Removed: delete it, since a full store drops nothing and makes publishers wait (to lose old messages instead, set sessions.absenceSecondsMax, or queues.messagesMax or queues.bytesMax with queues.overflow).'
                         type: number
+                        x-kubernetes-validations:
+                        - message: 'spec.config.queues.drop_floor_percent has been removed: delete it, since a full store drops nothing and makes publishers wait (to lose old messages instead, set sessions.absenceSecondsMax, or queues.messagesMax or queues.bytesMax with queues.overflow)'
+                          optionalOldSelf: true
+                          rule: oldSelf.hasValue()
                     type: object
                     x-kubernetes-preserve-unknown-fields: true
                   replication:
@@ -4602,6 +4614,13 @@ spec:
                         - message: 'spec.config.sessions.drop_for_other_receivers has been removed: delete it, since it had no effect'
                           optionalOldSelf: true
                           rule: oldSelf.hasValue()
+                      forgotten_after_seconds:
+                        description: 'Removed: delete it, since a full store drops nothing and makes publishers wait (to lose old messages instead, set sessions.absenceSecondsMax, or queues.messagesMax or queues.bytesMax with queues.overflow).'
+                        type: integer
+                        x-kubernetes-validations:
+                        - message: 'spec.config.sessions.forgotten_after_seconds has been removed: delete it, since a full store drops nothing and makes publishers wait (to lose old messages instead, set sessions.absenceSecondsMax, or queues.messagesMax or queues.bytesMax with queues.overflow)'
+                          optionalOldSelf: true
+                          rule: oldSelf.hasValue()
                     type: object
                     x-kubernetes-preserve-unknown-fields: true
                   storage:
@@ -4611,7 +4630,7 @@ spec:
                 x-kubernetes-preserve-unknown-fields: true
                 x-kubernetes-validations:
                 - message: 'config can''t set node, data_dir, storage, listeners, auth, admin, cluster, replication, limits, queues: the operator does, use the fields of spec'
-                  rule: '!has(self.node) && !has(self.data_dir) && !has(self.storage) && !has(self.listeners) && !has(self.auth) && !has(self.admin) && !has(self.cluster) && !has(self.replication) && ((!has(self.limits) || has(self.limits.tcp_keepalive_seconds)) || has(self.limits.wait_for_slow_subscribers)) && ((!has(self.queues) || has(self.queues.consumer_stall_seconds)) || has(self.queues.drop_floor_percent))'
+                  rule: '!has(self.node) && !has(self.data_dir) && !has(self.storage) && !has(self.listeners) && !has(self.auth) && !has(self.admin) && !has(self.cluster) && !has(self.replication) && ((!has(self.limits) || has(self.limits.tcp_keepalive_seconds)) || has(self.limits.wait_for_slow_subscribers)) && (!has(self.queues) || has(self.queues.consumer_stall_seconds))'
               image:
                 description: |-
                   Container image of the brokers. Defaults to the operator's own broker image; upgrading the operator does not
@@ -5850,7 +5869,7 @@ spec:
                 description: Queues of persistent sessions.
                 properties:
                   bytesMax:
-                    description: 'Size of those messages together, with topics, properties and 64 bytes for each. Unset: the disk is the limit.'
+                    description: 'Size of those messages together, with topics, properties and 64 bytes for each. Unset: no limit.'
                     maximum: 1000000000000000.0
                     minimum: 1.0
                     nullable: true
@@ -5890,7 +5909,7 @@ spec:
                           - message: 'queues.classes: a name must hold only letters, digits, ''-'' and ''_'''
                             rule: self.matches('^[A-Za-z0-9_-]+$')
                         overflow:
-                          description: What happens at the limit of a queue.
+                          description: What happens at a queue's own limit. A full store or quota drops nothing.
                           enum:
                           - DropOldest
                           - DropNewest
@@ -5924,14 +5943,12 @@ spec:
                     nullable: true
                     type: integer
                   dropFloorPercent:
-                    description: |-
-                      The percentage of a store's room, or of a quota, below which no queue loses a message when that is full, unless its session is
-                      forgotten. With a higher floor, queues keep more, and publishers are refused sooner. Defaults to 2, and to 12.5 before cluster version 8.
-                    format: double
-                    maximum: 12.5
-                    minimum: 0.0
-                    nullable: true
+                    description: 'Removed: delete it, since a full store drops nothing and makes publishers wait (to lose old messages instead, set sessions.absenceSecondsMax, or queues.messagesMax or queues.bytesMax with queues.overflow).'
                     type: number
+                    x-kubernetes-validations:
+                    - message: 'spec.queues.dropFloorPercent has been removed: delete it, since a full store drops nothing and makes publishers wait (to lose old messages instead, set sessions.absenceSecondsMax, or queues.messagesMax or queues.bytesMax with queues.overflow)'
+                      optionalOldSelf: true
+                      rule: oldSelf.hasValue()
                   memoryBytes:
                     description: |-
                       Memory of each broker for queued messages; beyond it, the oldest are in files of its volume. Defaults to a quarter of
@@ -5943,8 +5960,8 @@ spec:
                     type: integer
                   messagesMax:
                     description: |-
-                      Messages in one queue. With `DropOldest`, messages that may be in flight to a connected client do not count. Unset: the disk is
-                      the limit.
+                      Messages in one queue. With `DropOldest`, messages that may be in flight to a connected client do not count. Unset: no limit,
+                      and publishers wait when the store is full.
                     format: int64
                     maximum: 1000000000000000.0
                     minimum: 1.0
@@ -5952,7 +5969,9 @@ spec:
                     type: integer
                   overflow:
                     default: DropOldest
-                    description: 'What happens at a limit: `DropOldest`, `DropNewest`, or `Refuse`, which refuses the publish (0x97) if no other queue takes it.'
+                    description: |-
+                      What happens at a queue's own `messagesMax` or `bytesMax`: `DropOldest`, `DropNewest` or `Refuse`. With `Refuse`, a publisher of
+                      MQTT 5.0 gets 0x97 and one of 3.1.1 waits, whatever other queues do. A full store or quota drops nothing.
                     enum:
                     - DropOldest
                     - DropNewest
@@ -5964,10 +5983,12 @@ spec:
                       retainedMessagesMax: 500000
                       sessionsBytesMax: 4294967296
                       sessionsMax: 2000000
-                    description: Limits of each shard. One user gets about half of the sessions and of the retained messages.
+                    description: Limits of each shard, which drop nothing. One user gets about half of the sessions and of the retained messages.
                     properties:
                       queueBytesMax:
-                        description: 'Size of all queues of one shard; a message in several queues counts once. Unset: the disk is the limit.'
+                        description: |-
+                          Size of all queues of one shard; a message in several queues counts once. At this limit publishers wait, as on a full store.
+                          Unset: the disk is the limit.
                         format: int64
                         maximum: 1000000000000000.0
                         minimum: 16777216.0
@@ -5982,7 +6003,7 @@ spec:
                         type: integer
                       retainedMessagesMax:
                         default: 500000
-                        description: Retained messages in one shard. Further ones are refused (0x97).
+                        description: Retained messages in one shard. For a further one, a publisher of MQTT 5.0 gets 0x97, and one of 3.1.1 waits.
                         format: int64
                         maximum: 5000000.0
                         minimum: 100.0
@@ -6646,14 +6667,12 @@ spec:
                       optionalOldSelf: true
                       rule: oldSelf.hasValue()
                   forgottenAfterSeconds:
-                    description: |-
-                      A session that drops its oldest messages is forgotten when its client has been away for this long, and loses its messages first
-                      when space is short. Defaults to 2592000, which is 30 days, and to a day before cluster version 8. 0: never.
-                    format: int64
-                    maximum: 4294967295.0
-                    minimum: 0.0
-                    nullable: true
+                    description: 'Removed: delete it, since a full store drops nothing and makes publishers wait (to lose old messages instead, set sessions.absenceSecondsMax, or queues.messagesMax or queues.bytesMax with queues.overflow).'
                     type: integer
+                    x-kubernetes-validations:
+                    - message: 'spec.sessions.forgottenAfterSeconds has been removed: delete it, since a full store drops nothing and makes publishers wait (to lose old messages instead, set sessions.absenceSecondsMax, or queues.messagesMax or queues.bytesMax with queues.overflow)'
+                      optionalOldSelf: true
+                      rule: oldSelf.hasValue()
                 type: object
               sharedSubscriptions:
                 description: Shared subscriptions (`$share/NAME/FILTER`).
@@ -7056,7 +7075,7 @@ spec:
                       description: Name of the broker's pod.
                       type: string
                     fillPercent:
-                      description: Fill level. At 100, the first message is dropped or refused.
+                      description: Fill level. At 100, the publishers of the largest holder wait.
                       format: int64
                       nullable: true
                       type: integer
@@ -7292,7 +7311,7 @@ spec:
                     type: integer
                 type: object
               messagesMax:
-                description: 'Most messages; each partition gets an equal share. Unset: the disk is the limit.'
+                description: 'Most messages; each partition gets an equal share. Unset: no limit, and publishers wait when the store is full.'
                 format: int64
                 maximum: 1000000000000000.0
                 minimum: 1.0
@@ -7300,7 +7319,9 @@ spec:
                 type: integer
               overflow:
                 default: Refuse
-                description: 'What happens at a limit: `Refuse`, which refuses the publish (0x97) whatever other queues do, `DropOldest` or `DropNewest`.'
+                description: |-
+                  What happens at `messagesMax` or `bytesMax`: `Refuse`, `DropOldest` or `DropNewest`. With `Refuse`, a publisher of MQTT 5.0 gets 0x97
+                  and one of 3.1.1 waits, whatever other queues do. A full store or quota drops nothing.
                 enum:
                 - DropOldest
                 - DropNewest

@@ -4184,7 +4184,7 @@ spec:
                       description: Name of the broker's pod.
                       type: string
                     fillPercent:
-                      description: Fill level. At 100, the first publisher waits.
+                      description: Fill level. At 100, the publishers of the largest holder wait.
                       format: int64
                       nullable: true
                       type: integer
