@@ -91,12 +91,12 @@ fn ctl_status(broker: &Broker) -> Command {
 
 #[test]
 #[ignore = "e2e/test processes"]
-fn limits_of_queues_at_their_old_defaults_stay_and_the_status_says_how_to_raise_them() {
+fn limits_of_queues_that_a_file_has_at_their_old_defaults_stay_and_the_status_names_them() {
     let (broker, _) = start(&[], "queues: { messages_max: 100000, bytes_max: 1000 }");
     let status = || String::from_utf8(ctl_status(&broker).output().unwrap().stdout).unwrap();
-    broker.until("it gives advice", || status().contains("default of cluster version 3: messages_max. To let"));
+    broker.until("it names them", || status().contains("limited by: messages_max 100000, bytes_max 1000\n"));
     assert!(broker.ask_with("PUT /api/v1/queues", "{}").starts_with("HTTP/1.1 200 "));
-    broker.until("it gives none", || status().contains("limited by: the disk\n\n"));
+    broker.until("it names none", || status().contains("limited by: the disk\n\n"));
 }
 
 #[test]
