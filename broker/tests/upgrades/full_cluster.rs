@@ -92,13 +92,13 @@ fn is_upgraded(release: Release, previous: &Path) {
         command_devices();
     }
     forgotten.receive(address, sent - before[DEVICES]..sent);
+    let stored = sent + jobs.len();
     cluster.finish_jobs(jobs);
     if !release.has_space_rule() {
         command_devices();
     }
 
     // The space of the jobs is free again. The session that outgrows it loses nothing, and its publisher goes on when it is read.
-    let stored = sent + STORE_MESSAGES * 45 / 100;
     forgotten.publish(address, sent..stored);
     let has_no_room = |number: &usize| !cluster.brokers[0].offer(FORGOTTEN, &job(*number), false);
     let end = (stored..sent + STORE_MESSAGES).find(has_no_room).expect("the stores do not fill");
