@@ -49,23 +49,29 @@ pub struct QueuePolicy {
 pub struct QueueClass {
     /// Name of the class in the sessions API and in the log: up to 63 letters, digits, `-` and `_`.
     /// Default: required.
+    /// Reload: yes.
     pub name: String,
     /// Pattern for the user of the session's latest connection: up to 128 characters, `*` for any text. Anonymous clients never match.
     /// Default: every client.
+    /// Reload: yes.
     pub user: Option<String>,
     /// Pattern for the client id, in the same form. A class needs at least one pattern; with two, both must match.
     /// Default: every client id.
+    /// Reload: yes.
     pub client_id: Option<String>,
-    /// What happens at a limit.
+    /// What happens at the `messages_max` or `bytes_max` of its queues.
     /// Default: as `queues.overflow`.
+    /// Reload: yes.
     pub overflow: Option<Overflow>,
     /// Messages in one queue.
     /// Default: as `queues.messages_max`.
     /// Range: 1 to 1000000000000000.
+    /// Reload: yes.
     pub messages_max: Option<u64>,
     /// Size of those messages together.
     /// Default: as `queues.bytes_max`.
     /// Range: 1 to 1000000000000000.
+    /// Reload: yes.
     pub bytes_max: Option<u64>,
 }
 
@@ -76,23 +82,28 @@ pub struct ShardLimits {
     /// Client ids in one shard: persistent sessions and connected clients. Further ones are refused (0x97).
     /// Default: `2000000`.
     /// Range: 100 to 8000000.
+    /// Reload: yes.
     pub sessions_max: u64,
     /// Size of the persistent sessions of one shard: client ids and topic filters, with 1024 bytes for each.
     /// Default: `4294967296`.
     /// Range: 1048576 to 8589934592.
+    /// Reload: yes.
     pub sessions_bytes_max: u64,
-    /// Retained messages in one shard. Further ones are refused (0x97).
+    /// Retained messages in one shard. Further ones get 0x97, or wait before MQTT 5.0.
     /// Default: `500000`.
     /// Range: 100 to 5000000.
+    /// Reload: yes.
     pub retained_messages_max: u64,
     /// Size of the retained messages of one shard, with topics and properties.
     /// Default: `134217728`.
     /// Range: 1048576 to 1073741824.
+    /// Reload: yes.
     pub retained_bytes_max: u64,
     /// Size of all queues of one shard; a message in several queues counts once. At the limit, publishers wait. The default stands for what the
     /// disks have room for.
     /// Default: `1000000000000000`.
     /// Range: 16777216 to 1000000000000000.
+    /// Reload: yes.
     pub queue_bytes_max: u64,
 }
 
