@@ -207,6 +207,16 @@ impl Partition {
         Some(limit? / u64::from(self.queue.declaration.partitions.max(1)))
     }
 
+    /// Whether a new message needs no space, because the limits drop it, or shorten a partition that is beyond them.
+    pub(super) fn limits_make_room(&self, bytes: usize) -> bool {
+        let ((messages_max, bytes_max), has) = (self.limits(), self.held());
+        match self.queue.declaration.overflow {
+            Overflow::DropOldest => has.items as u64 > messages_max || has.bytes as u64 > bytes_max,
+            Overflow::DropNewest => has.items as u64 >= messages_max || (has.bytes + bytes) as u64 > bytes_max,
+            Overflow::Refuse => false,
+        }
+    }
+
     /// Decides about a message while `free` bytes are left in the shard. Finished messages give way to it first.
     pub(super) fn make_room(
         &mut self,

@@ -95,6 +95,10 @@ impl Shard {
     ) -> Option<(Overflow, Option<usize>)> {
         let (quota, of_quota) = self.quota_overflow(id, bytes).unzip();
         let overflow = of_quota.or_else(|| self.store_overflow(id, bytes))?;
+        let partition = self.message_queues.partitions.get(&id);
+        if self.version.has_lossless_space() && partition.is_some_and(|partition| partition.limits_make_room(bytes)) {
+            return None;
+        }
         // The limits that a leader of release 0.7 has left behind may still ask for a drop.
         let overflow = if self.version.has_lossless_space() { Overflow::Refuse } else { overflow };
         (overflow != Overflow::Refuse || !self.partition_has_reserve(id, bytes, claim())).then_some((overflow, quota))

@@ -33,6 +33,15 @@ impl QueueLimits {
         let in_flight = if stays { queue.count_below(session.send_bound()) } else { 0 };
         (queue.len() - in_flight) as u64 >= self.messages_max
     }
+
+    /// Whether a new message needs no space, because these limits drop it, or shorten a queue that is beyond them.
+    pub(crate) fn makes_room(self, session: &Session, bytes: usize) -> bool {
+        match self.overflow {
+            Overflow::DropOldest => QueueLimits { messages_max: self.messages_max + 1, ..self }.is_full(session, 0),
+            Overflow::DropNewest => self.is_full(session, bytes),
+            Overflow::Refuse => false,
+        }
+    }
 }
 
 /// The lowest queue number that may be dropped, unless it is in the middle of a QoS 2 exchange.

@@ -34,8 +34,10 @@ impl Shard {
         let room = self.find_room_in_quota(client_id, bytes);
         let room = room.and_then(|in_quota| Ok(in_quota.max(self.find_room_in_store(client_id, bytes)?)));
         // The limits that a leader of release 0.7 has left behind may still ask for a drop.
-        room.map_err(|(no_room, quota)| {
-            (if self.version.has_lossless_space() { NoRoom::Refused } else { no_room }, quota)
+        room.or_else(|(no_room, quota)| match self.sessions.get(client_id) {
+            _ if !self.version.has_lossless_space() => Err((no_room, quota)),
+            Some(of) if self.queue_policy.limits(of.class).makes_room(of, bytes) => Ok(Admitted::WithinLimits),
+            _ => Err((NoRoom::Refused, quota)),
         })
     }
 

@@ -138,6 +138,47 @@ fn k14_a_message_queue_in_such_a_shard_drops_nothing_either() {
 }
 
 #[test]
+fn k14_a_limit_that_is_set_on_a_full_store_drops_and_lets_the_publisher_go_on() {
+    for (overflow, outcome, kept) in [(Overflow::DropOldest, 1, 3), (Overflow::DropNewest, 0, 10)] {
+        let mut replicas = replicas(QueuePolicy::unlimited());
+        replicas.leave_subscribed("full", "t");
+        replicas.publish("t", 0..10);
+        limit(&mut replicas, short(1));
+        assert_eq!(publish(&mut replicas, numbered("t", 10)), full("full", Limit::Store));
+
+        replicas.say(NODE_A, Command::SetQueues(QueuePolicy { overflow, messages_max: 3, ..QueuePolicy::unlimited() }));
+        assert_eq!(find_full_holder(&replicas.leader, Refuser::Sessions, &numbered("t", 10).into()), None);
+        assert_eq!(publish(&mut replicas, numbered("t", 10)), Outcome::Stored(outcome));
+        assert_eq!(length(&replicas, "full"), kept);
+    }
+}
+
+#[test]
+fn k14_so_does_a_limit_of_a_message_queue() {
+    let (mut replicas, mut catalog) = (replicas(QueuePolicy::unlimited()), Catalog::default());
+    let mut declare = |replicas: &mut Replicas, messages_max| {
+        let (filters, groups, overflow) = (vec!["t".into()], vec![GroupDeclaration::named("g")], Overflow::DropOldest);
+        let declaration =
+            Declaration { filters, partitions: 1, groups, overflow, messages_max, ..Declaration::named("q") };
+        catalog.declare(declaration, 7, 0).unwrap();
+        let declared = QueueCommand::Declare { catalog: catalog.clone(), shard: ShardId(0), shards: 1 };
+        replicas.say(NODE_A, Command::MessageQueues(declared));
+        PartitionId { queue: catalog.queues["q"].id, index: 0 }
+    };
+    let partition = declare(&mut replicas, None);
+    let message = numbered("t", 0).with_recipient(PartitionAddress { partition, group: None }.text());
+    (0..10).for_each(|_| assert_eq!(publish(&mut replicas, message.clone()), Outcome::Stored(1)));
+    let (limits, holders) = short(1);
+    let full_queues = [(partition.queue, Overflow::Refuse)].into_iter().collect();
+    limit(&mut replicas, (crate::space::Limits { full_queues, ..limits }, holders));
+    assert_eq!(publish(&mut replicas, message.clone()), full("q", Limit::Store));
+
+    declare(&mut replicas, Some(3));
+    assert_eq!(publish(&mut replicas, message.clone()), Outcome::Stored(1));
+    assert_eq!(publish(&mut replicas, message), full("q", Limit::Store), "it has shrunk, and is at its limit");
+}
+
+#[test]
 fn k14_the_deletion_of_a_retained_message_reaches_a_full_queue_and_leaves_some_of_the_reserve_to_wills() {
     let mut replicas = replicas(QueuePolicy::unlimited());
     ["first", "second"].into_iter().for_each(|client_id| replicas.leave_subscribed(client_id, "t"));
