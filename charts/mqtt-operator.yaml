@@ -6941,7 +6941,8 @@ spec:
                 default: []
                 description: |-
                   The conditions `Ready`, `Available`, `Progressing`, `Degraded`, `FailoverReady`, `ConfigApplied` and `Paused`; and while they are
-                  true, `Exposed`, `VolumesDiffer`, `SubscriptionsSuspended`, `Reconciling` and `Stalled`. With `restoreFrom`, also `Restored`.
+                  true, `Exposed`, `VolumesDiffer`, `SubscriptionsSuspended`, `PublishersWaiting`, `Reconciling` and `Stalled`. With `restoreFrom`,
+                  also `Restored`.
                 items:
                   properties:
                     lastTransitionTime:

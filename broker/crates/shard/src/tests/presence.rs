@@ -312,7 +312,7 @@ fn k19_a_full_queue_that_refuses_messages_stores_events_within_its_reserve() {
     assert_eq!(given.queue("watcher").len(), 4);
     let beyond = "x".repeat(limits::QUEUE_RESERVE_BYTES as usize / 2);
     let outcomes = [(); 2].map(|()| given.publish(&topic("large"), &beyond));
-    assert_eq!(outcomes, [Outcome::Stored(1), Outcome::Refused(Refusal::Quota)]);
+    assert_eq!(outcomes, [Outcome::Stored(1), full("watcher", Limit::Own)]);
 }
 
 #[test]
