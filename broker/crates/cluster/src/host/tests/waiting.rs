@@ -66,7 +66,7 @@ fn k5_held_messages_of_a_persistent_session_keep_their_order_across_qos() {
                 false => world.publish_from(publisher, "t", &payload),
             }
             // A worker changes the way only when the earlier messages are stored or held.
-            world.within(10, || (world.all_are_answered() || world.held() + 2 == number.into()).then_some(())).await;
+            world.within(10, || (world.all_are_answered() || world.held() + 2 == number as usize).then_some(())).await;
         }
         world.limit_queues(100).await;
         world.within(2, || (world.all_are_answered() && world.received(reader).len() >= 30).then_some(())).await;
