@@ -188,9 +188,13 @@ impl Judge {
         format!("{fill_percent} %, {taken} in a room of {room}, {waiting_publishers} waiting: {}", queues.join(", "))
     }
 
-    /// An earlier message of the same publisher and topic that is still missing.
+    /// An earlier message of the same publisher and topic that is still missing. An ephemeral session may get QoS 1 before a message of
+    /// QoS 2 that waits (K5).
     fn overtaken_by(&self, queue: Queue, message: Message) -> Option<Message> {
-        let earlier = self.pending(queue).map(|record| record.message).take_while(|of| of.number < message.number);
+        let passes_waiting = queue == Queue::Watcher { is_persistent: false } && message.qos == QoS::AtLeastOnce;
+        let may_pass = |of: &Record| passes_waiting && of.message.qos == QoS::ExactlyOnce && !of.is_acknowledged;
+        let earlier = self.pending(queue).filter(|record| !may_pass(record)).map(|record| record.message);
+        let earlier = earlier.take_while(|of| of.number < message.number);
         earlier.filter(|of| of.kind == Kind::Lasting).find(|of| of.has_way_of(message))
     }
 

@@ -149,8 +149,12 @@ impl Nodes {
 
     async fn until_well(&self) {
         self.brokers.until_whole().await;
-        let has_room = |host: &&str| self.brokers.status(host).is_some_and(|status| !status.fill.is_full);
-        until(SETTLE_TIMEOUT, "no store is full", || self.hosts.iter().all(has_room)).await;
+        // A burst of retained messages can carry a store beyond its limit, and only their deletion ends that.
+        let limit_bytes = self.shape.room_bytes() as u64 / 8 * 7;
+        let has_room = |host: &&str| {
+            self.brokers.status(host).is_some_and(|status| !status.fill.is_full || status.fill.live_bytes > limit_bytes)
+        };
+        until(SETTLE_TIMEOUT, "no store is full of other data", || self.hosts.iter().all(has_room)).await;
     }
 
     pub(super) async fn back_up(&self) -> Backup {
