@@ -31,12 +31,15 @@ fn a_full_queue_refuses_whatever_other_queues_do_until_it_has_room() {
     let id = exactly_once.publish(2, "jobs/a", "refused");
     assert_eq!(exactly_once.answered(PUBREC, id), 0x97);
     let mut old = scene.connect(&Connect::clean(V3, "old"));
-    old.publish(1, "jobs/a", "refused");
-    old.end();
-    until_figure(&scene.broker, "jobs", "/refused", 3);
+    until_figure(&scene.broker, "jobs", "/refused", 2);
+    let id = old.publish(1, "jobs/a", "waited");
+    scene.broker.until("the publisher of 3.1.1 waits", || {
+        scene.broker.call("GET /api/v1/node", "").1["waiting"]["publishers"] == 1
+    });
 
     let mut worker = scene.member("workers", "worker");
-    gets_only(&mut worker, &["1", "2"]);
+    gets_only(&mut worker, &["1", "2", "waited"]);
+    assert_eq!(old.answered(PUBACK, id), 0);
     until_figure(&scene.broker, "jobs", "/messages", 0);
     scene.store(&["3"]);
     gets_only(&mut worker, &["3"]);

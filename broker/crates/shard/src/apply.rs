@@ -331,11 +331,7 @@ impl Shard {
                 return self.relay_in((origin, seq), (from, number), message, Some(kind), effects);
             }
             Command::RetainRelayed { from, number, message, sender } => {
-                self.out_of_order((from, true), number).unwrap_or_else(|| {
-                    let outcome = self.keep_relayed(message, sender);
-                    self.relayed_in((from, true), number, &outcome);
-                    outcome
-                })
+                self.relay_retained_in((from, number), message, sender)
             }
             Command::LeaseOut { message, to, fallback } => {
                 self.lease_published((origin, seq), to, message, fallback, effects)

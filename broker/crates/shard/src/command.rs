@@ -389,6 +389,13 @@ pub enum Sender {
         /// When it was lost.
         at_ms: u64,
     },
+    /// Like `Waits`, but its message does not pass an earlier one that has no room. From version 9 on.
+    WaitsInOrder {
+        /// The epoch of the session.
+        epoch: u64,
+        /// As in [`RelayKind::Exchange`].
+        unconfirmed_from: u64,
+    },
 }
 
 /// Moves a message of a shared subscription to another member.

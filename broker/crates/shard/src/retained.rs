@@ -279,7 +279,7 @@ impl Shard {
     pub(crate) fn keep_relayed(&mut self, message: Message, sender: Sender) -> Outcome {
         match sender {
             Sender::Unknown => self.retain(message, 0),
-            Sender::Waits(epoch) => {
+            Sender::Waits(epoch) | Sender::WaitsInOrder { epoch, .. } => {
                 self.publisher_epochs.admit(&message.publisher, epoch);
                 self.retain(message, epoch)
             }

@@ -231,6 +231,32 @@ impl Shard {
         Some(outcome)
     }
 
+    /// Retains the message with this number from the outbox of another shard.
+    pub(crate) fn relay_retained_in(
+        &mut self,
+        (from, number): (ShardId, u64),
+        message: Message,
+        sender: Sender,
+    ) -> Outcome {
+        if let Some(answer) = self.out_of_order((from, true), number) {
+            return answer;
+        }
+        let outcome = match sender {
+            Sender::WaitsInOrder { unconfirmed_from, .. }
+                if self.refusals.get(Path::FromShard(from), || Flow::to_retained(&message))
+                    >= Some(unconfirmed_from) =>
+            {
+                Outcome::Refused(Refusal::Quota)
+            }
+            _ => self.keep_relayed(message.clone(), sender),
+        };
+        if let (Sender::WaitsInOrder { .. }, Outcome::Refused(_)) = (sender, &outcome) {
+            self.remember_refusal(Path::FromShard(from), Flow::to_retained(&message), number);
+        }
+        self.relayed_in((from, true), number, &outcome);
+        outcome
+    }
+
     /// The exchange on whose behalf a message travels, while that lasts.
     fn exchange_for(&self, behalf: &OnBehalfOf) -> Option<&Exchange> {
         let OnBehalfOf::Exchange { client_id, packet_id, number } = behalf else { return None };
@@ -251,11 +277,17 @@ impl Shard {
     }
 
     /// Another shard has refused the message of an exchange. It has to refuse those of the flow that are in the outbox now, too.
-    fn stop_relays(&mut self, to: ShardId, number: u64, leaving: &OutboxEntry) {
+    fn stop_relays(&mut self, destination: Destination, number: u64, leaving: &OutboxEntry) {
         let encoded = leaving.message.encoded();
-        let flow = Flow::to_queues(&encoded.view());
+        let (to, flow) = match destination {
+            Destination::Shard(to) => (to, Flow::to_queues(&encoded.view())),
+            Destination::RetainedShard(to) if self.version.has_lossless_space() => {
+                (to, Flow::to_retained(&encoded.decode()))
+            }
+            _ => return,
+        };
         if self.refusals.get(Path::ToShard(to), || flow).is_none_or(|end| end <= number) {
-            let outbox = self.traffic.outboxes.get(&Destination::Shard(to));
+            let outbox = self.traffic.outboxes.get(&destination);
             let end = outbox.map_or(0, |outbox| outbox.first + outbox.leaving.len() as u64);
             self.remember_refusal(Path::ToShard(to), flow, end);
             self.stop_exchanges(&leaving.behalf, &encoded.view());
@@ -300,8 +332,8 @@ impl Shard {
             if refused.is_some() && !waited_for && is_for_member(&leaving.message.stored()) {
                 self.unassigned.put(leaving.message.message());
             }
-            if let (Some(_), true, Destination::Shard(shard)) = (refused, waited_for, to) {
-                self.stop_relays(shard, at, &leaving);
+            if refused.is_some() && waited_for {
+                self.stop_relays(to, at, &leaving);
             }
             let refused = refused.map(|why| RefusedCopy {
                 why,
@@ -418,6 +450,20 @@ impl Shard {
                 // The session has ended, and the message was never acknowledged.
                 waits.map_or(Sender::Over(0), Sender::Waits)
             }
+        }
+    }
+
+    /// The same for a message that another shard is to retain now.
+    pub fn retaining_sender(&self, to: ShardId, number: u64, message: &Message) -> Sender {
+        let destination = Destination::RetainedShard(to);
+        match self.sender(destination, number) {
+            Sender::Waits(epoch) if self.version.has_lossless_space() => {
+                let follows_refusal =
+                    self.refusals.get(Path::ToShard(to), || Flow::to_retained(message)) > Some(number);
+                let unconfirmed_from = if follows_refusal { 0 } else { self.first_leaving(destination) };
+                Sender::WaitsInOrder { epoch, unconfirmed_from }
+            }
+            sender => sender,
         }
     }
 

@@ -23,7 +23,7 @@ use crate::state_machine::Shard;
 pub const READER_BYTES_MIN: u64 = 1 << 10;
 
 /// Deletions of retained messages leave one part in so many of the limit to wills and presence events.
-const WILLS_ONLY_PARTS: u64 = 16;
+const WILLS_ONLY_PARTS: u64 = 64;
 
 /// How much of the reserve of wills a message may use.
 #[derive(Clone, Copy, PartialEq)]

@@ -90,6 +90,21 @@ fn k5_a_message_does_not_pass_a_refused_one_of_the_other_qos() {
 }
 
 #[test]
+fn k5_a_relayed_retained_value_does_not_pass_an_older_one_that_has_no_room() {
+    let per_shard = ShardLimits { retained_bytes_max: MIB, ..ShardLimits::unlimited() };
+    let mut replicas = replicas(QueuePolicy { per_shard, ..QueuePolicy::unlimited() });
+    let mut relay = |number, unconfirmed_from, bytes: u64| {
+        let fields = message("t", &"x".repeat(bytes as usize)).into_fields();
+        let message = Message::new(MessageFields { qos: QoS::ExactlyOnce, retain: true, ..fields });
+        let sender = Sender::WaitsInOrder { epoch: 1, unconfirmed_from };
+        let outcome = replicas.say(NODE_A, Command::RetainRelayed { from: ShardId(9), number, message, sender });
+        matches!(outcome, Outcome::Stored(_))
+    };
+    assert_eq!([relay(1, 1, 2 * MIB), relay(2, 1, 10), relay(3, 1, 0)], [false; 3]);
+    assert!(relay(4, 4, 10), "its shard knows of the refusals");
+}
+
+#[test]
 fn k14_a_queue_that_refuses_at_its_limit_fails_the_message_beside_a_neighbour() {
     let class = QueueClass {
         name: "limited".into(),
@@ -184,7 +199,7 @@ fn k14_the_deletion_of_a_retained_message_reaches_a_full_queue_and_leaves_some_o
     ["first", "second"].into_iter().for_each(|client_id| replicas.leave_subscribed(client_id, "t"));
     limit(&mut replicas, short(1));
     let deletion = Message::new(MessageFields { retain: true, ..message("t", "").into_fields() });
-    for (will_ceiling_bytes, outcome) in [(2 * MIB, Outcome::Stored(2)), (MIB, full("first", Limit::Store))] {
+    for (will_ceiling_bytes, outcome) in [(MIB, Outcome::Stored(2)), (MIB / 4, full("first", Limit::Store))] {
         let reserves = Reserves { will_ceiling_bytes, ..Reserves::default() };
         replicas.say(NODE_A, Command::SetReserves(Scope::Store, reserves.into()));
         assert_eq!(publish(&mut replicas, deletion.clone()), outcome);

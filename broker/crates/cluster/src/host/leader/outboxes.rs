@@ -3,7 +3,8 @@
 use std::time::Duration;
 
 use mqtt_model::faults::{self, Bug};
-use mqtt_model::identity::NodeIncarnation;
+use mqtt_model::identity::{NodeIncarnation, ShardId};
+use mqtt_model::message::Message;
 use mqtt_replication::{LocalFuture, StateMachine as _};
 use mqtt_shard::backup::ShardPosition;
 use mqtt_shard::{Command, Destination, Relayed, Sender, Shard};
@@ -36,8 +37,8 @@ impl Leader {
     }
 
     /// The connection that has published a message in an outbox.
-    fn sender(&self, to: Destination, number: u64) -> Sender {
-        self.read(|state| match state.sender(to, number) {
+    fn sender(&self, to: ShardId, number: u64, message: &Message) -> Sender {
+        self.read(|state| match state.retaining_sender(to, number, message) {
             _ if faults::has(Bug::RetainLateMessages) => Sender::Unknown,
             Sender::Over(epoch) if state.version().has_will_order() => {
                 let at_ms = state.node_of_will(epoch).and_then(|node| self.io.lost_at_ms(node));
@@ -84,7 +85,7 @@ impl Leader {
                     }
                 }
                 Destination::RetainedShard(other) => {
-                    let sender = self.sender(to, number);
+                    let sender = self.sender(other, number, &message);
                     self.origin.submit(
                         other,
                         Command::RetainRelayed { from: shard, number, message, sender },

@@ -136,7 +136,7 @@ impl Leader {
             bytes_max = queues.bytes_max,
             store_bytes_max,
             overflow = ?queues.overflow,
-            "the queue of a session has no room, so it drops messages or holds up their publishers; let its client connect, end the session, or change queues; \
+            "the queue of a session is full, and drops messages or holds up their publishers; let its client connect, end the session, or change queues; \
              if the queue is within its own limits, enlarge the store or the quota",
         );
     }
