@@ -146,8 +146,12 @@ impl Shard {
 
     /// Whether the groups of a partition all have readers, and the reserve of a quota or of the store has room for so many bytes.
     pub(crate) fn partition_may_borrow(&self, quota: Option<usize>, id: PartitionId, bytes: usize) -> bool {
+        // Otherwise a burst to all partitions of a queue could use up the store's reserve of wills.
+        let is_divided = self.version.has_lossless_space() && quota.is_none();
+        let declaration = self.message_queues.declaration_of(id).filter(|_| is_divided);
+        let parts = declaration.map_or(1, |of| u64::from(of.partitions.max(1)));
         self.message_queues.unread_bytes_of_readers(id).is_some_and(|unread_bytes| match self.reserves(quota) {
-            Some(reserves) => is_within(unread_bytes, bytes, reserves.partition_bytes_max),
+            Some(reserves) => is_within(unread_bytes, bytes, reserves.partition_bytes_max.div_ceil(parts)),
             None => holder_limits(self, quota)
                 .is_some_and(|holders| holders.is_within_reader_reserve(unread_bytes, unread_bytes + bytes as u64)),
         })
