@@ -164,10 +164,11 @@ impl Receipts {
         self.pending.receipts.push_back(receipt);
     }
 
-    /// Whether more of these messages could be too much for a subscriber that is slower than their publisher.
+    /// Whether more of these messages could be too much for a subscriber that is slower than their publisher. A client that waits for
+    /// room keeps its whole window, since it must be read.
     pub(crate) fn are_large(&self) -> bool {
-        self.pending.bytes
-            >= if self.pending.awaits_readers { SLOW_READER_RECEIPTS_BYTES_MAX } else { RECEIPTS_BYTES_MAX }
+        let is_paced = self.pending.awaits_readers && !self.awaits_room();
+        self.pending.bytes >= if is_paced { SLOW_READER_RECEIPTS_BYTES_MAX } else { RECEIPTS_BYTES_MAX }
     }
 
     /// Whether shards are storing any message.
