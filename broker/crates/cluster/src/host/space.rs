@@ -46,6 +46,8 @@ const VACUUM_PAUSE_TICKS_MAX: u32 = 20;
 
 /// A store that is full for so many ticks while most others are not sends its publishers to other nodes.
 const FULL_ALONE_TICKS: u32 = 3;
+/// A store that is away limits its shards for so many ticks, which outlast a restart.
+const AWAY_TICKS: u32 = 240;
 
 /// The live bytes that a store can take.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -98,6 +100,8 @@ pub(super) struct Instructions<'p> {
 #[derive(Default)]
 pub(super) struct Stores {
     stores: BTreeMap<NodeId, Store>,
+    /// Those that were linked lately, and the ticks for which they still count.
+    away: BTreeMap<NodeId, (Store, u32)>,
     /// The last report on each shard, and its sender.
     reports: BTreeMap<ShardId, (NodeId, Report)>,
     /// The plans are older than a capacity or a report.
@@ -218,13 +222,20 @@ impl Stores {
         self.ticks_until_idle = self.ticks_until_idle.saturating_sub(1);
         let is_full_alone = self.is_full(io.me().node) && 2 * self.count(StoreState::Open) > self.stores.len();
         self.full_alone_ticks = if is_full_alone { self.full_alone_ticks.saturating_add(1) } else { 0 };
+        self.tick_away();
         self.quotas.tick();
         self.quotas.check_version(&*io.deps.directory);
+    }
+
+    fn tick_away(&mut self) {
+        self.away.values_mut().for_each(|(_, ticks)| *ticks -= 1);
+        self.has_news |= self.away.extract_if(.., |_, (_, ticks)| *ticks == 0).count() > 0;
     }
 
     pub(super) fn announced(&mut self, node: NodeId, capacity: Capacity) {
         let store = Store { capacity, sizes: BTreeMap::new(), plan: None };
         self.stores.entry(node).or_insert(store).capacity = capacity;
+        self.away.remove(&node);
         self.has_news = true;
     }
 
@@ -249,9 +260,10 @@ impl Stores {
         }
     }
 
-    /// A store that is away limits nothing. The reports of its node hold until the next leaders have sent theirs.
+    /// A store that is away orders nothing. It keeps its limits for a while, or waiting publishers would overfill it at each restart. The
+    /// reports of its node hold until the next leaders have sent theirs.
     pub(super) fn link_down(&mut self, node: NodeId) {
-        self.stores.remove(&node);
+        self.away.extend(self.stores.remove(&node).map(|store| (node, (store, AWAY_TICKS))));
         self.has_news = true;
     }
 
@@ -298,10 +310,11 @@ impl Stores {
         let mut capacities: Vec<_> = self.stores.values().map(|store| store.capacity.now_bytes).collect();
         capacities.sort_unstable();
         let traffic = self.traffic();
-        for (node, store) in &mut self.stores {
+        let away = self.away.iter_mut().map(|(node, (store, _))| (node, store));
+        for (node, store) in self.stores.iter_mut().chain(away) {
             let reports = self.reports.iter().map(|(shard, (_, report))| (*shard, report));
             let reports: Vec<_> = reports.filter(|(_, report)| report.voters.contains(node)).collect();
-            store.plan(capacities[capacities.len() / 2], traffic, &reports);
+            store.plan(capacities.get(capacities.len() / 2).copied().unwrap_or_default(), traffic, &reports);
         }
     }
 
@@ -338,7 +351,7 @@ impl Stores {
 
     /// Whether the reports on a shard need the sizes of its sessions.
     pub(super) fn needs_sessions(&self, shard: ShardId) -> bool {
-        self.plans_for(shard).any(|plan| plan.admission.limits.is_filling)
+        self.limiting_plans(shard).any(|plan| plan.admission.limits.is_filling)
     }
 
     fn unreported_bytes_max(&self, shard: ShardId) -> u64 {
@@ -356,7 +369,7 @@ impl Stores {
             let limits = || ShardLimits::of_store(admission.limits.clone(), admission.holder_limits(report));
             (!is_incomplete).then(|| ShardLimits { reserves: admission.reserves(report), ..limits() })
         };
-        let limits = self.plans_for(shard).map(of_store).reduce(|one, other| Some(one?.strictest(other?)))??;
+        let limits = self.limiting_plans(shard).map(of_store).reduce(|one, other| Some(one?.strictest(other?)))??;
         // A group has to know that its dead-letter queue is full, in whatever store that lies.
         Some(self.plans().fold(limits, |limits, plan| limits.with_full_queues_of(&plan.admission.limits)))
     }
@@ -406,6 +419,12 @@ impl Stores {
 
     fn plans(&self) -> impl Iterator<Item = &Plan> {
         self.stores.values().filter_map(|store| store.plan.as_ref())
+    }
+
+    /// The plans of a shard's stores, also of those that are away.
+    fn limiting_plans(&self, shard: ShardId) -> impl Iterator<Item = &Plan> {
+        let voters = self.reports.get(&shard).into_iter().flat_map(|(_, report)| &report.voters);
+        self.plans_for(shard).chain(voters.filter_map(|node| self.away.get(node)?.0.plan.as_ref()))
     }
 
     fn plans_for(&self, shard: ShardId) -> impl Iterator<Item = &Plan> {

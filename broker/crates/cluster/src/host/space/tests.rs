@@ -145,6 +145,23 @@ fn k14_a_foreign_file_on_one_node_stops_no_publisher_of_the_others() {
 }
 
 #[test]
+fn k14_the_fullest_store_keeps_its_limits_while_its_node_restarts_and_not_for_ever() {
+    let mut stores = stores();
+    stores.has(0, sessions(&[200]));
+    stores.has(1, Report { voters: [NODES[2]].into(), ..sessions(&[350]) });
+    let may_grow = |stores: &mut Stores| {
+        stores.plan();
+        stores.queue_limits(0).protected_bytes_max > 200 * MIB
+    };
+    assert!(!may_grow(&mut stores));
+    stores.link_down(NODES[2]);
+    (1..AWAY_TICKS).for_each(|_| stores.tick_away());
+    assert!(!may_grow(&mut stores));
+    stores.tick_away();
+    assert!(may_grow(&mut stores));
+}
+
+#[test]
 fn k14_beyond_a_lowered_limit_only_growth_drops_history() {
     let mut stores = stores();
     stores.has(0, message_queue(0, 600));
