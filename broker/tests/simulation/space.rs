@@ -156,8 +156,6 @@ fn draw_history(rng: &mut StdRng, shape: Shape) -> Vec<Step> {
             14 => steps.push(Step::Reconnect),
             // These move replicas between stores, of which the judge knows nothing.
             15 | 18 | 24 if !shape.has_equal_stores() => steps.push(Step::Restart),
-            // A burst of these overshoots. So does a store while its node is away, and both together use up the reserves.
-            22 if !shape.has_equal_stores() => steps.push(Step::Restart),
             15 => steps.push(Step::ForeignFile(rng.random_range(50..=100))),
             16 => steps.push(Step::ForeignFiles(rng.random_range(50..=100))),
             17 => steps.push(Step::Restart),
