@@ -52,7 +52,12 @@ impl Full {
         assert_eq!(flood(address, "ballast", 0..WINDOW).len(), WINDOW);
         broker.until("a small message has no room", || {
             let had_room = broker.offer("full/old", "0", false);
-            stored.extend(had_room.then_some(0));
+            if had_room {
+                // The limit can rise again, and small messages alone would take too long to reach it.
+                stored.push(0);
+                stored.extend(fill(broker, &["full/old".to_owned()]));
+                broker.offer("ballast", &payload(0, 0), false);
+            }
             !had_room
         });
         Full { cluster, stored }
