@@ -22,6 +22,9 @@ use crate::state_machine::Shard;
 /// What a connected reader may have from the reserve, however full the store is.
 pub const READER_BYTES_MIN: u64 = 1 << 10;
 
+/// A reader borrows from a store while its queue has less than one part in so many of what is left of the reserve.
+const READER_PARTS: u64 = 8;
+
 /// Deletions of retained messages leave one part in so many of the limit to wills and presence events.
 const WILLS_ONLY_PARTS: u64 = 64;
 
@@ -137,6 +140,11 @@ impl Shard {
         let Some(reserves) = self.reserves(quota) else {
             return holder_limits(self, quota).is_some_and(|holders| holders.keeps_up(session, bytes));
         };
+        if self.version.has_lossless_space() && quota.is_none() {
+            // The whole queue counts, so that clients which connect and acknowledge nothing leave most of the reserve to others.
+            let bytes_max = reserves.loan_bytes_max.div_ceil(READER_PARTS);
+            return self.is_reading(session) && is_within(session.durable.queue.bytes() as u64, bytes, bytes_max);
+        }
         let bytes_max = match self.queue_policy.limits(session.class).overflow {
             Overflow::DropOldest => reserves.loan_bytes_max,
             Overflow::DropNewest | Overflow::Refuse => reserves.protected_loan_bytes_max,

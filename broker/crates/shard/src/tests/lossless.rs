@@ -206,3 +206,25 @@ fn k14_the_deletion_of_a_retained_message_reaches_a_full_queue_and_leaves_some_o
         assert_eq!(publish(&mut replicas, as_will(numbered("t", 0))), Outcome::Stored(2));
     }
 }
+
+#[test]
+fn k14_a_client_that_acknowledges_nothing_leaves_most_of_the_reserve_to_other_readers() {
+    let mut replicas = replicas(QueuePolicy::unlimited());
+    ["backlog", "empty"].into_iter().for_each(|client_id| replicas.leave_subscribed(client_id, client_id));
+    fill_to(&mut replicas, "backlog", 3);
+    limit(&mut replicas, short(1));
+    let reserves = Reserves { loan_bytes_max: 8 * MIB, protected_loan_bytes_max: 8 * MIB, ..Reserves::default() };
+    replicas.say(NODE_A, Command::SetReserves(Scope::Store, reserves.into()));
+    for client_id in ["backlog", "empty"] {
+        replicas.connect(client_id);
+        fill_to(&mut replicas, client_id, 30);
+        assert_eq!(length(&replicas, client_id), 3, "{client_id}");
+    }
+}
+
+/// Offers so many messages of 400 kB.
+fn fill_to(replicas: &mut Replicas, topic: &str, count: usize) {
+    for _ in 0..count {
+        publish(replicas, message(topic, &"x".repeat(400_000)));
+    }
+}

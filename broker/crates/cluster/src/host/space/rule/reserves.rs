@@ -41,6 +41,8 @@ impl Rule<'_> {
         // A message queue borrows a step at most, and leaves most of the reserve of readers to sessions.
         let of_partition = loan_bytes_max.saturating_sub(reader_bytes).min(self.step());
         let will_ceiling_bytes = (of_wills + overdue_bytes.min(reader_bytes)).saturating_add_signed(free);
+        // When other files have pushed the limit below the live bytes, the headroom is all that is left.
+        let will_ceiling_bytes = will_ceiling_bytes.max(self.headroom.max(0) as u64);
         Some(Reserves {
             floor_bytes: 0,
             // Until space is short, a ceiling that follows the live bytes is not worth its entries.

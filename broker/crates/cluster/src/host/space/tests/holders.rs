@@ -109,6 +109,15 @@ fn k14_the_reserves_do_not_depend_on_the_number_of_holders() {
 }
 
 #[test]
+fn k7_wills_have_the_headroom_when_other_files_push_the_limit_below_the_live_bytes() {
+    let mut stores = holding([sessions(&[]), sessions(&[400])]);
+    let capacity = Capacity { now_bytes: 128 * MIB, alone_bytes: LIMIT * MIB, state: StoreState::Open };
+    NODES.into_iter().for_each(|node| stores.announced(node, capacity));
+    stores.plan();
+    assert_eq!(stores.limits(ShardId(0)).unwrap().reserves.unwrap().will_ceiling_bytes, 2 * MIB);
+}
+
+#[test]
 fn k14_clients_that_have_gone_keep_their_loans_and_leave_room_for_readers_and_then_for_wills() {
     let reserves = |owed: u64| {
         let holders =
