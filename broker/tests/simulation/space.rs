@@ -308,6 +308,17 @@ fn connected_readers_keep_their_reserve() {
     try_all("space::connected_readers_keep_their_reserve", 1, live_clients_beside_absent_ones);
 }
 
+/// Others keep the store full, so the member of a shared subscription that stays away never has room again.
+#[test]
+#[ignore = "e2e/test simulation"]
+fn held_messages_go_to_the_member_that_connects() {
+    try_all("space::held_messages_go_to_the_member_that_connects", 2, |seed| {
+        let fill = Step::Fill(Queue::Shared, 5);
+        let steps = [Step::Firmware(TOO_MUCH), fill, fill, fill, fill, Step::Read(Queue::Shared), Step::Waiting(1)];
+        run(seed, Shape::of(seed), &steps);
+    });
+}
+
 /// Two sessions fill the store. One returns, and publishes to the other while it reads. That one is then deleted.
 #[test]
 #[ignore = "e2e/test simulation"]

@@ -203,6 +203,8 @@ pub const CATCH_UP_BYTES_PER_SECOND: u64 = 16 << 20;
 
 /// Lines of held messages that a node tries in one tick. At the limit, each waits for some more ticks.
 pub(crate) const LINES_PER_TICK_MAX: usize = 256;
+/// Flows of held messages for which it checks in one tick whether another member of a shared subscription could take them.
+pub(crate) const MEMBER_CHECKS_PER_TICK_MAX: usize = 1024;
 
 /// Held messages that a node repeats at a time, beside one for each publisher that has begun to continue. So they take little of the
 /// streams from other publishers, and cannot outrun the limits of a small store.

@@ -129,6 +129,8 @@ pub struct SelectionRequest {
     pub qos: QoS,
     /// Choose only connected members.
     pub connected_only: bool,
+    /// Choose nobody if the persistent member with this client id is connected.
+    pub unless_connected: Option<ClientId>,
 }
 
 /// The addition or removal of a route.

@@ -56,6 +56,7 @@ pub use inspection::{
 };
 pub use legacy::disk_budget::QueueUsage;
 pub use legacy::forgotten::DropSettings;
+pub use outbox::member_of;
 pub use outbox::relay::encoded_leaving;
 pub use queue::long_queues::LongQueue;
 pub use queue::peek::{PeekedMessage, QueuePlace, QueueRead, QueuedId};

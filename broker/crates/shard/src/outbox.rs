@@ -14,11 +14,13 @@ use std::sync::Arc;
 
 use mqtt_model::identity::{ClientId, NodeIncarnation, ShardId};
 use mqtt_model::message::{EncodedMessage, Message};
+use mqtt_model::shared_subscription::Member;
 use serde::{Deserialize, Serialize};
 
 pub(crate) use self::outgoing::Outgoing;
 use crate::command::{Destination, Fanout, Outcome, Refusal};
 use crate::legacy::other_receivers::OtherReceiver;
+use crate::message_queue::PartitionAddress;
 use crate::recovery::before_first;
 use crate::streams::Stream;
 
@@ -223,4 +225,9 @@ impl Outboxes {
         });
         fitting.map(|(place, leaving)| (outbox.first + place as u64, leaving.message.encoded())).collect()
     }
+}
+
+/// The member of a shared subscription that a recipient names, unless it is a partition of a message queue.
+pub fn member_of(recipient: &str) -> Option<Member<'_>> {
+    Member::parse(recipient).filter(|_| PartitionAddress::parse(recipient).is_none())
 }

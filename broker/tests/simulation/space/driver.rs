@@ -238,10 +238,8 @@ impl Driver {
 
     /// The readers return, and stay until the publishers that wait only for their queues have finished.
     async fn read(&self, queues: &[Queue]) {
-        // A held message waits for the member that was chosen for it, and the absent one has no reserve.
-        let excused_at = (queues == [Queue::Shared]).then(|| Instant::now() + SETTLE_TIMEOUT - PATIENCE);
         let have_finished = || !self.publishers().iter().any(|publisher| publisher.publishes_only_to(queues));
-        self.read_until(queues, || have_finished() || excused_at.is_some_and(|at| Instant::now() > at)).await;
+        self.read_until(queues, have_finished).await;
     }
 
     async fn read_until(&self, queues: &[Queue], is_over: impl Fn() -> bool) {

@@ -1,6 +1,8 @@
 //! The receivers of a message that leaves a shard through its outboxes: a will, a QoS 2 message of a persistent session, or one
 //! whose member of a shared subscription has gone.
 
+use std::sync::Arc;
+
 use mqtt_model::identity::ShardId;
 use mqtt_model::message::{Message, QoS};
 use mqtt_model::shared_subscription::Member;
@@ -25,10 +27,13 @@ pub(super) fn fanout(io: &Io, own: ShardId, message: &Message, targets: &Targets
         // From the outbox, even to its own shard, the message carries its connection's epoch.
         destinations.extend(io.shard_of_topic(&message.topic).map(Destination::RetainedShard));
     }
-    // If the member has gone, its shard finds another.
-    let to = |member: &Recipient| member_destination(io, member).filter(|_| member.owner != RouteOwner::Shard(own));
-    let recipients = members.into_iter().map(|member| (to(&member), member.text)).collect();
+    let recipients = members.into_iter().map(|member| member_copy(io, own, member)).collect();
     Fanout { here, destinations, recipients }
+}
+
+/// The entry of [`Fanout::recipients`] for a member. If the member has gone, its shard finds another.
+pub(super) fn member_copy(io: &Io, own: ShardId, member: Recipient) -> (Option<Destination>, Arc<str>) {
+    (member_destination(io, &member).filter(|_| member.owner != RouteOwner::Shard(own)), member.text)
 }
 
 /// The destination in an outbox for the owner of a route.
@@ -55,5 +60,6 @@ pub(super) fn selection_request(message: &Message, connected_only: bool) -> Sele
         publisher: message.publisher.clone(),
         qos: message.qos,
         connected_only,
+        unless_connected: None,
     }
 }

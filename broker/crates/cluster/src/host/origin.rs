@@ -1,6 +1,7 @@
 //! This node as the origin of commands: it numbers them in a stream for each shard, sends them to the leaders, and passes the
 //! answers on. `publish` has the way of a PUBLISH into these streams.
 
+mod absent_members;
 mod closes;
 pub(super) mod command_stream;
 mod fences;

@@ -89,6 +89,12 @@ impl Group {
         &self.subscription
     }
 
+    /// Whether a member with a persistent session is connected.
+    pub fn is_connected(&self, client_id: &str) -> bool {
+        let text = Member { subscription: &self.subscription, kind: Kind::Connected, client_id }.text();
+        self.connected.binary_search_by(|slot| slot.text.cmp(&text)).is_ok()
+    }
+
     /// What [`Group::choose`] may cost, counted as deliveries: some choices go through all members.
     pub fn work(&self) -> u64 {
         1 + (self.ephemeral.len() + self.connected.len() + self.away.len()) as u64 / 64

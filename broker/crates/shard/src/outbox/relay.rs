@@ -1,6 +1,7 @@
 //! How QoS 2 commands change a shard: exchanges begin and end, and messages and wills leave and arrive, each exactly
 //! once.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use mqtt_model::identity::{ClientId, NodeIncarnation, ShardId};
@@ -11,7 +12,7 @@ use crate::command::*;
 use crate::legacy::other_receivers::OtherReceiver;
 use crate::limits;
 use crate::message_queue::PartitionAddress;
-use crate::outbox::{Digest, Exchange, OnBehalfOf, OutboxEntry, Pending, RefusedCopy, Requester, Source};
+use crate::outbox::{Digest, Exchange, OnBehalfOf, OutboxEntry, Pending, RefusedCopy, Requester, Source, member_of};
 use crate::publish::Publisher;
 use crate::queue::stored::Stored;
 use crate::recovery::begins_anew;
@@ -52,7 +53,12 @@ impl Shard {
         // Before MQTT 5 no PUBREC can refuse a message, so it comes again. Those who have it must not get it twice.
         let refused = session.durable.exchanges.get(&packet_id).filter(|exchange| exchange.is_refused());
         let refused = refused.and_then(|exchange| exchange.refused.clone());
-        let (is_new, fanout) = (refused.is_none(), refused.map_or(fanout, |refused| *refused));
+        let is_new = refused.is_none();
+        let fanout = match refused {
+            None => fanout,
+            Some(refused) if self.version.has_lossless_space() => with_members_of(*refused, &fanout),
+            Some(refused) => *refused,
+        };
         if let Some(exchange) = session.durable.exchanges.get_mut(&packet_id).filter(|_| is_new) {
             // The client has sent it again, and the shard has the message already ([MQTT-4.3.3-10]).
             let Some(pending) = &mut exchange.pending else { return Some(Outcome::Stored(1)) };
@@ -517,6 +523,18 @@ pub(crate) fn abandon<'e>(exchanges: impl IntoIterator<Item = &'e Exchange>, eff
 /// Whether a message is for a member of a shared subscription, in whose place another one can get it.
 fn is_for_member(message: &Stored) -> bool {
     message.is_for_one() && message.encoded().view().recipient.and_then(PartitionAddress::parse).is_none()
+}
+
+/// Addresses the refused copies for shared subscriptions to the members that the publisher's node has chosen since.
+fn with_members_of(mut refused: Fanout, newer: &Fanout) -> Fanout {
+    let by_subscription = newer.recipients.iter().filter_map(|copy| Some((member_of(&copy.1)?.subscription, copy)));
+    let by_subscription = BTreeMap::from_iter(by_subscription);
+    for copy in &mut refused.recipients {
+        if let Some(newer) = member_of(&copy.1).and_then(|member| by_subscription.get(member.subscription).copied()) {
+            copy.clone_from(newer);
+        }
+    }
+    refused
 }
 
 fn recipient_of(message: &Stored) -> Option<Arc<str>> {

@@ -48,6 +48,7 @@ impl Way {
 /// The flows that wait for one holder in one shard.
 pub(super) type Line = (ShardId, FullHolder);
 
+#[derive(Clone)]
 pub(super) struct Part {
     pub receipt: Receipt,
     pub command: Command,
@@ -59,6 +60,8 @@ pub(super) struct Held {
     lines: BTreeMap<Line, VecDeque<FlowKey>>,
     /// The line that was tried last.
     last_tried: Option<Line>,
+    /// The flow whose members were checked last.
+    last_checked: Option<FlowKey>,
     /// The messages with parts that are held or being repeated, by connection and token.
     messages: BTreeMap<(ConnectionId, u64), HeldMessage>,
     /// The memory of those.
@@ -206,6 +209,15 @@ impl Held {
         let following = self.lines.range((after, Bound::Unbounded)).next();
         self.last_tried = following.or(self.lines.first_key_value()).map(|(line, _)| *line);
         self.last_tried
+    }
+
+    /// Goes through the next so many flows in rotation. Returns those that stand in a line, with their first parts.
+    pub(super) fn next_in_lines(&mut self, count: usize) -> Vec<(FlowKey, Part)> {
+        let after = self.last_checked.map_or(Bound::Unbounded, Bound::Excluded);
+        let next = Vec::from_iter(self.flows.range((after, Bound::Unbounded)).take(count));
+        self.last_checked = next.get(count - 1).map(|(key, _)| **key);
+        let in_lines = next.into_iter().filter(|(_, flow)| flow.waits_for.is_some());
+        in_lines.filter_map(|(key, flow)| Some((*key, flow.parts.front()?.clone()))).collect()
     }
 
     pub(super) fn connections(&self) -> Vec<ConnectionId> {

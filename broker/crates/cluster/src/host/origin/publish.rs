@@ -136,7 +136,7 @@ impl Origin {
     }
 
     /// Sends a message to a member of a shared subscription; on lease, through the shard of its fallback, if it has one.
-    fn give_member(&mut self, key: Option<u64>, member: Recipient, message: Message) {
+    pub(super) fn give_member(&mut self, key: Option<u64>, member: Recipient, message: Message) {
         let Recipient { owner, text, fallback } = member;
         let message = message.with_recipient(text);
         let Some(Fallback { shard, text: fallback }) = fallback else { return self.give(key, owner, message) };
@@ -197,8 +197,11 @@ impl Origin {
         self.io.deps.workers.send(0, ToWorker::Choose { token, wanted });
     }
 
-    /// A worker has chosen that member.
+    /// A worker has chosen that member, or those for held messages.
     pub(crate) fn chosen(&mut self, token: u64, chosen: Vec<Option<Recipient>>) {
+        if let Some(check) = self.waits.member_checks.remove(&token) {
+            return self.replace_members(check, chosen);
+        }
         let Some((key, message)) = self.selections.remove(&token) else { return };
         match chosen.into_iter().next() {
             Some(Some(member)) => self.give_member(Some(key), member, message),

@@ -3,13 +3,16 @@
 //! At each tick, the first flow of each line is tried, unless this node's replica shows that its holder is still full. Each part that is
 //! stored lets two more follow, so a line of any length needs one try while it waits, and few round trips to get through.
 
+use std::collections::BTreeMap;
+
 use mqtt_model::encoding::encoded;
 use mqtt_model::faults::{self, Bug};
 use mqtt_model::flow::Amount;
 use mqtt_model::identity::{ConnectionId, ShardId, keyed_hash};
 use mqtt_shard::bus::{Patience, ToWorker};
-use mqtt_shard::{Command, FullHolder, Limit, Outcome, Refusal};
+use mqtt_shard::{Command, FullHolder, Limit, Outcome, Refusal, member_of};
 
+use super::absent_members::MemberCheck;
 use super::command_stream::command_bytes;
 use super::held::{FlowKey, Held, Line, Part};
 use super::publishes::{Publisher, Receipt};
@@ -21,7 +24,9 @@ use crate::limits::{LINES_PER_TICK_MAX, REPETITIONS_IN_FLIGHT_MAX};
 /// The held messages of a node, and their repetitions.
 #[derive(Default)]
 pub(super) struct Waits {
-    held: Held,
+    pub held: Held,
+    /// By the tokens of the questions to the worker.
+    pub member_checks: BTreeMap<u64, MemberCheck>,
     in_flight: Amount,
     /// As of the last tick.
     waiting: Waiting,
@@ -139,6 +144,7 @@ impl Origin {
     /// Called at intervals.
     pub(super) fn tick_waits(&mut self) {
         self.waits.waiting = self.waits.held.waiting();
+        self.check_members();
         if !faults::has(Bug::NeverResume) {
             self.try_lines(LINES_PER_TICK_MAX);
         }
@@ -225,7 +231,7 @@ impl Origin {
 
 /// How waits end.
 impl Origin {
-    fn end_stored_parts(&mut self, stored: impl IntoIterator<Item = Receipt>) {
+    pub(super) fn end_stored_parts(&mut self, stored: impl IntoIterator<Item = Receipt>) {
         for receipt in stored {
             if self.waits.held.end_part(receipt.publisher, false) {
                 self.published(receipt.publisher, Outcome::Done);
@@ -286,6 +292,9 @@ impl Origin {
 fn flow_key(receipt: &Receipt, shard: ShardId, command: &Command) -> Option<FlowKey> {
     let message = refusal_cause::message_of(command)?;
     let (is_retained, is_relayed) = (matches!(command, Command::Retain { .. }), command.as_publish_once().is_some());
-    let hash = keyed_hash(&encoded(&(&*receipt.topic, message.view().recipient, is_retained, is_relayed)));
+    // The text of a member changes when it connects or leaves.
+    let receiver =
+        message.view().recipient.map(|to| member_of(to).map_or((to, ""), |of| (of.subscription, of.client_id)));
+    let hash = keyed_hash(&encoded(&(&*receipt.topic, receiver, is_retained, is_relayed)));
     Some(FlowKey { connection: receipt.publisher.connection, shard, hash })
 }

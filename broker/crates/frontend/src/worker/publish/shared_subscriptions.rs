@@ -144,7 +144,12 @@ impl Core {
     pub(crate) fn choose(&mut self, token: u64, wanted: &[SelectionRequest]) {
         let mut chosen = Vec::with_capacity(wanted.len());
         let wanted = if self.availability.is_serving() { wanted } else { &[] };
-        for SelectionRequest { subscription, topic, publisher, qos, connected_only } in wanted {
+        for SelectionRequest { subscription, topic, publisher, qos, connected_only, unless_connected } in wanted {
+            let group = self.router.group(subscription);
+            if group.zip(unless_connected.as_deref()).is_some_and(|(group, member)| group.is_connected(member)) {
+                chosen.push(None);
+                continue;
+            }
             let node = self.node;
             let member = self.choose_one(subscription, topic, publisher, *qos, *connected_only);
             chosen.push(member.map(|member| member.recipient(node)));

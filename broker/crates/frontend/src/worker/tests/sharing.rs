@@ -289,6 +289,7 @@ fn a_message_for_a_member_that_has_gone_is_passed_on() {
             publisher: "p".into(),
             qos: Q1,
             connected_only,
+            unless_connected: None,
         };
         node.command(0, ToWorker::Choose { token: 5, wanted: vec![wanted(false), wanted(true)] });
         node.until("it has chosen", |cluster| {
