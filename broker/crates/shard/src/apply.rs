@@ -39,7 +39,7 @@ impl StateMachine for Shard {
 
     fn payload_bytes(&self) -> u64 {
         let mut queued = self.stored_bytes() - self.sealed_bytes();
-        if self.version.has_space_rule() {
+        if self.step.version.has_space_rule() {
             queued = queued - self.queued.resident_bytes() + self.queued.snapshot_bytes();
         }
         (queued + self.retained.bytes() + self.traffic.bytes() + self.users.table.bytes()) as u64 + self.will_bytes()
@@ -54,15 +54,15 @@ impl StateMachine for Shard {
     }
 
     fn take_sealed(&mut self) -> Vec<Rc<Segment>> {
-        self.segment_io.take_sealed()
+        self.step.segment_io.take_sealed()
     }
 
     fn awaited_read(&self) -> Option<SegmentRead> {
-        self.segment_io.awaited().cloned()
+        self.step.segment_io.awaited().cloned()
     }
 
     fn supply(&mut self, parts: Vec<Bytes>) -> io::Result<()> {
-        self.segment_io.supply(&parts)
+        self.step.segment_io.supply(&parts)
     }
 
     fn is_applying(&self) -> bool {
@@ -74,7 +74,7 @@ impl StateMachine for Shard {
     }
 
     fn last_work(&self) -> usize {
-        self.work
+        self.step.work
     }
 
     fn snapshot(&self) -> Image {
@@ -101,7 +101,7 @@ impl Shard {
     /// shard [awaits a read](StateMachine::awaited_read).
     pub fn apply_entry(&mut self, entry: Entry, effects: &mut Vec<Effect>) {
         self.begin_entry(entry);
-        while self.applying && self.segment_io.awaited().is_none() {
+        while self.applying && self.step.segment_io.awaited().is_none() {
             self.apply_some(effects);
         }
     }
@@ -109,15 +109,15 @@ impl Shard {
     /// Takes a batch, which [`Shard::apply_some`] applies.
     pub(crate) fn begin_entry(&mut self, entry: Entry) {
         self.note_gap(entry.now_ms);
-        self.now_ms = self.now_ms.max(entry.now_ms);
-        self.refusals.expire(self.now_ms);
+        self.step.now_ms = self.step.now_ms.max(entry.now_ms);
+        self.refusals.expire(self.step.now_ms);
         self.unapplied = entry.commands.into_iter();
         self.applying = true;
     }
 
     /// Applies one step of the last entry, after which other tasks run. The state does not depend on where a step ends.
     pub(crate) fn apply_some(&mut self, effects: &mut Vec<Effect>) {
-        self.work = 0;
+        self.step.work = 0;
         self.finish_step(effects);
     }
 
@@ -137,9 +137,9 @@ impl Shard {
     }
 
     fn apply_commands(&mut self, effects: &mut Vec<Effect>) {
-        while !self.is_step_over() {
-            self.work += 1;
-            if let Some(rest) = self.rest.pop() {
+        while !self.step.is_over() {
+            self.step.work += 1;
+            if let Some(rest) = self.step.rest.pop() {
                 self.resume_deferred(rest, effects);
             } else if let Some(numbered) = self.unapplied.next() {
                 self.numbered(numbered, effects);
@@ -154,7 +154,7 @@ impl Shard {
     fn unnumbered(&mut self, command: Command) {
         match command {
             Command::SetVersion(version) => self.set_version(version),
-            _ if !self.version.has_holder_rule() => {}
+            _ if !self.step.version.has_holder_rule() => {}
             Command::SetHolderLimits(scope, limits) => self.set_holder_limits(scope, *limits),
             Command::DropOfflineStates { bytes } => self.begin_dropping_offline_states(bytes),
             Command::SetAclRules { client_id, epoch, rules } => self.set_acl_rules(&client_id, epoch, rules),
@@ -176,7 +176,7 @@ impl Shard {
             Expected::Next(_) => {
                 let next = Numbered { origin, seq, command };
                 let Some(earlier) = self.streams.advance(origin, seq) else { return self.next_command(next, effects) };
-                self.defer(Rest::Command(next));
+                self.step.defer(Rest::Command(next));
                 return self.end_incarnation(earlier, effects);
             }
         };
@@ -208,7 +208,7 @@ impl Shard {
     /// Answers a command. The subscriptions in the answer to a CONNECT count as work.
     pub(crate) fn reply(&mut self, origin: NodeIncarnation, seq: u64, outcome: Outcome, effects: &mut Vec<Effect>) {
         if let Outcome::Opened { subscriptions, .. } = &outcome {
-            self.work += subscriptions.iter().map(|subscription| filter_work(&subscription.filter)).sum::<usize>();
+            self.step.work += subscriptions.iter().map(|subscription| filter_work(&subscription.filter)).sum::<usize>();
         }
         effects.push(Effect::Reply { origin, seq, outcome });
     }
@@ -251,14 +251,14 @@ impl Shard {
             }
             Command::Acknowledge { client_id, epoch, acks } => {
                 let Some(session) = held(&mut self.sessions, &client_id, epoch) else { return Some(Outcome::Stale) };
-                self.work += acks.len();
+                self.step.work += acks.len();
                 let bytes_before = self.queued.bytes;
                 for ack in acks {
                     if let Some(queued) = session.durable.queue.acknowledge(ack) {
                         self.queued.subtract(session.account(), &queued);
                     }
                 }
-                self.space.reserves.repay(&client_id, (bytes_before - self.queued.bytes) as u64, self.now_ms);
+                self.space.reserves.repay(&client_id, (bytes_before - self.queued.bytes) as u64, self.step.now_ms);
                 self.backlogs.check(session);
                 // More messages may be sent now.
                 if session.durable.queue.has_items() {
@@ -277,16 +277,16 @@ impl Shard {
             }
             Command::FireWill { client_id, epoch, fanout } => self.fire_will(&client_id, epoch, fanout, effects),
             Command::Tick => {
-                self.space.ticked_ms = self.now_ms;
+                self.space.ticked_ms = self.step.now_ms;
                 let wasteful = Vec::from_iter(self.wasteful_tails());
                 if !wasteful.is_empty() {
                     self.seal_tails(wasteful);
                 }
-                self.message_queues.tick(self.now_ms, self.version, &mut self.work);
-                self.recent_pages.expire(self.now_ms);
+                self.message_queues.tick(self.step.now_ms, self.step.version, &mut self.step.work);
+                self.recent_pages.expire(self.step.now_ms);
                 self.begin_sweep();
-                self.defer(Rest::PassTime(limits::TICK_DUE_MAX));
-                self.defer(Rest::ContinueBroadcast(limits::BROADCAST_BATCH));
+                self.step.defer(Rest::PassTime(limits::TICK_DUE_MAX));
+                self.step.defer(Rest::ContinueBroadcast(limits::BROADCAST_BATCH));
                 Outcome::Done
             }
             Command::Retain { message, .. }
@@ -342,7 +342,7 @@ impl Shard {
                 Outcome::Done
             }
             Command::SetMemoryScarce(scarce) => {
-                self.session_shares.set_memory_scarce(scarce, self.version);
+                self.session_shares.set_memory_scarce(scarce, self.step.version);
                 Outcome::Done
             }
             Command::Recovered(recoveries) => {
@@ -461,32 +461,32 @@ impl Shard {
     /// Handles due wills and expiries, up to `left` of work. The rest waits for the next [`Command::Tick`], so others' commands come
     /// in between, however many sessions expire in one second.
     pub(crate) fn pass_time(&mut self, left: usize, effects: &mut Vec<Effect>) {
-        let caused = self.rest.len();
+        let caused = self.step.rest.len();
         if let Some(done) = self.do_next_due(effects).filter(|done| *done < left) {
             // The work that it has deferred comes first.
-            self.rest.insert(caused, Rest::PassTime(left - done));
+            self.step.rest.insert(caused, Rest::PassTime(left - done));
         }
     }
 
     /// Handles one due will or expiry, and returns its work. `None`: there is none.
     fn do_next_due(&mut self, effects: &mut Vec<Effect>) -> Option<usize> {
-        if let Some(will) = self.wills.next_due(self.now_ms) {
+        if let Some(will) = self.wills.next_due(self.step.now_ms) {
             effects.push(will);
             return Some(1);
         }
-        if let Some(client_id) = self.evictions.take_overdue(self.now_ms) {
+        if let Some(client_id) = self.evictions.take_overdue(self.step.now_ms) {
             self.admit_waiting(&client_id, effects);
             return Some(1);
         }
-        if let Some((_, client_id)) = self.expiries.first().filter(|(at, _)| *at <= self.now_ms).cloned() {
+        if let Some((_, client_id)) = self.expiries.first().filter(|(at, _)| *at <= self.step.now_ms).cloned() {
             let session = self.sessions.get(&client_id);
             let has = session.map_or(0, |session| session.durable.subscriptions.len() + session.durable.queue.len());
             self.delete(&client_id, effects);
             return Some(1 + has / SESSION_WORK);
         }
         (self.end_overdue_postponement()
-            || self.presence.end_delay(self.now_ms)
-            || self.retained.remove_expired(self.now_ms))
+            || self.presence.end_delay(self.step.now_ms)
+            || self.retained.remove_expired(self.step.now_ms))
         .then_some(1)
     }
 }

@@ -70,7 +70,7 @@ impl Shard {
     /// Whether a message with so many matching subscriptions becomes pending once one queue has it. Where its quota is short of space, a
     /// queue may refuse it, so the publisher's answer has to wait for all.
     pub(crate) fn may_leave_pending(&self, message: &MessageView<'_>, matches: usize) -> bool {
-        if matches <= BROADCAST_BATCH || !self.version.has_pending_broadcasts() {
+        if matches <= BROADCAST_BATCH || !self.step.version.has_pending_broadcasts() {
             return false;
         }
         let mut amount = Amount::item(message.size());
@@ -82,13 +82,13 @@ impl Shard {
     pub(crate) fn leave_pending(&mut self, message: Stored, last: ClientId) {
         self.broadcasts.pending.push_back((message, last));
         if self.broadcasts.pending.len() > BROADCASTS_PENDING_MAX {
-            self.defer(Rest::ContinueBroadcast(usize::MAX));
+            self.step.defer(Rest::ContinueBroadcast(usize::MAX));
         }
     }
 
     /// Ends all pending broadcasts before the next command.
     pub(crate) fn finish_broadcasts(&mut self) {
-        (0..self.broadcasts.pending.len()).for_each(|_| self.defer(Rest::ContinueBroadcast(usize::MAX)));
+        (0..self.broadcasts.pending.len()).for_each(|_| self.step.defer(Rest::ContinueBroadcast(usize::MAX)));
     }
 
     /// Queues the oldest pending broadcast for up to `count` further sessions.
@@ -99,15 +99,15 @@ impl Shard {
         // The search is not counted, or with very many filters each step would repeat it for one receiver.
         let mut receivers = Receivers::after(Some(&last), &view, &self.matching, &mut 0);
         for left in (0..count).rev() {
-            let Some(receiver) = receivers.next(&self.matching, &mut self.work) else {
+            let Some(receiver) = receivers.next(&self.matching, &mut self.step.work) else {
                 return self.broadcasts.remove_oldest();
             };
             self.broadcasts.pending[0].1 = receiver.client_id.clone();
             if !self.broadcasts.caught_up.contains_key(&receiver.client_id) {
                 self.queue_pending(receiver, &message, view.retain.then_some(view.topic), effects);
             }
-            if self.is_step_over() && left > 0 {
-                return self.defer(Rest::ContinueBroadcast(left));
+            if self.step.is_over() && left > 0 {
+                return self.step.defer(Rest::ContinueBroadcast(left));
             }
         }
     }
@@ -140,7 +140,7 @@ impl Shard {
             let encoded = message.encoded();
             let view = encoded.view();
             if *client_id > last
-                && let Some(receiver) = Match::of_session(client_id, &view, &self.matching, &mut self.work)
+                && let Some(receiver) = Match::of_session(client_id, &view, &self.matching, &mut self.step.work)
             {
                 self.queue_pending(receiver, &message, view.retain.then_some(view.topic), effects);
             }

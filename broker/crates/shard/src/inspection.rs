@@ -308,7 +308,7 @@ impl Shard {
         }
         self.evict(client_id, Evicted::Administrative, effects);
         self.delete(client_id, effects);
-        self.wills.fall_due(client_id, self.now_ms, effects);
+        self.wills.fall_due(client_id, self.step.now_ms, effects);
         Outcome::Done
     }
 }

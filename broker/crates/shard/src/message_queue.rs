@@ -178,12 +178,12 @@ impl Shard {
         effects: &mut Vec<Effect>,
     ) -> Option<Outcome> {
         match command {
-            _ if !self.version.has_message_queues() => return Some(Outcome::Refused(Refusal::Unavailable)),
+            _ if !self.step.version.has_message_queues() => return Some(Outcome::Refused(Refusal::Unavailable)),
             QueueCommand::Declare { catalog, shard, shards }
                 if catalog.revision > self.message_queues.catalog.revision =>
             {
-                self.work += catalog.queues.len() + self.message_queues.members.len();
-                if self.version.has_backlog_gaps() {
+                self.step.work += catalog.queues.len() + self.message_queues.members.len();
+                if self.step.version.has_backlog_gaps() {
                     // A new group, or a new history, must not bring finished messages back.
                     let MessageQueues { partitions, totals, .. } = &mut self.message_queues;
                     partitions.values_mut().for_each(|partition| partition.discard_finished(totals));
@@ -216,14 +216,15 @@ impl Shard {
     /// queue is full. Only a dead-letter queue that may drop applies its limits to it.
     pub(crate) fn append_moved(&mut self, id: PartitionId, message: EncodedMessage) -> Outcome {
         let outline = Outline::of(&message.view());
-        self.append(id, Stored::of_encoded(&self.spill_buffer, message, outline, self.now_ms), None)
+        self.append(id, Stored::of_encoded(&self.step.spill_buffer, message, outline, self.step.now_ms), None)
     }
 
     /// Stores a message in a partition. Without an `assurance` for its publisher, it is [moved](Shard::append_moved).
     pub(crate) fn append(&mut self, id: PartitionId, message: Stored, assurance: Option<Assurance>) -> Outcome {
         let is_moved = assurance.is_none();
         let (free, recoveries, encoded_bytes) = (self.unprotected_bytes(), self.recoveries(), message.kept().len());
-        let claim = || if is_moved { Claim::None } else { message.read(|message| Claim::of(self.version, message)) };
+        let claim =
+            || if is_moved { Claim::None } else { message.read(|message| Claim::of(self.step.version, message)) };
         let (shortage, quota) = self.shortage_of_partition(id, encoded_bytes, claim).unzip();
         let quota = quota.flatten();
         // Such a message has no publisher that could wait for the room of the shard.
@@ -243,7 +244,7 @@ impl Shard {
             _ if must_store => Admission::Store,
             _ if drops_for_others => {
                 let dropped_before = partition.state.dropped;
-                let admission = partition.drop_for(bytes, self.version, totals);
+                let admission = partition.drop_for(bytes, self.step.version, totals);
                 let dropped = partition.state.dropped - dropped_before;
                 quota.into_iter().for_each(|number| self.space.quotas.count(number, Overflow::DropOldest, dropped));
                 admission
@@ -254,9 +255,9 @@ impl Shard {
                 }
                 partition.turn_away(overflow)
             }
-            _ => partition.make_room(&queued, free, self.version, totals),
+            _ => partition.make_room(&queued, free, self.step.version, totals),
         };
-        if self.version.has_backlog_gaps() {
+        if self.step.version.has_backlog_gaps() {
             partition.end_restored_ids();
         }
         let limit = match admission {
@@ -269,7 +270,7 @@ impl Shard {
         if let Some(limit) = limit {
             return Outcome::Refused(self.refusal_by(self.message_queues.name_of(id.queue).unwrap_or_default(), limit));
         }
-        partition.push(queued, self.now_ms, recoveries, totals);
+        partition.push(queued, self.step.now_ms, recoveries, totals);
         candidates.grown(&id, &partition.log, bytes);
         self.message_queues.wake(id);
         Outcome::Stored(1)

@@ -24,6 +24,7 @@ pub use self::client_events::{ClientEvent, Details, WithEvents};
 pub use self::listing::{Listing, Wanted};
 pub use self::payload::{Payload, State};
 pub use self::publishing::Routed;
+
 use crate::command::{Close, Command, Effect, Holder, Open, Outcome, Refusal};
 use crate::limits;
 use crate::outbox::Requester;
@@ -343,10 +344,10 @@ impl Shard {
             PresenceCommand::Export => {
                 self.presence.delays.clear();
                 while let Some(client_id) = self.presence.online.keys().next().cloned() {
-                    self.presence.go_offline(&client_id, self.now_ms);
+                    self.presence.go_offline(&client_id, self.step.now_ms);
                 }
                 while let Some(client_id) = self.presence.client_events.first_client().cloned() {
-                    self.presence.disconnect(&client_id, Reason::Restored, self.now_ms);
+                    self.presence.disconnect(&client_id, Reason::Restored, self.step.now_ms);
                 }
                 Some(Outcome::Done)
             }
@@ -365,7 +366,7 @@ impl Shard {
         }
         self.presence.expect(client_id, arrival);
         if !self.evictions.is_waiting(client_id) {
-            self.presence.connect(client_id, self.now_ms);
+            self.presence.connect(client_id, self.step.now_ms);
         }
         Outcome::Done
     }

@@ -78,7 +78,7 @@ impl Check {
     fn add(&mut self, shard: &mut Shard, client_id: ClientId, bytes: usize) {
         self.search.iter_mut().for_each(|search| search.add(shard, &client_id, bytes));
         if self.shortage.is_none() || self.search.as_ref().is_some_and(ReceiverSearch::is_refused) {
-            let is_at_limit = shard.version.has_lossless_space() && shard.refuses_at_limit(&client_id, bytes);
+            let is_at_limit = shard.step.version.has_lossless_space() && shard.refuses_at_limit(&client_id, bytes);
             let at_limit = is_at_limit.then_some((NoRoom::Overflow(Overflow::Refuse), None));
             let shortage = at_limit.or_else(|| shard.shortage_of(&client_id, bytes, || self.claim));
             self.shortage = shortage.map(|shortage| (client_id, shortage));
@@ -133,21 +133,21 @@ impl Shard {
             let assurance = if others_receive { Assurance::OthersReceive } else { Assurance::None };
             if let Some(PartitionAddress { partition, group }) = PartitionAddress::parse(recipient) {
                 let (outline, assurance) = (Outline::of(&message), group.is_none().then_some(assurance));
-                let message = Stored::of_encoded(&self.spill_buffer, encoded, outline, self.now_ms);
+                let message = Stored::of_encoded(&self.step.spill_buffer, encoded, outline, self.step.now_ms);
                 let outcome = self.append(partition, message.clone(), assurance);
                 return self.published(publisher, outcome, || message.encoded(), effects);
             }
             let outcome = self.store_for(recipient, &encoded, &message, assurance, effects);
             return self.published(publisher, outcome, || encoded, effects);
         }
-        let (receivers, matches) = Receivers::of(&message, &self.matching, &mut self.work);
+        let (receivers, matches) = Receivers::of(&message, &self.matching, &mut self.step.work);
         if receivers.is_empty() {
             return self.published(publisher, Outcome::Stored(0), || encoded, effects);
         }
         let may_be_pending = self.may_leave_pending(&message, matches);
         let space = self.plan_space_check(&message, matches, may_be_pending, others_receive);
         let (outline, retained_topic) = (Outline::of(&message), message.retain.then(|| message.topic.into()));
-        let message = Stored::of_encoded(&self.spill_buffer, encoded, outline, self.now_ms);
+        let message = Stored::of_encoded(&self.step.spill_buffer, encoded, outline, self.step.now_ms);
         let (matches, publisher) = (matches as u32, Some(publisher));
         let fate = Fate::Dropped;
         self.broadcast(
@@ -165,7 +165,7 @@ impl Shard {
         assurance: Assurance,
         effects: &mut Vec<Effect>,
     ) -> Outcome {
-        let (bytes, version) = (message.size() + QUEUE_ENTRY_BYTES, self.version);
+        let (bytes, version) = (message.size() + QUEUE_ENTRY_BYTES, self.step.version);
         if let Some(Member { client_id, .. }) = Member::parse(recipient)
             && let Err(shortage) =
                 self.check_space(client_id, bytes, assurance, || Claim::of(version, message), effects)
@@ -196,15 +196,15 @@ impl Shard {
         if matches <= 1 && !others_receive {
             return SpaceCheck::Each;
         }
-        let is_lossless = self.version.has_lossless_space();
+        let is_lossless = self.step.version.has_lossless_space();
         let is_all_or_none =
-            matches > 1 && (is_lossless || (message.qos == QoS::ExactlyOnce && self.version.has_refused_copies()));
+            matches > 1 && (is_lossless || (message.qos == QoS::ExactlyOnce && self.step.version.has_refused_copies()));
         let may_lack_space = if may_be_pending { self.may_store_refuse() } else { self.may_refuse() };
         let may_meet_limit = match is_lossless {
             true => self.queue_policy.has_refusing_limit() || self.is_tight(message.size() + QUEUE_ENTRY_BYTES),
             false => !may_be_pending && is_all_or_none && self.queued.has_protected(),
         };
-        let claim = Claim::of(self.version, message);
+        let claim = Claim::of(self.step.version, message);
         // A will does not come again, so one full queue must not keep it from the others.
         if claim == Claim::Will || faults::has(Bug::DropWhenFull) {
             return SpaceCheck::Each;
@@ -212,10 +212,10 @@ impl Shard {
         if !(may_lack_space || may_meet_limit) || !(is_all_or_none || self.drops_for_others(Overflow::DropOldest)) {
             return if is_lossless { SpaceCheck::Passed } else { SpaceCheck::Each };
         }
-        let unchecked = match self.version.has_other_receivers() {
+        let unchecked = match self.step.version.has_other_receivers() {
             // The check mostly ends at the first receiver.
-            true => Receivers::after(None, message, &self.matching, &mut self.work),
-            false => Receivers::of(message, &self.matching, &mut self.work).0,
+            true => Receivers::after(None, message, &self.matching, &mut self.step.work),
+            false => Receivers::of(message, &self.matching, &mut self.step.work).0,
         };
         let search = ReceiverSearch::begin(self, others_receive, is_all_or_none);
         SpaceCheck::First(Box::new(Check { unchecked, claim, shortage: None, search }))
@@ -226,13 +226,13 @@ impl Shard {
         let SpaceCheck::First(check) = &mut broadcast.space else { return Some(broadcast) };
         let bytes = broadcast.message.size() + QUEUE_ENTRY_BYTES;
         while !check.is_over()
-            && let Some(Match { client_id, .. }) = check.unchecked.next(&self.matching, &mut self.work)
+            && let Some(Match { client_id, .. }) = check.unchecked.next(&self.matching, &mut self.step.work)
         {
             if self.collects(&client_id, &broadcast.message) {
                 check.add(self, client_id, bytes);
             }
-            if self.is_step_over() && !check.is_over() {
-                self.defer(Rest::Broadcast(broadcast));
+            if self.step.is_over() && !check.is_over() {
+                self.step.defer(Rest::Broadcast(broadcast));
                 return None;
             }
         }
@@ -261,7 +261,7 @@ impl Shard {
             let Some(checked) = self.check_space_first(broadcast, effects) else { return };
             broadcast = checked;
         }
-        while let Some(receiver) = broadcast.receivers.next(&self.matching, &mut self.work) {
+        while let Some(receiver) = broadcast.receivers.next(&self.matching, &mut self.step.work) {
             self.catch_up(&receiver.client_id, effects);
             let is_promised = matches!(broadcast.space, SpaceCheck::Passed);
             // Any queue may refuse the message while the store is short of space.
@@ -278,12 +278,12 @@ impl Shard {
             let is_certain = |_: &mut Publisher| broadcast.fate == Fate::Stored && !self.may_refuse();
             if let Some(publisher) = broadcast.publisher.take_if(is_certain) {
                 self.published(publisher, Outcome::Stored(broadcast.matches), || broadcast.message.encoded(), effects);
-                if self.version.has_holder_rule() {
+                if self.step.version.has_holder_rule() {
                     broadcast.space = SpaceCheck::Passed;
                 }
             }
-            if self.is_step_over() {
-                return self.defer(Rest::Broadcast(broadcast));
+            if self.step.is_over() {
+                return self.step.defer(Rest::Broadcast(broadcast));
             }
         }
         if let Some(publisher) = broadcast.publisher {
@@ -314,7 +314,7 @@ impl Shard {
             && let Some(retained_backlog) = session.retained_backlog_if_any()
         {
             retained_backlog.note(topic);
-            self.work += filter_work(topic);
+            self.step.work += filter_work(topic);
         }
         let is_held = session.holder.is_some();
         if is_held && !session.durable.retained_backlog.is_empty() {
@@ -322,7 +322,7 @@ impl Shard {
         }
         identifiers.sort_unstable();
         let queued = Queued { message: message.clone(), qos, retain, received: false, identifiers: identifiers.into() };
-        let version = self.version;
+        let version = self.step.version;
         let claim = || Claim::of(version, &message.encoded().view());
         let stored = self.check_space(&client_id, queued.size(), assurance, claim, effects).and_then(|()| {
             self.enqueue_for(&client_id, queued, assurance, effects)

@@ -28,7 +28,7 @@ impl Shard {
     pub(crate) fn begin_anew(&mut self, recoveries: u32) {
         self.epochs = self.epochs.max(before_first(recoveries));
         self.traffic.renumber(recoveries);
-        if self.version.has_stored_users() {
+        if self.step.version.has_stored_users() {
             self.users.renumber(before_first(recoveries));
         }
     }

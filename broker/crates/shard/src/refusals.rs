@@ -130,8 +130,8 @@ impl Refusals {
 
 impl Shard {
     pub(crate) fn remember_refusal(&mut self, path: Path, flow: Option<Flow>, number: u64) {
-        if let Some(flow) = flow.filter(|_| self.version.has_ordered_refusals()) {
-            self.refusals.insert(path, flow, number, self.now_ms);
+        if let Some(flow) = flow.filter(|_| self.step.version.has_ordered_refusals()) {
+            self.refusals.insert(path, flow, number, self.step.now_ms);
         }
     }
 
@@ -161,6 +161,6 @@ impl Shard {
             |qos| self.refusals.get(Path::FromNode(origin), || Flow::of(publisher, topic, qos, target)).is_some();
         let other_qos = if qos == QoS::AtLeastOnce { QoS::ExactlyOnce } else { QoS::AtLeastOnce };
         let may_follow = !self.refusals.is_empty() && qos > QoS::AtMostOnce;
-        may_follow && (is_refused(qos) || (self.version.has_lossless_space() && is_refused(other_qos)))
+        may_follow && (is_refused(qos) || (self.step.version.has_lossless_space() && is_refused(other_qos)))
     }
 }

@@ -149,7 +149,7 @@ impl Shard {
         match command {
             RightsCommand::Report(report) => self.report_rights(report, effects),
             RightsCommand::EndSuspensions { client_id } => self.end_suspensions(&client_id, u64::MAX, effects),
-            RightsCommand::EndOverdue { client_id } => match self.overdue_by_ms(&client_id, self.now_ms) {
+            RightsCommand::EndOverdue { client_id } => match self.overdue_by_ms(&client_id, self.step.now_ms) {
                 Some(by_ms) => self.end_suspensions(&client_id, by_ms, effects),
                 None => Outcome::NotFound,
             },
@@ -167,7 +167,7 @@ impl Shard {
         let Some(restricted) = self.restrictions.of(client_id) else { return };
         let Some(session) = self.sessions.get(client_id).filter(|session| session.holder.is_some()) else { return };
         session.tell_members(Some(restricted), effects);
-        self.work += session.memberships_work();
+        self.step.work += session.memberships_work();
         if session.durable.queue.has_items() {
             effects.push(Effect::Deliverable(client_id.clone()));
         }

@@ -241,7 +241,7 @@ impl Shard {
 
     /// Retains a message that was published with RETAIN ([MQTT-3.3.1-5]) on a connection of this epoch; 0 if unknown.
     pub(crate) fn retain(&mut self, message: Message, epoch: u64) -> Outcome {
-        self.retain_at(message, epoch, if self.version.has_will_order() { self.now_ms } else { 0 })
+        self.retain_at(message, epoch, if self.step.version.has_will_order() { self.step.now_ms } else { 0 })
     }
 
     fn retain_at(&mut self, message: Message, epoch: u64, stored_ms: u64) -> Outcome {

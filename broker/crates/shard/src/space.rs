@@ -162,7 +162,11 @@ impl Shard {
 
     /// The refusal of a message for which a holder has no room.
     pub(crate) fn refusal_by(&self, holder: &str, limit: Limit) -> Refusal {
-        if self.version.has_lossless_space() { Refusal::Full(FullHolder::new(holder, limit)) } else { Refusal::Quota }
+        if self.step.version.has_lossless_space() {
+            Refusal::Full(FullHolder::new(holder, limit))
+        } else {
+            Refusal::Quota
+        }
     }
 
     /// Whether the store has no room for this retained message. The broker's own are few, or replace each other.
@@ -176,7 +180,7 @@ impl Shard {
 
     /// Other message queues are full than before. Groups may wait for room in their dead-letter queues.
     fn note_other_full_queues(&mut self) {
-        if self.version.has_holder_rule() {
+        if self.step.version.has_holder_rule() {
             self.message_queues.wake_all();
         }
     }

@@ -9,7 +9,6 @@ use mqtt_model::filter_set::{Digest, FilterSet};
 use mqtt_model::identity::{ClientId, NodeIncarnation};
 use mqtt_model::spill_buffer::SpillBuffer;
 
-use crate::backlog::segments::SegmentIo;
 use crate::backup::restore::Restore;
 use crate::broadcasts::Broadcasts;
 use crate::command::{ClientEpoch, Delivery, Effect, Numbered};
@@ -36,17 +35,14 @@ use crate::session::subscriptions::filter_work;
 use crate::session::wills::Wills;
 use crate::session::{Attached, SessionPlace, Sessions};
 use crate::space::Space;
-use crate::steps::Rest;
+use crate::steps::{Rest, Step};
 use crate::streams::{Expected, Streams};
 use crate::users::Users;
 
 /// The state of one shard.
 #[derive(Default)]
 pub struct Shard {
-    /// Selects the rules, and the format of snapshots.
-    pub(crate) version: ClusterVersion,
-    /// The shard's clock, which never goes back.
-    pub(crate) now_ms: u64,
+    pub(crate) step: Step,
     pub(crate) streams: Streams,
     pub(crate) refusals: Refusals,
     pub(crate) epochs: u64,
@@ -93,19 +89,12 @@ pub struct Shard {
     pub(crate) budget_bytes: Option<u64>,
     pub(crate) space: Space,
     pub(crate) message_queues: MessageQueues,
-    pub(crate) segment_io: SegmentIo,
     pub(crate) restore: Restore,
     pub(crate) session_shares: SessionShares,
     /// The commands of the last entry that are still to be applied.
     pub(crate) unapplied: std::vec::IntoIter<Numbered>,
-    /// A stack of deferred work, which is done before the next of them.
-    pub(crate) rest: Vec<Rest>,
     /// The last entry is not applied to its end.
     pub(crate) applying: bool,
-    /// The work of the current step: see [`limits::APPLY_WORK_MAX`].
-    pub(crate) work: usize,
-    /// Holds the queued messages.
-    pub(crate) spill_buffer: SpillBuffer,
 }
 
 /// Figures of a shard.
@@ -151,7 +140,7 @@ impl std::ops::AddAssign for Totals {
 impl Shard {
     /// An empty shard that stores its queued messages in `spill_buffer`.
     pub fn on(spill_buffer: SpillBuffer) -> Shard {
-        Shard { spill_buffer, ..Shard::default() }
+        Shard { step: Step { spill_buffer, ..Step::default() }, ..Shard::default() }
     }
 
     /// Bytes of queued, unassigned and leased messages, which count for `queues.per_shard.queue_bytes_max`.
@@ -165,19 +154,19 @@ impl Shard {
 
     /// Applies later commands by the rules of this version, unless the shard has a newer one.
     pub(crate) fn set_version(&mut self, version: ClusterVersion) {
-        if version.has_absences() && !self.version.has_absences() {
-            self.absences_from_ms = self.now_ms;
+        if version.has_absences() && !self.step.version.has_absences() {
+            self.absences_from_ms = self.step.now_ms;
         }
         if let Some(at_ms) = self.next_sweep_ms.take_if(|_| version.has_planned_sweeps()) {
-            self.defer(Rest::PlanSweeps(SessionPlace::default(), at_ms));
+            self.step.defer(Rest::PlanSweeps(SessionPlace::default(), at_ms));
         }
         if version.has_suspended_subscriptions()
-            && !self.version.has_suspended_subscriptions()
+            && !self.step.version.has_suspended_subscriptions()
             && self.sessions.len() > 0
         {
             self.restrictions.inherit(self.epochs);
         }
-        self.version = self.version.max(version);
+        self.step.version = self.step.version.max(version);
         self.follow_protected_classes();
     }
 }
@@ -276,7 +265,7 @@ impl Shard {
             (!self.broadcasts.is_empty()).then_some(0),
             // Not at once, or a busy group would have its tail sealed without a pause.
             self.wasteful_tails().next().map(|_| self.space.ticked_ms + limits::WASTEFUL_TAIL_CHECK_MS),
-            self.heartbeat_interval_ms().map(|interval_ms| self.now_ms + interval_ms),
+            self.heartbeat_interval_ms().map(|interval_ms| self.step.now_ms + interval_ms),
             self.wills.next_due_ms(),
             self.evictions.next_due_ms(),
             self.presence.next_due_ms(),
@@ -284,7 +273,7 @@ impl Shard {
             self.recent_pages.next_due_ms(),
             self.backlogs.postponements.next_due_ms(),
         ];
-        [expiry, self.sweep_due_ms(), self.message_queues.next_due_ms(self.version)]
+        [expiry, self.sweep_due_ms(), self.message_queues.next_due_ms(self.step.version)]
             .into_iter()
             .chain(of_parts)
             .flatten()
@@ -293,7 +282,7 @@ impl Shard {
 
     /// The cluster version by whose rules the shard applies entries.
     pub fn version(&self) -> ClusterVersion {
-        self.version
+        self.step.version
     }
 
     /// Whether the shard was told that memory is scarce.
@@ -303,7 +292,7 @@ impl Shard {
 
     /// The time of the last entry.
     pub fn now_ms(&self) -> u64 {
-        self.now_ms
+        self.step.now_ms
     }
 
     /// Number of client ids held by a connection, persistent or not.

@@ -4,14 +4,17 @@
 //! all the same, because the order of the work never depends on the steps:
 //!
 //! - The remaining work is a stack. The next command begins when it is empty.
-//! - A command begins long work at once only as its last act. Otherwise it [defers](Shard::defer) all of that work.
+//! - A command begins long work at once only as its last act. Otherwise it [defers](Step::defer) all of that work.
 //! - Work that causes other long work first defers its own rest, so that the other work is done before it.
 
 use std::sync::Arc;
 use std::vec;
 
+use mqtt_model::cluster_version::ClusterVersion;
 use mqtt_model::message::{EncodedMessage, Subscription};
+use mqtt_model::spill_buffer::SpillBuffer;
 
+use crate::backlog::segments::SegmentIo;
 use crate::command::{Effect, Numbered};
 use crate::legacy::relief::{Relief, Shrink, Survey};
 use crate::legacy::sweep::FullSweep;
@@ -28,6 +31,22 @@ use crate::session::subscriptions::{LeftBehind, Request};
 use crate::space::orders::Reclaim;
 use crate::state_machine::Shard;
 use crate::users::Purge;
+
+/// What every rule needs beside the state of its own part.
+#[derive(Default)]
+pub(crate) struct Step {
+    /// Selects the rules, and the format of snapshots.
+    pub version: ClusterVersion,
+    /// The shard's clock, which never goes back.
+    pub now_ms: u64,
+    /// The work of the current step: see [`limits::APPLY_WORK_MAX`].
+    pub work: usize,
+    /// A stack of deferred work, which is done before the next command.
+    pub rest: Vec<Rest>,
+    pub segment_io: SegmentIo,
+    /// Holds the queued messages.
+    pub spill_buffer: SpillBuffer,
+}
 
 /// The remaining work of a long command.
 pub(crate) enum Rest {
@@ -68,17 +87,19 @@ pub(crate) enum Rest {
     Purge(Purge),
 }
 
-impl Shard {
+impl Step {
     /// Leaves work for later. It is done before all that was deferred earlier.
     pub(crate) fn defer(&mut self, rest: Rest) {
         self.rest.push(rest);
     }
 
     /// Whether other tasks are to run before more work begins.
-    pub(crate) fn is_step_over(&self) -> bool {
+    pub(crate) fn is_over(&self) -> bool {
         self.work >= limits::APPLY_WORK_MAX || self.segment_io.awaited().is_some()
     }
+}
 
+impl Shard {
     /// Resumes work that was deferred.
     pub(crate) fn resume_deferred(&mut self, rest: Rest, effects: &mut Vec<Effect>) {
         let (origin, seq, outcome) = match rest {

@@ -92,7 +92,7 @@ impl Shard {
         let end = |node| Command::NodeGone(NodeIncarnation { node, incarnation: Incarnation(u64::MAX) });
         let offline = (!self.presence.is_empty()).then(|| PresenceCommand::Export.into());
         // Setting the policy ends the pending broadcasts.
-        let broadcasts = self.version.has_pending_broadcasts().then(|| Command::SetQueues(self.queue_policy()));
+        let broadcasts = self.step.version.has_pending_broadcasts().then(|| Command::SetQueues(self.queue_policy()));
         let numbered =
             (1..).zip(commands.into_iter().chain(offline).chain(nodes.into_iter().map(end)).chain(broadcasts));
         Entry { now_ms, commands: numbered.map(|(seq, command)| Numbered { origin: EXPORTER, seq, command }).collect() }
@@ -108,7 +108,7 @@ impl Shard {
         let mut sessions: Vec<&Session> = self
             .sessions
             .values()
-            .filter(|session| session.expiry_seconds > 0 && !session.has_expired(self.now_ms))
+            .filter(|session| session.expiry_seconds > 0 && !session.has_expired(self.step.now_ms))
             .collect();
         sessions.sort_unstable_by_key(|session| &session.client_id);
         let retained = self.retained.after(None).map(RetainedEntry::message);
@@ -121,7 +121,8 @@ impl Shard {
         let retained = retained.filter(is_wanted).filter(|message| !self.has_expired(message)).map(Record::Retained);
         let events = self.presence.due().cloned().map(Record::Presence);
         let events = events.chain(self.presence.client_events.due().cloned().map(Box::new).map(Record::ClientEvent));
-        let wills = self.version.has_whole_backups().then(|| self.wills.export(self.now_ms)).into_iter().flatten();
+        let wills =
+            self.step.version.has_whole_backups().then(|| self.wills.export(self.step.now_ms)).into_iter().flatten();
         let unassigned = self.unassigned.messages().filter_map(|message| Record::unassigned(message.clone()));
         let orphans = self.backlogs.orphans.iter().flat_map(|backlog| {
             Piece::of_backlog(backlog, self.queued.segments(), |item| Record::unassigned(item.message.decode()))
@@ -138,7 +139,7 @@ impl Shard {
             .chain(retained.chain(events).chain(wills).chain(unassigned).map(|record| Piece::of(vec![record])))
             .chain(orphans)
             .chain(self.users.table.rows().map(|row| Piece::of(vec![Record::User(Box::new(row))])))
-            .chain(self.message_queues.export(catalog, self.version));
+            .chain(self.message_queues.export(catalog, self.step.version));
         Export { pieces: Box::new(pieces), shared: Box::new(shared) }
     }
 
@@ -157,10 +158,10 @@ impl Shard {
             subscription: Subscription { filter: filter.clone(), options },
             awaits_retained: retained_backlog.place(filter).is_some(),
         }));
-        let rules = self.read_rules.get(client_id).filter(|_| self.version.has_restored_read_rules());
+        let rules = self.read_rules.get(client_id).filter(|_| self.step.version.has_restored_read_rules());
         records.extend(rules.map(|rules| Record::ReadRules { client_id: client_id.clone(), rules: rules.clone() }));
         records.extend(self.restrictions.export(client_id));
-        if self.version.has_whole_backups() {
+        if self.step.version.has_whole_backups() {
             // A message that some receiver may lack has had no PUBREC. It must be taken as a new one when it comes again.
             let delivered = durable.exchanges.iter().filter(|(_, open)| open.pending.is_none() && !open.is_refused());
             records.extend(delivered.map(|(&packet_id, exchange)| Record::Exchange {
@@ -173,7 +174,7 @@ impl Shard {
     }
 
     fn export_queue(&self, session: &Session) -> impl Iterator<Item = (u64, Piece<'static>)> {
-        let (client_id, durable, now_ms) = (&session.client_id, &*session.durable, self.now_ms);
+        let (client_id, durable, now_ms) = (&session.client_id, &*session.durable, self.step.now_ms);
         let head = durable.queue.numbered(0).filter(|(_, queued)| queued.received || !queued.is_stub());
         let head = head.filter_map(|(number, queued)| {
             let item = Item::of(number, queued, queued.message.stored_at_ms());
@@ -198,7 +199,7 @@ impl Shard {
     }
 
     fn has_expired(&self, message: &Message) -> bool {
-        message.expires_at_ms.is_some_and(|at_ms| at_ms <= self.now_ms)
+        message.expires_at_ms.is_some_and(|at_ms| at_ms <= self.step.now_ms)
     }
 }
 

@@ -80,10 +80,10 @@ impl Restore {
 
 impl Shard {
     pub(crate) fn restore_batch(&mut self, batch: RestoreBatch, effects: &mut Vec<Effect>) -> Restored {
-        if !self.version.has_restores() || self.catalog_revision() < batch.catalog_revision {
+        if !self.step.version.has_restores() || self.catalog_revision() < batch.catalog_revision {
             return self.restore.answer(Some(Obstacle::Settings));
         }
-        if self.version.has_grouped_backups() && self.restore.records == 0 && batch.first == GROUPED_FIRST {
+        if self.step.version.has_grouped_backups() && self.restore.records == 0 && batch.first == GROUPED_FIRST {
             self.restore.records = GROUPED_FIRST;
         }
         if self.restore.records >= GROUPED_FIRST && batch.first < GROUPED_FIRST {
@@ -96,7 +96,7 @@ impl Shard {
                 return self.restore.answer(Some(obstacle));
             }
             self.restore = Restore { records: self.restore.records + 1, is_open: record != Record::Complete };
-            self.work += 1;
+            self.step.work += 1;
             self.restore_record(record, &mut messages, effects);
         }
         self.restore.answer(None)
@@ -115,13 +115,13 @@ impl Shard {
                 is_full.then_some(Obstacle::Retained)
             }
             Record::Presence(_) => None,
-            Record::ClientEvent(_) => (!self.version.has_client_events()).then_some(Obstacle::Settings),
-            Record::ReadRules { .. } => (!self.version.has_restored_read_rules()).then_some(Obstacle::Settings),
-            Record::Restriction(_) => (!self.version.has_suspended_subscriptions()).then_some(Obstacle::Settings),
+            Record::ClientEvent(_) => (!self.step.version.has_client_events()).then_some(Obstacle::Settings),
+            Record::ReadRules { .. } => (!self.step.version.has_restored_read_rules()).then_some(Obstacle::Settings),
+            Record::Restriction(_) => (!self.step.version.has_suspended_subscriptions()).then_some(Obstacle::Settings),
             Record::Will { .. } | Record::Exchange { .. } => {
-                (!self.version.has_whole_backups()).then_some(Obstacle::Settings)
+                (!self.step.version.has_whole_backups()).then_some(Obstacle::Settings)
             }
-            Record::User(_) if !self.version.has_stored_users() => Some(Obstacle::Settings),
+            Record::User(_) if !self.step.version.has_stored_users() => Some(Obstacle::Settings),
             _ => (!self.has_room_for(record.size())).then_some(Obstacle::Queues),
         }
     }
@@ -137,19 +137,19 @@ impl Shard {
                 self.restore_broadcast(&message, vec![receiver], messages);
             }
             Record::Broadcast(BroadcastRecord { message, receivers }) => {
-                self.work += receivers.len();
+                self.step.work += receivers.len();
                 self.restore_broadcast(&message, receivers, messages);
             }
             Record::Retained(message) => self.retained.replace(&message, 0),
             Record::Unassigned { shared, message } => self.unassigned.put(message.with_recipient(member(&shared, ""))),
             Record::Partition(partition) => self.message_queues.restore_partition(partition),
             Record::Stored(stored) => self.restore_stored(stored),
-            Record::Progress(record) if self.version.has_pages() => {
+            Record::Progress(record) if self.step.version.has_pages() => {
                 self.message_queues.restore_progress(record, effects);
             }
-            Record::Presence(event) if self.version.has_presence() => self.presence.add(event, self.now_ms),
+            Record::Presence(event) if self.step.version.has_presence() => self.presence.add(event, self.step.now_ms),
             Record::Progress(_) | Record::Presence(_) => {}
-            Record::ClientEvent(event) => self.presence.add_client_event(*event, self.now_ms),
+            Record::ClientEvent(event) => self.presence.add_client_event(*event, self.step.now_ms),
             Record::User(row) => self.users.restore(&row),
             // A restored session has had no connection, and so no epoch.
             Record::ReadRules { client_id, rules } => {
@@ -159,13 +159,13 @@ impl Shard {
             Record::Will { client_id, will } => {
                 // An epoch of its own names the will, and is older than those of the client's next connections (K8).
                 self.epochs += 1;
-                self.wills.restore(client_id, self.epochs, *will, self.now_ms);
+                self.wills.restore(client_id, self.epochs, *will, self.step.now_ms);
             }
             Record::Exchange { client_id, packet_id, digest } => self.restore_exchange(&client_id, packet_id, digest),
             Record::Complete => {
                 self.message_queues.wake_all();
-                self.absences_from_ms = self.now_ms;
-                self.defer(Rest::BeginExpiry(SessionPlace::default()));
+                self.absences_from_ms = self.step.now_ms;
+                self.step.defer(Rest::BeginExpiry(SessionPlace::default()));
             }
         }
     }
@@ -196,7 +196,7 @@ impl Shard {
     ) {
         let is_new = |session: &&mut Session| session.durable.subscriptions.get(&filter).is_none();
         let Some(session) = self.sessions.get_mut(client_id).filter(is_new) else { return };
-        self.work += filter_work(&filter);
+        self.step.work += filter_work(&filter);
         self.session_shares.subtract(session);
         session.durable.filters_bytes += filter_amount(&filter).bytes as u32;
         self.session_shares.add(session);
@@ -228,12 +228,12 @@ impl Shard {
         let mut common = None;
         for receiver in receivers {
             let Some(session) = self.sessions.get(&receiver.client_id) else { continue };
-            let at_ms = session.durable.queue.backlog.next_time(receiver.stored_at_ms, self.now_ms);
+            let at_ms = session.durable.queue.backlog.next_time(receiver.stored_at_ms, self.step.now_ms);
             let mut store = |message: &Message| {
                 let encoded = EncodedMessage::from(message);
                 let stored = messages.entry(encoded.bytes().clone()).or_insert_with(|| {
                     let outline = Outline::of(&encoded.view());
-                    Stored::of_encoded(&self.spill_buffer, encoded, outline, at_ms)
+                    Stored::of_encoded(&self.step.spill_buffer, encoded, outline, at_ms)
                 });
                 stored.clone()
             };
@@ -267,16 +267,16 @@ impl Shard {
 
     /// Begins the Session Expiry Interval of some sessions. The order differs between replicas; the result does not.
     pub(crate) fn begin_expiry(&mut self, place: SessionPlace) {
-        self.work += SessionPlace::STEP;
+        self.step.work += SessionPlace::STEP;
         let next = self.sessions.change_some(place, SessionPlace::STEP, |session| {
             if session.holder.is_none() && session.expiry_seconds != NEVER && session.durable.expires_at_ms.is_none() {
-                let at_ms = self.now_ms.saturating_add(u64::from(session.expiry_seconds) * 1000);
+                let at_ms = self.step.now_ms.saturating_add(u64::from(session.expiry_seconds) * 1000);
                 session.durable.expires_at_ms = Some(at_ms);
                 self.expiries.insert((at_ms, session.client_id.clone()));
             }
         });
         if let Some(next) = next {
-            self.defer(Rest::BeginExpiry(next));
+            self.step.defer(Rest::BeginExpiry(next));
         }
     }
 }

@@ -96,16 +96,16 @@ impl Shard {
     /// The next entry has this time.
     #[inline]
     pub(crate) fn note_gap(&mut self, next_ms: u64) {
-        let gap_ms = next_ms.saturating_sub(self.now_ms + HEARTBEAT_DELAY_MS_MAX);
+        let gap_ms = next_ms.saturating_sub(self.step.now_ms + HEARTBEAT_DELAY_MS_MAX);
         if gap_ms > 0 && self.heartbeat_interval_ms().is_some_and(|interval_ms| gap_ms > interval_ms) {
-            self.space.absences.add_outage(self.now_ms, next_ms);
+            self.space.absences.add_outage(self.step.now_ms, next_ms);
         }
     }
 
     /// When the client of a session has left, if the session is forgotten.
     pub(crate) fn forgotten_since_ms(&self, session: &Session) -> Option<u64> {
-        let left_ms = self.left_at_ms(session).filter(|_| !self.version.has_lossless_space())?;
-        let is_forgotten = left_ms < self.space.absences.forgotten_before_ms(self.now_ms)?
+        let left_ms = self.left_at_ms(session).filter(|_| !self.step.version.has_lossless_space())?;
+        let is_forgotten = left_ms < self.space.absences.forgotten_before_ms(self.step.now_ms)?
             && self.queue_policy.limits(session.class).overflow == Overflow::DropOldest;
         is_forgotten.then_some(left_ms)
     }
@@ -134,7 +134,7 @@ impl Shard {
         }
         session.durable.dropped += dropped;
         self.dropped_queue_full += dropped;
-        self.work += dropped as usize;
+        self.step.work += dropped as usize;
         self.backlogs.check(session);
         quota.into_iter().for_each(|number| self.space.quotas.count(number, Overflow::DropOldest, dropped));
         effects.push(Effect::Overflowed(session.client_id.clone()));
@@ -143,7 +143,7 @@ impl Shard {
         let (has_room, untrimmed_bytes) = (queue.bytes() <= kept_bytes, queue.bytes() / UNTRIMMED_PARTS);
         let is_due = |run: &Run| run.has_dropped_another(untrimmed_bytes.max(UNTRIMMED_BYTES_MIN), dropped);
         if queue.backlog.oldest_run().is_some_and(is_due) {
-            self.defer(Rest::Reclaim(Reclaim::TrimRun(client_id)));
+            self.step.defer(Rest::Reclaim(Reclaim::TrimRun(client_id)));
         }
         has_room
     }
@@ -154,12 +154,12 @@ impl Shard {
         let account = Account::new(&session.client_id, session.owner.as_ref(), session.class);
         let Some(backlog) = session.durable.queue.backlog.if_any() else { return };
         let Some(run) = backlog.oldest_run() else { return };
-        match self.segment_io.read(Part::Run(run), self.queued.segments()) {
+        match self.step.segment_io.read(Part::Run(run), self.queued.segments()) {
             Some(items) => {
-                self.work += items.len();
+                self.step.work += items.len();
                 backlog.keep_in_run(0, &items, &mut self.queued, account);
             }
-            None => self.defer(Rest::Reclaim(Reclaim::TrimRun(client_id))),
+            None => self.step.defer(Rest::Reclaim(Reclaim::TrimRun(client_id))),
         }
     }
 }

@@ -37,7 +37,7 @@ impl Shard {
         let Some(sizes) = self.queued.quotas.get(number).map(|ledger| &ledger.droppable.by_client_id) else { return };
         let large = sizes.iter().filter(|(_, bytes)| **bytes as u64 > level_bytes);
         let large = large.map(|(client_id, bytes)| (*bytes, client_id.clone())).collect();
-        self.work += sizes.len() / SIZES_PER_WORK;
+        self.step.work += sizes.len() / SIZES_PER_WORK;
         self.begin_levelling(level_bytes, Goal::QuotaBytes(number, live_bytes), None, large);
     }
 
@@ -51,7 +51,7 @@ impl Shard {
     ) {
         let (level_bytes, dropped_before) = (level_bytes as usize, self.dropped_queue_full);
         let levelling = Levelling { level_bytes, goal, place, largest_first, dropped_before };
-        self.defer(Rest::Reclaim(Reclaim::ShrinkSessions(levelling)));
+        self.step.defer(Rest::Reclaim(Reclaim::ShrinkSessions(levelling)));
     }
 
     /// Searches some sessions, or shrinks the next. The order of the search differs between replicas; the ranking does not.
@@ -66,7 +66,7 @@ impl Shard {
                 .largest_first
                 .extend(large.map(|session| (session.durable.queue.bytes(), session.client_id.clone())));
             levelling.place = next;
-            self.work += SessionPlace::WORK;
+            self.step.work += SessionPlace::WORK;
         } else {
             let Some((_, client_id)) = levelling.largest_first.pop().filter(|_| !self.has_reached(goal)) else {
                 if let Goal::QuotaBytes(number, _) = goal {
@@ -80,7 +80,7 @@ impl Shard {
             };
             shrink = Some(Rest::Shrink(Shrink::new(client_id, level_bytes, goal)));
         }
-        self.defer(Rest::Reclaim(Reclaim::ShrinkSessions(levelling)));
-        self.rest.extend(shrink);
+        self.step.defer(Rest::Reclaim(Reclaim::ShrinkSessions(levelling)));
+        self.step.rest.extend(shrink);
     }
 }

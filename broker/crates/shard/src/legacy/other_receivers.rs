@@ -71,7 +71,7 @@ impl ReceiverSearch {
 impl Shard {
     /// Whether a queue that may not grow loses messages itself, instead of failing one that others receive.
     pub(crate) fn drops_for_others(&self, overflow: Overflow) -> bool {
-        let is_on = self.version.has_other_receivers()
+        let is_on = self.step.version.has_other_receivers()
             && self.drop_settings().is_none_or(|settings| settings.drops_for_other_receivers);
         overflow != Overflow::Refuse && is_on
     }

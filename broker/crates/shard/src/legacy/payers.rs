@@ -73,7 +73,7 @@ impl Shard {
     pub(crate) fn begin_collection(&mut self, Collect { scope, payers, until_ms, live_bytes }: Collect) {
         let goal = match scope {
             _ if self.restore.is_open => return,
-            _ if payers == Payers::Borrowers && !self.version.has_collected_loans() => return,
+            _ if payers == Payers::Borrowers && !self.step.version.has_collected_loans() => return,
             Scope::Store => Goal::LiveBytes(live_bytes),
             Scope::Quota(name) if let Some(number) = self.quotas().number_of(&name) => {
                 Goal::QuotaBytes(number, live_bytes)
@@ -82,7 +82,7 @@ impl Shard {
         };
         let (place, dropped_before) = (Some(SessionPlace::default()), self.dropped_queue_full);
         let collection = Collection { payers, until_ms, goal, place, oldest_first: BinaryHeap::new(), dropped_before };
-        self.defer(Rest::Reclaim(Reclaim::Collect(collection)));
+        self.step.defer(Rest::Reclaim(Reclaim::Collect(collection)));
     }
 
     /// Searches some sessions, or has the next one pay. The order of the search differs between replicas; the ranking does not.
@@ -99,12 +99,12 @@ impl Shard {
                 collection.oldest_first.extend(ranked);
             }
             collection.place = next;
-            self.work += SessionPlace::WORK;
+            self.step.work += SessionPlace::WORK;
         } else if let Some(Reverse((_, client_id, bytes))) =
             collection.oldest_first.pop().filter(|_| !self.has_reached(goal))
         {
             let queue_bytes = self.sessions.get(&client_id).map_or(0, |session| session.durable.queue.bytes());
-            self.work += 1;
+            self.step.work += 1;
             // A loan is taken back whole, so that the session never pays for it twice.
             let goal = if payers == Payers::Borrowers { Goal::LiveBytes(0) } else { goal };
             self.space.reserves.cancel(&client_id);
@@ -113,7 +113,7 @@ impl Shard {
             let dropped = self.dropped_queue_full - collection.dropped_before;
             return quota.into_iter().for_each(|number| self.space.quotas.count(number, Overflow::DropOldest, dropped));
         }
-        self.defer(Rest::Reclaim(Reclaim::Collect(collection)));
-        self.rest.extend(shrink);
+        self.step.defer(Rest::Reclaim(Reclaim::Collect(collection)));
+        self.step.rest.extend(shrink);
     }
 }

@@ -20,7 +20,7 @@ impl Shard {
         let Some(session) = self.sessions.get(client_id).filter(|session| session.epoch == epoch) else {
             return Outcome::Stale;
         };
-        match rules.filter(|_| self.version.has_read_rules()) {
+        match rules.filter(|_| self.step.version.has_read_rules()) {
             Some(rules) => self.read_rules.insert(session.client_id.clone(), Arc::new(rules)),
             None => self.read_rules.remove(client_id),
         };

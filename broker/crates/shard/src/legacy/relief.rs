@@ -115,19 +115,19 @@ enum Loses {
 impl Shard {
     /// Whether the shard has no room for so many bytes, and can make some.
     pub(crate) fn needs_relief(&self, bytes: usize) -> bool {
-        !self.version.has_lossless_space()
+        !self.step.version.has_lossless_space()
             && !self.has_room_for(bytes)
             && self.queued.has_droppable()
-            && self.now_ms >= self.next_relief_ms
+            && self.step.now_ms >= self.next_relief_ms
             && !self.is_relieved()
             && !self.restore.is_open
     }
 
     /// Makes room in the next steps, and then resumes `waiting`. After the limit was lowered, once may not be enough.
     pub(crate) fn begin_relief(&mut self, waiting: Option<Rest>) {
-        self.rest.extend(waiting);
+        self.step.rest.extend(waiting);
         let place = Some(SessionPlace::default());
-        self.defer(Rest::Survey(Survey { place, found: BTreeMap::new(), ranking: Ranking::new() }));
+        self.step.defer(Rest::Survey(Survey { place, found: BTreeMap::new(), ranking: Ranking::new() }));
     }
 
     /// Surveys some sessions, or ranks a user. The order of the sessions differs between replicas; the ranking does not.
@@ -142,17 +142,17 @@ impl Shard {
                 let queues = survey.found.entry(session.owner.clone()).or_default();
                 queues.bytes += session.durable.queue.bytes();
                 queues.largest_first.push((session.durable.queue.bytes(), session.client_id.clone()));
-                self.work += RANK_WORK;
+                self.step.work += RANK_WORK;
             }
-            self.work += SessionPlace::WORK;
+            self.step.work += SessionPlace::WORK;
         } else if let Some((owner, queues)) = survey.found.pop_first() {
             survey.ranking.insert((queues.bytes, owner), queues);
-            self.work += RANK_WORK;
+            self.step.work += RANK_WORK;
         } else {
             let (bytes_before, others) = (self.queued.bytes, survey.ranking);
             return self.relieve(Relief { bytes_before, user: Queues::default(), user_keeps: 0, others });
         }
-        self.defer(Rest::Survey(survey));
+        self.step.defer(Rest::Survey(survey));
     }
 
     /// Shrinks the next queue, unless there is enough room.
@@ -160,22 +160,22 @@ impl Shard {
         if self.is_relieved() {
             return;
         }
-        let Some((client_id, keeps)) = relief.next_queue(self.version) else {
+        let Some((client_id, keeps)) = relief.next_queue(self.step.version) else {
             if relief.bytes_before - self.queued.bytes <= relief_bytes(self.room().bytes_max) / 2 {
-                self.next_relief_ms = self.now_ms.saturating_add(limits::RELIEF_PAUSE_MS);
+                self.next_relief_ms = self.step.now_ms.saturating_add(limits::RELIEF_PAUSE_MS);
             }
             return;
         };
-        self.work += RANK_WORK;
-        self.defer(Rest::Relieve(relief));
-        self.defer(Rest::Shrink(Shrink::new(client_id, keeps, Goal::Relief)));
+        self.step.work += RANK_WORK;
+        self.step.defer(Rest::Relieve(relief));
+        self.step.defer(Rest::Shrink(Shrink::new(client_id, keeps, Goal::Relief)));
     }
 
     /// Drops the oldest messages of a queue until it is small enough, or the shard has enough room.
     pub(crate) fn shrink(&mut self, mut shrink: Shrink, effects: &mut Vec<Effect>) {
         while !self.has_reached(shrink.goal) {
-            if self.is_step_over() {
-                return self.defer(Rest::Shrink(shrink));
+            if self.step.is_over() {
+                return self.step.defer(Rest::Shrink(shrink));
             }
             let session = self.sessions.get_mut(&shrink.client_id);
             let Some(session) = session.filter(|session| session.durable.queue.bytes() > shrink.keeps) else { break };
@@ -186,24 +186,26 @@ impl Shard {
                     let dropped = match shrink.goal {
                         Goal::Relief => Some(drop_oldest(session, &mut self.queued, unsent, u64::MAX)),
                         Goal::LiveBytes(_) | Goal::QuotaBytes(..) => {
-                            drop_towards(session, shrink.keeps, &mut self.queued, &mut self.segment_io)
+                            drop_towards(session, shrink.keeps, &mut self.queued, &mut self.step.segment_io)
                         }
                     };
                     let Some(dropped) = dropped else { continue };
                     session.durable.dropped += dropped;
                     self.dropped_queue_full += dropped;
-                    self.work += usize::from(dropped > 0);
+                    self.step.work += usize::from(dropped > 0);
                     shrink.has_dropped |= dropped > 0;
                     shrink.loses = match dropped {
                         1.. => Loses::Waiting,
-                        0 if self.version.has_whole_exchanges() => Loses::Unacknowledged(session.durable.queue.first()),
+                        0 if self.step.version.has_whole_exchanges() => {
+                            Loses::Unacknowledged(session.durable.queue.first())
+                        }
                         0 => Loses::InFlight,
                     };
                     self.backlogs.check(session);
                     continue;
                 }
                 Loses::Unacknowledged(number) if number < queue.next() => {
-                    self.work += 1;
+                    self.step.work += 1;
                     shrink.loses = Loses::Unacknowledged(number + 1);
                     (queue.take_unless_exactly_once(number), Some(shrink.loses))
                 }
@@ -223,7 +225,7 @@ impl Shard {
                     self.queued.subtract(session.account(), &oldest);
                     session.durable.dropped += 1;
                     self.dropped_queue_full += 1;
-                    self.work += 1;
+                    self.step.work += 1;
                     shrink.has_dropped = true;
                 }
                 (None, Some(next)) => shrink.loses = next,
@@ -237,10 +239,10 @@ impl Shard {
 
     /// Lets a QoS 2 exchange continue as if PUBREC had arrived, which needs no content. True if the client may not have the message.
     fn drop_content(&mut self, client_id: &ClientId, number: u64) -> bool {
-        self.work += 1;
+        self.step.work += 1;
         let Some(session) = self.sessions.get_mut(client_id) else { return false };
         let Some(old) = session.durable.queue.get(number).cloned() else { return false };
-        let message = Stored::new(&self.spill_buffer, &without_content(&old.message), old.message.stored_at_ms());
+        let message = Stored::new(&self.step.spill_buffer, &without_content(&old.message), old.message.stored_at_ms());
         let new = Queued { message, received: true, ..old.clone() };
         self.queued.subtract(session.account(), &old);
         self.queued.add(session.account(), &new);

@@ -11,7 +11,7 @@ use crate::state_machine::Shard;
 impl Shard {
     /// The room that is divided into those shares; `None` from cluster version 9 on.
     pub(crate) fn shared_room(&self) -> Option<Room> {
-        (!self.version.has_lossless_space()).then(|| self.room())
+        (!self.step.version.has_lossless_space()).then(|| self.room())
     }
 }
 

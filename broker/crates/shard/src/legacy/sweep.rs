@@ -31,14 +31,14 @@ impl Shard {
     pub(crate) fn begin_full_sweep(&mut self) {
         self.next_sweep_ms = None;
         let (place, rests_until_ms) = (Some(SessionPlace::default()), self.rests_until_ms());
-        self.defer(Rest::FullSweep(FullSweep { place, rests_until_ms, sessions: BTreeSet::new(), swept_runs: 0 }));
+        self.step.defer(Rest::FullSweep(FullSweep { place, rests_until_ms, sessions: BTreeSet::new(), swept_runs: 0 }));
     }
 
     pub(crate) fn resume_full_sweep(&mut self, mut sweep: FullSweep) {
         if let Some(place) = sweep.place {
             sweep.place = self.sweep_place(place, &mut sweep);
         } else if sweep.swept_runs == limits::SWEPT_RUNS_MAX {
-            return self.sweep_by(self.now_ms);
+            return self.sweep_by(self.step.now_ms);
         } else {
             let Some(client_id) = sweep.sessions.first() else { return };
             match self.sweep_run(client_id) {
@@ -47,19 +47,21 @@ impl Shard {
                 RunSweep::NoneDue => _ = sweep.sessions.pop_first(),
             }
         }
-        self.defer(Rest::FullSweep(sweep));
+        self.step.defer(Rest::FullSweep(sweep));
     }
 
     /// Sweeps the queue at a place, and returns the next place. The order differs between replicas; the result does not.
     fn sweep_place(&mut self, place: SessionPlace, sweep: &mut FullSweep) -> Option<SessionPlace> {
-        let (mut earliest_ms, has_gaps) = (u64::MAX, self.version.has_backlog_gaps());
+        let (mut earliest_ms, has_gaps) = (u64::MAX, self.step.version.has_backlog_gaps());
         let next = self.sessions.change_some(place, 1, |session| {
             if session.durable.queue.len() > 0 {
-                self.work += session.durable.queue.items().len();
-                self.dropped_queue_expired += remove_expired(session, &mut self.queued, self.now_ms, &mut self.work);
+                self.step.work += session.durable.queue.items().len();
+                self.dropped_queue_expired +=
+                    remove_expired(session, &mut self.queued, self.step.now_ms, &mut self.step.work);
                 earliest_ms = session.durable.queue.next_expiry_ms(has_gaps);
                 self.backlogs.check(session);
-                if has_gaps && session.durable.queue.backlog.runs().iter().any(|run| run.sweep_due_ms() <= self.now_ms)
+                if has_gaps
+                    && session.durable.queue.backlog.runs().iter().any(|run| run.sweep_due_ms() <= self.step.now_ms)
                 {
                     sweep.sessions.insert(session.client_id.clone());
                 }
@@ -75,7 +77,7 @@ impl Shard {
         // Without segments, this is the number of the messages.
         let queued = self.queued.items.min(resident / limits::QUEUE_ENTRY_BYTES + sealed / limits::RUN_BYTES_MIN);
         let items = (queued + self.sessions.len()) as u64;
-        self.now_ms.saturating_add(limits::QUEUE_SWEEP_MS + items / limits::SWEPT_ITEMS_PER_MS)
+        self.step.now_ms.saturating_add(limits::QUEUE_SWEEP_MS + items / limits::SWEPT_ITEMS_PER_MS)
     }
 
     fn sweep_by(&mut self, at_ms: u64) {

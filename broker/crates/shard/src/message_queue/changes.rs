@@ -24,7 +24,7 @@ impl Shard {
         if let Change::Reject { group, offset, is_deferred } = &change {
             let outcome = self.reject(id, group, *offset, *is_deferred, effects);
             if outcome.is_none() {
-                self.defer(Rest::Change(requester, id, change));
+                self.step.defer(Rest::Change(requester, id, change));
             }
             return outcome;
         }
@@ -36,13 +36,13 @@ impl Shard {
             Change::Redrive(_) => Some(Start::Offset(first)),
             Change::Seek(..) | Change::Purge(_) | Change::Reject { .. } => None,
         };
-        let read = |start| self.segment_io.read(partition.log.part_from(start), totals.segments());
+        let read = |start| self.step.segment_io.read(partition.log.part_from(start), totals.segments());
         let Some(items) = needed.map_or(Some(Vec::new()), read) else {
-            self.defer(Rest::Change(requester, id, change));
+            self.step.defer(Rest::Change(requester, id, change));
             return None;
         };
-        self.work += partition.log.work() + items.len();
-        if self.version.has_backlog_gaps() {
+        self.step.work += partition.log.work() + items.len();
+        if self.step.version.has_backlog_gaps() {
             // A seek must not bring finished messages back.
             partition.discard_finished(totals);
         }
@@ -51,8 +51,8 @@ impl Shard {
             Change::Purge(None) => {
                 let purged = partition.held().items;
                 partition.drop_below(end, totals);
-                if self.version.has_pages() {
-                    partition.note_seek(None, end, self.now_ms);
+                if self.step.version.has_pages() {
+                    partition.note_seek(None, end, self.step.now_ms);
                 }
                 return Some(stored(purged));
             }
@@ -69,8 +69,8 @@ impl Shard {
         };
         let before = group.begun().items + partition.held_from(group.state.next).items;
         let after = partition.held_from(offset).items;
-        if self.version.has_pages() {
-            partition.note_seek(Some(&name), offset, self.now_ms);
+        if self.step.version.has_pages() {
+            partition.note_seek(Some(&name), offset, self.step.now_ms);
         }
         partition.groups.entry(name).and_modify(|group| group.seek(offset, totals));
         partition.keep_from(offset);
@@ -87,8 +87,8 @@ impl Shard {
         };
         items.retain(|item| item.offset < below && self.traffic.bytes() < limits::SHARD_OUTBOX_BYTES_MAX / 2);
         let end = items.last().map_or(0, |last| last.offset + 1);
-        match self.version.has_backlog_gaps() {
-            true => self.dropped_queue_expired += partition.retain_redrivable(&mut items, self.now_ms),
+        match self.step.version.has_backlog_gaps() {
+            true => self.dropped_queue_expired += partition.retain_redrivable(&mut items, self.step.now_ms),
             false => partition.retain_redrivable_without_gaps(&mut items),
         }
         let ids: Vec<_> = items.iter().map(|item| partition.message_id(item.offset)).collect();
@@ -107,7 +107,7 @@ impl Shard {
                     self.send_to_queue(failed_in.0, message, origin, failed_in, None, effects);
                     moved += 1;
                 }
-                None if self.version.has_message_metadata() && Origin::parse(&address).is_none() => {
+                None if self.step.version.has_message_metadata() && Origin::parse(&address).is_none() => {
                     self.append_moved(id, message.with_recipient(Origin::append(Some(origin), address.clone())).into());
                 }
                 None => _ = self.append_moved(id, item.message),

@@ -25,7 +25,7 @@ impl Shard {
         let overflows =
             [self.space.overflow_of(queue.id), self.space.quotas.overflow_of(queue.id, &queue.declaration.name)];
         overflows.contains(&Some(Overflow::Refuse))
-            && self.version.has_holder_rule()
+            && self.step.version.has_holder_rule()
             && !faults::has(Bug::OverfillDeadLetters)
     }
 
@@ -45,7 +45,7 @@ impl Shard {
                 self.message_queues.blocked.insert(id);
                 return;
             }
-            self.work += 1;
+            self.step.work += 1;
             self.move_dead_letter(id, group, offset, None, effects);
         }
     }

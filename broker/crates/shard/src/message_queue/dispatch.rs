@@ -34,14 +34,15 @@ impl Shard {
         let Some(partition) = queues.partitions.get_mut(&id) else { return queues.changed.remove(&id) };
         if partition.sweep.is_running() {
             let expired = partition.sweep.expired;
-            self.work += partition.sweep_next(&mut self.segment_io, self.now_ms, &mut queues.totals).unwrap_or(0);
+            self.step.work +=
+                partition.sweep_next(&mut self.step.segment_io, self.step.now_ms, &mut queues.totals).unwrap_or(0);
             self.dropped_queue_expired += partition.sweep.expired - expired;
             return true;
         }
         match partition.groups.iter().find(|(_, group)| group.is_awake()).map(|(name, _)| name.clone()) {
             Some(name) => _ = self.read_window(id, &name).and_then(|()| self.lease_window(id, &name, effects)),
             None => {
-                partition.follow_groups(self.now_ms, self.version, &mut queues.totals);
+                partition.follow_groups(self.step.now_ms, self.step.version, &mut queues.totals);
                 queues.changed.remove(&id);
             }
         }
@@ -56,13 +57,15 @@ impl Shard {
         let group = partition.groups.get_mut(name)?;
         group.sleep();
         let declaration = partition.queue.declaration.group(name)?;
-        let (has_metadata, mut attempts) = (declaration.metadata && self.version.has_message_metadata(), Vec::new());
+        let (has_metadata, mut attempts) =
+            (declaration.metadata && self.step.version.has_message_metadata(), Vec::new());
         let mut recipients = BTreeMap::new();
         let lease = |(node, membership): MemberKey, offset: u64, job: &Job| {
             if self.traffic.bytes() >= limits::SHARD_OUTBOX_BYTES_MAX / 2 {
                 return None;
             }
-            let kind = match (declaration.adaptive_prefetch && self.version.has_adaptive_prefetch(), job.failures) {
+            let kind = match (declaration.adaptive_prefetch && self.step.version.has_adaptive_prefetch(), job.failures)
+            {
                 (false, _) => LeaseKind::Fixed,
                 (true, 0) => LeaseKind::Paced,
                 (true, _) => LeaseKind::PacedRetry,
@@ -80,10 +83,10 @@ impl Shard {
                 });
                 let properties = properties.as_deref().unwrap_or(message.properties);
                 let message = MessageView { topic: &job.topic, properties, recipient: Some(recipient), ..*message };
-                Stored::of_view(&self.spill_buffer, &message, self.now_ms).into()
+                Stored::of_view(&self.step.spill_buffer, &message, self.step.now_ms).into()
             };
             let is_unchanged = !has_metadata && !partition.queue.declaration.dead_letters;
-            let shared = is_unchanged.then(|| Outgoing::readdressed(&job.queued.message, recipient, self.now_ms));
+            let shared = is_unchanged.then(|| Outgoing::readdressed(&job.queued.message, recipient, self.step.now_ms));
             let (to, message) =
                 (Destination::LeaseHolder(node), shared.flatten().unwrap_or_else(|| job.queued.message.read(copy)));
             let key = (node, self.traffic.put(to, OutboxEntry { message, behalf: OnBehalfOf::Nobody }, recoveries));
@@ -97,8 +100,8 @@ impl Shard {
             Some(key)
         };
         let mut held = Vec::new();
-        let holds = self.version.has_holder_rule().then_some(&mut held);
-        let has_leased_all = group.assign(declaration, &mut self.work, holds, lease);
+        let holds = self.step.version.has_holder_rule().then_some(&mut held);
+        let has_leased_all = group.assign(declaration, &mut self.step.work, holds, lease);
         attempts.into_iter().for_each(|(offset, attempt)| group.set_attempts(offset, attempt));
         blocked.extend((!has_leased_all).then_some(id));
         self.release_dead_letters(id, name, held, effects);
@@ -120,8 +123,8 @@ impl Shard {
         let address = PartitionAddress { partition: PartitionId { queue: queue.id, index }, group: Some(failed_in) };
         let to = Destination::Shard(queue.shard(index, self.message_queues.shards));
         let recipient = append_reason(reason, address.text());
-        let recipient = Origin::append(self.version.has_message_metadata().then_some(origin), recipient);
-        let message = Stored::new(&self.spill_buffer, &message.with_recipient(recipient), self.now_ms).into();
+        let recipient = Origin::append(self.step.version.has_message_metadata().then_some(origin), recipient);
+        let message = Stored::new(&self.step.spill_buffer, &message.with_recipient(recipient), self.step.now_ms).into();
         self.traffic.put(to, OutboxEntry { message, behalf: OnBehalfOf::Nobody }, self.recoveries());
         if effects.last() != Some(&Effect::Relayable(to)) {
             effects.push(Effect::Relayable(to));
@@ -137,14 +140,14 @@ impl Shard {
 
     pub(crate) fn seal_tails(&mut self, chosen: Vec<PartitionId>) {
         let MessageQueues { partitions, totals, .. } = &mut self.message_queues;
-        let (mut sealing, mut were_read) = (Sealing::begin(&self.segment_io, self.version), Vec::new());
+        let (mut sealing, mut were_read) = (Sealing::begin(&self.step.segment_io, self.step.version), Vec::new());
         for id in chosen {
             let Some(partition) = partitions.get_mut(&id) else { continue };
             let was_read = partition.log.tail().next().is_some_and(|(first, _)| first < partition.read_to());
-            were_read.extend((was_read && self.version.has_backlog_gaps()).then_some(id));
+            were_read.extend((was_read && self.step.version.has_backlog_gaps()).then_some(id));
             sealing.add(&mut partition.log, totals, Account::NOBODY);
         }
-        self.work += sealing.finish(&mut self.segment_io, totals);
+        self.step.work += sealing.finish(&mut self.step.segment_io, totals);
         // Behind an unfinished message, finished ones are sealed too. They stop counting at once.
         were_read
             .into_iter()

@@ -175,38 +175,38 @@ impl Shard {
     pub(super) fn member_command(&mut self, member: MemberKey, command: MemberCommand, effects: &mut Vec<Effect>) {
         match command {
             MemberCommand::Join { subscription, receive_maximum } => {
-                self.work += self.message_queues.partitions.len();
+                self.step.work += self.message_queues.partitions.len();
                 self.message_queues.join(member, &subscription, receive_maximum);
             }
             MemberCommand::Credit(credit) => {
-                self.work += self.message_queues.partitions.len();
-                if self.version.has_adaptive_prefetch()
+                self.step.work += self.message_queues.partitions.len();
+                if self.step.version.has_adaptive_prefetch()
                     && let Some(known) = self.message_queues.members.get(&member).cloned()
                 {
                     self.message_queues.put_member(member, Member { credit: Some(credit), ..known });
                 }
             }
             MemberCommand::Suspend { successor, sent } => {
-                self.work += self.message_queues.partitions.len() + self.message_queues.leases.len() / 8;
+                self.step.work += self.message_queues.partitions.len() + self.message_queues.leases.len() / 8;
                 self.message_queues.replace(
                     member,
                     successor,
                     &sent,
-                    self.version.has_adaptive_prefetch().then_some(0),
+                    self.step.version.has_adaptive_prefetch().then_some(0),
                 );
             }
             MemberCommand::Leave => {
-                self.work += self.message_queues.partitions.len() + self.message_queues.leases.len() / 16;
+                self.step.work += self.message_queues.partitions.len() + self.message_queues.leases.len() / 16;
                 self.message_queues.leave(&[member]);
             }
             MemberCommand::Settle(verdicts) => {
-                self.work += verdicts.len();
+                self.step.work += verdicts.len();
                 for (number, verdict) in verdicts {
                     // A late verdict from before its node was fenced may have the number of a newer lease.
                     let lease = self.message_queues.leases.get((member.0, number));
                     let Some(lease) = lease.filter(|lease| lease.membership == member.1) else { continue };
-                    if verdict == Verdict::Denied && self.version.has_expired_leases() {
-                        self.message_queues.take_back((member.0, number), lease.clone(), self.now_ms);
+                    if verdict == Verdict::Denied && self.step.version.has_expired_leases() {
+                        self.message_queues.take_back((member.0, number), lease.clone(), self.step.now_ms);
                         continue;
                     }
                     if let Some(Lease { partition, group, offset, .. }) =

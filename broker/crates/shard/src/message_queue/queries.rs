@@ -64,7 +64,7 @@ impl Partition {
     /// Its status, without what only the leader knows.
     fn status(&self, shard: &Shard) -> PartitionStatus {
         let log = &self.log;
-        let (amount, needed) = match shard.version.has_backlog_gaps() {
+        let (amount, needed) = match shard.step.version.has_backlog_gaps() {
             true => (self.kept(), self.unfinished()),
             false => self.amounts_without_gaps(),
         };
@@ -170,7 +170,7 @@ impl Shard {
             Part::Tail(tail) => (None, tail),
         };
         let offsets = run.iter().flat_map(|(run, _)| run.offsets()).chain(tail.iter().map(|item| item.offset));
-        let kept = offsets.filter(|offset| !self.version.has_backlog_gaps() || partition.is_kept(*offset));
+        let kept = offsets.filter(|offset| !self.step.version.has_backlog_gaps() || partition.is_kept(*offset));
         let wanted = kept.filter(|offset| backlog.is_none_or(|group| group.needs(*offset)));
         let ids = wanted.map(|offset| (offset, partition.message_id(offset))).collect();
         Some(PageRead {

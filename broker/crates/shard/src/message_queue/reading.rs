@@ -48,25 +48,28 @@ impl Shard {
         // The window shares the messages of the tail, which are most while the members keep up.
         let (items, tail) = match !is_parked && partition.log.is_in_tail(from) {
             true => (Vec::new(), Vec::from_iter(partition.log.tail_from(Start::Offset(from)))),
-            false => {
-                (self.segment_io.read(partition.log.part_from(Start::Offset(from)), totals.segments())?, Vec::new())
-            }
+            false => (
+                self.step.segment_io.read(partition.log.part_from(Start::Offset(from)), totals.segments())?,
+                Vec::new(),
+            ),
         };
         let last = items.last().map(|item| item.offset).or(tail.last().map(|(offset, ..)| *offset));
         let (end, count) = (last.map_or(partition.log.end(), |last| last + 1), items.len() + tail.len());
         let (hot_topics, enough) = (group.hot_topics.take().unwrap_or_default(), group.window().len() + count / 2);
-        self.work += count;
+        self.step.work += count;
         let (mut expired, removed) = (Vec::new(), &partition.sweep.removed);
         if is_parked {
-            group.read_parked(items, is_dead_letter, &self.spill_buffer, totals);
+            group.read_parked(items, is_dead_letter, &self.step.spill_buffer, totals);
         } else {
             group.state.next = end;
-            let reading = Reading { group: name, is_dead_letter, hot_topics, now_ms: self.now_ms };
+            let reading = Reading { group: name, is_dead_letter, hot_topics, now_ms: self.step.now_ms };
             for item in items.into_iter().filter(|item| item.offset >= from && !removed.contains(item.offset)) {
                 match group.sort(&reading, item.offset, &item.message.view()) {
-                    Sorted::Window(topic) => {
-                        group.add(item.offset, Job::of(item, topic, Deliveries::default(), &self.spill_buffer), totals)
-                    }
+                    Sorted::Window(topic) => group.add(
+                        item.offset,
+                        Job::of(item, topic, Deliveries::default(), &self.step.spill_buffer),
+                        totals,
+                    ),
                     Sorted::Expired => expired.push(item),
                     Sorted::Passed => {}
                 }
@@ -82,12 +85,12 @@ impl Shard {
                     Sorted::Passed => {}
                 }
             }
-            expired.retain(|_| self.version.has_backlog_gaps());
+            expired.retain(|_| self.step.version.has_backlog_gaps());
         }
         group.passed_runs += usize::from(group.window().len() <= enough || !group.parked.offsets().is_empty());
         // This group has lost each of them, whether or not another has.
         let counted = partition.sweep.expired + expired.len() as u64;
-        expired.iter().for_each(|item| partition.check_expiry(item, self.now_ms, totals));
+        expired.iter().for_each(|item| partition.check_expiry(item, self.step.now_ms, totals));
         partition.sweep.expired = counted;
         self.dropped_queue_expired += expired.len() as u64;
         Some(())
@@ -102,12 +105,12 @@ impl Shard {
         let passed_runs = std::mem::take(&mut group.passed_runs);
         group.hot_topics = None;
         group.next_read(partition.log.end()).filter(|_| has_leased_all)?;
-        if !self.version.has_parking() {
+        if !self.step.version.has_parking() {
             return group.plan_read_without_parking(totals, plenty_bytes, passed_runs);
         }
         let hot_topics = match group.may_read(totals, plenty_bytes) {
             true => None,
-            false => Some(group.look_ahead(totals, plenty_bytes, &mut self.work)?),
+            false => Some(group.look_ahead(totals, plenty_bytes, &mut self.step.work)?),
         };
         if passed_runs >= PASSED_RUNS_MAX {
             partition.sweep.has_paused_group = true;

@@ -65,7 +65,7 @@ impl Shard {
         is_deferred: bool,
         effects: &mut Vec<Effect>,
     ) -> Option<Outcome> {
-        if !self.version.has_rejection_marks() {
+        if !self.step.version.has_rejection_marks() {
             return Some(Outcome::Refused(Refusal::Unavailable));
         }
         if !self.has_room_for_dead_letters(id, name) {
@@ -79,7 +79,7 @@ impl Shard {
             }
             .is_some();
         self.message_queues.wake(id);
-        self.segment_io.awaited().is_none().then_some(Outcome::Stored(is_rejected.into()))
+        self.step.segment_io.awaited().is_none().then_some(Outcome::Stored(is_rejected.into()))
     }
 
     /// Carries out the deferred rejections of a group whose reader has this target. It stops if the replica has to supply a run.
@@ -98,7 +98,7 @@ impl Shard {
                 self.reject_unread(id, name, offset, effects);
             }
             let partition =
-                self.message_queues.partitions.get_mut(&id).filter(|_| self.segment_io.awaited().is_none())?;
+                self.message_queues.partitions.get_mut(&id).filter(|_| self.step.segment_io.awaited().is_none())?;
             partition.groups.get_mut(name)?.deferred_rejections.remove(&offset);
         }
     }
@@ -117,8 +117,8 @@ impl Shard {
         let (queue, message_id) = (partition.queue.clone(), partition.message_id(offset));
         let to = queue.declaration.group(name)?.dead_letter_queue.as_ref()?;
         let group = partition.groups.get_mut(name).filter(|group| group.pages_have(offset))?;
-        let items = self.segment_io.read(partition.log.part_from(Start::Offset(offset)), totals.segments())?;
-        self.work += items.len();
+        let items = self.step.segment_io.read(partition.log.part_from(Start::Offset(offset)), totals.segments())?;
+        self.step.work += items.len();
         let item = items.iter().find(|item| item.offset == offset)?;
         group.rejected.insert(offset, 0);
         group.reader = None;

@@ -82,7 +82,7 @@ impl Shard {
         let is_filling =
             self.space.limits().is_some_and(|limits| limits.is_filling) || self.space.quotas.is_any_filling();
         let partitions =
-            (is_filling && self.version.has_holder_rule()).then(|| self.message_queues.partitions.values());
+            (is_filling && self.step.version.has_holder_rule()).then(|| self.message_queues.partitions.values());
         partitions.into_iter().flatten().filter(|partition| partition.has_wasteful_tail()).map(|partition| partition.id)
     }
 
@@ -96,11 +96,13 @@ impl Shard {
         let (quota, of_quota) = self.quota_overflow(id, bytes).unzip();
         let overflow = of_quota.or_else(|| self.store_overflow(id, bytes))?;
         let partition = self.message_queues.partitions.get(&id);
-        if self.version.has_lossless_space() && partition.is_some_and(|partition| partition.limits_make_room(bytes)) {
+        if self.step.version.has_lossless_space()
+            && partition.is_some_and(|partition| partition.limits_make_room(bytes))
+        {
             return None;
         }
         // The limits that a leader of release 0.7 has left behind may still ask for a drop.
-        let overflow = if self.version.has_lossless_space() { Overflow::Refuse } else { overflow };
+        let overflow = if self.step.version.has_lossless_space() { Overflow::Refuse } else { overflow };
         (overflow != Overflow::Refuse || !self.partition_has_reserve(id, bytes, claim())).then_some((overflow, quota))
     }
 

@@ -125,7 +125,7 @@ impl Shard {
         fallback: Arc<str>,
         effects: &mut Vec<Effect>,
     ) -> Outcome {
-        let is_lossless = self.version.has_lossless_space();
+        let is_lossless = self.step.version.has_lossless_space();
         let target = Target::Queues(message.recipient.as_deref());
         if is_lossless && self.follows_refusal(requester.0, (&message.publisher, &message.topic, message.qos), target) {
             return Outcome::Refused(Refusal::Quota);
@@ -154,7 +154,8 @@ impl Shard {
             return self.return_to_fallback(message, fallback, effects);
         }
         let holder = message.recipient.clone().unwrap_or_default();
-        let (to, message) = (Destination::LeaseHolder(node), Stored::new(&self.spill_buffer, &message, self.now_ms));
+        let (to, message) =
+            (Destination::LeaseHolder(node), Stored::new(&self.step.spill_buffer, &message, self.step.now_ms));
         let entry = OutboxEntry { message: message.clone().into(), behalf: OnBehalfOf::Nobody };
         let number = self.traffic.put(to, entry, self.recoveries());
         self.leases.put(node, number, MessageLease { message, holder, fallback });

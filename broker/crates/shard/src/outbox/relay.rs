@@ -77,7 +77,7 @@ impl Shard {
         }
         let number = self.traffic.next_exchange();
         let behalf = OnBehalfOf::Exchange { client_id: client_id.clone(), packet_id, number };
-        let digest = self.version.has_exchange_digests().then(|| Digest::of(&message));
+        let digest = self.step.version.has_exchange_digests().then(|| Digest::of(&message));
         let sent = self.fanout(message, fanout, &behalf, effects);
         let stored = sent.stored + u32::from(!is_new);
         let pending = Pending { requester, outstanding: sent.outstanding, stored, refused: None };
@@ -85,7 +85,7 @@ impl Shard {
         if let Some(session) = self.sessions.get_mut(&client_id) {
             let pending = settled.is_none().then_some(pending);
             let other_receiver =
-                other_receiver.filter(|_| pending.is_some() && self.version.has_other_receivers()).map(Box::new);
+                other_receiver.filter(|_| pending.is_some() && self.step.version.has_other_receivers()).map(Box::new);
             let exchange = Exchange { number, pending, digest, refused: None, other_receiver };
             session.durable.exchanges.insert(packet_id, exchange);
         }
@@ -101,10 +101,12 @@ impl Shard {
         effects: &mut Vec<Effect>,
     ) -> Outcome {
         let Some((mut message, user)) = self.wills.fire(client_id, epoch) else { return Outcome::NotFound };
-        if self.version.has_pages() && fanout.recipients.iter().any(|(_, to)| PartitionAddress::parse(to).is_some()) {
+        if self.step.version.has_pages()
+            && fanout.recipients.iter().any(|(_, to)| PartitionAddress::parse(to).is_some())
+        {
             message.fields_mut().author = user;
         }
-        if self.version.has_queue_reserve() {
+        if self.step.version.has_queue_reserve() {
             message.fields_mut().serial = WILL_SERIAL;
         }
         // Nobody can be told that there is no room.
@@ -128,17 +130,17 @@ impl Shard {
         effects: &mut Vec<Effect>,
     ) -> RelayResult {
         let Fanout { here, destinations, recipients } = fanout;
-        self.work += recipients.len() * (1 + message.size() / COPIED_BYTES_PER_WORK);
+        self.step.work += recipients.len() * (1 + message.size() / COPIED_BYTES_PER_WORK);
         let mut local_copies = Vec::new();
         let mut copies: Vec<(Destination, Stored)> = Vec::new();
         if !destinations.is_empty() {
-            let stored = Stored::new(&self.spill_buffer, &message, self.now_ms);
+            let stored = Stored::new(&self.step.spill_buffer, &message, self.step.now_ms);
             copies.extend(destinations.into_iter().map(|to| (to, stored.clone())));
         }
         for (to, recipient) in recipients {
             let copy = message.clone().with_recipient(recipient.clone());
             match to {
-                Some(to) => copies.push((to, Stored::new(&self.spill_buffer, &copy, self.now_ms))),
+                Some(to) => copies.push((to, Stored::new(&self.step.spill_buffer, &copy, self.step.now_ms))),
                 None => local_copies.push((copy.into(), Some(recipient))),
             }
         }
@@ -165,7 +167,7 @@ impl Shard {
         // They arrive in the next steps, the first one first.
         for (message, recipient) in local_copies.into_iter().rev() {
             sent.outstanding += 1;
-            self.defer(Rest::Publish(message, Publisher::Copy(behalf.clone(), recipient)));
+            self.step.defer(Rest::Publish(message, Publisher::Copy(behalf.clone(), recipient)));
         }
         sent
     }
@@ -287,7 +289,7 @@ impl Shard {
         let encoded = leaving.message.encoded();
         let (to, flow) = match destination {
             Destination::Shard(to) => (to, Flow::to_queues(&encoded.view())),
-            Destination::RetainedShard(to) if self.version.has_lossless_space() => {
+            Destination::RetainedShard(to) if self.step.version.has_lossless_space() => {
                 (to, Flow::to_retained(&encoded.decode()))
             }
             _ => return,
@@ -346,7 +348,7 @@ impl Shard {
                 to: Some(to),
                 recipient: recipient_of(&leaving.message.stored()),
             });
-            let stored = u32::from(refused.is_none() || !self.version.has_refused_copies());
+            let stored = u32::from(refused.is_none() || !self.step.version.has_refused_copies());
             self.arrived(leaving.behalf, stored, refused, effects);
         }
         if self.traffic.outboxes.get(&to).is_some_and(|outbox| !outbox.leaving.is_empty()) {
@@ -390,7 +392,7 @@ impl Shard {
         pending.refused = pending.refused.or(refused.as_ref().map(|copy| copy.why));
         let Pending { requester: (origin, seq), outstanding, stored, .. } = *pending;
         let outcome = pending.outcome();
-        if let Some(copy) = refused.filter(|_| self.version.has_refused_copies()) {
+        if let Some(copy) = refused.filter(|_| self.step.version.has_refused_copies()) {
             exchange.note_refused(copy);
         }
         if outstanding > 0 {
@@ -463,7 +465,7 @@ impl Shard {
     pub fn retaining_sender(&self, to: ShardId, number: u64, message: &Message) -> Sender {
         let destination = Destination::RetainedShard(to);
         match self.sender(destination, number) {
-            Sender::Waits(epoch) if self.version.has_lossless_space() => {
+            Sender::Waits(epoch) if self.step.version.has_lossless_space() => {
                 let follows_refusal =
                     self.refusals.get(Path::ToShard(to), || Flow::to_retained(message)) > Some(number);
                 let unconfirmed_from = if follows_refusal { 0 } else { self.first_leaving(destination) };

@@ -64,7 +64,7 @@ impl Shard {
         effects: &mut Vec<Effect>,
     ) -> Option<Outcome> {
         let Some(Routed { sequence, message, fanout }) = events.next() else { return Some(Outcome::Done) };
-        self.defer(Rest::PublishPresence(requester, events));
+        self.step.defer(Rest::PublishPresence(requester, events));
         let (event, is_state) = match take_first(&mut self.presence.due, sequence) {
             Some(event) => (event, true),
             None => (take_first(&mut self.presence.client_events.due, sequence)?.event, false),
@@ -92,9 +92,9 @@ impl Shard {
         let expires = event.reason != Reason::Connected && expiry_ms > 0;
         let fields = state.fields_mut();
         fields.author = Some(AUTHOR.into());
-        fields.expires_at_ms = expires.then(|| self.now_ms.saturating_add(expiry_ms));
+        fields.expires_at_ms = expires.then(|| self.step.now_ms.saturating_add(expiry_ms));
         let is_new = !self.retained.contains(&state.topic);
-        let displaces = is_new && self.lacks_room_for(&state) && self.retained.remove_oldest_state(self.version);
+        let displaces = is_new && self.lacks_room_for(&state) && self.retained.remove_oldest_state(self.step.version);
         self.refused_retained_share += u64::from(displaces);
         if is_new && !displaces {
             self.retain(state, 0);

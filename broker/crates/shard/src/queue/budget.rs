@@ -34,7 +34,7 @@ pub(crate) fn protected_room(own: usize, free: usize) -> usize {
 
 impl Shard {
     pub(crate) fn room(&self) -> Room {
-        if !self.version.has_long_queues() {
+        if !self.step.version.has_long_queues() {
             return self.room_of_short_queues();
         }
         let (others, configured) = (self.bytes_beside_queues(), self.queue_policy.per_shard.queue_bytes());
@@ -56,7 +56,7 @@ impl Shard {
         let is_near = |bytes_max: usize| {
             self.stored_bytes() + bytes + bytes_max.min(limits::SHARD_RESIDENT_BYTES_MAX) / 2 > bytes_max
         };
-        self.version.has_lossless_space() && is_near(self.own_bytes_max())
+        self.step.version.has_lossless_space() && is_near(self.own_bytes_max())
     }
 
     /// Whether that limit leaves room for such a message in the queue of a session. The largest queues and users stop first.
@@ -79,7 +79,7 @@ impl Shard {
         let bytes_max = self.own_bytes_max();
         let reserve_bytes = bytes_max.min(limits::SHARD_RESIDENT_BYTES_MAX) / RESERVE_PARTS;
         let usable_bytes = if is_will { reserve_bytes } else { reserve_bytes / 2 };
-        !self.version.has_lossless_space() || self.stored_bytes() < bytes_max + usable_bytes
+        !self.step.version.has_lossless_space() || self.stored_bytes() < bytes_max + usable_bytes
     }
 
     fn own_bytes_max(&self) -> usize {
@@ -124,14 +124,14 @@ impl Shard {
 
     /// The limit of the store while that is filling, from cluster version 6 on.
     pub(crate) fn filling_store_bytes(&self) -> Option<u64> {
-        let limits = self.space.limits().filter(|limits| limits.is_filling && self.version.has_holder_rule())?;
+        let limits = self.space.limits().filter(|limits| limits.is_filling && self.step.version.has_holder_rule())?;
         Some(limits.store_bytes)
     }
 
     /// The disk budget, unless a setting is the limit.
     pub fn queue_budget(&self) -> Option<u64> {
         let applies =
-            self.version.has_long_queues() && self.queue_policy.per_shard.queue_bytes_max == limits::UNLIMITED;
+            self.step.version.has_long_queues() && self.queue_policy.per_shard.queue_bytes_max == limits::UNLIMITED;
         applies.then(|| self.budget_bytes.unwrap_or(limits::SHARD_QUEUE_BYTES_MAX as u64))
     }
 }

@@ -112,7 +112,7 @@ impl Shard {
 
     /// The classes whose queues are counted for their users. From cluster version 9 on, a shard outside the space rule needs that of all.
     pub(crate) fn protected_classes(&self) -> ClassSet {
-        let weighs_users = self.version.has_lossless_space() && self.space.limits().is_none();
+        let weighs_users = self.step.version.has_lossless_space() && self.space.limits().is_none();
         if weighs_users { ClassSet::ALL } else { self.queue_policy.protected() }
     }
 
@@ -126,19 +126,19 @@ impl Shard {
     /// Has all sessions find their classes, and their queues counted again, before the next command.
     pub(crate) fn begin_classifying(&mut self) {
         self.queued.reset_protected(self.protected_classes());
-        self.defer(Rest::Classify(SessionPlace::default()));
+        self.step.defer(Rest::Classify(SessionPlace::default()));
     }
 
     /// Finds the classes of some sessions and counts their queues. The order differs between replicas; the result does not.
     pub(crate) fn classify_some(&mut self, place: SessionPlace) {
-        self.work += SessionPlace::WORK;
+        self.step.work += SessionPlace::WORK;
         let next = self.sessions.change_some(place, SessionPlace::STEP, |session| {
             session.classify(&self.queue_policy);
-            self.work += self.queued.count_again(session.account(), &session.durable.queue);
-            self.work += self.queue_policy.classes.len();
+            self.step.work += self.queued.count_again(session.account(), &session.durable.queue);
+            self.step.work += self.queue_policy.classes.len();
         });
         if let Some(next) = next {
-            self.defer(Rest::Classify(next));
+            self.step.defer(Rest::Classify(next));
         }
     }
 
@@ -154,7 +154,7 @@ impl Shard {
         if policy.overflow != Overflow::Refuse || !policy.is_full(session, bytes) {
             return false;
         }
-        self.dropped_queue_expired += remove_expired(session, &mut self.queued, self.now_ms, &mut self.work);
+        self.dropped_queue_expired += remove_expired(session, &mut self.queued, self.step.now_ms, &mut self.step.work);
         policy.is_full(session, bytes)
     }
 
@@ -171,12 +171,12 @@ impl Shard {
         let Some(session) = self.sessions.get_mut(client_id) else { return Err(self.queue_policy.overflow) };
         let (policy, bytes) = (self.queue_policy.limits(session.class), queued.size());
         // Such a queue loses only what has no publisher. Either that is refused, or the queue exceeds its limit.
-        let keeps_published = self.version.has_lossless_space()
+        let keeps_published = self.step.version.has_lossless_space()
             && policy.overflow == Overflow::Refuse
-            && !may_exceed_limits(self.version, policy.overflow, &queued);
+            && !may_exceed_limits(self.step.version, policy.overflow, &queued);
         let has_room = |session: &Session, totals: &QueueTotals| {
             let is_within_reserve = || {
-                may_exceed_limits(self.version, policy.overflow, &queued)
+                may_exceed_limits(self.step.version, policy.overflow, &queued)
                     && !policy.with_reserve().is_full(session, bytes)
             };
             let is_promised = keeps_published && assurance == Assurance::Promised;
@@ -187,7 +187,8 @@ impl Shard {
         let mut fits = has_room(session, &self.queued);
         if !fits {
             let from = droppable_from(session);
-            self.dropped_queue_expired += remove_expired(session, &mut self.queued, self.now_ms, &mut self.work);
+            self.dropped_queue_expired +=
+                remove_expired(session, &mut self.queued, self.step.now_ms, &mut self.step.work);
             while policy.is_full(session, bytes) && policy.overflow == Overflow::DropOldest {
                 let span = session.durable.queue.next() - session.durable.queue.first();
                 // If the oldest messages stay in flight for long, dropping those behind them leaves gaps.
@@ -201,8 +202,8 @@ impl Shard {
         }
         if fits {
             self.queued.add(session.account(), &queued);
-            match self.version.has_long_queues() {
-                true => self.backlogs.push(session, queued, self.now_ms, head_bytes_max),
+            match self.step.version.has_long_queues() {
+                true => self.backlogs.push(session, queued, self.step.now_ms, head_bytes_max),
                 false => session.durable.queue.push(queued),
             }
         } else {

@@ -104,7 +104,7 @@ impl Shard {
             // The copies that readers share take disk beside their segments, and get none of the room for tails.
             _ if self.queued.interned().bytes() > plenty_bytes - limits::SEGMENT_BYTES => limits::RUN_BYTES_MIN,
             0 => limits::HEAD_BYTES_MAX,
-            2.. if self.version.has_space_rule() => limits::RUN_BYTES_MIN,
+            2.. if self.step.version.has_space_rule() => limits::RUN_BYTES_MIN,
             _ => limits::RUN_BYTES_MAX,
         }
     }
@@ -145,7 +145,7 @@ impl Shard {
         };
         let account = Account::new(&session.client_id, session.owner.as_ref(), session.class);
         let queue = &mut *session.durable.queue;
-        if queue.backlog.oldest_run().is_some_and(|run| run.expires_at_ms <= self.now_ms) {
+        if queue.backlog.oldest_run().is_some_and(|run| run.expires_at_ms <= self.step.now_ms) {
             self.dropped_queue_expired += queue.backlog.drop_some(u64::MAX, &mut self.queued, account);
             return;
         }
@@ -154,13 +154,13 @@ impl Shard {
             portion_bytes,
             &mut self.queued,
             account,
-            &mut self.segment_io,
-            &self.spill_buffer,
-            self.version,
+            &mut self.step.segment_io,
+            &self.step.spill_buffer,
+            self.step.version,
         );
         for queued in taken.into_iter().flatten() {
-            self.work += 1;
-            if queued.message.expires_at_ms() <= self.now_ms {
+            self.step.work += 1;
+            if queued.message.expires_at_ms() <= self.step.now_ms {
                 self.queued.subtract(account, &queued);
                 self.dropped_queue_expired += 1;
             } else {
@@ -179,7 +179,7 @@ impl Shard {
 
     /// Deletes the backlog of a deleted session, unless other members of a shared subscription have to get some of it.
     pub(crate) fn forget_backlog(&mut self, mut backlog: Backlog, account: Account<'_>) {
-        self.work += backlog.work();
+        self.step.work += backlog.work();
         if backlog.has_addressed() {
             self.queued.subtract_protected(account, backlog.amount());
             self.queued.quotas.enter(account, |ledger| ledger.release_backlog(&backlog));
@@ -201,12 +201,12 @@ impl Shard {
             usize::MAX,
             &mut self.queued,
             Account::NOBODY,
-            &mut self.segment_io,
-            &self.spill_buffer,
-            self.version,
+            &mut self.step.segment_io,
+            &self.step.spill_buffer,
+            self.step.version,
         );
         for queued in taken.into_iter().flatten() {
-            self.work += 1;
+            self.step.work += 1;
             self.queued.subtract(Account::NOBODY, &queued);
             if queued.message.is_for_one() {
                 self.unassigned.put(queued.message.message());
@@ -222,7 +222,7 @@ impl Shard {
     /// that would copy what the readers have in memory.
     fn is_worth_sealing(&self) -> bool {
         let bytes = self.queued.resident_bytes().saturating_sub(self.queued.interned().bytes());
-        !self.version.has_shared_copies() || (self.backlogs.has_grown && bytes >= limits::SEGMENT_BYTES / 2)
+        !self.step.version.has_shared_copies() || (self.backlogs.has_grown && bytes >= limits::SEGMENT_BYTES / 2)
     }
 
     /// The sessions for the next segment. It is freed only with its last run, so they should lose their messages at the same time.
@@ -243,18 +243,19 @@ impl Shard {
     }
 
     fn seal_sessions(&mut self) {
-        let (mut sealing, protected) = (Sealing::begin(&self.segment_io, self.version), self.queue_policy.protected());
+        let (mut sealing, protected) =
+            (Sealing::begin(&self.step.segment_io, self.step.version), self.queue_policy.protected());
         let mut is_protected = false;
         for client_id in self.sessions_to_seal() {
             if let Some(session) = self.sessions.get_mut(&client_id) {
                 is_protected = protected.contains(session.class);
                 let account = Account::new(&session.client_id, session.owner.as_ref(), session.class);
                 sealing.add(&mut session.durable.queue.backlog, &mut self.queued, account);
-                self.work += 1;
+                self.step.work += 1;
             }
         }
         self.join_receivers(&mut sealing, is_protected);
-        self.work += sealing.finish(&mut self.segment_io, &mut self.queued);
+        self.step.work += sealing.finish(&mut self.step.segment_io, &mut self.queued);
     }
 
     /// Lets the other receivers of a segment's broadcasts use its copy. Protected queues keep theirs apart, so that a drop frees space.
@@ -264,7 +265,7 @@ impl Shard {
         while allowance.items > 0
             && let Some(client_id) = candidates.next()
         {
-            self.work += 1;
+            self.step.work += 1;
             if let Some(session) = self.sessions.get_mut(client_id)
                 && session.durable.queue.backlog.tail_bytes() > 0
                 && protected.contains(session.class) == is_protected

@@ -80,7 +80,7 @@ impl Shard {
         let stubs = session.durable.queue.stubs(0);
         let needless = stubs.filter(|(number, stub)| !stub.needs_release(*number, session.durable.sent_to));
         for number in needless.map(|(number, _)| number).collect::<Vec<_>>() {
-            self.work += 1;
+            self.step.work += 1;
             if let Some(stub) = session.durable.queue.acknowledge(Ack::Done(number)) {
                 self.queued.subtract(session.account(), &stub);
             }
@@ -94,7 +94,7 @@ impl Shard {
         client_id: ClientId,
         removal: Removal,
     ) -> Option<Outcome> {
-        if !self.version.has_queue_removal() {
+        if !self.step.version.has_queue_removal() {
             self.streams.refuse(requester.0, requester.1);
             return Some(Outcome::Refused(Refusal::Unavailable));
         }
@@ -104,7 +104,7 @@ impl Shard {
         };
         let sent_to = session.durable.sent_to.max(if session.holder.is_some() { presumed_sent(session) } else { 0 });
         let number = session.durable.queue.first();
-        self.defer(Rest::Remove(Removing { requester, client_id, removal, number, sent_to, dropped: 0 }));
+        self.step.defer(Rest::Remove(Removing { requester, client_id, removal, number, sent_to, dropped: 0 }));
         None
     }
 
@@ -120,10 +120,10 @@ impl Shard {
     /// Continues a removal, and answers it at its end.
     pub(crate) fn remove_some(&mut self, mut removing: Removing, effects: &mut Vec<Effect>) {
         loop {
-            if self.is_step_over() {
-                return self.defer(Rest::Remove(removing));
+            if self.step.is_over() {
+                return self.step.defer(Rest::Remove(removing));
             }
-            self.work += 1;
+            self.step.work += 1;
             if !self.remove_next(&mut removing) {
                 break;
             }
@@ -161,7 +161,7 @@ impl Shard {
         self.queued.subtract(session.account(), &old);
         if old.needs_release(number, removing.sent_to) || (session.holder.is_some() && number <= removing.sent_to) {
             let placeholder = old.message.message().placeholder();
-            let message = Stored::new(&self.spill_buffer, &placeholder, old.message.stored_at_ms());
+            let message = Stored::new(&self.step.spill_buffer, &placeholder, old.message.stored_at_ms());
             let stub = Queued { message, received: old.qos == QoS::ExactlyOnce, ..old };
             self.queued.add(session.account(), &stub);
             session.durable.queue.replace(number, stub);
@@ -182,7 +182,7 @@ impl Shard {
         if let Removal::First(Some(id)) = removing.removal {
             let part = backlog.part_from(Start::Offset(backlog.first()));
             // The step ends here until the replica has supplied the run.
-            let Some(items) = self.segment_io.read(part, self.queued.segments()) else { return true };
+            let Some(items) = self.step.segment_io.read(part, self.queued.segments()) else { return true };
             if !items.first().is_some_and(|first| id.names(QueuePlace::Backlog(first.offset), &first.message)) {
                 return false;
             }

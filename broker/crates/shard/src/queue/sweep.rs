@@ -98,7 +98,7 @@ impl Shard {
         if expires_at_ms == u64::MAX {
             return;
         }
-        if !self.version.has_planned_sweeps() {
+        if !self.step.version.has_planned_sweeps() {
             return self.plan_full_sweep(expires_at_ms);
         }
         for client_id in client_ids {
@@ -110,19 +110,19 @@ impl Shard {
 
     /// Plans a sweep for the queues from a place on, in place of the full sweep that an earlier cluster version has planned.
     pub(crate) fn plan_all_sweeps(&mut self, place: SessionPlace, at_ms: u64) {
-        self.work += SessionPlace::STEP;
+        self.step.work += SessionPlace::STEP;
         let next = self.sessions.change_some(place, SessionPlace::STEP, |session| {
             if session.durable.queue.len() > 0 {
                 self.sweeps.plan(session, at_ms);
             }
         });
-        self.rest.extend(next.map(|next| Rest::PlanSweeps(next, at_ms)));
+        self.step.rest.extend(next.map(|next| Rest::PlanSweeps(next, at_ms)));
     }
 
     /// Sweeps a batch of queues before the next command, if any are due.
     pub(crate) fn begin_sweep(&mut self) {
-        match self.sweep_due_ms().is_some_and(|at_ms| at_ms <= self.now_ms) {
-            true if self.version.has_planned_sweeps() => self.defer(Rest::Sweep(limits::SWEEP_BATCH_ITEMS)),
+        match self.sweep_due_ms().is_some_and(|at_ms| at_ms <= self.step.now_ms) {
+            true if self.step.version.has_planned_sweeps() => self.step.defer(Rest::Sweep(limits::SWEEP_BATCH_ITEMS)),
             true => self.begin_full_sweep(),
             false => {}
         }
@@ -130,11 +130,11 @@ impl Shard {
 
     /// Sweeps the first due queue, or one of its runs. `items_left` is the rest of the batch, which must be the same on all replicas.
     pub(crate) fn sweep_next(&mut self, items_left: usize) {
-        let due = self.sweeps.first().filter(|(at_ms, _)| *at_ms <= self.now_ms);
+        let due = self.sweeps.first().filter(|(at_ms, _)| *at_ms <= self.step.now_ms);
         let Some(client_id) = due.map(|(_, client_id)| client_id.clone()) else { return };
         let Some(session) = self.sessions.get_mut(&client_id) else { return };
         // A step that is repeated for a run finds the head swept.
-        let expired = remove_expired(session, &mut self.queued, self.now_ms, &mut self.work);
+        let expired = remove_expired(session, &mut self.queued, self.step.now_ms, &mut self.step.work);
         self.dropped_queue_expired += expired;
         self.backlogs.check(session);
         let items = match self.sweep_run(&client_id) {
@@ -142,8 +142,8 @@ impl Shard {
             RunSweep::Awaited => 0,
             RunSweep::NoneDue => 1 + expired as usize + self.plan_next_sweep(&client_id),
         };
-        self.work += items;
-        self.rest.extend(items_left.checked_sub(items).map(Rest::Sweep));
+        self.step.work += items;
+        self.step.rest.extend(items_left.checked_sub(items).map(Rest::Sweep));
     }
 
     /// Removes the expired messages from the first run of a session that has many.
@@ -152,16 +152,16 @@ impl Shard {
         let Some(session) = self.sessions.get_mut(client_id).filter(with_backlog) else { return RunSweep::NoneDue };
         let account = Account::new(&session.client_id, session.owner.as_ref(), session.class);
         let backlog = &mut *session.durable.queue.backlog;
-        self.work += backlog.work();
-        let due = backlog.runs().iter().enumerate().find(|(_, run)| run.sweep_due_ms() <= self.now_ms);
+        self.step.work += backlog.work();
+        let due = backlog.runs().iter().enumerate().find(|(_, run)| run.sweep_due_ms() <= self.step.now_ms);
         let Some((index, run)) = due else { return RunSweep::NoneDue };
-        let items = match run.expires_at_ms <= self.now_ms {
+        let items = match run.expires_at_ms <= self.step.now_ms {
             true => Some(Vec::new()),
-            false => self.segment_io.read(Part::Run(run), self.queued.segments()),
+            false => self.step.segment_io.read(Part::Run(run), self.queued.segments()),
         };
         let Some(mut items) = items else { return RunSweep::Awaited };
-        self.work += items.len();
-        items.retain(|item| item.expires_at_ms() > self.now_ms);
+        self.step.work += items.len();
+        items.retain(|item| item.expires_at_ms() > self.step.now_ms);
         self.dropped_queue_expired += backlog.keep_in_run(index, &items, &mut self.queued, account);
         RunSweep::Swept
     }

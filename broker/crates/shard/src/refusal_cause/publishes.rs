@@ -119,7 +119,7 @@ pub fn describe(shard: &Shard, refuser: Refuser<'_>, message: &EncodedMessage) -
 /// The name of that holder, and the number of its quota if that is the cause.
 fn find_shortage(shard: &Shard, refuser: Refuser<'_>, encoded: &EncodedMessage) -> Option<(Arc<str>, Option<usize>)> {
     let message = encoded.view();
-    let claim = || Claim::of(shard.version, &message);
+    let claim = || Claim::of(shard.step.version, &message);
     let of_session = |client_id: Arc<str>| {
         let (_, quota) = shard.shortage_of(&client_id, message.size() + QUEUE_ENTRY_BYTES, claim)?;
         Some((client_id, quota))

@@ -30,7 +30,7 @@ impl Shard {
         let mut unnamed = if is_whole { mem::take(&mut restricted.subscriptions) } else { Default::default() };
         let mut budget = Budget(limits::COMPARISON_BYTES_MAX);
         for RightsChange { filter, restriction } in changes {
-            self.work += filter_work(&filter);
+            self.step.work += filter_work(&filter);
             let earlier = restricted.subscriptions.remove(&filter).or_else(|| unnamed.remove(&filter));
             let is_stored = session.durable.subscriptions.get(&filter).is_some();
             let has_room = is_stored || restricted.subscriptions.len() < limits::RESTRICTIONS_MAX;
@@ -39,11 +39,11 @@ impl Shard {
             let is_adopted = !is_stored || grace_ms == 0 || (restricted.is_inherited && !restriction.reads.is_empty());
             let suspension = match is_adopted || faults::has(Bug::ForgetWithheld) {
                 true => None,
-                false => suspension(&filter, earlier, &restriction, self.now_ms, &mut budget),
+                false => suspension(&filter, earlier, &restriction, self.step.now_ms, &mut budget),
             };
             restricted.subscriptions.insert(filter, RestrictedSubscription { restriction, suspension });
         }
-        self.work += (limits::COMPARISON_BYTES_MAX - budget.0) / COMPARED_BYTES_PER_WORK;
+        self.step.work += (limits::COMPARISON_BYTES_MAX - budget.0) / COMPARED_BYTES_PER_WORK;
         restricted.grace_ms = grace_ms;
         if is_whole {
             (restricted.epoch, restricted.is_inherited) = (epoch, false);

@@ -157,7 +157,7 @@ impl Shard {
                 Ack::Received(number)
             });
         }
-        self.work += reader.batch();
+        self.step.work += reader.batch();
         self.restrictions.change(&client_id, |restricted| restricted.stopped_at = Some(number));
         self.drop_unsent(&client_id, acks, effects);
         Outcome::Done

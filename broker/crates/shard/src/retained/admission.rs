@@ -32,7 +32,7 @@ impl Shard {
     /// session has to wait for that.
     pub(super) fn find_room_for_page(&self, client_id: &str, page: &StoredPage) -> Option<Admitted> {
         match page.outline.bytes {
-            bytes @ 1.. if self.version.has_counted_copies() => self.find_room(client_id, bytes).ok(),
+            bytes @ 1.. if self.step.version.has_counted_copies() => self.find_room(client_id, bytes).ok(),
             _ => Some(Admitted::WithinLimits),
         }
     }
@@ -56,11 +56,11 @@ impl Shard {
         if has_room && (self.has_plenty_for_pages() || page.was_queued || bytes <= LARGE_PAGE_BYTES) {
             return Some(Placement::Head);
         }
-        let is_growing = !queue.backlog.is_empty() && self.now_ms < queue.backlog.next_time(0, 0) + GROWING_MS;
-        if !(has_room || is_growing) || self.now_ms < self.next_rationed_page_ms {
+        let is_growing = !queue.backlog.is_empty() && self.step.now_ms < queue.backlog.next_time(0, 0) + GROWING_MS;
+        if !(has_room || is_growing) || self.step.now_ms < self.next_rationed_page_ms {
             return None;
         }
-        self.next_rationed_page_ms = self.now_ms + (bytes / RATIONED_BYTES_PER_MS) as u64;
+        self.next_rationed_page_ms = self.step.now_ms + (bytes / RATIONED_BYTES_PER_MS) as u64;
         Some(if has_room { Placement::Head } else { Placement::End })
     }
 

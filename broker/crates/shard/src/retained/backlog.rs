@@ -162,7 +162,7 @@ impl Shard {
         }
         session.durable.retained_backlog.advance(filter, next);
         session.durable.retained_backlog.shrink();
-        self.work += wanted.len();
+        self.step.work += wanted.len();
         if admitted == Admitted::OnLoan && !wanted.is_empty() {
             self.lend(client_id, wanted.iter().map(|(stored, _)| stored.size() + QUEUE_ENTRY_BYTES).sum());
         }
@@ -186,7 +186,7 @@ impl Shard {
     /// queue is at a limit of its own.
     fn enqueue_shared(&mut self, client_id: &str, queued: &Queued, placement: Placement) -> Option<Stored> {
         let (room, head_bytes_max) = (self.shared_room(), self.head_bytes_max());
-        let session = self.sessions.get_mut(client_id).filter(|_| self.version.has_shared_copies())?;
+        let session = self.sessions.get_mut(client_id).filter(|_| self.step.version.has_shared_copies())?;
         let (policy, amount) = (self.queue_policy.limits(session.class), session.durable.queue.amount());
         if amount.items as u64 >= policy.messages_max
             || (amount.bytes + queued.size()) as u64 > policy.bytes_max
@@ -207,7 +207,7 @@ impl Shard {
                 queue.backlog = Default::default();
                 queue.push(queued);
             }
-            Placement::End => self.backlogs.push(session, queued, self.now_ms, head_bytes_max),
+            Placement::End => self.backlogs.push(session, queued, self.step.now_ms, head_bytes_max),
         }
         self.plan_sweep([client_id], copy.expires_at_ms());
         Some(copy)

@@ -58,7 +58,7 @@ impl Shard {
     /// belongs to their subscription, and ends it before the queue is so long that it could lose a message or slow a publisher.
     #[cold]
     pub(crate) fn postpone(&mut self, client_id: &ClientId, message: &Stored) {
-        let Some(session) = self.sessions.get(client_id).filter(|_| self.version.has_postponements()) else {
+        let Some(session) = self.sessions.get(client_id).filter(|_| self.step.version.has_postponements()) else {
             return;
         };
         let (queue, policy) = (&session.durable.queue, self.queue_policy.limits(session.class));
@@ -70,8 +70,8 @@ impl Shard {
             Some(_) => return,
             // Retained messages must not pass those that were queued before the subscription.
             None if is_long || !queue.backlog.is_empty() => None,
-            None if session.durable.retained_backlog.matches(message.encoded().view().topic, &mut self.work) => {
-                Some(self.now_ms + RETAINED_FIRST_MS)
+            None if session.durable.retained_backlog.matches(message.encoded().view().topic, &mut self.step.work) => {
+                Some(self.step.now_ms + RETAINED_FIRST_MS)
             }
             None => return,
         };
@@ -81,7 +81,7 @@ impl Shard {
 
     /// Ends one wait whose time is over. False if there is none.
     pub(crate) fn end_overdue_postponement(&mut self) -> bool {
-        let first = self.backlogs.postponements.deadlines.first().filter(|(at_ms, _)| *at_ms <= self.now_ms);
+        let first = self.backlogs.postponements.deadlines.first().filter(|(at_ms, _)| *at_ms <= self.step.now_ms);
         let Some((_, client_id)) = first.cloned() else { return false };
         self.backlogs.postponements.set(&client_id, None);
         self.sessions.get(&client_id).into_iter().for_each(|session| self.backlogs.check(session));

@@ -104,8 +104,8 @@ impl RecentPages {
 impl Shard {
     /// The page of a [`Command::Enqueue`]. It is kept even if the queue has no room, since the session will ask again.
     pub(crate) fn store_page(&mut self, name: Requester, messages: &[Message]) -> StoredPage {
-        let (outline, at_ms) = (Outline::of(messages), self.now_ms);
-        let messages = messages.iter().map(|message| Stored::new(&self.spill_buffer, message, at_ms)).collect();
+        let (outline, at_ms) = (Outline::of(messages), self.step.now_ms);
+        let messages = messages.iter().map(|message| Stored::new(&self.step.spill_buffer, message, at_ms)).collect();
         let page = StoredPage { name, at_ms, outline, was_queued: false, messages };
         if self.keeps_page(outline) {
             self.recent_pages.0.push_back(page.clone());
@@ -116,7 +116,7 @@ impl Shard {
     }
 
     fn keeps_page(&self, outline: Outline) -> bool {
-        self.version.has_shared_copies() && outline.bytes >= PAGE_BYTES_MIN
+        self.step.version.has_shared_copies() && outline.bytes >= PAGE_BYTES_MIN
     }
 
     /// How many of the newest pages stay when these, the newest first, have come.
@@ -152,7 +152,7 @@ impl ProposedPages {
             self.0.iter().rev().map(|(name, of, known)| (*of == outline && known == messages).then_some(*name));
         let applied = shard.recent_pages.0.iter().rev().map(|page| {
             let is_same = page.outline == outline
-                && shard.now_ms < page.at_ms + KEPT_MS / 2
+                && shard.step.now_ms < page.at_ms + KEPT_MS / 2
                 && page.messages.iter().map(Stored::message).eq(messages.iter().cloned());
             is_same.then_some(page.name)
         });

@@ -100,7 +100,7 @@ impl Shard {
     /// When the client of a session has left, or a later time if that is unknown. `None` while it is connected.
     pub(crate) fn left_at_ms(&self, session: &Session) -> Option<u64> {
         if session.is_absent_without_expiry() {
-            return self.version.has_absences().then(|| session.durable.left_at_ms.max(self.absences_from_ms));
+            return self.step.version.has_absences().then(|| session.durable.left_at_ms.max(self.absences_from_ms));
         }
         Some(session.durable.expires_at_ms?.saturating_sub(u64::from(session.expiry_seconds) * 1000))
     }

@@ -28,7 +28,7 @@ impl Shard {
         let client_id = open.client_id.clone();
         let known = self.sessions.get(&client_id);
         // It may be one of very many that have expired, and may not have been deleted yet.
-        let has_expired = known.is_some_and(|session| session.has_expired(self.now_ms));
+        let has_expired = known.is_some_and(|session| session.has_expired(self.step.now_ms));
         // Check the owner before anything changes: another user must not end the connection or clean the session
         // either.
         if let Some(session) = known.filter(|session| !has_expired && session.is_denied_to(&open)) {
@@ -59,13 +59,13 @@ impl Shard {
         if open.clean_start || has_expired {
             self.delete(&client_id, effects);
         }
-        self.wills.fall_due(&client_id, self.now_ms, effects);
+        self.wills.fall_due(&client_id, self.step.now_ms, effects);
         self.wills.cancel(&client_id);
         let has_read_rules = self.read_rules.remove(&client_id).is_some();
         self.epochs += 1;
         let resumed = self.sessions.get(&client_id);
         let was_present = resumed.is_some();
-        if let Some(session) = resumed.filter(|_| self.version.has_suspended_subscriptions()) {
+        if let Some(session) = resumed.filter(|_| self.step.version.has_suspended_subscriptions()) {
             self.restrictions.resume(session, has_read_rules);
         }
         let session = self.sessions.get_or_create(&client_id);
@@ -94,12 +94,12 @@ impl Shard {
         self.session_shares.add(session);
         self.backlogs.check(session);
         session.tell_members(self.restrictions.of(&client_id), effects);
-        self.work += session.memberships_work();
+        self.step.work += session.memberships_work();
         if let Some(arrival) = arrival {
             self.presence.expect(&client_id, arrival);
         }
         let has_will_in_flight = self.wills.is_in_flight(&client_id);
-        if self.evictions.wait(&client_id, (origin, seq), has_will_in_flight, self.now_ms) {
+        if self.evictions.wait(&client_id, (origin, seq), has_will_in_flight, self.step.now_ms) {
             return None;
         }
         Some(self.begun(&client_id, effects))
@@ -108,7 +108,7 @@ impl Shard {
     /// The answer to a CONNECT for the session of another user. Only the client's node can tell whether that user still exists.
     pub(crate) fn denial(&self, session: &Session) -> Outcome {
         match session.absent_owner() {
-            Some(owner) if self.version.has_owner_changes() => Outcome::OwnedBy(owner.clone()),
+            Some(owner) if self.step.version.has_owner_changes() => Outcome::OwnedBy(owner.clone()),
             _ => Outcome::Refused(Refusal::NotOwner),
         }
     }
@@ -131,7 +131,7 @@ impl Shard {
     /// Reports that a connection now holds a client id, and lets the queued messages be sent.
     fn begun(&mut self, client_id: &ClientId, effects: &mut Vec<Effect>) -> Outcome {
         let Some(session) = self.sessions.get(client_id) else { return Outcome::Stale };
-        self.presence.connect(client_id, self.now_ms);
+        self.presence.connect(client_id, self.step.now_ms);
         if session.has_queue() {
             effects.push(Effect::Opened(client_id.clone()));
         }
@@ -157,7 +157,7 @@ impl Shard {
         let (epoch, sent_to) = (session.epoch, presumed_sent(session));
         // Only an accepted CONNECT has a will ([MQTT-3.1.2-7]). One with a delay stays: it stands for the will that it has cancelled.
         let has_delay = session.durable.will.as_ref().is_some_and(|will| will.delay_seconds > 0);
-        let is_void = self.version.has_will_order() && self.evictions.is_waiting(client_id) && !has_delay;
+        let is_void = self.step.version.has_will_order() && self.evictions.is_waiting(client_id) && !has_delay;
         let cause = if is_void { CloseCause::Normal } else { CloseCause::WithWill };
         match self.evictions.stop_waiting(client_id) {
             // Its CONNECT was still waiting, so it never held the client id.
@@ -179,7 +179,7 @@ impl Shard {
             return;
         }
         let has_will_in_flight = self.wills.is_in_flight(client_id);
-        if let Some((origin, seq)) = self.evictions.admit(client_id, has_will_in_flight, self.now_ms) {
+        if let Some((origin, seq)) = self.evictions.admit(client_id, has_will_in_flight, self.step.now_ms) {
             let outcome = self.begun(client_id, effects);
             self.reply(origin, seq, outcome, effects);
         }
@@ -207,7 +207,7 @@ impl Shard {
         effects: &mut Vec<Effect>,
     ) {
         self.let_go(client_id, cause, reason, sent_to, effects);
-        self.wills.fall_due(client_id, self.now_ms, effects);
+        self.wills.fall_due(client_id, self.step.now_ms, effects);
     }
 
     /// Does the same, but a will without a delay waits for the next time that [`Shard::pass_time`] publishes some.
@@ -221,7 +221,7 @@ impl Shard {
     ) {
         let Some(session) = self.sessions.get_mut(client_id) else { return };
         let holder = session.holder.take();
-        self.presence.disconnect(client_id, reason, self.now_ms);
+        self.presence.disconnect(client_id, reason, self.step.now_ms);
         self.evictions.stop_waiting(client_id);
         if sent_to > session.durable.sent_to {
             session.durable.sent_to = sent_to;
@@ -234,31 +234,31 @@ impl Shard {
         self.backlogs.check(session);
         self.restrictions.leave(session);
         session.tell_members(None, effects);
-        self.work += session.memberships_work();
+        self.step.work += session.memberships_work();
         let will = session.set_will(None);
         if let Some(will) = will.as_ref().filter(|_| cause != CloseCause::WithWill) {
             self.wills.discard(will, session.epoch, holder);
         } else if let Some(will) = will {
-            self.wills.put(client_id.clone(), session.epoch, holder, will, self.now_ms);
+            self.wills.put(client_id.clone(), session.epoch, holder, will, self.step.now_ms);
         }
         match session.expiry_seconds {
             0 => self.delete(client_id, effects),
-            NEVER if self.version.has_absences() => session.durable.left_at_ms = self.now_ms,
+            NEVER if self.step.version.has_absences() => session.durable.left_at_ms = self.step.now_ms,
             NEVER => {}
             seconds => {
-                let at = self.now_ms.saturating_add(u64::from(seconds) * 1000);
+                let at = self.step.now_ms.saturating_add(u64::from(seconds) * 1000);
                 session.durable.expires_at_ms = Some(at);
                 self.expiries.insert((at, client_id.clone()));
             }
         }
-        if self.version.has_queue_removal() {
+        if self.step.version.has_queue_removal() {
             self.forget_stubs(client_id);
         }
     }
 
     /// Deletes a session with its subscriptions and queue; a will that waits for its delay need not wait any more.
     pub(crate) fn delete(&mut self, client_id: &ClientId, effects: &mut Vec<Effect>) {
-        self.wills.hasten(client_id, self.now_ms);
+        self.wills.hasten(client_id, self.step.now_ms);
         let Some(mut session) = self.sessions.remove(client_id) else { return };
         self.read_rules.remove(client_id);
         let restricted = self.restrictions.take(client_id);
@@ -271,11 +271,11 @@ impl Shard {
         self.session_shares.subtract(&session);
         self.sweeps.cancel(&mut session);
         if let Some(durable) = session.durable.if_any() {
-            self.work += SESSION_WORK;
+            self.step.work += SESSION_WORK;
             let filters = durable.subscriptions.take().into_keys();
             let (queue, sent_to) = (std::mem::take(&mut durable.queue), durable.sent_to);
             let Session { client_id, owner, class, .. } = session;
-            self.defer(Rest::Forget(LeftBehind { client_id, owner, class, filters, queue, sent_to }));
+            self.step.defer(Rest::Forget(LeftBehind { client_id, owner, class, filters, queue, sent_to }));
         }
     }
 }

@@ -37,7 +37,7 @@ impl Shard {
         self.forget_destinations(gone, effects);
         let waiting = self.evictions.forget(|origin| is_over(gone, origin)).into_iter();
         let ended = EndedIncarnation { gone, place: Some(SessionPlace::default()), lost: BTreeMap::new(), waiting };
-        self.defer(Rest::EndIncarnation(ended));
+        self.step.defer(Rest::EndIncarnation(ended));
     }
 
     /// Takes the next step of that.
@@ -48,13 +48,13 @@ impl Shard {
             let is_held = |session: &&Session| session.holder.is_some_and(|holder| is_over(ended.gone, holder.origin));
             ended.lost.extend(some.filter(is_held).map(|session| (session.client_id.clone(), presumed_sent(session))));
             ended.place = next;
-            self.work += SessionPlace::WORK;
-            self.defer(Rest::EndIncarnation(ended));
+            self.step.work += SessionPlace::WORK;
+            self.step.defer(Rest::EndIncarnation(ended));
         } else if let Some((client_id, sent_to)) = ended.lost.pop_first() {
-            self.defer(Rest::EndIncarnation(ended));
+            self.step.defer(Rest::EndIncarnation(ended));
             self.let_go(&client_id, cause, Reason::NodeLost, sent_to, effects);
         } else if let Some(client_id) = ended.waiting.next() {
-            self.defer(Rest::EndIncarnation(ended));
+            self.step.defer(Rest::EndIncarnation(ended));
             self.admit_waiting(&client_id, effects);
         } else {
             // This comes last: messages that another member on the same node now gets do not count as sent.

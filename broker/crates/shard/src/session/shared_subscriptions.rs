@@ -184,7 +184,7 @@ impl Shard {
         let qos = options.qos.min(message.qos);
         let retain = options.retain_as_published && message.retain;
         let identifiers = Vec::from_iter(options.identifier).into();
-        let message = Stored::new(&self.spill_buffer, &message, self.now_ms);
+        let message = Stored::new(&self.step.spill_buffer, &message, self.step.now_ms);
         let (client_id, is_held) = (session.client_id.clone(), session.holder.is_some());
         let queued = Queued { message, qos, retain, received: false, identifiers };
         if let Err(overflow) = self.enqueue_for(&client_id, queued, Assurance::None, effects) {
@@ -207,7 +207,7 @@ impl Shard {
         restricted: Option<&Restricted>,
         effects: &mut Vec<Effect>,
     ) {
-        self.work += session.memberships_work();
+        self.step.work += session.memberships_work();
         self.sharing.remove(&session.client_id);
         for text in session.members(restricted) {
             effects.push(Effect::RouteRemoved(text));
@@ -241,7 +241,8 @@ impl Shard {
                     self.lease_out(node, message.with_recipient(recipient), None, effects);
                 }
                 NewOwner::To(destination, recipient) => {
-                    let message = Stored::new(&self.spill_buffer, &message.with_recipient(recipient), self.now_ms);
+                    let message =
+                        Stored::new(&self.step.spill_buffer, &message.with_recipient(recipient), self.step.now_ms);
                     let entry = OutboxEntry { message: message.into(), behalf: OnBehalfOf::Nobody };
                     self.traffic.put(destination, entry, self.recoveries());
                     effects.push(Effect::Relayable(destination));

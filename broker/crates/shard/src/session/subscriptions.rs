@@ -69,12 +69,12 @@ impl Shard {
         };
         // Subscriptions share the text with their session.
         let client_id = &session.client_id.clone();
-        while self.work < limits::APPLY_WORK_MAX {
+        while self.step.work < limits::APPLY_WORK_MAX {
             let Some(subscription) = subscriptions.next() else {
                 self.revise_restrictions(client_id, effects);
                 return Some(Outcome::Codes(request.codes));
             };
-            self.work += filter_work(&subscription.filter);
+            self.step.work += filter_work(&subscription.filter);
             let known = session.durable.subscriptions.get(&subscription.filter).is_some();
             if !known {
                 let (owner, more) = (session.owner.as_ref(), filter_amount(&subscription.filter));
@@ -97,7 +97,7 @@ impl Shard {
             if queued && !shared && subscription.options.wants_retained(known) {
                 session.durable.retained_backlog.begin(subscription.filter.clone());
             } else if !queued
-                && self.version.has_retained_backlog_end()
+                && self.step.version.has_retained_backlog_end()
                 && let Some(retained_backlog) = session.retained_backlog_if_any()
             {
                 // A worker does not report the end of a read at QoS 0.
@@ -113,7 +113,7 @@ impl Shard {
             }
             session.durable.subscriptions.insert(filter, options);
         }
-        self.defer(Rest::Subscribe(request, subscriptions));
+        self.step.defer(Rest::Subscribe(request, subscriptions));
         None
     }
 
@@ -128,7 +128,7 @@ impl Shard {
         if held(&mut self.sessions, client_id, request.epoch).is_none() {
             return Some(Outcome::Stale);
         }
-        while self.work < limits::APPLY_WORK_MAX {
+        while self.step.work < limits::APPLY_WORK_MAX {
             let Some(filter) = filters.next() else {
                 self.revise_restrictions(client_id, effects);
                 return Some(Outcome::Codes(request.codes));
@@ -136,7 +136,7 @@ impl Shard {
             let existed = self.remove_subscription(client_id, &filter, effects);
             request.codes.push(if existed { SUCCESS } else { NO_SUBSCRIPTION_EXISTED });
         }
-        self.defer(Rest::Unsubscribe(request, filters));
+        self.step.defer(Rest::Unsubscribe(request, filters));
         None
     }
 
@@ -148,7 +148,7 @@ impl Shard {
         effects: &mut Vec<Effect>,
     ) -> bool {
         let Some(session) = self.sessions.get_mut(client_id) else { return false };
-        self.work += filter_work(filter);
+        self.step.work += filter_work(filter);
         if let Some(retained_backlog) = session.retained_backlog_if_any() {
             retained_backlog.end(filter);
             self.backlogs.check_postponement(session);
@@ -170,17 +170,17 @@ impl Shard {
     /// Removes what a deleted session has left behind. Other members get its messages of shared subscriptions, except those that it has
     /// begun to receive.
     pub(crate) fn forget(&mut self, mut left: LeftBehind, effects: &mut Vec<Effect>) {
-        while !self.is_step_over() {
+        while !self.step.is_over() {
             if let Some(filter) = left.filters.next() {
-                self.work += filter_work(&filter);
+                self.step.work += filter_work(&filter);
                 if shared_filter(&filter).is_none() {
                     self.matching.unsubscribe(&filter, &left.client_id, effects);
                 }
             } else if let Some((number, queued)) = left.queue.if_any().and_then(Queue::take_first) {
-                self.work += 1;
+                self.step.work += 1;
                 self.queued.subtract(Account::new(&left.client_id, left.owner.as_ref(), left.class), &queued);
                 if may_leave(&queued, number, left.sent_to) {
-                    self.work += HAND_ON_WORK;
+                    self.step.work += HAND_ON_WORK;
                     self.unassigned.put(queued.message.message());
                     effects.push(Effect::Unassigned);
                 }
@@ -190,6 +190,6 @@ impl Shard {
                 return self.forget_backlog(backlog.unwrap_or_default(), account);
             }
         }
-        self.defer(Rest::Forget(left));
+        self.step.defer(Rest::Forget(left));
     }
 }

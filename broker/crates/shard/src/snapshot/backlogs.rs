@@ -32,7 +32,7 @@ impl Shard {
     pub(super) fn backlogs_record(&self, place: &mut impl FnMut(&Stored) -> usize) -> BacklogsRecord {
         BacklogsRecord {
             budget_bytes: self.budget_bytes,
-            sealed: self.segment_io.sealed,
+            sealed: self.step.segment_io.sealed,
             segments: self.queued.segments().ids(),
             candidates: self.backlogs.candidates.clone(),
             orphans: self.backlogs.orphans.iter().map(|backlog| backlog.record(place)).collect(),
@@ -48,7 +48,7 @@ impl Shard {
         let BacklogsRecord { budget_bytes, sealed, segments, candidates, orphans, queues, restore } =
             reader.value().await?;
         self.restore = restore;
-        (self.budget_bytes, self.segment_io.sealed, self.backlogs.candidates) = (budget_bytes, sealed, candidates);
+        (self.budget_bytes, self.step.segment_io.sealed, self.backlogs.candidates) = (budget_bytes, sealed, candidates);
         segments.into_iter().for_each(|id| self.queued.add_segment(Segment::stored(id)));
         self.backlogs.orphans = orphans.into_iter().map(backlog).collect::<io::Result<_>>()?;
         for _ in 0..reader.value::<usize>().await? {

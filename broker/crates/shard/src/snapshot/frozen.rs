@@ -62,7 +62,7 @@ impl Freezing {
     pub(super) fn finish(mut self, shard: &Shard) -> Frozen {
         let [mut header, mut evictions, mut publisher_epochs, mut shortage] = <[Chunks; 4]>::default();
         shortage.push(&(&shard.space.reserves, &shard.space.absences, &shard.refusals));
-        header.push(&(format(shard.version), Header::of(shard)));
+        header.push(&(format(shard.step.version), Header::of(shard)));
         evictions.push(&shard.evictions);
         publisher_epochs.push(&shard.publisher_epochs);
 
@@ -70,11 +70,11 @@ impl Freezing {
         let outboxes = OutboxesRecord::of(&shard.traffic, &mut place);
         let leases = shard.leases.records(&mut place);
         let backlogs = shard.backlogs_record(&mut place);
-        let space = shard.version.has_space_rule().then(|| shard.space_record(&mut place));
+        let space = shard.step.version.has_space_rule().then(|| shard.space_record(&mut place));
         let broadcasts = shard.broadcasts.record(place);
         let Freezing { messages, partitions } = self;
         Frozen {
-            version: shard.version,
+            version: shard.step.version,
             header,
             evictions,
             publisher_epochs,

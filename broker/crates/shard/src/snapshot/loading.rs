@@ -31,7 +31,7 @@ use crate::users::Users;
 
 /// The shard of a snapshot, on the spill buffer of `replaced`.
 pub(crate) fn load(replaced: &Shard, bytes: Bytes) -> Steps<io::Result<Shard>> {
-    let mut shard = Shard::on(replaced.spill_buffer.clone());
+    let mut shard = Shard::on(replaced.step.spill_buffer.clone());
     Steps::new(STEP_WORK_MAX, async move |budget| {
         let mut reader = Reader::new(&bytes, budget);
         let client_ids = shard.load_parts(&mut reader).await?;
@@ -66,7 +66,7 @@ impl Shard {
     async fn load_parts(&mut self, reader: &mut Reader<'_>) -> io::Result<Vec<ClientId>> {
         let first: u8 = reader.value().await.map_err(|_| invalid("it is empty"))?;
         let version = ClusterVersion::ALL.into_iter().find(|version| format(*version) == first);
-        self.version =
+        self.step.version =
             version.ok_or_else(|| invalid(format!("version {first} is not known; run the release that wrote it")))?;
         reader.value::<Header>().await?.restore(self);
         self.wills = Wills::read(reader).await?;
@@ -81,14 +81,14 @@ impl Shard {
         self.unassigned = Strays::read(reader).await?;
         self.publisher_epochs = PublisherEpochs::read(reader).await?;
         self.leases = MessageLeases::restored(reader.collect().await?, &messages).ok_or_else(missing)?;
-        if self.version.has_exchange_digests() {
+        if self.step.version.has_exchange_digests() {
             self.load_exchange_parts(reader, |exchange, digest| exchange.digest = Some(digest)).await?;
         }
-        if self.version.has_long_queues() {
+        if self.step.version.has_long_queues() {
             self.load_backlogs(reader, &messages).await?;
         }
         let mut retained_ms: Vec<u64> = Vec::new();
-        if self.version.has_space_rule() {
+        if self.step.version.has_space_rule() {
             self.restore_space(reader.value().await?, &messages).ok_or_else(missing)?;
             self.load_departures(reader, &client_ids).await?;
             retained_ms = reader.collect().await?;
@@ -98,44 +98,44 @@ impl Shard {
             reader.budget.spend(1 + record.len() / WORK_BYTES).await;
             self.retained.add(RetainedEntry::restored(record, retained_ms.get(index).copied().unwrap_or(0)));
         }
-        if self.version.has_presence() {
+        if self.step.version.has_presence() {
             self.presence = Presence::read(reader).await?;
         }
-        if self.version.has_pending_broadcasts() {
+        if self.step.version.has_pending_broadcasts() {
             self.broadcasts = reader.value::<Broadcasts<usize>>().await?.restore(&messages).ok_or_else(missing)?;
         }
-        if self.version.has_planned_sweeps() {
+        if self.step.version.has_planned_sweeps() {
             self.load_sweeps(reader, &client_ids).await?;
         }
-        if self.version.has_scarce_sessions_bound() {
+        if self.step.version.has_scarce_sessions_bound() {
             self.session_shares.scarce_bytes_max = reader.value().await?;
         }
-        if self.version.has_holder_rule() {
+        if self.step.version.has_holder_rule() {
             self.restore_holder_limits(reader.value().await?);
         }
-        if self.version.has_refused_copies() {
+        if self.step.version.has_refused_copies() {
             self.load_exchange_parts(reader, |exchange, to| exchange.refused = Some(to)).await?;
         }
-        if self.version.has_read_rules() {
+        if self.step.version.has_read_rules() {
             self.read_rules = reader.collect().await?;
         }
-        if self.version.has_rejection_marks() {
+        if self.step.version.has_rejection_marks() {
             self.message_queues.restore_rejections(reader.collect().await?);
         }
-        if self.version.has_postponements() {
+        if self.step.version.has_postponements() {
             self.backlogs.postponements = Postponements::restored(reader.collect().await?);
         }
-        if self.version.has_fixed_reserves() {
+        if self.step.version.has_fixed_reserves() {
             (self.space.reserves, self.space.absences, self.refusals) = reader.value().await?;
             self.load_exchange_parts(reader, |exchange, other| exchange.other_receiver = Some(other)).await?;
         }
-        if self.version.has_client_events() {
+        if self.step.version.has_client_events() {
             self.presence.read_client_events(reader).await?;
         }
-        if self.version.has_stored_users() {
+        if self.step.version.has_stored_users() {
             self.users = Users::read(reader).await?;
         }
-        if self.version.has_suspended_subscriptions() {
+        if self.step.version.has_suspended_subscriptions() {
             self.restrictions = Restrictions::read(reader).await?;
         }
         reader.budget.drop_all(messages).await;
@@ -147,7 +147,7 @@ impl Shard {
         let mut bytes = reader.take_last(records.iter().map(|record| record.length as usize).sum())?;
         let mut messages = Vec::with_capacity(records.len());
         for record in records {
-            messages.push(Stored::restored(&self.spill_buffer, &record, bytes.split_to(record.length as usize)));
+            messages.push(Stored::restored(&self.step.spill_buffer, &record, bytes.split_to(record.length as usize)));
             reader.budget.spend(1).await;
         }
         Ok(messages)
@@ -213,7 +213,7 @@ impl Shard {
     async fn rebuild(&mut self, client_ids: Vec<ClientId>, budget: &mut StepBudget) {
         self.space.follow(&self.queue_policy);
         self.queued.reset_protected(self.protected_classes());
-        self.wills.index_unpublished(self.now_ms);
+        self.wills.index_unpublished(self.step.now_ms);
         for client_id in client_ids {
             budget.spend(self.index_subscriptions(&client_id) + self.index_session(client_id)).await;
         }

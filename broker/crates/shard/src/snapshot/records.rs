@@ -75,7 +75,7 @@ struct LeavingRecord {
 impl Header {
     pub(super) fn of(shard: &Shard) -> Header {
         Header {
-            now_ms: shard.now_ms,
+            now_ms: shard.step.now_ms,
             streams: shard.streams.clone(),
             epochs: shard.epochs,
             queue_policy: shard.queue_policy.clone(),
@@ -87,7 +87,7 @@ impl Header {
     }
 
     pub(super) fn restore(self, shard: &mut Shard) {
-        shard.now_ms = self.now_ms;
+        shard.step.now_ms = self.now_ms;
         if !faults::has(Bug::ForgetStreamsInSnapshots) {
             shard.streams = self.streams;
         }

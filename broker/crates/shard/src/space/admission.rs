@@ -35,7 +35,7 @@ impl Shard {
         let room = room.and_then(|in_quota| Ok(in_quota.max(self.find_room_in_store(client_id, bytes)?)));
         // The limits that a leader of release 0.7 has left behind may still ask for a drop.
         room.or_else(|(no_room, quota)| match self.sessions.get(client_id) {
-            _ if !self.version.has_lossless_space() => Err((no_room, quota)),
+            _ if !self.step.version.has_lossless_space() => Err((no_room, quota)),
             Some(of) if self.queue_policy.limits(of.class).makes_room(of, bytes) => Ok(Admitted::WithinLimits),
             _ => Err((NoRoom::Refused, quota)),
         })
@@ -45,7 +45,7 @@ impl Shard {
         if !self.has_own_room(client_id, bytes) {
             return Err((NoRoom::Refused, None));
         }
-        let checks_always = !self.version.has_lossless_space() && self.queued.has_protected();
+        let checks_always = !self.step.version.has_lossless_space() && self.queued.has_protected();
         let is_limiting = |limits: &&Limits| limits.droppable_bytes_max.is_some() || checks_always;
         let Some(of_store) = self.space.limits().filter(is_limiting) else { return Ok(Admitted::WithinLimits) };
         let Some(session) = self.sessions.get(client_id) else { return Ok(Admitted::WithinLimits) };
@@ -128,7 +128,7 @@ impl Shard {
         }
         let Some(session) = self.sessions.get_mut(client_id) else { return };
         effects.push(Effect::Overflowed(ClientId::clone(&session.client_id)));
-        if self.version.has_lossless_space() {
+        if self.step.version.has_lossless_space() {
             self.dropped_queue_full += u64::from(claim == Claim::Will);
             session.durable.dropped += u64::from(claim == Claim::Will);
         } else {

@@ -135,13 +135,13 @@ impl Shard {
 
     pub(crate) fn begin_dropping_offline_states(&mut self, kept_bytes: u64) {
         if !self.restore.is_open {
-            self.defer(Rest::Reclaim(Reclaim::DropOfflineStates(kept_bytes)));
+            self.step.defer(Rest::Reclaim(Reclaim::DropOfflineStates(kept_bytes)));
         }
     }
 
     /// The size of the wills, from the version on in which they count as live data.
     pub(crate) fn will_bytes(&self) -> u64 {
-        if self.version.has_holder_rule() { self.wills.bytes() as u64 } else { 0 }
+        if self.step.version.has_holder_rule() { self.wills.bytes() as u64 } else { 0 }
     }
 
     /// Whether the store has room for the will of a connecting client, in place of the one that its session has.
@@ -178,7 +178,7 @@ pub fn holder_limits(shard: &Shard, quota: Option<usize>) -> Option<&HolderLimit
 pub fn holder_usage(shard: &Shard, quota: Option<usize>, Surveyed { users, overdue_bytes }: Surveyed) -> HolderUsage {
     let surveyed = HolderUsage {
         users,
-        payers: shard.version.has_forgotten_sessions().then(|| PayerUsage::with_overdue(overdue_bytes)),
+        payers: shard.step.version.has_forgotten_sessions().then(|| PayerUsage::with_overdue(overdue_bytes)),
         ..HolderUsage::default()
     };
     match quota {
@@ -194,7 +194,7 @@ pub fn holder_usage(shard: &Shard, quota: Option<usize>, Surveyed { users, overd
 
 /// Whether a shard follows the rule of cluster version 6.
 pub fn has_holder_rule(shard: &Shard) -> bool {
-    shard.version.has_holder_rule()
+    shard.step.version.has_holder_rule()
 }
 
 /// Whether a quota is full enough for its users to be worth a survey.

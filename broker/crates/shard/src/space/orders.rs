@@ -65,7 +65,7 @@ pub(crate) enum Reclaim {
 impl Shard {
     pub(crate) fn space_command(&mut self, command: SpaceCommand) {
         match command {
-            _ if !self.version.has_space_rule() => {}
+            _ if !self.step.version.has_space_rule() => {}
             SpaceCommand::SetLimits(of_store) => {
                 if self.space.limits.as_ref().is_some_and(|old| old.full_queues != of_store.full_queues) {
                     self.note_other_full_queues();
@@ -80,19 +80,19 @@ impl Shard {
             SpaceCommand::Compact => {
                 let (sessions, partitions) = (self.queued.segments(), self.message_queues.totals.segments());
                 let reclaim = match sessions.garbage_bytes() > partitions.garbage_bytes() {
-                    true => Compaction::begin(sessions, &self.segment_io).map(Reclaim::CompactSessions),
-                    false => Compaction::begin(partitions, &self.segment_io).map(Reclaim::CompactPartitions),
+                    true => Compaction::begin(sessions, &self.step.segment_io).map(Reclaim::CompactSessions),
+                    false => Compaction::begin(partitions, &self.step.segment_io).map(Reclaim::CompactPartitions),
                 };
-                self.rest.extend(reclaim.map(Rest::Reclaim));
+                self.step.rest.extend(reclaim.map(Rest::Reclaim));
             }
             SpaceCommand::Quota(command) => self.quota_command(command),
             _ if self.restore.is_open => {}
             SpaceCommand::DropHistory { partition, bytes } => {
                 self.message_queues.shorten_history(partition, bytes as usize)
             }
-            _ if self.version.has_lossless_space() => {}
+            _ if self.step.version.has_lossless_space() => {}
             SpaceCommand::ShrinkPartition { partition, bytes } => {
-                _ = self.message_queues.shrink(partition, bytes as usize, self.version)
+                _ = self.message_queues.shrink(partition, bytes as usize, self.step.version)
             }
             SpaceCommand::ShrinkSessions { level_bytes, live_bytes } => self.level_sessions(level_bytes, live_bytes),
         }
@@ -101,7 +101,7 @@ impl Shard {
     /// Applies a command of the rule that cluster version 7 has added.
     pub(crate) fn payer_command(&mut self, command: Command) {
         match command {
-            _ if !self.version.has_forgotten_sessions() => {}
+            _ if !self.step.version.has_forgotten_sessions() => {}
             Command::SetDropSettings(settings) => self.space.absences.set(settings),
             Command::SetReserves(scope, reserves) => self.space.reserves.set(scope, *reserves),
             Command::Collect(order) => self.begin_collection(*order),
@@ -112,11 +112,11 @@ impl Shard {
     pub(crate) fn reclaim(&mut self, reclaim: Reclaim) {
         let rest = match reclaim {
             Reclaim::CompactSessions(compaction) => {
-                compaction.resume(&mut self.segment_io, &mut self.queued).map(Reclaim::CompactSessions)
+                compaction.resume(&mut self.step.segment_io, &mut self.queued).map(Reclaim::CompactSessions)
             }
-            Reclaim::CompactPartitions(compaction) => {
-                compaction.resume(&mut self.segment_io, &mut self.message_queues.totals).map(Reclaim::CompactPartitions)
-            }
+            Reclaim::CompactPartitions(compaction) => compaction
+                .resume(&mut self.step.segment_io, &mut self.message_queues.totals)
+                .map(Reclaim::CompactPartitions),
             Reclaim::ShrinkSessions(levelling) => return self.level(levelling),
             Reclaim::Collect(collection) => return self.collect(collection),
             Reclaim::TrimRun(client_id) => return self.trim_run(client_id),
@@ -126,12 +126,12 @@ impl Shard {
             Reclaim::DropOfflineStates(bytes) => {
                 let mut drop_one = || {
                     self.retained.offline_state_bytes() as u64 > bytes
-                        && self.retained.remove_oldest_state(self.version)
+                        && self.retained.remove_oldest_state(self.step.version)
                 };
                 (0..limits::APPLY_WORK_MAX / 8).all(|_| drop_one()).then_some(Reclaim::DropOfflineStates(bytes))
             }
         };
-        self.work += limits::APPLY_WORK_MAX / 2;
-        self.rest.extend(rest.map(Rest::Reclaim));
+        self.step.work += limits::APPLY_WORK_MAX / 2;
+        self.step.rest.extend(rest.map(Rest::Reclaim));
     }
 }

@@ -155,7 +155,7 @@ impl Shard {
     /// Whether the groups of a partition all have readers, and the reserve of a quota or of the store has room for so many bytes.
     pub(crate) fn partition_may_borrow(&self, quota: Option<usize>, id: PartitionId, bytes: usize) -> bool {
         // Otherwise a burst to all partitions of a queue could use up the store's reserve of wills.
-        let is_divided = self.version.has_lossless_space() && quota.is_none();
+        let is_divided = self.step.version.has_lossless_space() && quota.is_none();
         let declaration = self.message_queues.declaration_of(id).filter(|_| is_divided);
         let parts = declaration.map_or(1, |of| u64::from(of.partitions.max(1)));
         self.message_queues.unread_bytes_of_readers(id).is_some_and(|unread_bytes| match self.reserves(quota) {
@@ -167,17 +167,19 @@ impl Shard {
 
     /// Notes that a session gets so many bytes from a reserve.
     pub(crate) fn lend(&mut self, client_id: &str, bytes: usize) {
-        let Some(session) = self.sessions.get(client_id).filter(|_| self.version.has_fixed_reserves()) else { return };
+        let Some(session) = self.sessions.get(client_id).filter(|_| self.step.version.has_fixed_reserves()) else {
+            return;
+        };
         let (owed_bytes, reserves) = (self.space.reserves.owed_bytes(session), &mut self.space.reserves);
         let since_ms =
-            reserves.loans.get(client_id).filter(|_| owed_bytes > 0).map_or(self.now_ms, |loan| loan.since_ms);
+            reserves.loans.get(client_id).filter(|_| owed_bytes > 0).map_or(self.step.now_ms, |loan| loan.since_ms);
         reserves.loans.insert(session.client_id.clone(), Loan { bytes: owed_bytes + bytes as u64, since_ms });
     }
 
     /// Since when a session has repaid nothing, and what it owes, if its client is away or has stopped reading.
     pub(crate) fn overdue_loan(&self, session: &Session) -> Option<(u64, u64)> {
         let Loan { since_ms, .. } = *self.space.reserves.loans.get(&session.client_id)?;
-        let is_overdue = (session.holder.is_none() || self.now_ms > since_ms + limits::LOAN_TIMEOUT_MS)
+        let is_overdue = (session.holder.is_none() || self.step.now_ms > since_ms + limits::LOAN_TIMEOUT_MS)
             && self.find_room(&session.client_id, 0) != Ok(super::Admitted::WithinLimits);
         is_overdue.then(|| (since_ms, self.space.reserves.owed_bytes(session)))
     }

@@ -186,7 +186,7 @@ impl Shard {
     pub fn live_bytes(&self) -> u64 {
         let messages =
             self.message_queues.live_bytes() + self.unassigned.bytes() + self.leases.bytes() + self.retained.bytes();
-        let in_outboxes = if self.version.has_counted_copies() { self.traffic.bytes() as u64 } else { 0 };
+        let in_outboxes = if self.step.version.has_counted_copies() { self.traffic.bytes() as u64 } else { 0 };
         self.session_live_bytes()
             + in_outboxes
             + self.will_bytes()
@@ -240,7 +240,7 @@ impl Shard {
         if faults::has(Bug::CountEveryCopy) {
             return self.queued.bytes as u64;
         }
-        let counts_copies = self.version.has_counted_copies() && !faults::has(Bug::HideCopies);
+        let counts_copies = self.step.version.has_counted_copies() && !faults::has(Bug::HideCopies);
         let copy_bytes = if counts_copies { self.queued.interned().bytes() } else { 0 };
         (self.queued.segments().live_bytes() + self.queued.unsealed_bytes() + copy_bytes) as u64
     }

@@ -37,7 +37,7 @@ impl Replicas {
     pub(super) fn say_and_hear(&mut self, origin: NodeIncarnation, commands: Vec<Command>) -> Vec<Outcome> {
         let flows = BTreeSet::from_iter(commands.iter().filter_map(Flow::of_command));
         let outcomes = self.say_all(origin, commands);
-        if self.leader.version.has_ordered_refusals() && outcomes.contains(&Outcome::Refused(Refusal::Quota)) {
+        if self.leader.step.version.has_ordered_refusals() && outcomes.contains(&Outcome::Refused(Refusal::Quota)) {
             self.say_all(origin, flows.into_iter().map(|flow| Command::HeardRefusal(flow, u64::MAX)).collect());
         }
         outcomes

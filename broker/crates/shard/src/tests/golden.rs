@@ -4,6 +4,7 @@ use mqtt_model::cluster_version::ClusterVersion;
 use mqtt_model::state_machine::StateMachine as _;
 use mqtt_test_support::golden::check_golden_bytes;
 
+use crate::steps::Step;
 use crate::{Entry, Shard};
 
 #[test]
@@ -29,6 +30,7 @@ fn golden_bytes_of_stored_users() {
 
 #[test]
 fn golden_format_numbers_of_snapshots() {
-    let format = |version| Shard { version, ..Shard::default() }.snapshot().to_bytes()[0];
+    let format =
+        |version| Shard { step: Step { version, ..Step::default() }, ..Shard::default() }.snapshot().to_bytes()[0];
     assert_eq!(ClusterVersion::ALL.map(format), [6, 8, 9, 10, 11, 12, 13, 14]);
 }

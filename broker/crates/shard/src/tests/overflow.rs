@@ -100,7 +100,7 @@ fn k13_a_full_queue_is_searched_only_when_a_message_may_have_expired() {
     for (now_ms, searches, expired) in [(2_000, false, 0), (5_000, true, 1), (7_000, false, 1), (9_000, true, 2)] {
         given.now_ms = now_ms;
         given.publish("t", "x");
-        let seen = (given.shard.work > 100, given.shard.totals().dropped_queue_expired);
+        let seen = (given.shard.step.work > 100, given.shard.totals().dropped_queue_expired);
         assert_eq!(seen, (searches, expired), "at {now_ms}");
     }
 }

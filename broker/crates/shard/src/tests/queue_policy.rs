@@ -157,7 +157,7 @@ fn k13_a_full_shard_with_nothing_to_drop_does_not_search_its_sessions_for_every_
     for (now_ms, searches) in [(0, true), (1, false), (limits::RELIEF_PAUSE_MS, true)] {
         given.now_ms = now_ms;
         assert_eq!(given.publish("1", "x"), REFUSED);
-        assert_eq!(given.shard.work > SessionPlace::WORK, searches, "{now_ms}");
+        assert_eq!(given.shard.step.work > SessionPlace::WORK, searches, "{now_ms}");
         given.restart();
     }
     assert_eq!(given.queue("0").len(), 80);

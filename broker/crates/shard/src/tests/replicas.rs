@@ -43,7 +43,7 @@ impl Replicas {
     /// Applies an unnumbered command, from cluster version 6 on.
     pub(super) fn add(&mut self, command: Command) {
         let entry = Entry { now_ms: self.now_ms, commands: Vec::new() };
-        let entry = wire::encode_entry(&self.leader, &entry, self.leader.version, vec![command]);
+        let entry = wire::encode_entry(&self.leader, &entry, self.leader.step.version, vec![command]);
         for shard in [&mut self.leader, &mut self.follower] {
             shard.apply(1, &entry, &mut Vec::new()).unwrap();
             while shard.is_applying() {

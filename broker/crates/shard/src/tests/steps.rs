@@ -38,7 +38,7 @@ impl Given {
             let before = figure(&self.shard);
             self.shard.apply_some(&mut effects);
             most = most.max(figure(&self.shard).abs_diff(before));
-            assert!(self.shard.work < limits::APPLY_WORK_MAX * 5 / 4, "a step of {}", self.shard.work);
+            assert!(self.shard.step.work < limits::APPLY_WORK_MAX * 5 / 4, "a step of {}", self.shard.step.work);
         }
         let outcome = effects.into_iter().find_map(|effect| match effect {
             Effect::Reply { outcome, .. } => Some(outcome),
@@ -285,7 +285,7 @@ proptest! {
             whole.apply_entry(entry.clone(), &mut effects);
             stepping.begin_entry(entry);
             while stepping.is_applying() {
-                stepping.work = limits::APPLY_WORK_MAX - 2;
+                stepping.step.work = limits::APPLY_WORK_MAX - 2;
                 stepping.finish_step(&mut stepped);
             }
             prop_assert_eq!(effects, stepped);

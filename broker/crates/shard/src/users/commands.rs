@@ -60,26 +60,26 @@ pub struct Applied {
 
 impl Shard {
     pub(crate) fn user_command(&mut self, command: UserCommand) -> command::Outcome {
-        if !self.version.has_stored_users() {
+        if !self.step.version.has_stored_users() {
             return command::Outcome::Refused(Refusal::Unavailable);
         }
         match command {
             UserCommand::Change { batch, changes, is_store_full } => {
-                self.work += CHANGE_WORK * changes.len();
+                self.step.work += CHANGE_WORK * changes.len();
                 let bytes_before = self.users.table.bytes();
                 let apply = |change| {
                     let has_room = !is_store_full && self.has_room_for_users();
-                    self.users.apply(change, has_room, self.now_ms)
+                    self.users.apply(change, has_room, self.step.now_ms)
                 };
                 // Collecting would reuse the allocation of the changes, which is many times as large.
                 let mut results = Vec::with_capacity(changes.len());
                 results.extend(changes.into_iter().map(apply));
-                self.users.keep_results(batch, results, self.now_ms);
+                self.users.keep_results(batch, results, self.step.now_ms);
                 self.space.publishes += u64::from(self.users.table.bytes() > bytes_before);
             }
             UserCommand::EndSessions(deletions) => self.begin_purge(deletions),
             UserCommand::FinishDeletions(deletions) => {
-                self.work += CHANGE_WORK * deletions.len();
+                self.step.work += CHANGE_WORK * deletions.len();
                 deletions.into_iter().for_each(|deletion| self.users.finish_deletion(deletion));
             }
         }

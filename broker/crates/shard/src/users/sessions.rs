@@ -24,13 +24,17 @@ pub(crate) struct Purge {
 impl Shard {
     pub(super) fn begin_purge(&mut self, mut deletions: Vec<Deletion>) {
         let purged = &mut self.users.header.purged;
-        self.work += deletions.len();
+        self.step.work += deletions.len();
         deletions.retain(|deletion| !purged.contains(deletion));
         let users = BTreeSet::from_iter(deletions.iter().map(|(_, name)| name.clone()));
         purged.extend(deletions);
         purged.drain(..purged.len().saturating_sub(PURGED_MAX));
         if !users.is_empty() {
-            self.defer(Rest::Purge(Purge { users, search: Some(SessionPlace::default()), found: BTreeSet::new() }));
+            self.step.defer(Rest::Purge(Purge {
+                users,
+                search: Some(SessionPlace::default()),
+                found: BTreeSet::new(),
+            }));
         }
     }
 
@@ -41,10 +45,10 @@ impl Shard {
                 session.expiry_seconds > 0 && session.user().is_some_and(|user| purge.users.contains(user))
             });
             purge.found.extend(owned.map(|session| session.client_id.clone()));
-            self.work += SessionPlace::WORK;
-            self.defer(Rest::Purge(Purge { search: next, ..purge }));
+            self.step.work += SessionPlace::WORK;
+            self.step.defer(Rest::Purge(Purge { search: next, ..purge }));
         } else if let Some(client_id) = purge.found.pop_first() {
-            self.defer(Rest::Purge(purge));
+            self.step.defer(Rest::Purge(purge));
             self.discard_wills(&client_id);
             self.delete_session(&client_id, effects);
         }

@@ -29,12 +29,12 @@ pub fn numbered_version(cluster_version: ClusterVersion) -> ClusterVersion {
 /// The bytes of an entry for the log of `shard`. Once that has its [numbered version](numbered_version), each entry sets a later
 /// `cluster_version` until the shard has it. The `unnumbered` commands are left out before version 6.
 pub fn encode_entry(shard: &Shard, entry: &Entry, cluster_version: ClusterVersion, unnumbered: Vec<Command>) -> Bytes {
-    let version = cluster_version.max(shard.version);
-    if shard.version < numbered_version(version) {
+    let version = cluster_version.max(shard.step.version);
+    if shard.step.version < numbered_version(version) {
         encoded(entry)
     } else if !unnumbered.is_empty() && version.has_holder_rule() {
         encoded(&(entry, version, Vec::from_iter(unnumbered.into_iter().filter_map(Trailing::of))))
-    } else if version > shard.version {
+    } else if version > shard.step.version {
         encoded(&(entry, version))
     } else {
         encoded(entry)

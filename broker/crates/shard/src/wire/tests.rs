@@ -15,6 +15,7 @@ use super::*;
 use crate::backup::Record;
 use crate::message_queue::pages::{ReaderCommand, Terms};
 use crate::message_queue::{MessageId, Origin, Start};
+use crate::steps::Step;
 use crate::{Entry, Shard};
 
 const ENTRY: Entry = Entry { now_ms: 9, commands: Vec::new() };
@@ -26,7 +27,7 @@ fn check<T: Serialize + DeserializeOwned + PartialEq + Debug>(value: T, parts: &
 }
 
 fn shard_at(version: ClusterVersion) -> Shard {
-    Shard { version, ..Shard::default() }
+    Shard { step: Step { version, ..Step::default() }, ..Shard::default() }
 }
 
 #[test]

@@ -50,7 +50,7 @@ impl Shard {
         let (left, mut unread) = (group.state.next..span.next, BTreeMap::new());
         for Rejection { offsets, reason } in rejections {
             let reason = Arc::<str>::from(reason);
-            self.work += offsets.len();
+            self.step.work += offsets.len();
             unread.extend(offsets.into_iter().filter(|offset| left.contains(offset)).map(|at| (at, reason.clone())));
         }
         if !unread.is_empty() && !self.has_room_for_dead_letters(reader.partition, &reader.group) {
@@ -67,8 +67,8 @@ impl Shard {
         effects: &mut Vec<Effect>,
     ) -> Option<Outcome> {
         while !commit.unread.is_empty() && self.reject_some(&mut commit, effects).is_some() {}
-        if self.segment_io.awaited().is_some() {
-            self.defer(Rest::Commit(requester, commit));
+        if self.step.segment_io.awaited().is_some() {
+            self.step.defer(Rest::Commit(requester, commit));
             return None;
         }
         Some(self.finish_commit(&commit).map_or(Outcome::NotFound, |()| Outcome::Done))
@@ -84,14 +84,14 @@ impl Shard {
             partition.groups.get_mut(name)?.state.discarded += std::mem::take(&mut commit.unread).len() as u64;
             return Some(());
         };
-        let items = self.segment_io.read(partition.log.part_from(Start::Offset(from)), totals.segments())?;
-        self.work += items.len();
+        let items = self.step.segment_io.read(partition.log.part_from(Start::Offset(from)), totals.segments())?;
+        self.step.work += items.len();
         let later = commit.unread.split_off(&items.last().map_or(u64::MAX, |last| last.offset + 1));
         let (reasons, mut letters) = (std::mem::replace(&mut commit.unread, later), Vec::new());
         // A message that has expired meanwhile was counted as such.
         for item in items.iter().filter(|item| !partition.sweep.removed.contains(item.offset)) {
             let Some(reason) = reasons.get(&item.offset) else { continue };
-            if self.version.has_rejection_marks() {
+            if self.step.version.has_rejection_marks() {
                 partition.groups.get_mut(name)?.rejected.insert(item.offset, 0);
             }
             let message = item.message.decode();
@@ -120,7 +120,7 @@ impl Shard {
         group.progress.committed = span.next;
         partition.sweep.expired += expired;
         self.dropped_queue_expired += expired;
-        self.work += partition.log.work();
+        self.step.work += partition.log.work();
         changed.insert(reader.partition);
         Some(())
     }

@@ -25,7 +25,7 @@ impl Shard {
         effects: &mut Vec<Effect>,
     ) -> Option<Outcome> {
         match command {
-            _ if !self.version.has_pages() => Some(Outcome::Refused(Refusal::Unavailable)),
+            _ if !self.step.version.has_pages() => Some(Outcome::Refused(Refusal::Unavailable)),
             ReaderCommand::Open(ref terms) => {
                 if terms.is_check {
                     return Some(self.reader_outcome(requester.0, &reader, &command));
@@ -34,8 +34,8 @@ impl Shard {
                 if group.is_some_and(|(partition, group)| partition.plan_opening(group, terms).is_ok()) {
                     self.settle_rejections(reader.partition, &reader.group, terms.resume.as_ref(), effects);
                 }
-                if self.segment_io.awaited().is_some() {
-                    self.defer(Rest::Open(requester, reader, command));
+                if self.step.segment_io.awaited().is_some() {
+                    self.step.defer(Rest::Open(requester, reader, command));
                     return None;
                 }
                 self.open_group((requester.0, reader.membership), &reader, terms, effects);
@@ -64,7 +64,7 @@ impl Shard {
     fn open_group(&mut self, key: MemberKey, reader: &Reader, terms: &Terms, effects: &mut Vec<Effect>) -> Option<()> {
         let MessageQueues { partitions, totals, .. } = &mut self.message_queues;
         let partition = partitions.get_mut(&reader.partition)?;
-        self.work += partition.log.work();
+        self.step.work += partition.log.work();
         // Going back must not bring finished messages back.
         partition.discard_finished(totals);
         partition.end_restored_ids();

@@ -44,7 +44,7 @@ pub enum QuotaOrder {
 impl Shard {
     pub(crate) fn quota_command(&mut self, command: QuotaCommand) {
         match command {
-            _ if !self.version.has_quotas() => {}
+            _ if !self.step.version.has_quotas() => {}
             QuotaCommand::Set(quotas) => self.set_quotas(quotas),
             QuotaCommand::Order(name, order) => {
                 if let Some(number) = self.quotas().number_of(&name) {
@@ -66,7 +66,7 @@ impl Shard {
             self.note_other_full_queues();
             self.follow_prefixes();
             self.begin_classifying();
-            self.defer(Rest::Reclaim(Reclaim::CountRetained(None)));
+            self.step.defer(Rest::Reclaim(Reclaim::CountRetained(None)));
         }
     }
 
@@ -80,10 +80,10 @@ impl Shard {
                     self.note_other_full_queues();
                 }
             }
-            _ if self.restore.is_open || self.version.has_lossless_space() => {}
+            _ if self.restore.is_open || self.step.version.has_lossless_space() => {}
             QuotaOrder::ShrinkPartition { partition, bytes } => {
                 if quotas.partitions.get(number).is_some_and(|own| own.contains(&partition)) {
-                    let dropped = self.message_queues.shrink(partition, bytes as usize, self.version);
+                    let dropped = self.message_queues.shrink(partition, bytes as usize, self.step.version);
                     quotas.count(number, Overflow::DropOldest, dropped);
                 }
             }

@@ -74,7 +74,12 @@ impl Shard {
 
     /// The usage of the quota with this index at a time of the cluster's clock; `None` while the shard counts anew.
     pub fn quota_usage(&self, number: usize, now_ms: u64) -> Option<QuotaUsage> {
-        if self.rest.iter().any(|rest| matches!(rest, Rest::Classify(_) | Rest::Reclaim(Reclaim::CountRetained(_)))) {
+        if self
+            .step
+            .rest
+            .iter()
+            .any(|rest| matches!(rest, Rest::Classify(_) | Rest::Reclaim(Reclaim::CountRetained(_))))
+        {
             return None;
         }
         let (quota, standing) = (self.quotas().get(number)?, self.space.quotas.record.standings.get(number)?);

@@ -76,7 +76,7 @@ impl Queues {
         }
         records.push(Record::Complete);
         let mut other = Queues::of(&[]).upgraded();
-        if self.replicas.leader.version.has_rejection_marks() {
+        if self.replicas.leader.step.version.has_rejection_marks() {
             other.replicas.upgrade();
         }
         other.replicas.now_ms = now_ms;
