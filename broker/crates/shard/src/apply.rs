@@ -46,7 +46,7 @@ impl StateMachine for Shard {
     }
 
     fn segments(&self) -> Vec<Rc<Segment>> {
-        self.queued.segments().all().chain(self.message_queues.totals.segments().all()).cloned().collect()
+        self.queued.segments().all().chain(self.message_queues.totals().segments().all()).cloned().collect()
     }
 
     fn segment_bytes(&self) -> u64 {
@@ -143,11 +143,17 @@ impl Shard {
                 self.resume_deferred(rest, effects);
             } else if let Some(numbered) = self.unapplied.next() {
                 self.numbered(numbered, effects);
-            } else if !self.tend_message_queues(effects) && !self.tend_backlogs(effects) {
+            } else if !self.tend_queues(effects) {
                 self.applying = false;
                 return;
             }
         }
+    }
+
+    /// Takes one step of the work at the end of an entry. False if there is none.
+    fn tend_queues(&mut self, effects: &mut Vec<Effect>) -> bool {
+        let (message_queues, mut context) = self.message_queues_with(effects);
+        message_queues.tend(&mut context) || self.tend_backlogs(effects)
     }
 
     /// Applies a command that needs no origin.
@@ -278,11 +284,7 @@ impl Shard {
             Command::FireWill { client_id, epoch, fanout } => self.fire_will(&client_id, epoch, fanout, effects),
             Command::Tick => {
                 self.space.ticked_ms = self.step.now_ms;
-                let wasteful = Vec::from_iter(self.wasteful_tails());
-                if !wasteful.is_empty() {
-                    self.seal_tails(wasteful);
-                }
-                self.message_queues.tick(self.step.now_ms, self.step.version, &mut self.step.work);
+                self.message_queues.tick(&self.space, &mut self.step);
                 self.recent_pages.expire(self.step.now_ms);
                 self.begin_sweep();
                 self.step.defer(Rest::PassTime(limits::TICK_DUE_MAX));
@@ -452,7 +454,7 @@ impl Shard {
             Command::DropQueued { removal, .. } => self.removed_before((origin, seq), *removal),
             Command::Restore(_) => Outcome::Restored(self.restore.answer(None)),
             Command::MessageQueues(QueueCommand::Reader(command)) => {
-                self.reader_outcome(origin, &command.0, &command.1)
+                self.message_queues.reader_outcome(origin, &command.0, &command.1)
             }
             _ => Outcome::Done,
         })

@@ -8,6 +8,7 @@ mod backup;
 mod catalog;
 mod changes;
 mod command;
+pub(crate) mod context;
 mod dead_letters;
 mod declaration;
 mod dispatch;
@@ -36,11 +37,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use mqtt_model::cluster_version::ClusterVersion;
-use mqtt_model::identity::ShardId;
+use mqtt_model::identity::{NodeIncarnation, ShardId};
 use mqtt_model::message::{EncodedMessage, Message, QoS};
 
+use self::context::Context;
 use self::leases::Leases;
 use self::members::{Member, MemberKey};
+use self::pages::{NextPage, PageQuery, UnreadPage};
 use self::partition::{Admission, Partition};
 pub(crate) use self::record::{PartitionRecord, QueuesRecord, SweepRecord};
 use crate::backlog::sealing::Candidates;
@@ -48,12 +51,14 @@ use crate::backup::StoredRecord;
 use crate::command::{Effect, Outcome, Refusal};
 use crate::outbox::Requester;
 use crate::queue::stored::{Outline, Stored};
-use crate::queue::{QueueTotals, Queued};
+use crate::queue::{Cause, QueueTotals, Queued};
 use crate::queue_policy::Overflow;
 use crate::refusal_cause::Limit;
-use crate::space::Assurance;
-use crate::space::reserve::Claim;
+use crate::space::partitions::Allowance;
+use crate::space::quota::QuotaState;
+use crate::space::{Assurance, Space};
 use crate::state_machine::Shard;
+use crate::steps::Step;
 
 pub use address::LeaseKind;
 pub use address::{LeaseAddress, MessageId, PartitionAddress, PartitionId, QueueId, QueueRoute};
@@ -76,7 +81,7 @@ pub(crate) struct MessageQueues {
     members: BTreeMap<MemberKey, Member>,
     leases: Leases,
     /// The messages of all partitions and windows.
-    pub totals: QueueTotals,
+    totals: QueueTotals,
     candidates: Candidates<PartitionId>,
     /// Partitions with a group that may have something to do. Empty between two entries.
     changed: BTreeSet<PartitionId>,
@@ -105,11 +110,16 @@ impl MessageQueues {
         self.partitions.values().filter_map(Partition::history_due_ms).chain(sweeps).min()
     }
 
-    /// Removes the acknowledged messages that were kept for long enough, and begins the sweeps that are due.
-    pub(crate) fn tick(&mut self, now_ms: u64, version: ClusterVersion, work: &mut usize) {
+    /// Seals wasteful tails, removes the acknowledged messages that were kept for long enough, and begins the sweeps that are due.
+    pub(crate) fn tick(&mut self, space: &Space, step: &mut Step) {
+        let (now_ms, version) = (step.now_ms, step.version);
+        let wasteful = Vec::from_iter(self.wasteful_tails(space, version));
+        if !wasteful.is_empty() {
+            self.seal_tails(wasteful, step);
+        }
         let is_due = |partition: &&mut Partition| partition.history_due_ms().is_some_and(|at_ms| at_ms <= now_ms);
         for partition in self.partitions.values_mut().filter(is_due) {
-            *work += partition.log.work();
+            step.work += partition.log.work();
             partition.trim_history(now_ms, &mut self.totals);
             if version.has_backlog_gaps() {
                 partition.trim_finished(now_ms, &mut self.totals);
@@ -139,7 +149,12 @@ impl MessageQueues {
         self.partitions.keys().copied().collect::<Vec<_>>().into_iter().for_each(|id| self.wake(id));
     }
 
-    fn declare(&mut self, catalog: Catalog, shard: ShardId, shards: u16, effects: &mut Vec<Effect>) {
+    fn declare(&mut self, catalog: Catalog, shard: ShardId, shards: u16, context: &mut Context<'_>) {
+        context.step.work += catalog.queues.len() + self.members.len();
+        if context.step.version.has_backlog_gaps() {
+            // A new group, or a new history, must not bring finished messages back.
+            self.partitions.values_mut().for_each(|partition| partition.discard_finished(&mut self.totals));
+        }
         let (old_routes, mut old) = (self.routes(), std::mem::take(&mut self.partitions));
         for queue in catalog.queues.values() {
             for (id, _) in queue.partitions(shards).filter(|(_, of)| *of == shard) {
@@ -152,7 +167,56 @@ impl MessageQueues {
         (self.catalog, self.shards) = (catalog, shards);
         self.seat_members();
         self.wake_all();
-        announce(&old_routes, &self.routes(), effects);
+        announce(&old_routes, &self.routes(), context.effects);
+    }
+
+    /// Stores a message, within the limits of its partition and what space allows. One that `is_moved` from another queue has no
+    /// publisher that could be refused: its source holds it back while this queue is full. Only a dead-letter queue that may drop applies
+    /// its limits to it. False if the message is dropped.
+    fn append(
+        &mut self,
+        (id, message, is_moved): (PartitionId, Stored, bool),
+        Allowance { free_bytes, shortage, quota, is_reserved, drops_for_others }: Allowance,
+        quotas: &mut QuotaState,
+        recoveries: u32,
+        step: &Step,
+    ) -> Result<bool, Limit> {
+        let MessageQueues { partitions, totals, candidates, .. } = self;
+        let Some(partition) = partitions.get_mut(&id) else { return Ok(false) };
+        let queued =
+            Queued { message, qos: QoS::AtLeastOnce, retain: false, received: false, identifiers: Default::default() };
+        let bytes = queued.size();
+        let declared = &partition.queue.declaration;
+        let must_store = is_moved && (!declared.dead_letters || declared.overflow == Overflow::Refuse);
+        let admission = match shortage {
+            _ if must_store => Admission::Store,
+            _ if drops_for_others => {
+                let dropped_before = partition.state.dropped;
+                let admission = partition.drop_for(bytes, step.version, totals);
+                let dropped = partition.state.dropped - dropped_before;
+                quota.into_iter().for_each(|number| quotas.count(number, Overflow::DropOldest, dropped));
+                admission
+            }
+            Some(overflow) if !is_moved || overflow != Overflow::Refuse => {
+                quota.into_iter().for_each(|number| quotas.count(number, overflow, 1));
+                partition.turn_away(overflow, Cause::OldSpaceRule, totals)
+            }
+            _ => partition.make_room(&queued, free_bytes, step.version, totals),
+        };
+        if step.version.has_backlog_gaps() {
+            partition.end_restored_ids();
+        }
+        match admission {
+            Admission::Store => {}
+            Admission::Wait if is_reserved => {}
+            Admission::Drop => return Ok(false),
+            Admission::Refuse if shortage.is_none() => return Err(Limit::Own),
+            Admission::Refuse | Admission::Wait => return Err(Limit::of_scope(quota)),
+        }
+        partition.push(queued, step.now_ms, recoveries, totals);
+        candidates.grown(&id, &partition.log, bytes);
+        self.wake(id);
+        Ok(true)
     }
 }
 
@@ -177,23 +241,16 @@ impl Shard {
         command: QueueCommand,
         effects: &mut Vec<Effect>,
     ) -> Option<Outcome> {
+        let (queues, mut context) = self.message_queues_with(effects);
         match command {
-            _ if !self.step.version.has_message_queues() => return Some(Outcome::Refused(Refusal::Unavailable)),
-            QueueCommand::Declare { catalog, shard, shards }
-                if catalog.revision > self.message_queues.catalog.revision =>
-            {
-                self.step.work += catalog.queues.len() + self.message_queues.members.len();
-                if self.step.version.has_backlog_gaps() {
-                    // A new group, or a new history, must not bring finished messages back.
-                    let MessageQueues { partitions, totals, .. } = &mut self.message_queues;
-                    partitions.values_mut().for_each(|partition| partition.discard_finished(totals));
-                }
-                self.message_queues.declare(catalog, shard, shards, effects);
+            _ if !context.step.version.has_message_queues() => return Some(Outcome::Refused(Refusal::Unavailable)),
+            QueueCommand::Declare { catalog, shard, shards } if catalog.revision > queues.catalog.revision => {
+                queues.declare(catalog, shard, shards, &mut context);
                 self.assign_partitions();
             }
             QueueCommand::Declare { .. } => {}
             QueueCommand::Member(membership, command) => {
-                self.member_command((requester.0, membership), command, effects)
+                queues.member_command((requester.0, membership), command, &mut context)
             }
             QueueCommand::CountOlder(client_id) => {
                 let queue = self.sessions.get(&client_id).map(|session| &session.durable.queue);
@@ -204,16 +261,20 @@ impl Shard {
                     .map_or(0, |queue| queue.len());
                 return Some(Outcome::Stored(u32::try_from(count).unwrap_or(u32::MAX)));
             }
-            QueueCommand::Reader(command) => return self.reader_command(requester, command.0, command.1, effects),
+            QueueCommand::Reader(command) => {
+                return queues.reader_command(requester, command.0, command.1, &mut context);
+            }
             QueueCommand::Change(partition, change) => {
-                return self.change_partition(requester, partition, change, effects);
+                let mut staying = Vec::new();
+                let outcome = queues.change_partition(requester, partition, change, &mut staying, &mut context);
+                staying.into_iter().for_each(|message| _ = self.append_moved(partition, message));
+                return outcome;
             }
         }
         Some(Outcome::Done)
     }
 
-    /// Stores a message from another queue in a partition. It has no publisher that could be refused: its source holds it back while this
-    /// queue is full. Only a dead-letter queue that may drop applies its limits to it.
+    /// Stores a message from another queue in a partition.
     pub(crate) fn append_moved(&mut self, id: PartitionId, message: EncodedMessage) -> Outcome {
         let outline = Outline::of(&message.view());
         self.append(id, Stored::of_encoded(&self.step.spill_buffer, message, outline, self.step.now_ms), None)
@@ -221,58 +282,62 @@ impl Shard {
 
     /// Stores a message in a partition. Without an `assurance` for its publisher, it is [moved](Shard::append_moved).
     pub(crate) fn append(&mut self, id: PartitionId, message: Stored, assurance: Option<Assurance>) -> Outcome {
-        let is_moved = assurance.is_none();
-        let (free, recoveries, encoded_bytes) = (self.unprotected_bytes(), self.recoveries(), message.kept().len());
-        let claim =
-            || if is_moved { Claim::None } else { message.read(|message| Claim::of(self.step.version, message)) };
-        let (shortage, quota) = self.shortage_of_partition(id, encoded_bytes, claim).unzip();
-        let quota = quota.flatten();
-        // Such a message has no publisher that could wait for the room of the shard.
-        let is_reserved =
-            is_moved || (self.is_tight(encoded_bytes) && self.partition_has_reserve(id, encoded_bytes, claim()));
-        let drops_for_others = shortage == Some(Overflow::Refuse)
-            && assurance == Some(Assurance::OthersReceive)
-            && self.message_queues.declaration_of(id).is_some_and(|declared| self.drops_for_others(declared.overflow));
-        let MessageQueues { partitions, totals, candidates, .. } = &mut self.message_queues;
-        let Some(partition) = partitions.get_mut(&id) else { return Outcome::Stored(0) };
-        let queued =
-            Queued { message, qos: QoS::AtLeastOnce, retain: false, received: false, identifiers: Default::default() };
-        let bytes = queued.size();
-        let declared = &partition.queue.declaration;
-        let must_store = is_moved && (!declared.dead_letters || declared.overflow == Overflow::Refuse);
-        let admission = match shortage {
-            _ if must_store => Admission::Store,
-            _ if drops_for_others => {
-                let dropped_before = partition.state.dropped;
-                let admission = partition.drop_for(bytes, self.step.version, totals);
-                let dropped = partition.state.dropped - dropped_before;
-                quota.into_iter().for_each(|number| self.space.quotas.count(number, Overflow::DropOldest, dropped));
-                admission
+        let (allowance, recoveries) = (self.allowance(id, &message, assurance), self.recoveries());
+        let new = (id, message, assurance.is_none());
+        match self.message_queues.append(new, allowance, &mut self.space.quotas, recoveries, &self.step) {
+            Ok(is_stored) => Outcome::Stored(is_stored.into()),
+            Err(limit) => {
+                Outcome::Refused(self.refusal_by(self.message_queues.name_of(id.queue).unwrap_or_default(), limit))
             }
-            Some(overflow) if !is_moved || overflow != Overflow::Refuse => {
-                if let Some(number) = quota {
-                    self.space.quotas.count(number, overflow, 1);
-                }
-                partition.turn_away(overflow)
-            }
-            _ => partition.make_room(&queued, free, self.step.version, totals),
-        };
-        if self.step.version.has_backlog_gaps() {
-            partition.end_restored_ids();
         }
-        let limit = match admission {
-            Admission::Store => None,
-            Admission::Wait if is_reserved => None,
-            Admission::Drop => return Outcome::Stored(0),
-            Admission::Refuse if shortage.is_none() => Some(Limit::Own),
-            Admission::Refuse | Admission::Wait => Some(Limit::of_scope(quota)),
-        };
-        if let Some(limit) = limit {
-            return Outcome::Refused(self.refusal_by(self.message_queues.name_of(id.queue).unwrap_or_default(), limit));
-        }
-        partition.push(queued, self.step.now_ms, recoveries, totals);
-        candidates.grown(&id, &partition.log, bytes);
-        self.message_queues.wake(id);
-        Outcome::Stored(1)
+    }
+
+    /// The message queues, and what their rules need from the other parts.
+    #[inline]
+    pub(crate) fn message_queues_with<'s>(
+        &'s mut self,
+        effects: &'s mut Vec<Effect>,
+    ) -> (&'s mut MessageQueues, Context<'s>) {
+        let recoveries = self.recoveries();
+        let Shard { message_queues, step, space, traffic, .. } = self;
+        (message_queues, Context { step, space, outboxes: traffic, recoveries, effects })
+    }
+}
+
+/// Queries of the shard's leader.
+impl Shard {
+    /// The revision of the catalog that the shard has.
+    pub fn catalog_revision(&self) -> u64 {
+        self.message_queues.catalog.revision
+    }
+
+    /// The shard's partitions.
+    pub fn partitions(&self) -> impl Iterator<Item = PartitionId> {
+        self.message_queues.partitions.keys().copied()
+    }
+
+    /// The status of a partition. Its leader adds whether it is routed, and when it will be full.
+    pub fn partition_status(&self, id: PartitionId) -> Option<PartitionStatus> {
+        Some(self.message_queues.partitions.get(&id)?.status(self.step.version, &self.space, self.free_bytes_for(id)))
+    }
+
+    /// Answers [`Query::MessageStatus`]. It reads no queue segment.
+    pub fn message_status(&self, id: PartitionId, offset: u64) -> Option<PartitionStatus> {
+        self.message_queues.message_status(self.partition_status(id)?, offset)
+    }
+
+    /// Begins to read up to `count` messages of a partition, or of the backlog of one of its groups. `None` if there is no such.
+    pub fn read_partition(&self, id: PartitionId, from: Start, group: Option<&str>, count: usize) -> Option<PageRead> {
+        self.message_queues.read_partition(id, from, group, count, self.step.version)
+    }
+
+    /// Whether there is a page for a reader on this node.
+    pub fn next_page(&self, node: NodeIncarnation, query: &PageQuery) -> NextPage {
+        self.message_queues.next_page(node, query)
+    }
+
+    /// Begins to read a page that is [ready](NextPage::Ready). Messages that have expired at `now_ms` are left out.
+    pub fn read_page(&self, query: PageQuery, now_ms: u64) -> Option<UnreadPage> {
+        self.message_queues.read_page(query, now_ms)
     }
 }

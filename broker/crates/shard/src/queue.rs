@@ -3,6 +3,7 @@
 
 pub(crate) mod block_deque;
 pub(crate) mod budget;
+mod cause;
 mod interned;
 pub(crate) mod long_queues;
 pub(crate) mod overflow;
@@ -19,6 +20,7 @@ use mqtt_model::message::{Message, QoS};
 use mqtt_model::sparse::{EmptyValue, Sparse};
 use serde::{Deserialize, Serialize};
 
+pub(crate) use self::cause::{Cause, Ends, Losses, Tally};
 pub(crate) use self::totals::{Account, QueueTotals};
 use crate::backlog::Backlog;
 use crate::command::{Ack, Delivery};

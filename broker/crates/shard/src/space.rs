@@ -5,6 +5,7 @@
 mod admission;
 pub mod holders;
 pub(crate) mod orders;
+pub(crate) mod partitions;
 pub mod payers;
 pub mod quota;
 pub mod reserve;
@@ -56,6 +57,8 @@ pub(crate) struct Space {
     holder_limits: Option<HolderLimits>,
     /// `queues.per_shard.queue_bytes_max` is not set.
     applies: bool,
+    /// The disk budget that a leader has set last.
+    pub budget_bytes: Option<u64>,
     /// See [`Usage::publishes`]. It is in no snapshot.
     pub publishes: u64,
     /// The time of the last tick. It only paces the leader, and is in no snapshot either.
@@ -114,8 +117,8 @@ impl Limits {
 }
 
 impl Space {
-    pub(crate) fn restored(limits: Option<Limits>) -> Space {
-        Space { limits, ..Space::default() }
+    pub(crate) fn restore_limits(&mut self, limits: Option<Limits>) {
+        self.limits = limits;
     }
 
     pub(crate) fn follow(&mut self, policy: &QueuePolicy) {
@@ -125,6 +128,11 @@ impl Space {
     /// `None` where the rule does not apply.
     pub(crate) fn limits(&self) -> Option<&Limits> {
         self.limits.as_ref().filter(|_| self.applies)
+    }
+
+    /// Whether the store or a quota is full enough for expired messages to be worth a search.
+    pub(crate) fn is_any_filling(&self) -> bool {
+        self.limits().is_some_and(|limits| limits.is_filling) || self.quotas.is_any_filling()
     }
 
     /// What becomes of the new messages of a message queue, if the store has no room for them.

@@ -85,8 +85,6 @@ pub struct Shard {
     pub(crate) absences_from_ms: u64,
     pub(crate) queued: QueueTotals,
     pub(crate) backlogs: SessionBacklogs,
-    /// The disk budget that a leader has set last.
-    pub(crate) budget_bytes: Option<u64>,
     pub(crate) space: Space,
     pub(crate) message_queues: MessageQueues,
     pub(crate) restore: Restore,
@@ -264,7 +262,10 @@ impl Shard {
         let of_parts = [
             (!self.broadcasts.is_empty()).then_some(0),
             // Not at once, or a busy group would have its tail sealed without a pause.
-            self.wasteful_tails().next().map(|_| self.space.ticked_ms + limits::WASTEFUL_TAIL_CHECK_MS),
+            self.message_queues
+                .wasteful_tails(&self.space, self.step.version)
+                .next()
+                .map(|_| self.space.ticked_ms + limits::WASTEFUL_TAIL_CHECK_MS),
             self.heartbeat_interval_ms().map(|interval_ms| self.step.now_ms + interval_ms),
             self.wills.next_due_ms(),
             self.evictions.next_due_ms(),
@@ -308,7 +309,7 @@ impl Shard {
             queued_items: self.queued.items,
             queued_bytes: self.queued.bytes,
             dropped_queue_full: self.dropped_queue_full,
-            dropped_queue_expired: self.dropped_queue_expired,
+            dropped_queue_expired: self.dropped_queue_expired + self.message_queues.totals().ends.expired(),
             retained_items: self.retained.items(),
             retained_bytes: self.retained.bytes(),
             refused_retained_full: self.refused_retained_full,

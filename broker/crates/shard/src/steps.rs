@@ -20,7 +20,7 @@ use crate::legacy::relief::{Relief, Shrink, Survey};
 use crate::legacy::sweep::FullSweep;
 use crate::limits;
 use crate::message_queue::pages::{Committing, Reader, ReaderCommand};
-use crate::message_queue::{Change, PartitionId};
+use crate::message_queue::{Change, PartitionId, QueueCommand};
 use crate::outbox::Requester;
 use crate::presence::Routed;
 use crate::publish::{Broadcast, Publisher};
@@ -110,12 +110,16 @@ impl Shard {
                 (request.origin, request.seq, self.unsubscribe(request, filters, effects))
             }
             Rest::Change((origin, seq), partition, change) => {
-                (origin, seq, self.change_partition((origin, seq), partition, change, effects))
+                (origin, seq, self.queue_command((origin, seq), QueueCommand::Change(partition, change), effects))
             }
             Rest::Open((origin, seq), reader, command) => {
-                (origin, seq, self.reader_command((origin, seq), reader, command, effects))
+                let (queues, mut context) = self.message_queues_with(effects);
+                (origin, seq, queues.reader_command((origin, seq), reader, command, &mut context))
             }
-            Rest::Commit((origin, seq), commit) => (origin, seq, self.commit((origin, seq), commit, effects)),
+            Rest::Commit((origin, seq), commit) => {
+                let (queues, mut context) = self.message_queues_with(effects);
+                (origin, seq, queues.commit((origin, seq), commit, &mut context))
+            }
             Rest::PublishPresence((origin, seq), events) => {
                 (origin, seq, self.publish_presence((origin, seq), events, effects))
             }

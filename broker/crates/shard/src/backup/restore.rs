@@ -143,7 +143,7 @@ impl Shard {
             Record::Retained(message) => self.retained.replace(&message, 0),
             Record::Unassigned { shared, message } => self.unassigned.put(message.with_recipient(member(&shared, ""))),
             Record::Partition(partition) => self.message_queues.restore_partition(partition),
-            Record::Stored(stored) => self.restore_stored(stored),
+            Record::Stored(stored) => self.message_queues.restore_stored(stored, &mut self.step),
             Record::Progress(record) if self.step.version.has_pages() => {
                 self.message_queues.restore_progress(record, effects);
             }

@@ -15,7 +15,7 @@ pub struct QueueUsage {
 
 impl Shard {
     pub(crate) fn set_queue_budget(&mut self, bytes: u64) {
-        (self.budget_bytes, self.next_relief_ms) = (Some(bytes), 0);
+        (self.space.budget_bytes, self.next_relief_ms) = (Some(bytes), 0);
         if self.needs_relief(0) {
             self.begin_relief(None);
         }
@@ -23,7 +23,7 @@ impl Shard {
 
     /// The disk budget that was set last, also if a setting is the limit.
     pub fn last_queue_budget(&self) -> Option<u64> {
-        self.budget_bytes
+        self.space.budget_bytes
     }
 
     /// Whether the queues are beyond the disk budget, and some can shrink.

@@ -9,23 +9,22 @@ use mqtt_model::faults::{self, Bug};
 
 use super::MessageQueues;
 use super::address::PartitionId;
+use super::context::Context;
 use super::metadata::Origin;
 use super::partition::Partition;
-use crate::command::Effect;
-use crate::limits;
+use crate::queue::Cause;
 use crate::queue_policy::Overflow;
-use crate::state_machine::Shard;
 
-impl Shard {
+impl MessageQueues {
     /// Whether a group has a dead-letter queue for which its store or its quota has no room.
-    pub(super) fn is_dead_letter_queue_full(&self, id: PartitionId, group: &str) -> bool {
-        let declared = self.message_queues.declaration_of(id).and_then(|declaration| declaration.group(group));
+    pub(super) fn is_dead_letter_queue_full(&self, id: PartitionId, group: &str, context: &Context<'_>) -> bool {
+        let declared = self.declaration_of(id).and_then(|declaration| declaration.group(group));
         let name = declared.and_then(|group| group.dead_letter_queue.as_ref());
-        let Some(queue) = name.and_then(|name| self.message_queues.catalog.queues.get(name)) else { return false };
+        let Some(queue) = name.and_then(|name| self.catalog.queues.get(name)) else { return false };
         let overflows =
-            [self.space.overflow_of(queue.id), self.space.quotas.overflow_of(queue.id, &queue.declaration.name)];
+            [context.space.overflow_of(queue.id), context.space.quotas.overflow_of(queue.id, &queue.declaration.name)];
         overflows.contains(&Some(Overflow::Refuse))
-            && self.step.version.has_holder_rule()
+            && context.step.version.has_holder_rule()
             && !faults::has(Bug::OverfillDeadLetters)
     }
 
@@ -35,18 +34,18 @@ impl Shard {
         id: PartitionId,
         group: &Arc<str>,
         held: Vec<u64>,
-        effects: &mut Vec<Effect>,
+        context: &mut Context<'_>,
     ) {
-        if held.is_empty() || self.is_dead_letter_queue_full(id, group) {
+        if held.is_empty() || self.is_dead_letter_queue_full(id, group, context) {
             return;
         }
         for offset in held {
-            if self.traffic.bytes() >= limits::SHARD_OUTBOX_BYTES_MAX / 2 {
-                self.message_queues.blocked.insert(id);
+            if !context.may_send() {
+                self.blocked.insert(id);
                 return;
             }
-            self.step.work += 1;
-            self.move_dead_letter(id, group, offset, None, effects);
+            context.step.work += 1;
+            self.move_dead_letter(id, group, offset, None, context);
         }
     }
 
@@ -57,17 +56,17 @@ impl Shard {
         name: &str,
         offset: u64,
         reason: Option<&str>,
-        effects: &mut Vec<Effect>,
+        context: &mut Context<'_>,
     ) -> Option<()> {
-        let MessageQueues { partitions, totals, .. } = &mut self.message_queues;
+        let MessageQueues { partitions, totals, .. } = self;
         let Partition { queue, groups, state, .. } = partitions.get_mut(&id)?;
         let (queue, group) = (queue.clone(), groups.get_mut(name)?);
         let to = queue.declaration.group(name)?.dead_letter_queue.as_ref()?;
         let job = group.finish(offset, totals)?;
-        group.state.dead_lettered += 1;
+        group.end(Cause::DeadLettered, 1, totals);
         let message = job.queued.message.message();
         let origin = Origin::of(&message, state.message_id(&queue, id, offset), job.stored_at_ms);
-        self.send_to_queue(to, message, origin, (&queue.declaration.name, name), reason, effects);
+        self.send_to_queue(to, message, origin, (&queue.declaration.name, name), reason, context);
         Some(())
     }
 }

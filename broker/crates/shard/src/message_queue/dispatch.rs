@@ -8,64 +8,59 @@ use mqtt_model::message::{Message, MessageView};
 
 use super::MessageQueues;
 use super::address::{LeaseAddress, LeaseKind, PartitionAddress, PartitionId};
+use super::context::Context;
 use super::declaration::DEAD_LETTER_PREFIX;
 use super::group::Job;
 use super::leases::Lease;
 use super::members::MemberKey;
 use super::metadata::{Origin, append_reason, properties_with_metadata};
 use crate::backlog::sealing::Sealing;
-use crate::command::{Destination, Effect};
-use crate::limits;
-use crate::outbox::{OnBehalfOf, OutboxEntry, Outgoing};
+use crate::command::Destination;
+use crate::outbox::Outgoing;
 use crate::queue::Account;
 use crate::queue::stored::Stored;
-use crate::state_machine::Shard;
+use crate::steps::Step;
 
-impl Shard {
-    /// Takes one step of the work for message queues at the end of an entry. False if there is none.
-    pub(crate) fn tend_message_queues(&mut self, effects: &mut Vec<Effect>) -> bool {
-        if !self.message_queues.restoring.is_empty() {
-            self.restore_with_gaps();
+impl MessageQueues {
+    /// Takes one step of the work at the end of an entry. False if there is none.
+    pub(crate) fn tend(&mut self, context: &mut Context<'_>) -> bool {
+        let step = &mut *context.step;
+        if !self.restoring.is_empty() {
+            self.restore_with_gaps(step);
         }
-        let queues = &mut self.message_queues;
-        let Some(id) = queues.changed.first().copied() else {
-            return queues.candidates.are_due() && self.seal_partitions();
+        let Some(id) = self.changed.first().copied() else {
+            return self.candidates.are_due() && self.seal_partitions(step);
         };
-        let Some(partition) = queues.partitions.get_mut(&id) else { return queues.changed.remove(&id) };
+        let Some(partition) = self.partitions.get_mut(&id) else { return self.changed.remove(&id) };
         if partition.sweep.is_running() {
-            let expired = partition.sweep.expired;
-            self.step.work +=
-                partition.sweep_next(&mut self.step.segment_io, self.step.now_ms, &mut queues.totals).unwrap_or(0);
-            self.dropped_queue_expired += partition.sweep.expired - expired;
+            step.work += partition.sweep_next(&mut step.segment_io, step.now_ms, &mut self.totals).unwrap_or(0);
             return true;
         }
         match partition.groups.iter().find(|(_, group)| group.is_awake()).map(|(name, _)| name.clone()) {
-            Some(name) => _ = self.read_window(id, &name).and_then(|()| self.lease_window(id, &name, effects)),
+            Some(name) => _ = self.read_window(id, &name, context).and_then(|()| self.lease_window(id, &name, context)),
             None => {
-                partition.follow_groups(self.step.now_ms, self.step.version, &mut queues.totals);
-                queues.changed.remove(&id);
+                partition.follow_groups(step.now_ms, step.version, &mut self.totals);
+                self.changed.remove(&id);
             }
         }
         true
     }
 
     /// Leases the waiting messages of a group to its members, through the outboxes for their nodes.
-    fn lease_window(&mut self, id: PartitionId, name: &Arc<str>, effects: &mut Vec<Effect>) -> Option<()> {
-        let recoveries = self.recoveries();
-        let MessageQueues { partitions, leases, blocked, .. } = &mut self.message_queues;
+    fn lease_window(&mut self, id: PartitionId, name: &Arc<str>, context: &mut Context<'_>) -> Option<()> {
+        let (version, now_ms, mut work) = (context.step.version, context.step.now_ms, 0);
+        let MessageQueues { partitions, leases, blocked, .. } = self;
         let partition = partitions.get_mut(&id)?;
         let group = partition.groups.get_mut(name)?;
         group.sleep();
         let declaration = partition.queue.declaration.group(name)?;
-        let (has_metadata, mut attempts) =
-            (declaration.metadata && self.step.version.has_message_metadata(), Vec::new());
+        let (has_metadata, mut attempts) = (declaration.metadata && version.has_message_metadata(), Vec::new());
         let mut recipients = BTreeMap::new();
         let lease = |(node, membership): MemberKey, offset: u64, job: &Job| {
-            if self.traffic.bytes() >= limits::SHARD_OUTBOX_BYTES_MAX / 2 {
+            if !context.may_send() {
                 return None;
             }
-            let kind = match (declaration.adaptive_prefetch && self.step.version.has_adaptive_prefetch(), job.failures)
-            {
+            let kind = match (declaration.adaptive_prefetch && version.has_adaptive_prefetch(), job.failures) {
                 (false, _) => LeaseKind::Fixed,
                 (true, 0) => LeaseKind::Paced,
                 (true, _) => LeaseKind::PacedRetry,
@@ -83,29 +78,27 @@ impl Shard {
                 });
                 let properties = properties.as_deref().unwrap_or(message.properties);
                 let message = MessageView { topic: &job.topic, properties, recipient: Some(recipient), ..*message };
-                Stored::of_view(&self.step.spill_buffer, &message, self.step.now_ms).into()
+                Stored::of_view(&context.step.spill_buffer, &message, now_ms).into()
             };
             let is_unchanged = !has_metadata && !partition.queue.declaration.dead_letters;
-            let shared = is_unchanged.then(|| Outgoing::readdressed(&job.queued.message, recipient, self.step.now_ms));
+            let shared = is_unchanged.then(|| Outgoing::readdressed(&job.queued.message, recipient, now_ms));
             let (to, message) =
                 (Destination::LeaseHolder(node), shared.flatten().unwrap_or_else(|| job.queued.message.read(copy)));
-            let key = (node, self.traffic.put(to, OutboxEntry { message, behalf: OnBehalfOf::Nobody }, recoveries));
+            let key = (node, context.send(to, message));
             leases.insert(
                 key,
                 Lease { membership, partition: id, group: name.clone(), offset, topic: job.topic.clone() },
             );
-            if effects.last() != Some(&Effect::Relayable(to)) {
-                effects.push(Effect::Relayable(to));
-            }
             Some(key)
         };
         let mut held = Vec::new();
-        let holds = self.step.version.has_holder_rule().then_some(&mut held);
-        let has_leased_all = group.assign(declaration, &mut self.step.work, holds, lease);
+        let holds = version.has_holder_rule().then_some(&mut held);
+        let has_leased_all = group.assign(declaration, &mut work, holds, lease);
+        context.step.work += work;
         attempts.into_iter().for_each(|(offset, attempt)| group.set_attempts(offset, attempt));
         blocked.extend((!has_leased_all).then_some(id));
-        self.release_dead_letters(id, name, held, effects);
-        self.plan_read(id, name, has_leased_all)
+        self.release_dead_letters(id, name, held, context);
+        self.plan_read(id, name, has_leased_all, context)
     }
 
     /// Puts a message into the outbox for its partition of another queue, if there is such a queue. `failed_in` names a queue and a group.
@@ -116,38 +109,36 @@ impl Shard {
         origin: Origin,
         failed_in: (&str, &str),
         reason: Option<&str>,
-        effects: &mut Vec<Effect>,
+        context: &mut Context<'_>,
     ) {
-        let Some(queue) = self.message_queues.catalog.queues.get(name) else { return };
+        let Some(queue) = self.catalog.queues.get(name) else { return };
         let index = PartitionId::index_of(&message.topic, queue.declaration.partitions);
         let address = PartitionAddress { partition: PartitionId { queue: queue.id, index }, group: Some(failed_in) };
-        let to = Destination::Shard(queue.shard(index, self.message_queues.shards));
+        let to = Destination::Shard(queue.shard(index, self.shards));
         let recipient = append_reason(reason, address.text());
-        let recipient = Origin::append(self.step.version.has_message_metadata().then_some(origin), recipient);
-        let message = Stored::new(&self.step.spill_buffer, &message.with_recipient(recipient), self.step.now_ms).into();
-        self.traffic.put(to, OutboxEntry { message, behalf: OnBehalfOf::Nobody }, self.recoveries());
-        if effects.last() != Some(&Effect::Relayable(to)) {
-            effects.push(Effect::Relayable(to));
-        }
+        let recipient = Origin::append(context.step.version.has_message_metadata().then_some(origin), recipient);
+        let message =
+            Stored::new(&context.step.spill_buffer, &message.with_recipient(recipient), context.step.now_ms).into();
+        context.send(to, message);
     }
 
-    fn seal_partitions(&mut self) -> bool {
-        let MessageQueues { partitions, candidates, .. } = &mut self.message_queues;
+    fn seal_partitions(&mut self, step: &mut Step) -> bool {
+        let MessageQueues { partitions, candidates, .. } = self;
         let chosen = candidates.select(|id| partitions.get(id).map_or(0, |partition| partition.log.tail_bytes()));
-        self.seal_tails(chosen);
+        self.seal_tails(chosen, step);
         true
     }
 
-    pub(crate) fn seal_tails(&mut self, chosen: Vec<PartitionId>) {
-        let MessageQueues { partitions, totals, .. } = &mut self.message_queues;
-        let (mut sealing, mut were_read) = (Sealing::begin(&self.step.segment_io, self.step.version), Vec::new());
+    pub(super) fn seal_tails(&mut self, chosen: Vec<PartitionId>, step: &mut Step) {
+        let MessageQueues { partitions, totals, .. } = self;
+        let (mut sealing, mut were_read) = (Sealing::begin(&step.segment_io, step.version), Vec::new());
         for id in chosen {
             let Some(partition) = partitions.get_mut(&id) else { continue };
             let was_read = partition.log.tail().next().is_some_and(|(first, _)| first < partition.read_to());
-            were_read.extend((was_read && self.step.version.has_backlog_gaps()).then_some(id));
+            were_read.extend((was_read && step.version.has_backlog_gaps()).then_some(id));
             sealing.add(&mut partition.log, totals, Account::NOBODY);
         }
-        self.step.work += sealing.finish(&mut self.step.segment_io, totals);
+        step.work += sealing.finish(&mut step.segment_io, totals);
         // Behind an unfinished message, finished ones are sealed too. They stop counting at once.
         were_read
             .into_iter()

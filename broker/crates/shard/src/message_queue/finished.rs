@@ -10,7 +10,7 @@ use super::offsets::Offsets;
 use super::partition::Partition;
 use crate::backlog::run::Run;
 use crate::limits;
-use crate::queue::QueueTotals;
+use crate::queue::{Cause, QueueTotals};
 
 /// History behind an unfinished message gives way in so many parts at most, since finding it takes a walk.
 const HISTORY_PARTS: usize = 16;
@@ -111,7 +111,7 @@ impl Partition {
             };
             self.drop_below(self.log.oldest_run().map_or(self.log.first() + 1, first_kept), totals);
         }
-        self.state.dropped += (unfinished - self.unfinished().items) as u64;
+        self.end(Cause::OldSpaceRule, (unfinished - self.unfinished().items) as u64, totals);
     }
 
     /// Removes finished messages for a new one. False if there are none.

@@ -21,7 +21,7 @@ use super::offsets::Offsets;
 use super::pages::Progress;
 use super::parked::Parked;
 use crate::limits;
-use crate::queue::{QueueTotals, Queued};
+use crate::queue::{Cause, QueueTotals, Queued, Tally};
 
 #[derive(Default)]
 pub(super) struct Group {
@@ -102,6 +102,12 @@ impl Seat {
 }
 
 impl Group {
+    /// So many messages have ended for this group.
+    pub(super) fn end(&mut self, cause: Cause, messages: u64, totals: &mut QueueTotals) {
+        let GroupState { acknowledged, discarded, dead_lettered, .. } = &mut self.state;
+        totals.ends.count(cause, messages, Tally::Group { acknowledged, discarded, dead_lettered });
+    }
+
     pub(super) fn at(next: u64) -> Group {
         Group::restored(GroupState { next, ..GroupState::default() })
     }

@@ -8,7 +8,7 @@ use super::declaration::{Declaration, wrong};
 use super::group::Group;
 use super::partition::{Admission, Partition};
 use crate::backlog::run::Item;
-use crate::queue::QueueTotals;
+use crate::queue::{Cause, QueueTotals};
 use crate::queue_policy::{Overflow, PolicyError};
 
 impl Declaration {
@@ -31,7 +31,7 @@ impl Partition {
     /// cluster version 7 does that.
     pub(super) fn drop_for(&mut self, bytes: usize, version: ClusterVersion, totals: &mut QueueTotals) -> Admission {
         if self.queue.declaration.overflow != Overflow::DropOldest || self.held().bytes < bytes {
-            return self.turn_away(Overflow::DropNewest);
+            return self.turn_away(Overflow::DropNewest, Cause::OldSpaceRule, totals);
         }
         self.drop_oldest(self.log.amount().bytes - self.held().bytes + bytes, version, totals);
         Admission::Store

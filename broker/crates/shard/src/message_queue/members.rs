@@ -8,12 +8,12 @@ use serde::{Deserialize, Serialize};
 
 use super::MessageQueues;
 use super::command::{MemberCommand, Membership, Verdict};
+use super::context::Context;
 use super::declaration::DEAD_LETTER_PREFIX;
 use super::group::intersects;
 use super::leases::{Lease, LeaseKey};
 use super::partition::Partition;
-use crate::command::Effect;
-use crate::state_machine::Shard;
+use crate::queue::Cause;
 
 pub(super) type MemberKey = (NodeIncarnation, Membership);
 
@@ -133,12 +133,12 @@ impl MessageQueues {
     /// Ends a lease whose message was not sent. If that has expired, it counts as expired, and not as acknowledged.
     fn take_back(&mut self, key: LeaseKey, lease: Lease, now_ms: u64) {
         self.settle(key, Verdict::Denied);
-        let Some(Partition { groups, sweep, .. }) = self.partitions.get_mut(&lease.partition) else { return };
-        let Some(group) = groups.get_mut(&lease.group) else { return };
+        let Some(partition) = self.partitions.get_mut(&lease.partition) else { return };
+        let Some(group) = partition.groups.get_mut(&lease.group) else { return };
         let job = group.window().get(lease.offset).filter(|job| job.lease.is_none());
         if job.is_some_and(|job| job.queued.message.expires_at_ms() <= now_ms) {
             group.finish(lease.offset, &mut self.totals);
-            sweep.expired += 1;
+            partition.end(Cause::ExpiredInLease, 1, &mut self.totals);
         }
     }
 
@@ -157,63 +157,55 @@ impl MessageQueues {
         };
         let is_dead_letter = job.has_failed_for_good(declaration);
         group.state.failed += u64::from(matches!(verdict, Verdict::Failed | Verdict::Rejected));
-        let counter = match verdict {
-            Verdict::Done => &mut group.state.acknowledged,
-            Verdict::Rejected if !is_dead_letter => &mut group.state.discarded,
+        let cause = match verdict {
+            Verdict::Done => Cause::Acknowledged,
+            Verdict::Rejected if !is_dead_letter => Cause::Rejected,
             Verdict::Denied | Verdict::Failed | Verdict::Rejected => {
                 group.wait_again(lease.offset);
                 return (is_dead_letter && verdict != Verdict::Denied).then_some(lease);
             }
         };
-        *counter += 1;
+        group.end(cause, 1, &mut self.totals);
         group.finish(lease.offset, &mut self.totals);
         None
     }
-}
 
-impl Shard {
-    pub(super) fn member_command(&mut self, member: MemberKey, command: MemberCommand, effects: &mut Vec<Effect>) {
+    pub(super) fn member_command(&mut self, member: MemberKey, command: MemberCommand, context: &mut Context<'_>) {
         match command {
             MemberCommand::Join { subscription, receive_maximum } => {
-                self.step.work += self.message_queues.partitions.len();
-                self.message_queues.join(member, &subscription, receive_maximum);
+                context.step.work += self.partitions.len();
+                self.join(member, &subscription, receive_maximum);
             }
             MemberCommand::Credit(credit) => {
-                self.step.work += self.message_queues.partitions.len();
-                if self.step.version.has_adaptive_prefetch()
-                    && let Some(known) = self.message_queues.members.get(&member).cloned()
+                context.step.work += self.partitions.len();
+                if context.step.version.has_adaptive_prefetch()
+                    && let Some(known) = self.members.get(&member).cloned()
                 {
-                    self.message_queues.put_member(member, Member { credit: Some(credit), ..known });
+                    self.put_member(member, Member { credit: Some(credit), ..known });
                 }
             }
             MemberCommand::Suspend { successor, sent } => {
-                self.step.work += self.message_queues.partitions.len() + self.message_queues.leases.len() / 8;
-                self.message_queues.replace(
-                    member,
-                    successor,
-                    &sent,
-                    self.step.version.has_adaptive_prefetch().then_some(0),
-                );
+                context.step.work += self.partitions.len() + self.leases.len() / 8;
+                self.replace(member, successor, &sent, context.step.version.has_adaptive_prefetch().then_some(0));
             }
             MemberCommand::Leave => {
-                self.step.work += self.message_queues.partitions.len() + self.message_queues.leases.len() / 16;
-                self.message_queues.leave(&[member]);
+                context.step.work += self.partitions.len() + self.leases.len() / 16;
+                self.leave(&[member]);
             }
             MemberCommand::Settle(verdicts) => {
-                self.step.work += verdicts.len();
+                context.step.work += verdicts.len();
                 for (number, verdict) in verdicts {
                     // A late verdict from before its node was fenced may have the number of a newer lease.
-                    let lease = self.message_queues.leases.get((member.0, number));
+                    let lease = self.leases.get((member.0, number));
                     let Some(lease) = lease.filter(|lease| lease.membership == member.1) else { continue };
-                    if verdict == Verdict::Denied && self.step.version.has_expired_leases() {
-                        self.message_queues.take_back((member.0, number), lease.clone(), self.step.now_ms);
+                    if verdict == Verdict::Denied && context.step.version.has_expired_leases() {
+                        self.take_back((member.0, number), lease.clone(), context.step.now_ms);
                         continue;
                     }
-                    if let Some(Lease { partition, group, offset, .. }) =
-                        self.message_queues.settle((member.0, number), verdict)
-                        && !self.is_dead_letter_queue_full(partition, &group)
+                    if let Some(Lease { partition, group, offset, .. }) = self.settle((member.0, number), verdict)
+                        && !self.is_dead_letter_queue_full(partition, &group, context)
                     {
-                        self.move_dead_letter(partition, &group, offset, None, effects);
+                        self.move_dead_letter(partition, &group, offset, None, context);
                     }
                 }
             }

@@ -15,7 +15,7 @@ use crate::backlog::Backlog;
 use crate::limits;
 use crate::queue::budget::protected_room;
 use crate::queue::overflow::may_exceed_limits;
-use crate::queue::{Account, QueueTotals, Queued};
+use crate::queue::{Account, Cause, QueueTotals, Queued, Tally};
 use crate::queue_policy::Overflow;
 
 /// Messages that give way to one new message at most. A partition that is far beyond a lowered limit shrinks gradually.
@@ -97,7 +97,10 @@ impl Partition {
         filters.retain(|filter| !declaration.filters.contains(filter));
         filters.extend(declaration.filters.iter().cloned());
         filters.drain(..filters.len().saturating_sub(FILTERS_MAX));
-        for (_, mut removed) in self.groups.extract_if(.., |name, _| declaration.group(name).is_none()) {
+        for (_, mut removed) in Vec::from_iter(self.groups.extract_if(.., |name, _| declaration.group(name).is_none()))
+        {
+            let unfinished = removed.begun().items + self.held_from(removed.state.next).items;
+            removed.end(Cause::Administrator, unfinished as u64, totals);
             removed.seek(0, totals);
         }
         for group in &declaration.groups {
@@ -121,7 +124,14 @@ impl Partition {
     }
 
     pub(super) fn delete(mut self, totals: &mut QueueTotals) {
+        self.end(Cause::Administrator, self.unfinished().items as u64, totals);
         self.drop_below(self.log.end(), totals);
+    }
+
+    /// So many messages have ended for all groups.
+    pub(super) fn end(&mut self, cause: Cause, messages: u64, totals: &mut QueueTotals) {
+        let tally = Tally::Partition { dropped: &mut self.state.dropped, expired: &mut self.sweep.expired };
+        totals.ends.count(cause, messages, tally);
     }
 
     pub(super) fn routes(&self) -> Vec<Arc<str>> {
@@ -247,9 +257,9 @@ impl Partition {
             if !can_fit || self.log.is_empty() || !(is_history || overflow == Overflow::DropOldest) {
                 let is_reserved =
                     has_room && may_exceed_limits(version, overflow, queued) && self.is_within_reserve(bytes);
-                return if is_reserved { Admission::Store } else { self.turn_away(overflow) };
+                return if is_reserved { Admission::Store } else { self.turn_away(overflow, Cause::OwnLimit, totals) };
             }
-            self.state.dropped += u64::from(!is_history);
+            self.end(Cause::OwnLimit, u64::from(!is_history), totals);
             self.drop_below(first + 1, totals);
         }
         Admission::Store
@@ -263,11 +273,14 @@ impl Partition {
             && (has.bytes + bytes) as u64 <= beyond(bytes_max, limits::QUEUE_RESERVE_BYTES)
     }
 
-    /// Counts a new message for which there is no room.
-    pub(super) fn turn_away(&mut self, overflow: Overflow) -> Admission {
-        let is_refused = overflow == Overflow::Refuse;
-        *(if is_refused { &mut self.state.refused } else { &mut self.state.dropped }) += 1;
-        if is_refused { Admission::Refuse } else { Admission::Drop }
+    /// Counts a new message for which there is no room. Unless it is refused, it ends for this cause.
+    pub(super) fn turn_away(&mut self, overflow: Overflow, cause: Cause, totals: &mut QueueTotals) -> Admission {
+        if overflow == Overflow::Refuse {
+            self.state.refused += 1;
+            return Admission::Refuse;
+        }
+        self.end(cause, 1, totals);
+        Admission::Drop
     }
 
     pub(super) fn push(&mut self, queued: Queued, now_ms: u64, recoveries: u32, totals: &mut QueueTotals) {

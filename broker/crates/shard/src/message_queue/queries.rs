@@ -3,8 +3,10 @@
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
+use mqtt_model::cluster_version::ClusterVersion;
 use mqtt_model::queue_segment::SegmentRead;
 
+use super::MessageQueues;
 use super::address::{MessageId, PartitionAddress, PartitionId};
 use super::command::Start;
 use super::metadata::Origin;
@@ -13,7 +15,7 @@ use super::status::{GroupStatus, MessagePage, PartitionStatus, QueuedMessage};
 use crate::backlog::Part;
 use crate::backlog::run::{Item, Run};
 use crate::queue::budget::protected_room;
-use crate::state_machine::Shard;
+use crate::space::Space;
 
 /// A page of a partition as it was at one moment, which may still need the bytes of a queue segment.
 pub struct PageRead {
@@ -61,10 +63,10 @@ impl PageRead {
 }
 
 impl Partition {
-    /// Its status, without what only the leader knows.
-    fn status(&self, shard: &Shard) -> PartitionStatus {
+    /// Its status, without what only the leader knows. `free_bytes` are left to queues that may not drop; `None` if it gets no more.
+    pub(super) fn status(&self, version: ClusterVersion, space: &Space, free_bytes: Option<usize>) -> PartitionStatus {
         let log = &self.log;
-        let (amount, needed) = match shard.step.version.has_backlog_gaps() {
+        let (amount, needed) = match version.has_backlog_gaps() {
             true => (self.kept(), self.unfinished()),
             false => self.amounts_without_gaps(),
         };
@@ -88,16 +90,12 @@ impl Partition {
         let ((messages_max, bytes_max), history) = (self.limits(), log.amount().bytes.saturating_sub(needed.bytes));
         let mean = amount.bytes.div_ceil(amount.items.max(1)).max(1) as u64;
         let of_messages = messages_max.saturating_sub(needed.items as u64).saturating_mul(mean);
-        let is_filling = shard.space.limits().is_some_and(|limits| limits.is_filling);
-        let of_disk = match shard.space.protected_bytes_max() {
-            _ if shard.space.overflow_of(self.id.queue).is_some()
-                || shard.quota_overflow(self.id, crate::limits::QUEUE_SHARE_BYTES_MIN).is_some() =>
-            {
-                0
-            }
+        let is_filling = space.limits().is_some_and(|limits| limits.is_filling);
+        let of_disk = match (free_bytes, space.protected_bytes_max()) {
+            (None, _) => 0,
             // Only the store says that the queue is full.
-            Some(queue_bytes_max) => self.room_within(queue_bytes_max, is_filling, needed.bytes as u64).max(mean),
-            None => protected_room(needed.bytes, shard.unprotected_bytes() + history) as u64,
+            (_, Some(queue_bytes_max)) => self.room_within(queue_bytes_max, is_filling, needed.bytes as u64).max(mean),
+            (Some(free_bytes), None) => protected_room(needed.bytes, free_bytes + history) as u64,
         };
         PartitionStatus {
             partition: self.id,
@@ -131,32 +129,16 @@ impl Partition {
     }
 }
 
-/// Queries of the shard's leader.
-impl Shard {
-    /// The revision of the catalog that the shard has.
-    pub fn catalog_revision(&self) -> u64 {
-        self.message_queues.catalog.revision
-    }
-
-    /// The shard's partitions.
-    pub fn partitions(&self) -> impl Iterator<Item = PartitionId> {
-        self.message_queues.partitions.keys().copied()
-    }
-
-    /// The status of a partition. Its leader adds whether it is routed, and when it will be full.
-    pub fn partition_status(&self, id: PartitionId) -> Option<PartitionStatus> {
-        Some(self.message_queues.partitions.get(&id)?.status(self))
-    }
-
-    /// Begins to read up to `count` messages of a partition, or of the backlog of one of its groups. `None` if there is no such.
-    pub fn read_partition(
+impl MessageQueues {
+    pub(super) fn read_partition(
         &self,
         id: PartitionId,
         mut from: Start,
         group: Option<&str>,
         count: usize,
+        version: ClusterVersion,
     ) -> Option<PageRead> {
-        let partition = self.message_queues.partitions.get(&id)?;
+        let partition = self.partitions.get(&id)?;
         let mut backlog = None;
         if let Some(name) = group {
             let group = partition.groups.get(name)?;
@@ -166,11 +148,11 @@ impl Shard {
             }
         }
         let (run, tail) = match partition.log.part_from(from) {
-            Part::Run(run) => (Some((run.clone(), self.message_queues.totals.segments().read_of(run)?)), Vec::new()),
+            Part::Run(run) => (Some((run.clone(), self.totals.segments().read_of(run)?)), Vec::new()),
             Part::Tail(tail) => (None, tail),
         };
         let offsets = run.iter().flat_map(|(run, _)| run.offsets()).chain(tail.iter().map(|item| item.offset));
-        let kept = offsets.filter(|offset| !self.step.version.has_backlog_gaps() || partition.is_kept(*offset));
+        let kept = offsets.filter(|offset| !version.has_backlog_gaps() || partition.is_kept(*offset));
         let wanted = kept.filter(|offset| backlog.is_none_or(|group| group.needs(*offset)));
         let ids = wanted.map(|offset| (offset, partition.message_id(offset))).collect();
         Some(PageRead {

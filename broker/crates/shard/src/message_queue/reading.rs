@@ -8,13 +8,13 @@ use mqtt_model::spill_buffer::SpillBuffer;
 use super::MessageQueues;
 use super::address::{PartitionAddress, PartitionId};
 use super::command::Start;
+use super::context::Context;
 use super::dispatch::delivered_topic;
 use super::group::{Group, HotTopics, Job};
 use super::parked::Deliveries;
 use crate::backlog::run::Item;
 use crate::limits;
-use crate::queue::QueueTotals;
-use crate::state_machine::Shard;
+use crate::queue::{Cause, QueueTotals};
 
 /// Runs that a group reads in one entry while it parks or passes over messages. A `Tick` has it go on.
 const PASSED_RUNS_MAX: usize = 4;
@@ -35,11 +35,12 @@ enum Sorted {
     Passed,
 }
 
-impl Shard {
+impl MessageQueues {
     /// Reads the next messages into the window of a group, if it has room. `None` if the replica has to supply them first.
-    pub(super) fn read_window(&mut self, id: PartitionId, name: &str) -> Option<()> {
-        let plenty_bytes = self.windows_bytes_plenty();
-        let MessageQueues { partitions, totals, .. } = &mut self.message_queues;
+    pub(super) fn read_window(&mut self, id: PartitionId, name: &str, context: &mut Context<'_>) -> Option<()> {
+        let Context { step, space, .. } = context;
+        let plenty_bytes = space.windows_bytes_plenty(step.version);
+        let MessageQueues { partitions, totals, .. } = self;
         let partition = partitions.get_mut(&id)?;
         let (group, is_dead_letter) = (partition.groups.get_mut(name)?, partition.queue.declaration.dead_letters);
         let may_read = group.hot_topics.is_some() || group.may_read(totals, plenty_bytes);
@@ -48,28 +49,25 @@ impl Shard {
         // The window shares the messages of the tail, which are most while the members keep up.
         let (items, tail) = match !is_parked && partition.log.is_in_tail(from) {
             true => (Vec::new(), Vec::from_iter(partition.log.tail_from(Start::Offset(from)))),
-            false => (
-                self.step.segment_io.read(partition.log.part_from(Start::Offset(from)), totals.segments())?,
-                Vec::new(),
-            ),
+            false => {
+                (step.segment_io.read(partition.log.part_from(Start::Offset(from)), totals.segments())?, Vec::new())
+            }
         };
         let last = items.last().map(|item| item.offset).or(tail.last().map(|(offset, ..)| *offset));
         let (end, count) = (last.map_or(partition.log.end(), |last| last + 1), items.len() + tail.len());
         let (hot_topics, enough) = (group.hot_topics.take().unwrap_or_default(), group.window().len() + count / 2);
-        self.step.work += count;
+        step.work += count;
         let (mut expired, removed) = (Vec::new(), &partition.sweep.removed);
         if is_parked {
-            group.read_parked(items, is_dead_letter, &self.step.spill_buffer, totals);
+            group.read_parked(items, is_dead_letter, &step.spill_buffer, totals);
         } else {
             group.state.next = end;
-            let reading = Reading { group: name, is_dead_letter, hot_topics, now_ms: self.step.now_ms };
+            let reading = Reading { group: name, is_dead_letter, hot_topics, now_ms: step.now_ms };
             for item in items.into_iter().filter(|item| item.offset >= from && !removed.contains(item.offset)) {
                 match group.sort(&reading, item.offset, &item.message.view()) {
-                    Sorted::Window(topic) => group.add(
-                        item.offset,
-                        Job::of(item, topic, Deliveries::default(), &self.step.spill_buffer),
-                        totals,
-                    ),
+                    Sorted::Window(topic) => {
+                        group.add(item.offset, Job::of(item, topic, Deliveries::default(), &step.spill_buffer), totals)
+                    }
                     Sorted::Expired => expired.push(item),
                     Sorted::Passed => {}
                 }
@@ -85,32 +83,37 @@ impl Shard {
                     Sorted::Passed => {}
                 }
             }
-            expired.retain(|_| self.step.version.has_backlog_gaps());
+            expired.retain(|_| step.version.has_backlog_gaps());
         }
         group.passed_runs += usize::from(group.window().len() <= enough || !group.parked.offsets().is_empty());
         // This group has lost each of them, whether or not another has.
-        let counted = partition.sweep.expired + expired.len() as u64;
-        expired.iter().for_each(|item| partition.check_expiry(item, self.step.now_ms, totals));
-        partition.sweep.expired = counted;
-        self.dropped_queue_expired += expired.len() as u64;
+        partition.remove_expired(&expired, step.now_ms, totals);
+        partition.end(Cause::Expired, expired.len() as u64, totals);
         Some(())
     }
 
     /// Has a group read again in this entry if it should. `has_leased_all`: its members have all that they can get of its window.
-    pub(super) fn plan_read(&mut self, id: PartitionId, name: &str, has_leased_all: bool) -> Option<()> {
-        let plenty_bytes = self.windows_bytes_plenty();
-        let MessageQueues { partitions, totals, .. } = &mut self.message_queues;
+    pub(super) fn plan_read(
+        &mut self,
+        id: PartitionId,
+        name: &str,
+        has_leased_all: bool,
+        context: &mut Context<'_>,
+    ) -> Option<()> {
+        let Context { step, space, .. } = context;
+        let plenty_bytes = space.windows_bytes_plenty(step.version);
+        let MessageQueues { partitions, totals, .. } = self;
         let partition = partitions.get_mut(&id)?;
         let group = partition.groups.get_mut(name)?;
         let passed_runs = std::mem::take(&mut group.passed_runs);
         group.hot_topics = None;
         group.next_read(partition.log.end()).filter(|_| has_leased_all)?;
-        if !self.step.version.has_parking() {
+        if !step.version.has_parking() {
             return group.plan_read_without_parking(totals, plenty_bytes, passed_runs);
         }
         let hot_topics = match group.may_read(totals, plenty_bytes) {
             true => None,
-            false => Some(group.look_ahead(totals, plenty_bytes, &mut self.step.work)?),
+            false => Some(group.look_ahead(totals, plenty_bytes, &mut step.work)?),
         };
         if passed_runs >= PASSED_RUNS_MAX {
             partition.sweep.has_paused_group = true;

@@ -19,6 +19,7 @@ use super::parked::Parked;
 use super::partition::{Partition, PartitionState};
 use super::sweep::Sweep;
 use crate::backlog::sealing::Candidates;
+use crate::backlog::segments::Moves;
 use crate::backlog::{Backlog, BacklogRecord};
 use crate::queue::stored::Stored;
 use crate::queue::{Account, Queued, QueuedRecord};
@@ -92,7 +93,8 @@ impl MessageQueues {
     }
 
     /// The seats of the members have to be derived again afterwards.
-    pub(crate) fn restore_sweeps(&mut self, records: Vec<SweepRecord>) {
+    pub(crate) fn restore_sweeps(&mut self, moves: Moves, records: Vec<SweepRecord>) {
+        self.totals.add_moves(moves);
         for (partition, SweepRecord { sweep, groups }) in self.partitions.values_mut().zip(records) {
             partition.sweep = sweep;
             for (group, GroupRecord { parked, attempts, progress, reader }) in partition.groups.values_mut().zip(groups)

@@ -13,12 +13,12 @@ use mqtt_pages::Resume;
 use super::MessageQueues;
 use super::address::{MessageId, PartitionId};
 use super::command::Start;
+use super::context::Context;
 use super::group::Group;
 use super::metadata::Origin;
 use super::offsets::Offsets;
-use crate::command::{Effect, Outcome, Refusal};
-use crate::limits;
-use crate::state_machine::Shard;
+use crate::command::{Outcome, Refusal};
+use crate::queue::Cause;
 
 const REASON: &str = "rejected by an administrator";
 
@@ -35,6 +35,83 @@ impl MessageQueues {
         let groups = self.partitions.values_mut().flat_map(|partition| partition.groups.values_mut());
         groups.zip(record).for_each(|(group, record)| (group.rejected, group.deferred_rejections) = record);
     }
+
+    /// Whether the outboxes and the dead-letter queue of a group have room.
+    pub(super) fn has_room_for_dead_letters(&self, id: PartitionId, group: &str, context: &Context<'_>) -> bool {
+        context.may_send() && !self.is_dead_letter_queue_full(id, group, context)
+    }
+
+    /// Applies [`Change::Reject`](super::Change::Reject). `None`: the replica has to supply a run first.
+    pub(super) fn reject(
+        &mut self,
+        id: PartitionId,
+        name: &str,
+        offset: u64,
+        is_deferred: bool,
+        context: &mut Context<'_>,
+    ) -> Option<Outcome> {
+        if !context.step.version.has_rejection_marks() {
+            return Some(Outcome::Refused(Refusal::Unavailable));
+        }
+        if !self.has_room_for_dead_letters(id, name, context) {
+            return Some(Outcome::Refused(Refusal::Quota));
+        }
+        let is_rejected = self.move_dead_letter(id, name, offset, Some(REASON), context).is_some()
+            || if is_deferred {
+                self.defer_unread(id, name, offset)
+            } else {
+                self.reject_unread(id, name, offset, context)
+            }
+            .is_some();
+        self.wake(id);
+        context.step.segment_io.awaited().is_none().then_some(Outcome::Stored(is_rejected.into()))
+    }
+
+    /// Carries out the deferred rejections of a group whose reader has this target. It stops if the replica has to supply a run.
+    pub(super) fn settle_rejections(
+        &mut self,
+        id: PartitionId,
+        name: &str,
+        target: Option<&Resume>,
+        context: &mut Context<'_>,
+    ) -> Option<()> {
+        loop {
+            let partition = self.partitions.get(&id)?;
+            let group = partition.groups.get(name)?;
+            let offset = *group.deferred_rejections.first()?;
+            if !group.is_written(partition.message_id(offset), target) {
+                self.reject_unread(id, name, offset, context);
+            }
+            let partition = self.partitions.get_mut(&id).filter(|_| context.step.segment_io.awaited().is_none())?;
+            partition.groups.get_mut(name)?.deferred_rejections.remove(&offset);
+        }
+    }
+
+    fn defer_unread(&mut self, id: PartitionId, name: &str, offset: u64) -> Option<()> {
+        let partition = self.partitions.get_mut(&id)?;
+        let is_stored = offset < partition.log.end() && !partition.sweep.removed.contains(offset);
+        let group = partition.groups.get_mut(name).filter(|group| is_stored && group.pages_have(offset))?;
+        group.deferred_rejections.insert(offset).then(|| group.reader = None)
+    }
+
+    /// The reader may have the message in a page, so it has to open the group again.
+    fn reject_unread(&mut self, id: PartitionId, name: &str, offset: u64, context: &mut Context<'_>) -> Option<()> {
+        let MessageQueues { partitions, totals, .. } = self;
+        let partition = partitions.get_mut(&id).filter(|partition| !partition.sweep.removed.contains(offset))?;
+        let (queue, message_id) = (partition.queue.clone(), partition.message_id(offset));
+        let to = queue.declaration.group(name)?.dead_letter_queue.as_ref()?;
+        let group = partition.groups.get_mut(name).filter(|group| group.pages_have(offset))?;
+        let items = context.step.segment_io.read(partition.log.part_from(Start::Offset(offset)), totals.segments())?;
+        context.step.work += items.len();
+        let item = items.iter().find(|item| item.offset == offset)?;
+        group.rejected.insert(offset, 0);
+        group.reader = None;
+        group.end(Cause::DeadLettered, 1, totals);
+        let message = item.message.decode();
+        let origin = Origin::of(&message, message_id, item.at_ms);
+        self.send_to_queue(to, message, origin, (&queue.declaration.name, name), Some(REASON), context);
+        Some(())
+    }
 }
 
 impl Group {
@@ -47,85 +124,5 @@ impl Group {
         let Some(Resume::After { sought_at_ms, histories }) = target else { return false };
         *sought_at_ms >= self.progress.sought_at_ms
             && histories.iter().any(|(its, next)| *its == history && *next > offset)
-    }
-}
-
-impl Shard {
-    /// Whether the outboxes and the dead-letter queue of a group have room. The other half of the outboxes is larger than a page.
-    pub(super) fn has_room_for_dead_letters(&self, id: PartitionId, group: &str) -> bool {
-        self.traffic.bytes() < limits::SHARD_OUTBOX_BYTES_MAX / 2 && !self.is_dead_letter_queue_full(id, group)
-    }
-
-    /// Applies [`Change::Reject`](super::Change::Reject). `None`: the replica has to supply a run first.
-    pub(super) fn reject(
-        &mut self,
-        id: PartitionId,
-        name: &str,
-        offset: u64,
-        is_deferred: bool,
-        effects: &mut Vec<Effect>,
-    ) -> Option<Outcome> {
-        if !self.step.version.has_rejection_marks() {
-            return Some(Outcome::Refused(Refusal::Unavailable));
-        }
-        if !self.has_room_for_dead_letters(id, name) {
-            return Some(Outcome::Refused(Refusal::Quota));
-        }
-        let is_rejected = self.move_dead_letter(id, name, offset, Some(REASON), effects).is_some()
-            || if is_deferred {
-                self.defer_unread(id, name, offset)
-            } else {
-                self.reject_unread(id, name, offset, effects)
-            }
-            .is_some();
-        self.message_queues.wake(id);
-        self.step.segment_io.awaited().is_none().then_some(Outcome::Stored(is_rejected.into()))
-    }
-
-    /// Carries out the deferred rejections of a group whose reader has this target. It stops if the replica has to supply a run.
-    pub(super) fn settle_rejections(
-        &mut self,
-        id: PartitionId,
-        name: &str,
-        target: Option<&Resume>,
-        effects: &mut Vec<Effect>,
-    ) -> Option<()> {
-        loop {
-            let partition = self.message_queues.partitions.get(&id)?;
-            let group = partition.groups.get(name)?;
-            let offset = *group.deferred_rejections.first()?;
-            if !group.is_written(partition.message_id(offset), target) {
-                self.reject_unread(id, name, offset, effects);
-            }
-            let partition =
-                self.message_queues.partitions.get_mut(&id).filter(|_| self.step.segment_io.awaited().is_none())?;
-            partition.groups.get_mut(name)?.deferred_rejections.remove(&offset);
-        }
-    }
-
-    fn defer_unread(&mut self, id: PartitionId, name: &str, offset: u64) -> Option<()> {
-        let partition = self.message_queues.partitions.get_mut(&id)?;
-        let is_stored = offset < partition.log.end() && !partition.sweep.removed.contains(offset);
-        let group = partition.groups.get_mut(name).filter(|group| is_stored && group.pages_have(offset))?;
-        group.deferred_rejections.insert(offset).then(|| group.reader = None)
-    }
-
-    /// The reader may have the message in a page, so it has to open the group again.
-    fn reject_unread(&mut self, id: PartitionId, name: &str, offset: u64, effects: &mut Vec<Effect>) -> Option<()> {
-        let MessageQueues { partitions, totals, .. } = &mut self.message_queues;
-        let partition = partitions.get_mut(&id).filter(|partition| !partition.sweep.removed.contains(offset))?;
-        let (queue, message_id) = (partition.queue.clone(), partition.message_id(offset));
-        let to = queue.declaration.group(name)?.dead_letter_queue.as_ref()?;
-        let group = partition.groups.get_mut(name).filter(|group| group.pages_have(offset))?;
-        let items = self.step.segment_io.read(partition.log.part_from(Start::Offset(offset)), totals.segments())?;
-        self.step.work += items.len();
-        let item = items.iter().find(|item| item.offset == offset)?;
-        group.rejected.insert(offset, 0);
-        group.reader = None;
-        group.state.dead_lettered += 1;
-        let message = item.message.decode();
-        let origin = Origin::of(&message, message_id, item.at_ms);
-        self.send_to_queue(to, message, origin, (&queue.declaration.name, name), Some(REASON), effects);
-        Some(())
     }
 }

@@ -13,7 +13,7 @@ use crate::backup::{PartitionRecord, StoredRecord};
 use crate::limits;
 use crate::queue::Queued;
 use crate::queue::stored::Stored;
-use crate::state_machine::Shard;
+use crate::steps::Step;
 
 /// A gap of up to so many offsets is filled with removed messages, which cost less than a new run.
 const FILLED_GAP_MAX: u64 = 16;
@@ -32,39 +32,37 @@ impl MessageQueues {
             partition.begin_at(first, filters, histories, &mut self.totals);
         }
     }
-}
 
-impl Shard {
-    pub(crate) fn restore_stored(&mut self, record: StoredRecord) {
-        let restoring = &mut self.message_queues.restoring;
-        match self.step.version.has_backlog_gaps() && (record.offset.is_some() || !restoring.is_empty()) {
+    pub(crate) fn restore_stored(&mut self, record: StoredRecord, step: &mut Step) {
+        let restoring = &mut self.restoring;
+        match step.version.has_backlog_gaps() && (record.offset.is_some() || !restoring.is_empty()) {
             true => restoring.push(record),
-            false => _ = self.append_restored(record),
+            false => _ = self.append_restored(record, step),
         }
     }
 
     /// Only runs can have gaps between them. Those of one entry share a segment.
-    pub(super) fn restore_with_gaps(&mut self) {
-        let mut sealing = Sealing::begin(&self.step.segment_io, self.step.version);
-        for record in std::mem::take(&mut self.message_queues.restoring) {
-            while self.leave_gap_before(&record, &mut sealing) == Some(false) {
-                self.step.work += sealing.finish(&mut self.step.segment_io, &mut self.message_queues.totals);
-                sealing = Sealing::begin(&self.step.segment_io, self.step.version);
+    pub(super) fn restore_with_gaps(&mut self, step: &mut Step) {
+        let mut sealing = Sealing::begin(&step.segment_io, step.version);
+        for record in std::mem::take(&mut self.restoring) {
+            while self.leave_gap_before(&record, &mut sealing, step) == Some(false) {
+                step.work += sealing.finish(&mut step.segment_io, &mut self.totals);
+                sealing = Sealing::begin(&step.segment_io, step.version);
             }
-            self.append_restored(record);
+            self.append_restored(record, step);
         }
-        self.step.work += sealing.finish(&mut self.step.segment_io, &mut self.message_queues.totals);
+        step.work += sealing.finish(&mut step.segment_io, &mut self.totals);
     }
 
     /// `None` if there is no gap, and false if the segment is full.
-    fn leave_gap_before(&mut self, record: &StoredRecord, sealing: &mut Sealing) -> Option<bool> {
-        let id = self.message_queues.id_of(&record.queue, record.index)?;
-        let MessageQueues { partitions, totals, candidates, .. } = &mut self.message_queues;
+    fn leave_gap_before(&mut self, record: &StoredRecord, sealing: &mut Sealing, step: &mut Step) -> Option<bool> {
+        let id = self.id_of(&record.queue, record.index)?;
+        let MessageQueues { partitions, totals, candidates, .. } = self;
         let partition = partitions.get_mut(&id)?;
         let gap = Some(partition.log.end()..record.offset?).filter(|gap| !gap.is_empty())?;
         if gap.end - gap.start <= FILLED_GAP_MAX {
-            let at_ms = partition.log.next_time(record.stored_at_ms, self.step.now_ms);
-            let filler = queued(Stored::new(&self.step.spill_buffer, &Message::default(), at_ms));
+            let at_ms = partition.log.next_time(record.stored_at_ms, step.now_ms);
+            let filler = queued(Stored::new(&step.spill_buffer, &Message::default(), at_ms));
             for offset in gap.clone() {
                 partition.push(filler.clone(), at_ms, 0, totals);
                 partition.sweep.removed.insert(offset, filler.size());
@@ -82,15 +80,15 @@ impl Shard {
     }
 
     /// Appends a message, and moves on the groups that have read it.
-    fn append_restored(&mut self, record: StoredRecord) -> Option<()> {
-        let (origin, version) = (record.origin, self.step.version);
+    fn append_restored(&mut self, record: StoredRecord, step: &mut Step) -> Option<()> {
+        let (origin, version) = (record.origin, step.version);
         let reason = record.reason.filter(|_| version.has_pages());
         let StoredRecord { queue, index, message, stored_at_ms, failed_in, finished_by, begun_by, rejected_by, .. } =
             record;
-        let id = self.message_queues.id_of(&queue, index)?;
-        let MessageQueues { partitions, totals, candidates, .. } = &mut self.message_queues;
+        let id = self.id_of(&queue, index)?;
+        let MessageQueues { partitions, totals, candidates, .. } = self;
         let partition = partitions.get_mut(&id)?;
-        let (offset, at_ms) = (partition.log.end(), partition.log.next_time(stored_at_ms, self.step.now_ms));
+        let (offset, at_ms) = (partition.log.end(), partition.log.next_time(stored_at_ms, step.now_ms));
         // The clock of this cluster may be behind.
         let origin = origin
             .or_else(|| (at_ms != stored_at_ms).then(|| Origin { id: partition.message_id(offset), stored_at_ms }));
@@ -99,7 +97,7 @@ impl Shard {
         let address = append_reason(reason.as_deref(), address.text());
         let message =
             message.with_recipient(Origin::append(origin.filter(|_| version.has_message_metadata()), address));
-        let queued = queued(Stored::new(&self.step.spill_buffer, &message, at_ms));
+        let queued = queued(Stored::new(&step.spill_buffer, &message, at_ms));
         for name in rejected_by.iter().filter(|_| version.has_rejection_marks()) {
             partition.groups.get_mut(name).into_iter().for_each(|group| group.rejected.insert(offset, 0));
         }

@@ -4,14 +4,23 @@ use mqtt_model::cluster_version::ClusterVersion;
 
 use super::partition::Partition;
 use super::{Declaration, MessageQueues, PartitionId, QueueId};
+use crate::backlog::compaction::Compaction;
 use crate::limits::RUN_BYTES_MIN;
+use crate::queue::QueueTotals;
 use crate::queue_policy::Overflow;
-use crate::space::PartitionUsage;
-use crate::space::holders::holder_limits;
-use crate::space::reserve::Claim;
-use crate::state_machine::Shard;
+use crate::space::{PartitionUsage, Space};
+use crate::steps::Step;
 
 impl MessageQueues {
+    pub(crate) fn totals(&self) -> &QueueTotals {
+        &self.totals
+    }
+
+    /// Takes the next step of a compaction.
+    pub(crate) fn compact(&mut self, compaction: Compaction, step: &mut Step) -> Option<Compaction> {
+        compaction.resume(&mut step.segment_io, &mut self.totals)
+    }
+
     /// The windows of groups have only copies, and do not count.
     pub(crate) fn live_bytes(&self) -> usize {
         self.totals.segments().live_bytes()
@@ -73,53 +82,17 @@ impl MessageQueues {
         self.wake(id);
         dropped
     }
-}
 
-impl Shard {
     /// While a store or a quota is filling: the partitions whose tails have mostly finished or expired messages behind an unfinished
     /// one. Those leave only from a run.
-    pub(crate) fn wasteful_tails(&self) -> impl Iterator<Item = PartitionId> {
-        let is_filling =
-            self.space.limits().is_some_and(|limits| limits.is_filling) || self.space.quotas.is_any_filling();
-        let partitions =
-            (is_filling && self.step.version.has_holder_rule()).then(|| self.message_queues.partitions.values());
+    pub(crate) fn wasteful_tails(&self, space: &Space, version: ClusterVersion) -> impl Iterator<Item = PartitionId> {
+        let partitions = (space.is_any_filling() && version.has_holder_rule()).then(|| self.partitions.values());
         partitions.into_iter().flatten().filter(|partition| partition.has_wasteful_tail()).map(|partition| partition.id)
     }
 
-    /// If its quota or the store has no room for a new message in a partition: what becomes of the message, and the number of the quota.
-    pub(crate) fn shortage_of_partition(
-        &self,
-        id: PartitionId,
-        bytes: usize,
-        claim: impl FnOnce() -> Claim,
-    ) -> Option<(Overflow, Option<usize>)> {
-        let (quota, of_quota) = self.quota_overflow(id, bytes).unzip();
-        let overflow = of_quota.or_else(|| self.store_overflow(id, bytes))?;
-        let partition = self.message_queues.partitions.get(&id);
-        if self.step.version.has_lossless_space()
-            && partition.is_some_and(|partition| partition.limits_make_room(bytes))
-        {
-            return None;
-        }
-        // The limits that a leader of release 0.7 has left behind may still ask for a drop.
-        let overflow = if self.step.version.has_lossless_space() { Overflow::Refuse } else { overflow };
-        (overflow != Overflow::Refuse || !self.partition_has_reserve(id, bytes, claim())).then_some((overflow, quota))
-    }
-
-    fn store_overflow(&self, id: PartitionId, bytes: usize) -> Option<Overflow> {
-        let outgrows_limit = || {
-            let (limits, partition) = (self.space.limits()?, self.message_queues.partitions.get(&id)?);
-            // That is an upper bound, and the history takes longer to measure.
-            let holders = holder_limits(self, None)
-                .filter(|_| (partition.log.amount().bytes + bytes) as u64 > limits.protected_bytes_max)?;
-            let unread_bytes = partition.usage().map_or(0, |usage| usage.unread_bytes);
-            let queue = (id.queue, partition.queue.declaration.overflow);
-            let sizes = (unread_bytes, unread_bytes + bytes as u64);
-            let is_admitted =
-                holders.admits_partition(limits, queue, sizes) || self.partition_may_borrow(None, id, bytes);
-            (!is_admitted).then_some(Overflow::Refuse)
-        };
-        self.space.overflow_of(id.queue).or_else(outgrows_limit)
+    /// Whether a new message of this size needs no space, because of the limits of its partition.
+    pub(crate) fn limits_make_room(&self, id: PartitionId, bytes: usize) -> bool {
+        self.partitions.get(&id).is_some_and(|partition| partition.limits_make_room(bytes))
     }
 }
 

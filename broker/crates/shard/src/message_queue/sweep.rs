@@ -13,7 +13,7 @@ use crate::backlog::Part;
 use crate::backlog::run::Item;
 use crate::backlog::segments::SegmentIo;
 use crate::limits;
-use crate::queue::{Account, QueueTotals};
+use crate::queue::{Account, Cause, QueueTotals};
 
 /// Partitions that one `Tick` sweeps.
 const TICK_PARTITIONS_MAX: usize = 4;
@@ -138,12 +138,13 @@ impl Partition {
         Some(visits)
     }
 
-    /// Removes a message that has expired, unless a member has it: that one may be at work on it.
-    fn expire(&mut self, offset: u64, bytes: usize, topic: &Arc<str>, totals: &mut QueueTotals) {
+    /// Removes a message that has expired, unless a member has it: that one may be at work on it. True if a group loses it.
+    fn expire(&mut self, offset: u64, bytes: usize, topic: &Arc<str>, totals: &mut QueueTotals) -> bool {
         if self.groups.values().any(|group| group.window().get(offset).is_some_and(|job| job.lease.is_some())) {
-            return self.sweep.plan(0);
+            self.sweep.plan(0);
+            return false;
         }
-        self.sweep.expired += u64::from(self.is_unfinished(offset));
+        let is_lost = self.is_unfinished(offset);
         self.sweep.removed.insert(offset, bytes);
         for group in self.groups.values_mut() {
             group.finish(offset, totals);
@@ -151,6 +152,7 @@ impl Partition {
                 group.parked.remove(topic, offset);
             }
         }
+        is_lost
     }
 
     /// Leaves only these messages in a run. No group has one of the others in its window or parked.
@@ -180,12 +182,13 @@ impl Partition {
         let is_unbegun =
             self.groups.values().all(|group| group.state.next <= span.start || span.end <= group.finished_to());
         if left == 0 || (run.expires_at_ms <= now_ms && is_unbegun) {
-            self.sweep.expired += if is_history { 0 } else { left as u64 };
+            self.end(Cause::Expired, if is_history { 0 } else { left as u64 }, totals);
             self.keep_in_run(index, &[], totals);
             return Some(1);
         }
         let mut items = io.read(Part::Run(run), totals.segments())?;
-        items.iter().for_each(|item| self.check_expiry(item, now_ms, totals));
+        let lost = self.remove_expired(&items, now_ms, totals);
+        self.end(Cause::Expired, lost, totals);
         items.retain(|item| !self.sweep.removed.contains(item.offset));
         self.keep_in_run(index, &items, totals);
         Some(VISITS_PER_READ)
@@ -200,18 +203,24 @@ impl Partition {
                 _ => expired.push(Item::of(offset, queued, now_ms)),
             }
         }
-        expired.iter().for_each(|item| self.check_expiry(item, now_ms, totals));
+        let lost = self.remove_expired(&expired, now_ms, totals);
+        self.end(Cause::Expired, lost, totals);
     }
 
-    /// Removes a message if it has expired, and otherwise plans that.
-    pub(super) fn check_expiry(&mut self, item: &Item, now_ms: u64, totals: &mut QueueTotals) {
-        let message = item.message.view();
-        match message.expires_at_ms.unwrap_or(u64::MAX) {
-            at_ms if at_ms > now_ms => self.sweep.plan(at_ms),
-            _ => {
-                let topic = delivered_topic(&message, self.queue.declaration.dead_letters);
-                self.expire(item.offset, message.size() + limits::QUEUE_ENTRY_BYTES, &topic, totals);
+    /// Removes the messages that have expired, and plans that for the others. Returns how many of them a group loses.
+    pub(super) fn remove_expired(&mut self, items: &[Item], now_ms: u64, totals: &mut QueueTotals) -> u64 {
+        let mut lost = 0;
+        for item in items {
+            let message = item.message.view();
+            match message.expires_at_ms.unwrap_or(u64::MAX) {
+                at_ms if at_ms > now_ms => self.sweep.plan(at_ms),
+                _ => {
+                    let topic = delivered_topic(&message, self.queue.declaration.dead_letters);
+                    let bytes = message.size() + limits::QUEUE_ENTRY_BYTES;
+                    lost += u64::from(self.expire(item.offset, bytes, &topic, totals));
+                }
             }
         }
+        lost
     }
 }

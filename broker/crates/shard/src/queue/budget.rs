@@ -2,7 +2,9 @@
 //! applies, and only its memory limits a shard. Until a store has set limits, the shard has a budget of its own.
 
 use crate::limits;
+use crate::space::Space;
 use crate::state_machine::Shard;
+use mqtt_model::cluster_version::ClusterVersion;
 
 /// A queue that may not drop gets up to so many times what is left of the budget.
 const PROTECTED_TO_FREE: usize = 7;
@@ -104,13 +106,22 @@ impl Shard {
 
     /// Bytes of the queue segments in use.
     pub(crate) fn sealed_bytes(&self) -> usize {
-        self.queued.segments().bytes() + self.message_queues.totals.segments().bytes()
+        self.queued.segments().bytes() + self.message_queues.totals().segments().bytes()
     }
 
+    /// The disk budget, unless a setting is the limit.
+    pub fn queue_budget(&self) -> Option<u64> {
+        let applies =
+            self.step.version.has_long_queues() && self.queue_policy.per_shard.queue_bytes_max == limits::UNLIMITED;
+        applies.then(|| self.space.budget_bytes.unwrap_or(limits::SHARD_QUEUE_BYTES_MAX as u64))
+    }
+}
+
+impl Space {
     /// [`limits::HEADS_BYTES_PLENTY`], or less on a small disk, whichever limit holds: a message that is read from a segment enters the
     /// next snapshot, while the last one keeps the segment. The tails may always have the size of a segment.
     pub(crate) fn heads_bytes_plenty(&self) -> usize {
-        let is_filling = self.space.limits().is_some_and(|of_store| of_store.is_filling);
+        let is_filling = self.limits().is_some_and(|of_store| of_store.is_filling);
         let parts = if is_filling { FILLING_HEADS_PARTS } else { HEADS_PARTS };
         let of_budget = self.budget_bytes.map_or(u64::MAX, |bytes| bytes / parts + limits::SEGMENT_BYTES as u64);
         of_budget.min(limits::HEADS_BYTES_PLENTY as u64) as usize
@@ -118,20 +129,13 @@ impl Shard {
 
     /// The same for the windows of groups. They are copies of messages that stay stored, so in a filling store they get none of the room
     /// for tails.
-    pub(crate) fn windows_bytes_plenty(&self) -> usize {
-        self.heads_bytes_plenty() - self.filling_store_bytes().map_or(0, |_| limits::SEGMENT_BYTES)
+    pub(crate) fn windows_bytes_plenty(&self, version: ClusterVersion) -> usize {
+        self.heads_bytes_plenty() - self.filling_store_bytes(version).map_or(0, |_| limits::SEGMENT_BYTES)
     }
 
     /// The limit of the store while that is filling, from cluster version 6 on.
-    pub(crate) fn filling_store_bytes(&self) -> Option<u64> {
-        let limits = self.space.limits().filter(|limits| limits.is_filling && self.step.version.has_holder_rule())?;
+    pub(crate) fn filling_store_bytes(&self, version: ClusterVersion) -> Option<u64> {
+        let limits = self.limits().filter(|limits| limits.is_filling && version.has_holder_rule())?;
         Some(limits.store_bytes)
-    }
-
-    /// The disk budget, unless a setting is the limit.
-    pub fn queue_budget(&self) -> Option<u64> {
-        let applies =
-            self.step.version.has_long_queues() && self.queue_policy.per_shard.queue_bytes_max == limits::UNLIMITED;
-        applies.then(|| self.budget_bytes.unwrap_or(limits::SHARD_QUEUE_BYTES_MAX as u64))
     }
 }

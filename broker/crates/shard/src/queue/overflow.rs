@@ -144,7 +144,7 @@ impl Shard {
 
     /// Bytes of unassigned and leased messages and of message queues, which share the space of the queues.
     pub(crate) fn bytes_beside_queues(&self) -> usize {
-        self.unassigned.bytes() + self.leases.bytes() + self.message_queues.totals.distinct_bytes
+        self.unassigned.bytes() + self.leases.bytes() + self.message_queues.totals().distinct_bytes
     }
 
     /// Whether a limit of its own has the queue of a session refuse a message of this size, even without its expired messages.

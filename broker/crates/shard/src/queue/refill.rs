@@ -99,7 +99,7 @@ impl Session {
 impl Shard {
     /// The size up to which the head of a connected client's queue is filled.
     pub(crate) fn head_bytes_max(&self) -> usize {
-        let plenty_bytes = self.heads_bytes_plenty();
+        let plenty_bytes = self.space.heads_bytes_plenty();
         match self.queued.resident_bytes() / plenty_bytes {
             // The copies that readers share take disk beside their segments, and get none of the room for tails.
             _ if self.queued.interned().bytes() > plenty_bytes - limits::SEGMENT_BYTES => limits::RUN_BYTES_MIN,
@@ -112,7 +112,10 @@ impl Shard {
     /// The bytes that a session takes out of a run at a time, and only while its head has fewer; `None` for whole runs. They need
     /// room in the next snapshot before their segment is freed, so a returning fleet must not take all that it has.
     fn portion_bytes(&self, session: &Session) -> Option<usize> {
-        let (queue, of_store) = (&session.durable.queue, (self.filling_store_bytes()? / PORTION_STORE_PARTS) as usize);
+        let (queue, of_store) = (
+            &session.durable.queue,
+            (self.space.filling_store_bytes(self.step.version)? / PORTION_STORE_PARTS) as usize,
+        );
         let bytes = (queue.bytes() / PORTION_QUEUE_PARTS).max(of_store).max(limits::RUN_BYTES_MIN);
         (session.holder.is_some() && queue.backlog.oldest_run().is_some()).then_some(bytes)
     }

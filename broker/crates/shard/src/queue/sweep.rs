@@ -87,8 +87,7 @@ impl Shard {
 
     /// When the next sweep is due; never while the shard and its quotas have plenty of room.
     pub(crate) fn sweep_due_ms(&self) -> Option<u64> {
-        let is_filling =
-            self.space.limits().is_some_and(|limits| limits.is_filling) || self.space.quotas.is_any_filling();
+        let is_filling = self.space.is_any_filling();
         self.first_sweep_ms().filter(|_| is_filling || self.stored_bytes() > self.room().bytes_max / 4)
     }
 

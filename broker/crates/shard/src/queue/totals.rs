@@ -12,7 +12,7 @@ use crate::command::Owner;
 use crate::limits;
 use crate::queue::interned::Interned;
 use crate::queue::stored::Stored;
-use crate::queue::{Queue, Queued};
+use crate::queue::{Ends, Queue, Queued};
 use crate::queue_policy::{ClassNumber, ClassSet};
 use crate::shares::Shares;
 use crate::space::quota::ledger::SessionLedgers;
@@ -34,6 +34,7 @@ pub(crate) struct QueueTotals {
     unsealed_bytes: usize,
     interned: Interned,
     pub quotas: SessionLedgers,
+    pub ends: Ends,
 }
 
 /// The session, the user and the class for which a queue counts.

@@ -66,7 +66,7 @@ impl Shard {
 
     /// Whether the copies that sessions share take little memory.
     fn has_plenty_for_pages(&self) -> bool {
-        self.queued.interned().bytes() < self.heads_bytes_plenty() / 4
+        self.queued.interned().bytes() < self.space.heads_bytes_plenty() / 4
     }
 
     /// The size up to which the head of a queue takes pages.

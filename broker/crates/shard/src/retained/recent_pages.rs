@@ -121,7 +121,7 @@ impl Shard {
 
     /// How many of the newest pages stay when these, the newest first, have come.
     fn kept_pages(&self, coming: impl Iterator<Item = Outline>) -> usize {
-        let bytes_max = self.budget_bytes.map_or(u64::MAX, |bytes| bytes / STORE_PARTS).min(PAGES_BYTES_MAX);
+        let bytes_max = self.space.budget_bytes.map_or(u64::MAX, |bytes| bytes / STORE_PARTS).min(PAGES_BYTES_MAX);
         let (outlines, mut bytes) = (coming.chain(self.recent_pages.0.iter().rev().map(|page| page.outline)), 0);
         let fits = |outline: &Outline| {
             bytes += outline.bytes as u64;

@@ -31,7 +31,7 @@ impl Shard {
     /// `place` returns the index of a message.
     pub(super) fn backlogs_record(&self, place: &mut impl FnMut(&Stored) -> usize) -> BacklogsRecord {
         BacklogsRecord {
-            budget_bytes: self.budget_bytes,
+            budget_bytes: self.space.budget_bytes,
             sealed: self.step.segment_io.sealed,
             segments: self.queued.segments().ids(),
             candidates: self.backlogs.candidates.clone(),
@@ -48,7 +48,8 @@ impl Shard {
         let BacklogsRecord { budget_bytes, sealed, segments, candidates, orphans, queues, restore } =
             reader.value().await?;
         self.restore = restore;
-        (self.budget_bytes, self.step.segment_io.sealed, self.backlogs.candidates) = (budget_bytes, sealed, candidates);
+        (self.space.budget_bytes, self.step.segment_io.sealed, self.backlogs.candidates) =
+            (budget_bytes, sealed, candidates);
         segments.into_iter().for_each(|id| self.queued.add_segment(Segment::stored(id)));
         self.backlogs.orphans = orphans.into_iter().map(backlog).collect::<io::Result<_>>()?;
         for _ in 0..reader.value::<usize>().await? {

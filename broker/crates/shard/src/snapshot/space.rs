@@ -7,8 +7,8 @@ use crate::backlog::segments::Moves;
 use crate::message_queue::SweepRecord;
 use crate::queue::stored::Stored;
 use crate::retained::recent_pages::{RecentPages, StoredPage};
+use crate::space::Limits;
 use crate::space::quota::QuotaRecord;
-use crate::space::{Limits, Space};
 use crate::state_machine::Shard;
 
 #[derive(Serialize, Deserialize)]
@@ -42,7 +42,7 @@ impl Shard {
             limits: self.space_limits().cloned(),
             quotas: self.space.quotas.record().clone(),
             session_moves: self.queued.segments().moves().clone(),
-            partition_moves: self.message_queues.totals.segments().moves().clone(),
+            partition_moves: self.message_queues.totals().segments().moves().clone(),
             sweeps: self.message_queues.sweep_records(),
             credits: self.message_queues.credits(),
             interned: self.queued.interned().all().map(&mut *place).collect(),
@@ -54,11 +54,10 @@ impl Shard {
 
     /// Completes a shard that has its backlogs again; `None` if the record refers to something that is missing.
     pub(super) fn restore_space(&mut self, record: SpaceRecord, messages: &[Stored]) -> Option<()> {
-        self.space = Space::restored(record.limits);
+        self.space.restore_limits(record.limits);
         self.restore_quotas(record.quotas);
         self.queued.add_moves(record.session_moves);
-        self.message_queues.totals.add_moves(record.partition_moves);
-        self.message_queues.restore_sweeps(record.sweeps);
+        self.message_queues.restore_sweeps(record.partition_moves, record.sweeps);
         self.message_queues.restore_credits(record.credits);
         self.recent_pages = RecentPages::restored(record.recent_pages, messages)?;
         self.next_rationed_page_ms = record.next_rationed_page_ms;

@@ -70,7 +70,7 @@ impl Shard {
                 if self.space.limits.as_ref().is_some_and(|old| old.full_queues != of_store.full_queues) {
                     self.note_other_full_queues();
                 }
-                self.budget_bytes = Some(of_store.store_bytes);
+                self.space.budget_bytes = Some(of_store.store_bytes);
                 self.space.limits = Some(*of_store);
                 if !self.may_store_refuse() && !self.space.quotas.is_any_filling() {
                     self.space.reserves.cancel_all();
@@ -78,7 +78,7 @@ impl Shard {
                 self.follow_protected_classes();
             }
             SpaceCommand::Compact => {
-                let (sessions, partitions) = (self.queued.segments(), self.message_queues.totals.segments());
+                let (sessions, partitions) = (self.queued.segments(), self.message_queues.totals().segments());
                 let reclaim = match sessions.garbage_bytes() > partitions.garbage_bytes() {
                     true => Compaction::begin(sessions, &self.step.segment_io).map(Reclaim::CompactSessions),
                     false => Compaction::begin(partitions, &self.step.segment_io).map(Reclaim::CompactPartitions),
@@ -114,9 +114,9 @@ impl Shard {
             Reclaim::CompactSessions(compaction) => {
                 compaction.resume(&mut self.step.segment_io, &mut self.queued).map(Reclaim::CompactSessions)
             }
-            Reclaim::CompactPartitions(compaction) => compaction
-                .resume(&mut self.step.segment_io, &mut self.message_queues.totals)
-                .map(Reclaim::CompactPartitions),
+            Reclaim::CompactPartitions(compaction) => {
+                self.message_queues.compact(compaction, &mut self.step).map(Reclaim::CompactPartitions)
+            }
             Reclaim::ShrinkSessions(levelling) => return self.level(levelling),
             Reclaim::Collect(collection) => return self.collect(collection),
             Reclaim::TrimRun(client_id) => return self.trim_run(client_id),

@@ -201,7 +201,7 @@ impl Shard {
 
     /// See [`Usage::garbage_bytes`].
     pub fn garbage_bytes(&self) -> u64 {
-        (self.queued.segments().garbage_bytes() + self.message_queues.totals.segments().garbage_bytes()) as u64
+        (self.queued.segments().garbage_bytes() + self.message_queues.totals().segments().garbage_bytes()) as u64
     }
 
     /// The live bytes that are in segments. The others are in snapshots.

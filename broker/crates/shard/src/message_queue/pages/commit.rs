@@ -6,13 +6,14 @@ use std::sync::Arc;
 use mqtt_pages::Rejection;
 
 use super::{Reader, Span};
-use crate::command::{Effect, Outcome, Refusal};
+use crate::command::{Outcome, Refusal};
 use crate::message_queue::MessageQueues;
 use crate::message_queue::command::Start;
+use crate::message_queue::context::Context;
 use crate::message_queue::metadata::Origin;
 use crate::outbox::Requester;
-use crate::state_machine::Shard;
-use crate::steps::Rest;
+use crate::queue::Cause;
+use crate::steps::{Rest, Step};
 
 /// A commit that was accepted.
 pub(crate) struct Committing {
@@ -24,7 +25,7 @@ pub(crate) struct Committing {
     rejected: u64,
 }
 
-impl Shard {
+impl MessageQueues {
     /// `None`: it is answered when the replica has supplied a run.
     pub(super) fn begin_commit(
         &mut self,
@@ -32,9 +33,9 @@ impl Shard {
         reader: Reader,
         span: Span,
         rejections: Vec<Rejection>,
-        effects: &mut Vec<Effect>,
+        context: &mut Context<'_>,
     ) -> Option<Outcome> {
-        let Some((partition, group)) = self.message_queues.group_of(&reader) else { return Some(Outcome::NotFound) };
+        let Some((partition, group)) = self.group_of(&reader) else { return Some(Outcome::NotFound) };
         if let Err(fenced) = group.check_reader((requester.0, reader.membership)) {
             return Some(fenced);
         }
@@ -50,13 +51,13 @@ impl Shard {
         let (left, mut unread) = (group.state.next..span.next, BTreeMap::new());
         for Rejection { offsets, reason } in rejections {
             let reason = Arc::<str>::from(reason);
-            self.step.work += offsets.len();
+            context.step.work += offsets.len();
             unread.extend(offsets.into_iter().filter(|offset| left.contains(offset)).map(|at| (at, reason.clone())));
         }
-        if !unread.is_empty() && !self.has_room_for_dead_letters(reader.partition, &reader.group) {
+        if !unread.is_empty() && !self.has_room_for_dead_letters(reader.partition, &reader.group, context) {
             return Some(Outcome::Refused(Refusal::Quota));
         }
-        self.commit(requester, Committing { reader, span, rejected: unread.len() as u64, unread }, effects)
+        self.commit(requester, Committing { reader, span, rejected: unread.len() as u64, unread }, context)
     }
 
     /// Goes on with a commit. `None`: it is answered when the replica has supplied a run.
@@ -64,48 +65,52 @@ impl Shard {
         &mut self,
         requester: Requester,
         mut commit: Committing,
-        effects: &mut Vec<Effect>,
+        context: &mut Context<'_>,
     ) -> Option<Outcome> {
-        while !commit.unread.is_empty() && self.reject_some(&mut commit, effects).is_some() {}
-        if self.step.segment_io.awaited().is_some() {
-            self.step.defer(Rest::Commit(requester, commit));
+        while !commit.unread.is_empty() && self.reject_some(&mut commit, context).is_some() {}
+        if context.step.segment_io.awaited().is_some() {
+            context.step.defer(Rest::Commit(requester, commit));
             return None;
         }
-        Some(self.finish_commit(&commit).map_or(Outcome::NotFound, |()| Outcome::Done))
+        Some(self.finish_commit(&commit, context.step).map_or(Outcome::NotFound, |()| Outcome::Done))
     }
 
     /// Takes the rejected messages of one run, or of the tail, out of the group. `None` if the replica has to supply them first.
-    fn reject_some(&mut self, commit: &mut Committing, effects: &mut Vec<Effect>) -> Option<()> {
+    fn reject_some(&mut self, commit: &mut Committing, context: &mut Context<'_>) -> Option<()> {
         let (Reader { partition: id, group: name, .. }, from) = (&commit.reader, *commit.unread.keys().next()?);
-        let MessageQueues { partitions, totals, .. } = &mut self.message_queues;
+        let MessageQueues { partitions, totals, .. } = self;
         let partition = partitions.get_mut(id)?;
         let queue = partition.queue.clone();
         let Some(to) = &queue.declaration.group(name)?.dead_letter_queue else {
-            partition.groups.get_mut(name)?.state.discarded += std::mem::take(&mut commit.unread).len() as u64;
+            partition.groups.get_mut(name)?.end(
+                Cause::Rejected,
+                std::mem::take(&mut commit.unread).len() as u64,
+                totals,
+            );
             return Some(());
         };
-        let items = self.step.segment_io.read(partition.log.part_from(Start::Offset(from)), totals.segments())?;
-        self.step.work += items.len();
+        let items = context.step.segment_io.read(partition.log.part_from(Start::Offset(from)), totals.segments())?;
+        context.step.work += items.len();
         let later = commit.unread.split_off(&items.last().map_or(u64::MAX, |last| last.offset + 1));
         let (reasons, mut letters) = (std::mem::replace(&mut commit.unread, later), Vec::new());
         // A message that has expired meanwhile was counted as such.
         for item in items.iter().filter(|item| !partition.sweep.removed.contains(item.offset)) {
             let Some(reason) = reasons.get(&item.offset) else { continue };
-            if self.step.version.has_rejection_marks() {
+            if context.step.version.has_rejection_marks() {
                 partition.groups.get_mut(name)?.rejected.insert(item.offset, 0);
             }
             let message = item.message.decode();
             letters.push((Origin::of(&message, partition.message_id(item.offset), item.at_ms), message, reason));
         }
-        partition.groups.get_mut(name)?.state.dead_lettered += letters.len() as u64;
+        partition.groups.get_mut(name)?.end(Cause::DeadLettered, letters.len() as u64, totals);
         for (origin, message, reason) in letters {
-            self.send_to_queue(to, message, origin, (&queue.declaration.name, name), Some(reason), effects);
+            self.send_to_queue(to, message, origin, (&queue.declaration.name, name), Some(reason), context);
         }
         Some(())
     }
 
-    fn finish_commit(&mut self, Committing { reader, span, rejected, .. }: &Committing) -> Option<()> {
-        let MessageQueues { partitions, totals, changed, .. } = &mut self.message_queues;
+    fn finish_commit(&mut self, Committing { reader, span, rejected, .. }: &Committing, step: &mut Step) -> Option<()> {
+        let MessageQueues { partitions, totals, changed, .. } = self;
         let partition = partitions.get_mut(&reader.partition)?;
         let position = partition.groups.get(&reader.group)?.state.next;
         let held = partition.held_from(position).items.saturating_sub(partition.held_from(span.next).items) as u64;
@@ -114,13 +119,12 @@ impl Shard {
             partition.groups.iter().all(|(name, other)| *name == reader.group || other.state.next >= span.next);
         let expired = if is_last { span.expired.min(held.saturating_sub(span.entries)) } else { 0 };
         let group = partition.groups.get_mut(&reader.group)?;
-        group.state.acknowledged += span.entries.min(held).saturating_sub(*rejected);
+        group.end(Cause::Acknowledged, span.entries.min(held).saturating_sub(*rejected), totals);
         group.state.failed += rejected;
         group.forget_below(span.next, totals);
         group.progress.committed = span.next;
-        partition.sweep.expired += expired;
-        self.dropped_queue_expired += expired;
-        self.step.work += partition.log.work();
+        partition.end(Cause::Expired, expired, totals);
+        step.work += partition.log.work();
         changed.insert(reader.partition);
         Some(())
     }

@@ -7,47 +7,47 @@ use mqtt_pages::Resume;
 
 use super::{Opened, Progress, Reader, ReaderCommand, Surplus, Terms};
 use crate::command::{Effect, Outcome, Refusal};
+use crate::message_queue::context::Context;
 use crate::message_queue::group::Group;
 use crate::message_queue::members::MemberKey;
 use crate::message_queue::partition::Partition;
 use crate::message_queue::{MessageQueues, announce};
 use crate::outbox::Requester;
-use crate::state_machine::Shard;
 use crate::steps::Rest;
 
-impl Shard {
+impl MessageQueues {
     /// Applies a command. `None`: it is answered when the replica has supplied a run.
     pub(crate) fn reader_command(
         &mut self,
         requester: Requester,
         reader: Reader,
         command: ReaderCommand,
-        effects: &mut Vec<Effect>,
+        context: &mut Context<'_>,
     ) -> Option<Outcome> {
         match command {
-            _ if !self.step.version.has_pages() => Some(Outcome::Refused(Refusal::Unavailable)),
+            _ if !context.step.version.has_pages() => Some(Outcome::Refused(Refusal::Unavailable)),
             ReaderCommand::Open(ref terms) => {
                 if terms.is_check {
                     return Some(self.reader_outcome(requester.0, &reader, &command));
                 }
-                let group = self.message_queues.group_of(&reader);
+                let group = self.group_of(&reader);
                 if group.is_some_and(|(partition, group)| partition.plan_opening(group, terms).is_ok()) {
-                    self.settle_rejections(reader.partition, &reader.group, terms.resume.as_ref(), effects);
+                    self.settle_rejections(reader.partition, &reader.group, terms.resume.as_ref(), context);
                 }
-                if self.step.segment_io.awaited().is_some() {
-                    self.step.defer(Rest::Open(requester, reader, command));
+                if context.step.segment_io.awaited().is_some() {
+                    context.step.defer(Rest::Open(requester, reader, command));
                     return None;
                 }
-                self.open_group((requester.0, reader.membership), &reader, terms, effects);
+                self.open_group((requester.0, reader.membership), &reader, terms, context);
                 Some(self.reader_outcome(requester.0, &reader, &command))
             }
-            ReaderCommand::Commit(span, rejections) => self.begin_commit(requester, reader, span, rejections, effects),
+            ReaderCommand::Commit(span, rejections) => self.begin_commit(requester, reader, span, rejections, context),
         }
     }
 
     /// The answer to a command that was applied, from the state that it left or a newer one.
     pub(crate) fn reader_outcome(&self, node: NodeIncarnation, reader: &Reader, command: &ReaderCommand) -> Outcome {
-        let Some((partition, group)) = self.message_queues.group_of(reader) else { return Outcome::NotFound };
+        let Some((partition, group)) = self.group_of(reader) else { return Outcome::NotFound };
         match (command, group.check_reader((node, reader.membership))) {
             (ReaderCommand::Open(_), Ok(())) => Outcome::Reading(Opened::At(group.state.next)),
             (ReaderCommand::Open(terms), Err(fenced)) => match partition.plan_opening(group, terms) {
@@ -61,10 +61,10 @@ impl Shard {
         }
     }
 
-    fn open_group(&mut self, key: MemberKey, reader: &Reader, terms: &Terms, effects: &mut Vec<Effect>) -> Option<()> {
-        let MessageQueues { partitions, totals, .. } = &mut self.message_queues;
+    fn open_group(&mut self, key: MemberKey, reader: &Reader, terms: &Terms, context: &mut Context<'_>) -> Option<()> {
+        let MessageQueues { partitions, totals, .. } = self;
         let partition = partitions.get_mut(&reader.partition)?;
-        self.step.work += partition.log.work();
+        context.step.work += partition.log.work();
         // Going back must not bring finished messages back.
         partition.discard_finished(totals);
         partition.end_restored_ids();
@@ -73,11 +73,9 @@ impl Shard {
         group.seek(position, totals);
         group.reader = Some(key);
         partition.keep_from(position);
-        partition.set_progress(&reader.group, progress, effects)
+        partition.set_progress(&reader.group, progress, context.effects)
     }
-}
 
-impl MessageQueues {
     pub(super) fn group_of(&self, reader: &Reader) -> Option<(&Partition, &Group)> {
         let partition = self.partitions.get(&reader.partition)?;
         Some((partition, partition.groups.get(&reader.group)?))

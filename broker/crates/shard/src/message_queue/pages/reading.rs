@@ -13,11 +13,11 @@ use crate::backlog::Part;
 use crate::backlog::run::{Item, Run};
 use crate::command::Outcome;
 use crate::limits::{PAGE_BYTES_MAX, PAGE_ENTRIES_MAX};
+use crate::message_queue::MessageQueues;
 use crate::message_queue::address::{MessageId, PartitionAddress};
 use crate::message_queue::command::Start;
 use crate::message_queue::dispatch::delivered_topic;
 use crate::message_queue::metadata::Origin;
-use crate::state_machine::Shard;
 
 /// The most bytes of a page besides its entries: the format, five numbers and the count.
 const HEADER_BYTES_MAX: usize = 1 + 5 * 10 + 3;
@@ -56,10 +56,13 @@ pub fn with_wall_offset(page: UnreadPage, offset_ms: i64) -> UnreadPage {
     UnreadPage { wall_offset_ms: if offset_ms.unsigned_abs() > WALL_OFFSET_IGNORED_MS { offset_ms } else { 0 }, ..page }
 }
 
-impl Shard {
-    /// Whether there is a page for a reader on this node.
-    pub fn next_page(&self, node: NodeIncarnation, PageQuery { reader, from, peeks, .. }: &PageQuery) -> NextPage {
-        let Some((partition, group)) = self.message_queues.group_of(reader) else {
+impl MessageQueues {
+    pub(crate) fn next_page(
+        &self,
+        node: NodeIncarnation,
+        PageQuery { reader, from, peeks, .. }: &PageQuery,
+    ) -> NextPage {
+        let Some((partition, group)) = self.group_of(reader) else {
             return NextPage::Never(PageAnswer::Reset);
         };
         match if *peeks { Ok(()) } else { group.check_reader((node, reader.membership)) } {
@@ -70,12 +73,11 @@ impl Shard {
         }
     }
 
-    /// Begins to read a page that is [ready](NextPage::Ready). Messages that have expired at `now_ms` are left out.
-    pub fn read_page(&self, query: PageQuery, now_ms: u64) -> Option<UnreadPage> {
-        let (partition, group) = self.message_queues.group_of(&query.reader)?;
+    pub(crate) fn read_page(&self, query: PageQuery, now_ms: u64) -> Option<UnreadPage> {
+        let (partition, group) = self.group_of(&query.reader)?;
         let (from, end) = (group.finished_to().max(query.from), partition.log.end());
         let (run, tail) = match partition.log.part_from(Start::Offset(from)) {
-            Part::Run(run) => (Some((run.clone(), self.message_queues.totals.segments().read_of(run)?)), Vec::new()),
+            Part::Run(run) => (Some((run.clone(), self.totals.segments().read_of(run)?)), Vec::new()),
             Part::Tail(tail) => (None, tail),
         };
         let next = run.as_ref().map(|(run, _)| run.span().end).or(tail.last().map(|last| last.offset + 1));

@@ -59,7 +59,7 @@ impl Queues {
     }
 
     pub(super) fn sealed_live_bytes(&self) -> usize {
-        self.replicas.leader.message_queues.totals.segments().live_bytes()
+        self.replicas.leader.message_queues.totals().segments().live_bytes()
     }
 
     /// Another cluster, at this time, with a backup of this one.
