@@ -40,13 +40,13 @@ impl StateMachine for Shard {
     fn payload_bytes(&self) -> u64 {
         let mut queued = self.stored_bytes() - self.sealed_bytes();
         if self.step.version.has_space_rule() {
-            queued = queued - self.queued.resident_bytes() + self.queued.snapshot_bytes();
+            queued = queued - self.queues.totals().resident_bytes() + self.queues.totals().snapshot_bytes();
         }
         (queued + self.retained.bytes() + self.traffic.bytes() + self.users.table.bytes()) as u64 + self.will_bytes()
     }
 
     fn segments(&self) -> Vec<Rc<Segment>> {
-        self.queued.segments().all().chain(self.message_queues.totals().segments().all()).cloned().collect()
+        self.queues.totals().segments().all().chain(self.message_queues.totals().segments().all()).cloned().collect()
     }
 
     fn segment_bytes(&self) -> u64 {
@@ -153,7 +153,8 @@ impl Shard {
     /// Takes one step of the work at the end of an entry. False if there is none.
     fn tend_queues(&mut self, effects: &mut Vec<Effect>) -> bool {
         let (message_queues, mut context) = self.message_queues_with(effects);
-        message_queues.tend(&mut context) || self.tend_backlogs(effects)
+        message_queues.tend(&mut context)
+            || self.queues.tend(&mut self.sessions, &mut self.unassigned, &self.space, &mut self.step, effects)
     }
 
     /// Applies a command that needs no origin.
@@ -258,14 +259,8 @@ impl Shard {
             Command::Acknowledge { client_id, epoch, acks } => {
                 let Some(session) = held(&mut self.sessions, &client_id, epoch) else { return Some(Outcome::Stale) };
                 self.step.work += acks.len();
-                let bytes_before = self.queued.bytes;
-                for ack in acks {
-                    if let Some(queued) = session.durable.queue.acknowledge(ack) {
-                        self.queued.subtract(session.account(), &queued);
-                    }
-                }
-                self.space.reserves.repay(&client_id, (bytes_before - self.queued.bytes) as u64, self.step.now_ms);
-                self.backlogs.check(session);
+                let bytes = self.queues.edit(session, &mut self.step).acknowledge(acks);
+                self.space.reserves.repay(&client_id, bytes as u64, self.step.now_ms);
                 // More messages may be sent now.
                 if session.durable.queue.has_items() {
                     effects.push(Effect::Deliverable(client_id));
@@ -286,7 +281,9 @@ impl Shard {
                 self.space.ticked_ms = self.step.now_ms;
                 self.message_queues.tick(&self.space, &mut self.step);
                 self.recent_pages.expire(self.step.now_ms);
-                self.begin_sweep();
+                if self.sweep_due_ms().is_some_and(|at_ms| at_ms <= self.step.now_ms) {
+                    self.queues.begin_sweep(&self.sessions, &mut self.step);
+                }
                 self.step.defer(Rest::PassTime(limits::TICK_DUE_MAX));
                 self.step.defer(Rest::ContinueBroadcast(limits::BROADCAST_BATCH));
                 Outcome::Done
@@ -340,7 +337,9 @@ impl Shard {
             }
             Command::SetQueues(policy) => {
                 self.finish_broadcasts();
-                self.set_queue_policy(policy);
+                self.space.follow(&policy);
+                self.queues.set_policy(policy, &self.space, &mut self.step);
+                self.next_relief_ms = 0;
                 Outcome::Done
             }
             Command::SetMemoryScarce(scarce) => {
@@ -368,7 +367,9 @@ impl Shard {
                 _ => Outcome::NotFound,
             },
             Command::DeleteAbsent { client_id, epoch } => self.delete_absent(&client_id, epoch, effects),
-            Command::DropQueued { client_id, removal } => return self.begin_removal((origin, seq), client_id, removal),
+            Command::DropQueued { client_id, removal } => {
+                return removal.begin((origin, seq), self.sessions.get(&client_id), &mut self.streams, &mut self.step);
+            }
             Command::Redistribute(moves) => self.redistribute(moves, effects),
             Command::Relayed(relayed) => {
                 for relayed in relayed {
@@ -451,7 +452,7 @@ impl Shard {
             }
             Command::RetainRelayed { from, number, .. } => self.relayed_before((*from, true), *number),
             Command::DeleteAbsent { client_id, .. } if self.sessions.contains_key(client_id) => Outcome::NotFound,
-            Command::DropQueued { removal, .. } => self.removed_before((origin, seq), *removal),
+            Command::DropQueued { removal, .. } => removal.answer_again((origin, seq), &self.streams),
             Command::Restore(_) => Outcome::Restored(self.restore.answer(None)),
             Command::MessageQueues(QueueCommand::Reader(command)) => {
                 self.message_queues.reader_outcome(origin, &command.0, &command.1)
@@ -486,7 +487,7 @@ impl Shard {
             self.delete(&client_id, effects);
             return Some(1 + has / SESSION_WORK);
         }
-        (self.end_overdue_postponement()
+        (self.queues.end_overdue_postponement(&self.sessions, self.step.now_ms)
             || self.presence.end_delay(self.step.now_ms)
             || self.retained.remove_expired(self.step.now_ms))
         .then_some(1)

@@ -63,7 +63,7 @@ impl StoredSession {
             queued_messages: waiting.items,
             queued_bytes: waiting.bytes,
             oldest_message_at_ms: session.durable.queue.oldest_at_ms(),
-            dropped_messages: session.durable.dropped,
+            dropped_messages: session.durable.dropped.count(),
             waits_for: (waiting.items > 0).then(|| WaitsFor::of(session)),
             queue_class: policy.class(session.class).map(|class| class.name.clone()),
         }
@@ -268,7 +268,7 @@ impl Shard {
         self.sessions
             .get(client_id)
             .filter(|session| session.expiry_seconds > 0)
-            .map(|session| StoredSession::of(session, &self.queue_policy))
+            .map(|session| StoredSession::of(session, self.queues.policy()))
     }
 
     /// Finds the subscriptions of sessions whose clients are away; by filter and by topic, only those above QoS 0.

@@ -255,7 +255,7 @@ impl Shard {
             QueueCommand::CountOlder(client_id) => {
                 let queue = self.sessions.get(&client_id).map(|session| &session.durable.queue);
                 let count = queue
-                    .filter(|queue| queue.has_shared() || queue.backlog.has_addressed())
+                    .filter(|queue| queue.has_shared() || queue.backlog().has_addressed())
                     // Its leases must not wait for messages that are withheld.
                     .filter(|_| !self.restrictions.has_suspension(&client_id))
                     .map_or(0, |queue| queue.len());

@@ -78,7 +78,8 @@ impl Check {
     fn add(&mut self, shard: &mut Shard, client_id: ClientId, bytes: usize) {
         self.search.iter_mut().for_each(|search| search.add(shard, &client_id, bytes));
         if self.shortage.is_none() || self.search.as_ref().is_some_and(ReceiverSearch::is_refused) {
-            let is_at_limit = shard.step.version.has_lossless_space() && shard.refuses_at_limit(&client_id, bytes);
+            let is_at_limit = shard.step.version.has_lossless_space()
+                && shard.edit_queue(&client_id).is_some_and(|mut queue| queue.refuses_at_limit(bytes));
             let at_limit = is_at_limit.then_some((NoRoom::Overflow(Overflow::Refuse), None));
             let shortage = at_limit.or_else(|| shard.shortage_of(&client_id, bytes, || self.claim));
             self.shortage = shortage.map(|shortage| (client_id, shortage));
@@ -201,8 +202,8 @@ impl Shard {
             matches > 1 && (is_lossless || (message.qos == QoS::ExactlyOnce && self.step.version.has_refused_copies()));
         let may_lack_space = if may_be_pending { self.may_store_refuse() } else { self.may_refuse() };
         let may_meet_limit = match is_lossless {
-            true => self.queue_policy.has_refusing_limit() || self.is_tight(message.size() + QUEUE_ENTRY_BYTES),
-            false => !may_be_pending && is_all_or_none && self.queued.has_protected(),
+            true => self.queues.policy().has_refusing_limit() || self.is_tight(message.size() + QUEUE_ENTRY_BYTES),
+            false => !may_be_pending && is_all_or_none && self.queues.totals().has_protected(),
         };
         let claim = Claim::of(self.step.version, message);
         // A will does not come again, so one full queue must not keep it from the others.
@@ -318,7 +319,7 @@ impl Shard {
         }
         let is_held = session.holder.is_some();
         if is_held && !session.durable.retained_backlog.is_empty() {
-            self.postpone(&client_id, message);
+            self.queues.postpone(session, message, &mut self.step);
         }
         identifiers.sort_unstable();
         let queued = Queued { message: message.clone(), qos, retain, received: false, identifiers: identifiers.into() };
@@ -335,6 +336,20 @@ impl Shard {
             effects.push(Effect::Deliverable(client_id));
         }
         Fate::Stored
+    }
+
+    /// Offers a message to the queue of a session, whose own limits decide.
+    pub(crate) fn enqueue_for(
+        &mut self,
+        client_id: &ClientId,
+        queued: Queued,
+        assurance: Assurance,
+        effects: &mut Vec<Effect>,
+    ) -> Result<(), Overflow> {
+        self.queues.plan_sweep(&mut self.sessions, [&**client_id], queued.message.expires_at_ms(), &self.step);
+        let bounds = self.queue_bounds();
+        let Some(mut queue) = self.edit_queue(client_id) else { return Err(self.queues.policy().overflow) };
+        queue.offer(queued, assurance, bounds, effects)
     }
 
     /// Records the outcome of a message, and tells it to its publisher. The message is needed only after a refusal.

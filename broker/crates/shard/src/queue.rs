@@ -1,15 +1,21 @@
 //! The queue of a persistent session: numbered from 1 without gaps, acknowledged in any order. These are its *head*; later
 //! messages wait in its backlog, without numbers.
+//!
+//! All that changes a queue is private to this module. Other parts ask [`SessionQueues`] for an [`Editor`].
 
 pub(crate) mod block_deque;
 pub(crate) mod budget;
 mod cause;
+mod editor;
 mod interned;
 pub(crate) mod long_queues;
 pub(crate) mod overflow;
 pub(crate) mod peek;
+pub(crate) mod postponement;
 pub(crate) mod refill;
+mod remains;
 pub(crate) mod removal;
+mod session_queues;
 pub(crate) mod stored;
 pub(crate) mod sweep;
 mod totals;
@@ -21,6 +27,8 @@ use mqtt_model::sparse::{EmptyValue, Sparse};
 use serde::{Deserialize, Serialize};
 
 pub(crate) use self::cause::{Cause, Ends, Losses, Tally};
+pub(crate) use self::editor::Editor;
+pub(crate) use self::session_queues::SessionQueues;
 pub(crate) use self::totals::{Account, QueueTotals};
 use crate::backlog::Backlog;
 use crate::command::{Ack, Delivery};
@@ -129,9 +137,9 @@ pub(crate) struct Queue {
     /// Number of messages of shared subscriptions.
     shared: u32,
     /// The second at which a sweep of this queue is due; 0 if none is. From cluster version 6 on.
-    pub sweep_at_seconds: u32,
+    sweep_at_seconds: u32,
     /// The messages after those in `items`; from cluster version 4 on.
-    pub backlog: Sparse<Backlog>,
+    backlog: Sparse<Backlog>,
 }
 
 /// The range of numbers that the last search for the oldest message has covered: nothing in it can be dropped.
@@ -246,6 +254,14 @@ impl Queue {
         &self.items
     }
 
+    pub(crate) fn backlog(&self) -> &Backlog {
+        &self.backlog
+    }
+
+    pub(crate) fn sweep_at_seconds(&self) -> u32 {
+        self.sweep_at_seconds
+    }
+
     /// The messages of the head from a number on, with their numbers.
     pub(crate) fn numbered(&self, from: u64) -> impl Iterator<Item = (u64, &Queued)> {
         let items = self.items.iter_from(self.places_below(from));
@@ -283,19 +299,13 @@ impl Queue {
         Amount { items: self.count as usize, bytes: self.bytes }
     }
 
-    /// Takes out the oldest message, with its number.
-    pub(crate) fn take_first(&mut self) -> Option<(u64, Queued)> {
-        let number = self.first;
-        Some((number, self.remove(number)?))
-    }
-
     /// Frees the room that a connected client needed.
-    pub(crate) fn shrink(&mut self) {
+    fn shrink(&mut self) {
         self.items.shrink();
     }
 
     /// Appends a message to the head. The caller has checked that there is room.
-    pub(crate) fn push(&mut self, queued: Queued) {
+    fn push(&mut self, queued: Queued) {
         self.bytes += queued.size();
         self.count += 1;
         self.shared += u32::from(queued.message.is_for_one());
@@ -304,7 +314,7 @@ impl Queue {
     }
 
     /// The same under a number that is not below the next one. Those between are over.
-    pub(crate) fn push_as(&mut self, number: u64, queued: Queued) {
+    fn push_as(&mut self, number: u64, queued: Queued) {
         if !self.has_items() {
             self.first = number;
         }
@@ -313,7 +323,7 @@ impl Queue {
     }
 
     /// Replaces a message by a smaller form of it.
-    pub(crate) fn replace(&mut self, number: u64, queued: Queued) {
+    fn replace(&mut self, number: u64, queued: Queued) {
         if let Some(Some(old)) = self.place(number).and_then(|place| self.items.get_mut(place)) {
             self.bytes = self.bytes - old.size() + queued.size();
             self.shared = self.shared + u32::from(queued.message.is_for_one()) - u32::from(old.message.is_for_one());
@@ -323,7 +333,7 @@ impl Queue {
     }
 
     /// Takes out the oldest message from number `from` on that is not in the middle of an exchange.
-    pub(crate) fn take_oldest(&mut self, from: u64, sent_to: u64) -> Option<Queued> {
+    fn take_oldest(&mut self, from: u64, sent_to: u64) -> Option<Queued> {
         let Cached(searched) = self.searched;
         let begin = if searched.from <= from { searched.to.max(from) } else { from };
         let found = self.items.iter_from(self.places_below(begin)).find_map(|(place, item)| {
@@ -334,15 +344,9 @@ impl Queue {
         self.remove(found?)
     }
 
-    /// Takes out a message, unless it is sent at QoS 2.
-    pub(crate) fn take_unless_exactly_once(&mut self, number: u64) -> Option<Queued> {
-        self.get(number).filter(|queued| queued.qos != QoS::ExactlyOnce)?;
-        self.remove(number)
-    }
-
     /// Takes out the expired messages from number `from` on that are not in the middle of an exchange; none if the queue
     /// was swept a moment ago. Adds the cost of the search to `work`.
-    pub(crate) fn take_expired(&mut self, from: u64, sent_to: u64, now_ms: u64, work: &mut usize) -> Vec<Queued> {
+    fn take_expired(&mut self, from: u64, sent_to: u64, now_ms: u64, work: &mut usize) -> Vec<Queued> {
         if now_ms < self.swept_ms.saturating_add(limits::QUEUE_SWEEP_MS) {
             return Vec::new();
         }
@@ -381,7 +385,7 @@ impl Queue {
 
     /// Applies an acknowledgement and returns the message that leaves the queue. Ignores unknown numbers, since
     /// acknowledgements may arrive twice.
-    pub(crate) fn acknowledge(&mut self, ack: Ack) -> Option<Queued> {
+    fn acknowledge(&mut self, ack: Ack) -> Option<Queued> {
         let (Ack::Done(seq) | Ack::Received(seq) | Ack::Completed(seq)) = ack;
         let item = self.items.get_mut(self.place(seq)?)?;
         if let Ack::Received(_) = ack {

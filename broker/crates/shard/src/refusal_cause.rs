@@ -14,6 +14,6 @@ pub const NO_MEMORY: u8 = 0xff;
 /// Whether the shard has enough sessions to refuse some for memory, and too few to refuse any for its limits, which begins at half of
 /// them. Both bounds have a margin, since a follower is behind its leader.
 pub fn refuses_only_for_memory(shard: &Shard) -> bool {
-    let (used, most) = (&shard.session_shares, shard.queue_policy.per_shard.sessions());
+    let (used, most) = (&shard.session_shares, shard.queues.policy().per_shard.sessions());
     used.sessions() < most.items / 5 * 2 && (SESSIONS_SHARE_BYTES_MIN / 2..most.bytes / 5 * 2).contains(&used.bytes())
 }

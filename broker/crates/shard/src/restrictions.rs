@@ -97,8 +97,6 @@ pub(crate) struct Restrictions {
     inherited_below: u64,
     /// The sessions with a suspended subscription.
     suspended: BTreeSet<ClientId>,
-    /// Withheld messages that were dropped since this replica started.
-    dropped: u64,
 }
 
 /// What the client of one session may not read. It stays until the connection ends, even if it has no subscriptions left.

@@ -6,7 +6,6 @@ pub(crate) mod entry;
 pub(crate) mod inspection;
 pub(crate) mod newer_topics;
 mod offline_states;
-pub(crate) mod postponement;
 pub(crate) mod publisher_epochs;
 pub(crate) mod recent_pages;
 
@@ -251,7 +250,7 @@ impl Shard {
         let exceeded = of_quota.or_else(|| self.exceeds_store(&message).then_some(Limit::Store));
         let stored = match exceeded {
             Some(_) => Err(Full::Everything),
-            None => self.retained.put(&message, epoch, stored_ms, self.queue_policy.per_shard.retained()),
+            None => self.retained.put(&message, epoch, stored_ms, self.queues.policy().per_shard.retained()),
         };
         match stored {
             Ok(()) => Outcome::Stored(0),

@@ -22,7 +22,7 @@ use mqtt_model::sparse::{EmptyValue, Sparse};
 use crate::command::{Holder, Open, Owner, Will};
 use crate::limits;
 use crate::outbox::OpenExchanges;
-use crate::queue::{Account, Queue};
+use crate::queue::{Account, Losses, Queue};
 use crate::queue_policy::{ClassNumber, QueuePolicy};
 use crate::retained::backlog::RetainedBacklog;
 use crate::session::session_shares::filter_amount;
@@ -73,8 +73,7 @@ pub(crate) struct Durable {
     pub retained_backlog: Sparse<RetainedBacklog>,
     /// The packed form: a bit for each subscription, in order, whose retained messages are all still to be read.
     pub unread_subscriptions: u32,
-    /// Messages lost because the queue was full, or dropped by an administrator.
-    pub dropped: u64,
+    pub dropped: Losses,
     /// The user of the latest connection, if the session has no owner.
     pub user: Option<Arc<str>>,
 }
@@ -93,7 +92,7 @@ impl EmptyValue for Durable {
         exchanges: Sparse::NONE,
         retained_backlog: Sparse::NONE,
         unread_subscriptions: 0,
-        dropped: 0,
+        dropped: Losses::NONE,
         user: None,
     };
 }

@@ -164,7 +164,7 @@ impl Shard {
                 Some(_) => limits.share_bytes.is_some(),
                 None => Some(limits.protected_bytes_max) < limits.share_bytes,
             };
-            limits.droppable_bytes_max.is_some() || (self.queued.has_protected() && stops_protected)
+            limits.droppable_bytes_max.is_some() || (self.queues.totals().has_protected() && stops_protected)
         })
     }
 

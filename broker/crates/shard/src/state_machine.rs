@@ -19,10 +19,9 @@ use crate::message_queue::MessageQueues;
 use crate::outbox::Outboxes;
 use crate::outbox::leases::MessageLeases;
 use crate::presence::Presence;
-use crate::queue::QueueTotals;
-use crate::queue::refill::SessionBacklogs;
-use crate::queue::sweep::Sweeps;
-use crate::queue_policy::QueuePolicy;
+use crate::queue::peek::{QueuePlace, QueueRead};
+use crate::queue::{Editor, SessionQueues};
+use crate::queue_policy::{QueueLimits, QueuePolicy};
 use crate::refusals::Refusals;
 use crate::restrictions::Restrictions;
 use crate::retained::publisher_epochs::PublisherEpochs;
@@ -33,7 +32,7 @@ use crate::session::session_shares::SessionShares;
 use crate::session::shared_subscriptions::Strays;
 use crate::session::subscriptions::filter_work;
 use crate::session::wills::Wills;
-use crate::session::{Attached, SessionPlace, Sessions};
+use crate::session::{Attached, Session, SessionPlace, Sessions};
 use crate::space::Space;
 use crate::steps::{Rest, Step};
 use crate::streams::{Expected, Streams};
@@ -51,15 +50,9 @@ pub struct Shard {
     pub(crate) evictions: Evictions,
     pub(crate) presence: Presence,
     pub(crate) users: Users,
-    pub(crate) queue_policy: QueuePolicy,
+    pub(crate) queues: SessionQueues,
     /// Before this time, the shard does not try again to make room for messages.
     pub(crate) next_relief_ms: u64,
-    pub(crate) sweeps: Sweeps,
-    /// Before cluster version 6: when the next full sweep is due.
-    pub(crate) next_sweep_ms: Option<u64>,
-    pub(crate) dropped_queue_full: u64,
-    /// Counted since this replica started.
-    pub(crate) dropped_queue_expired: u64,
     pub(crate) traffic: Outboxes,
     pub(crate) retained: Retained,
     pub(crate) recent_pages: RecentPages,
@@ -70,7 +63,6 @@ pub struct Shard {
     pub(crate) publisher_epochs: PublisherEpochs,
     pub(crate) unassigned: Strays,
     pub(crate) leases: MessageLeases,
-    pub(crate) dropped_without_member: u64,
     /// Sessions with shared subscriptions.
     pub(crate) sharing: BTreeSet<ClientId>,
     pub(crate) matching: Matching,
@@ -83,8 +75,6 @@ pub struct Shard {
     pub(crate) expiries: BTreeSet<(u64, ClientId)>,
     /// An absence whose beginning is unknown counts from this time: that of the upgrade to version 5, or of the restore.
     pub(crate) absences_from_ms: u64,
-    pub(crate) queued: QueueTotals,
-    pub(crate) backlogs: SessionBacklogs,
     pub(crate) space: Space,
     pub(crate) message_queues: MessageQueues,
     pub(crate) restore: Restore,
@@ -143,11 +133,22 @@ impl Shard {
 
     /// Bytes of queued, unassigned and leased messages, which count for `queues.per_shard.queue_bytes_max`.
     pub(crate) fn stored_bytes(&self) -> usize {
-        self.queued.distinct_bytes + self.bytes_beside_queues()
+        self.queues.totals().distinct_bytes + self.bytes_beside_queues()
     }
 
     pub(crate) fn has_room_for(&self, bytes: usize) -> bool {
         self.stored_bytes() + bytes <= self.room().bytes_max
+    }
+
+    #[inline]
+    pub(crate) fn edit_queue(&mut self, client_id: &str) -> Option<Editor<'_>> {
+        Some(self.queues.edit(self.sessions.get_mut(client_id)?, &mut self.step))
+    }
+
+    /// When the next sweep is due; never while the shard and its quotas have plenty of room.
+    pub(crate) fn sweep_due_ms(&self) -> Option<u64> {
+        let is_worth_it = |_: &u64| self.space.is_any_filling() || self.stored_bytes() > self.room().bytes_max / 4;
+        self.queues.first_sweep_ms().filter(is_worth_it)
     }
 
     /// Applies later commands by the rules of this version, unless the shard has a newer one.
@@ -155,7 +156,7 @@ impl Shard {
         if version.has_absences() && !self.step.version.has_absences() {
             self.absences_from_ms = self.step.now_ms;
         }
-        if let Some(at_ms) = self.next_sweep_ms.take_if(|_| version.has_planned_sweeps()) {
+        if let Some(at_ms) = self.queues.full_sweep_ms.take_if(|_| version.has_planned_sweeps()) {
             self.step.defer(Rest::PlanSweeps(SessionPlace::default(), at_ms));
         }
         if version.has_suspended_subscriptions()
@@ -165,7 +166,7 @@ impl Shard {
             self.restrictions.inherit(self.epochs);
         }
         self.step.version = self.step.version.max(version);
-        self.follow_protected_classes();
+        self.queues.follow_protected_classes(&self.space, &mut self.step);
     }
 }
 
@@ -240,6 +241,37 @@ impl Shard {
         self.sessions.get(client_id).is_some_and(|session| session.durable.queue.get(number).is_some())
     }
 
+    /// The policy in force.
+    pub fn queue_policy(&self) -> QueuePolicy {
+        self.queues.policy().clone()
+    }
+
+    /// The name of a session's class, if it has one, and the limits of its queue.
+    pub fn queue_limits(&self, client_id: &str) -> (Option<String>, QueueLimits) {
+        let number = self.sessions.get(client_id).map(|session| session.class).unwrap_or_default();
+        (self.queues.policy().class(number).map(|class| class.name.clone()), self.queues.policy().limits(number))
+    }
+
+    /// The messages that were lost to full queues: in the whole shard, and by this session.
+    pub fn dropped_messages(&self, client_id: &str) -> (u64, u64) {
+        (
+            self.queues.totals().ends.full(),
+            self.sessions.get(client_id).map_or(0, |session| session.durable.dropped.count()),
+        )
+    }
+
+    /// Begins to read the next messages of a queue from a place on, about as many as a run has. The current connection was sent those
+    /// up to `sent_to`. `None` if there is no such session.
+    pub fn read_queue(&self, client_id: &str, from: QueuePlace, sent_to: u64) -> Option<QueueRead> {
+        self.queues.read(self.sessions.get(client_id)?, from, sent_to)
+    }
+
+    /// The stubs in a queue from number `from` on that a connection can pass over, if it was sent none of them.
+    pub fn needless_stubs(&self, client_id: &str, from: u64) -> Vec<u64> {
+        let of = |session: &Session| session.durable.queue.needless_stubs(from, session.durable.sent_to);
+        self.sessions.get(client_id).map(of).unwrap_or_default()
+    }
+
     /// Some of the evicted connections that have not closed yet, in order and after one of them, for a new leader to tell them
     /// again.
     pub fn evictions(&self, after: Option<&ClientEpoch>) -> Vec<Effect> {
@@ -272,7 +304,7 @@ impl Shard {
             self.presence.next_due_ms(),
             self.retained.next_due_ms(),
             self.recent_pages.next_due_ms(),
-            self.backlogs.postponements.next_due_ms(),
+            self.queues.postponements().next_due_ms(),
         ];
         [expiry, self.sweep_due_ms(), self.message_queues.next_due_ms(self.step.version)]
             .into_iter()
@@ -306,15 +338,15 @@ impl Shard {
     pub fn totals(&self) -> Totals {
         Totals {
             persistent_sessions: self.session_shares.sessions(),
-            queued_items: self.queued.items,
-            queued_bytes: self.queued.bytes,
-            dropped_queue_full: self.dropped_queue_full,
-            dropped_queue_expired: self.dropped_queue_expired + self.message_queues.totals().ends.expired(),
+            queued_items: self.queues.totals().items,
+            queued_bytes: self.queues.totals().bytes,
+            dropped_queue_full: self.queues.totals().ends.full(),
+            dropped_queue_expired: self.queues.totals().ends.expired() + self.message_queues.totals().ends.expired(),
             retained_items: self.retained.items(),
             retained_bytes: self.retained.bytes(),
             refused_retained_full: self.refused_retained_full,
             refused_retained_share: self.refused_retained_share,
-            dropped_without_member: self.dropped_without_member,
+            dropped_without_member: self.queues.totals().ends.without_member(),
         }
     }
 

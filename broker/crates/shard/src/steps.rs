@@ -135,17 +135,27 @@ impl Shard {
             Rest::ContinueBroadcast(count) => return self.continue_broadcast(count, effects),
             Rest::Purge(purge) => return self.purge_some(purge, effects),
             Rest::Forget(left) => return self.forget(left, effects),
-            Rest::Classify(place) => return self.classify_some(place),
+            Rest::Classify(place) => return self.queues.classify_some(&mut self.sessions, place, &mut self.step),
             Rest::BeginExpiry(place) => return self.begin_expiry(place),
             Rest::EndIncarnation(ended) => return self.resume_ending(ended, effects),
-            Rest::Sweep(items_left) => return self.sweep_next(items_left),
-            Rest::PlanSweeps(place, at_ms) => return self.plan_all_sweeps(place, at_ms),
-            Rest::FullSweep(sweep) => return self.resume_full_sweep(sweep),
+            Rest::Sweep(items_left) => return self.queues.sweep_next(&mut self.sessions, items_left, &mut self.step),
+            Rest::PlanSweeps(place, at_ms) => {
+                return self.queues.plan_all_sweeps(&mut self.sessions, place, at_ms, &mut self.step);
+            }
+            Rest::FullSweep(sweep) => return self.queues.resume_full_sweep(&mut self.sessions, sweep, &mut self.step),
             Rest::Reclaim(reclaim) => return self.reclaim(reclaim),
             Rest::Survey(survey) => return self.survey(survey),
             Rest::Relieve(relief) => return self.relieve(relief),
             Rest::Shrink(shrink) => return self.shrink(shrink, effects),
-            Rest::Remove(removing) => return self.remove_some(removing, effects),
+            Rest::Remove(removing) => {
+                return self.queues.remove_some(
+                    &mut self.sessions,
+                    removing,
+                    &mut self.streams,
+                    &mut self.step,
+                    effects,
+                );
+            }
             Rest::PassTime(left) => return self.pass_time(left, effects),
             Rest::Command(numbered) => return self.next_command(numbered, effects),
         };

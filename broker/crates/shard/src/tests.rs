@@ -291,9 +291,9 @@ fn k13_a_message_for_thousands_of_sessions_is_queued_in_steps_and_before_the_nex
     given.shard.begin_entry(Entry { now_ms: 0, commands: vec![publish(1, "first"), publish(2, "second")] });
     let mut effects = Vec::new();
     while given.shard.is_applying() {
-        let before = given.shard.queued.items;
+        let before = given.shard.queues.totals().items;
         given.shard.apply_some(&mut effects);
-        let queued = given.shard.queued.items - before;
+        let queued = given.shard.queues.totals().items - before;
         assert!(queued < 1_000, "{queued} in one step");
     }
     let count = |wanted: fn(&Effect) -> bool| effects.iter().filter(|effect| wanted(effect)).count();

@@ -95,7 +95,7 @@ impl Shard {
             unused: before_first(self.recoveries()) + 1,
             taken: self.traffic.taken.iter().map(|(from, stream)| (*from, stream.last)).collect(),
         };
-        let messages = self.queued.items + self.message_queues.totals().items + self.retained.items();
+        let messages = self.queues.totals().items + self.message_queues.totals().items + self.retained.items();
         ShardPosition { leader, next_index, records: (self.session_shares.sessions() + messages) as u64, outboxes }
     }
 

@@ -124,10 +124,13 @@ impl Shard {
         let wills =
             self.step.version.has_whole_backups().then(|| self.wills.export(self.step.now_ms)).into_iter().flatten();
         let unassigned = self.unassigned.messages().filter_map(|message| Record::unassigned(message.clone()));
-        let orphans = self.backlogs.orphans.iter().flat_map(|backlog| {
-            Piece::of_backlog(backlog, self.queued.segments(), |item| Record::unassigned(item.message.decode()))
+        let orphans = self.queues.orphans().iter().flat_map(|backlog| {
+            Piece::of_backlog(backlog, self.queues.totals().segments(), |item| {
+                Record::unassigned(item.message.decode())
+            })
         });
-        let is_apart = if groups { sharing(&sessions, self.queued.segments()) } else { vec![false; sessions.len()] };
+        let is_apart =
+            if groups { sharing(&sessions, self.queues.totals().segments()) } else { vec![false; sessions.len()] };
         let sessions = sessions.into_iter().zip(is_apart);
         let shared = sessions.clone().filter(|(_, is_apart)| *is_apart);
         let shared = shared.map(|(session, _)| self.export_queue(session).collect());
@@ -181,7 +184,7 @@ impl Shard {
             let number = (number <= durable.sent_to || queued.received).then_some(number);
             queued_record(client_id, item, number, queued.received, now_ms)
         });
-        let backlog = durable.queue.backlog.parts().map(move |part| {
+        let backlog = durable.queue.backlog().parts().map(move |part| {
             let client_id = client_id.clone();
             let records = move |items: Vec<Item>| {
                 items.into_iter().filter_map(|item| queued_record(&client_id, item, None, false, now_ms)).collect()
@@ -189,8 +192,8 @@ impl Shard {
             match part {
                 Part::Tail(items) => (0, Piece::of(records(items))),
                 Part::Run(run) => {
-                    let at_ms = durable.queue.backlog.stored_at_ms(run.span().start).unwrap_or(0);
-                    let (read, run) = (self.queued.segments().read_of(run), run.clone());
+                    let at_ms = durable.queue.backlog().stored_at_ms(run.span().start).unwrap_or(0);
+                    let (read, run) = (self.queues.totals().segments().read_of(run), run.clone());
                     (at_ms, Piece { read, finish: Box::new(move |parts| run.items(parts).map(records)) })
                 }
             }

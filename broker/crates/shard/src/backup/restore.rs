@@ -15,8 +15,8 @@ use super::record::{BroadcastRecord, Receiver, Record, SessionRecord};
 use crate::command::Effect;
 use crate::limits;
 use crate::outbox::{Digest, Exchange};
+use crate::queue::Queued;
 use crate::queue::stored::{Outline, Stored};
-use crate::queue::{Queue, Queued};
 use crate::session::connections::NEVER;
 use crate::session::session_shares::filter_amount;
 use crate::session::subscriptions::filter_work;
@@ -103,7 +103,8 @@ impl Shard {
     }
 
     fn obstacle_to(&self, record: &Record) -> Option<Obstacle> {
-        let (sessions, retained) = (self.queue_policy.per_shard.sessions(), self.queue_policy.per_shard.retained());
+        let (sessions, retained) =
+            (self.queues.policy().per_shard.sessions(), self.queues.policy().per_shard.retained());
         match record {
             Record::Session(_) if self.sessions.len() >= sessions.items => Some(Obstacle::Sessions),
             Record::Session(_) | Record::Subscription { .. } => {
@@ -179,9 +180,9 @@ impl Shard {
         }
         let mut session = Session { client_id, expiry_seconds, receive_maximum: 1, ..Session::default() };
         session.set_user(owner, user);
-        session.classify(&self.queue_policy);
+        session.classify(self.queues.policy());
         if first_number > 1 {
-            *session.durable.queue = Queue::restored(first_number, Vec::new(), 0, 0);
+            self.queues.edit(&mut session, &mut self.step).begin_at(first_number);
         }
         self.session_shares.add(&session);
         self.sessions.insert(session);
@@ -224,11 +225,11 @@ impl Shard {
 
     fn restore_broadcast(&mut self, message: &Message, receivers: Vec<Receiver>, messages: &mut Messages) {
         let client_ids = receivers.iter().map(|receiver| &*receiver.client_id);
-        self.plan_sweep(client_ids, message.expires_at_ms.unwrap_or(u64::MAX));
+        self.queues.plan_sweep(&mut self.sessions, client_ids, message.expires_at_ms.unwrap_or(u64::MAX), &self.step);
         let mut common = None;
         for receiver in receivers {
             let Some(session) = self.sessions.get(&receiver.client_id) else { continue };
-            let at_ms = session.durable.queue.backlog.next_time(receiver.stored_at_ms, self.step.now_ms);
+            let at_ms = session.durable.queue.backlog().next_time(receiver.stored_at_ms, self.step.now_ms);
             let mut store = |message: &Message| {
                 let encoded = EncodedMessage::from(message);
                 let stored = messages.entry(encoded.bytes().clone()).or_insert_with(|| {
@@ -253,15 +254,12 @@ impl Shard {
         let Some(session) = self.sessions.get_mut(&client_id) else { return };
         let queue = &session.durable.queue;
         let numbers = queue.next()..queue.first().saturating_add(limits::SESSION_SPAN_MAX);
-        let number = number.filter(|number| numbers.contains(number) && queue.backlog.is_empty());
+        let number = number.filter(|number| numbers.contains(number) && queue.backlog().is_empty());
         let queued = Queued { message, qos, retain, received, identifiers: identifiers.into() };
-        self.queued.add(session.account(), &queued);
+        let mut queue = self.queues.edit(session, &mut self.step);
         match number {
-            Some(number) => {
-                session.durable.queue.push_as(number, queued);
-                session.durable.sent_to = number;
-            }
-            None => self.backlogs.push(session, queued, at_ms, limits::RUN_BYTES_MAX),
+            Some(number) => queue.push_sent(number, queued),
+            None => queue.push(queued, at_ms, limits::RUN_BYTES_MAX),
         }
     }
 

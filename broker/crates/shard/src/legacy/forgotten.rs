@@ -9,12 +9,11 @@ use std::collections::VecDeque;
 use mqtt_model::identity::ClientId;
 use serde::{Deserialize, Serialize};
 
-use crate::backlog::Part;
 use crate::backlog::run::Run;
 use crate::command::Effect;
 use crate::limits::{self, HEARTBEAT_DELAY_MS_MAX, HEARTBEAT_MS_MIN, HEARTBEATS_UNTIL_FORGOTTEN, OUTAGES_MAX};
-use crate::queue::Account;
-use crate::queue::overflow::{drop_oldest, droppable_from};
+use crate::queue::Cause;
+use crate::queue::overflow::droppable_from;
 use crate::queue_policy::Overflow;
 use crate::session::Session;
 use crate::space::orders::Reclaim;
@@ -106,7 +105,7 @@ impl Shard {
     pub(crate) fn forgotten_since_ms(&self, session: &Session) -> Option<u64> {
         let left_ms = self.left_at_ms(session).filter(|_| !self.step.version.has_lossless_space())?;
         let is_forgotten = left_ms < self.space.absences.forgotten_before_ms(self.step.now_ms)?
-            && self.queue_policy.limits(session.class).overflow == Overflow::DropOldest;
+            && self.queues.policy().limits(session.class).overflow == Overflow::DropOldest;
         is_forgotten.then_some(left_ms)
     }
 
@@ -122,27 +121,25 @@ impl Shard {
         let (queue, from) = (&session.durable.queue, droppable_from(session));
         let wanted_bytes = bytes - (bytes / SIZE_TOLERANCE_PARTS).min(limits::QUEUE_ENTRY_BYTES);
         // Dropping behind a message that stays in flight leaves gaps.
-        let may_drop = self.queue_policy.limits(session.class).overflow == Overflow::DropOldest
+        let may_drop = self.queues.policy().limits(session.class).overflow == Overflow::DropOldest
             && queue.next() - queue.first() < limits::SESSION_SPAN_MAX;
         let Some(kept_bytes) = queue.bytes().checked_sub(wanted_bytes).filter(|_| may_drop) else { return false };
-        let mut dropped = 0;
-        while session.durable.queue.bytes() > kept_bytes && drop_oldest(session, &mut self.queued, from, 1) > 0 {
+        let (mut queue, mut dropped) = (self.queues.edit(session, &mut self.step), 0);
+        while queue.queue().bytes() > kept_bytes && queue.drop_oldest(from, 1, Cause::OldSpaceRule) > 0 {
             dropped += 1;
         }
         if dropped == 0 {
             return false;
         }
-        session.durable.dropped += dropped;
-        self.dropped_queue_full += dropped;
         self.step.work += dropped as usize;
-        self.backlogs.check(session);
+        self.queues.plan_refill(session);
         quota.into_iter().for_each(|number| self.space.quotas.count(number, Overflow::DropOldest, dropped));
         effects.push(Effect::Overflowed(session.client_id.clone()));
 
         let (queue, client_id) = (&session.durable.queue, session.client_id.clone());
         let (has_room, untrimmed_bytes) = (queue.bytes() <= kept_bytes, queue.bytes() / UNTRIMMED_PARTS);
         let is_due = |run: &Run| run.has_dropped_another(untrimmed_bytes.max(UNTRIMMED_BYTES_MIN), dropped);
-        if queue.backlog.oldest_run().is_some_and(is_due) {
+        if queue.backlog().oldest_run().is_some_and(is_due) {
             self.step.defer(Rest::Reclaim(Reclaim::TrimRun(client_id)));
         }
         has_room
@@ -150,16 +147,11 @@ impl Shard {
 
     /// Has the oldest run of a session name only the messages that are left.
     pub(crate) fn trim_run(&mut self, client_id: ClientId) {
-        let Some(session) = self.sessions.get_mut(&client_id) else { return };
-        let account = Account::new(&session.client_id, session.owner.as_ref(), session.class);
-        let Some(backlog) = session.durable.queue.backlog.if_any() else { return };
-        let Some(run) = backlog.oldest_run() else { return };
-        match self.step.segment_io.read(Part::Run(run), self.queued.segments()) {
-            Some(items) => {
-                self.step.work += items.len();
-                backlog.keep_in_run(0, &items, &mut self.queued, account);
-            }
-            None => self.step.defer(Rest::Reclaim(Reclaim::TrimRun(client_id))),
+        if self
+            .edit_queue(&client_id)
+            .is_some_and(|mut queue| queue.filter_run(0, Cause::OldSpaceRule, |_| true).is_none())
+        {
+            self.step.defer(Rest::Reclaim(Reclaim::TrimRun(client_id)));
         }
     }
 }

@@ -34,7 +34,9 @@ impl Shard {
 
     /// The same for the sessions of the quota with this number.
     pub(crate) fn level_quota(&mut self, number: usize, level_bytes: u64, live_bytes: u64) {
-        let Some(sizes) = self.queued.quotas.get(number).map(|ledger| &ledger.droppable.by_client_id) else { return };
+        let Some(sizes) = self.queues.totals().quotas.get(number).map(|ledger| &ledger.droppable.by_client_id) else {
+            return;
+        };
         let large = sizes.iter().filter(|(_, bytes)| **bytes as u64 > level_bytes);
         let large = large.map(|(client_id, bytes)| (*bytes, client_id.clone())).collect();
         self.step.work += sizes.len() / SIZES_PER_WORK;
@@ -49,7 +51,7 @@ impl Shard {
         place: Option<SessionPlace>,
         largest_first: BinaryHeap<(usize, ClientId)>,
     ) {
-        let (level_bytes, dropped_before) = (level_bytes as usize, self.dropped_queue_full);
+        let (level_bytes, dropped_before) = (level_bytes as usize, self.queues.totals().ends.full());
         let levelling = Levelling { level_bytes, goal, place, largest_first, dropped_before };
         self.step.defer(Rest::Reclaim(Reclaim::ShrinkSessions(levelling)));
     }
@@ -59,7 +61,7 @@ impl Shard {
         let Levelling { level_bytes, goal, place, .. } = levelling;
         let mut shrink = None;
         if let Some(place) = place {
-            let (protected, (some, next)) = (self.queue_policy.protected(), self.sessions.some(place));
+            let (protected, (some, next)) = (self.queues.policy().protected(), self.sessions.some(place));
             let large = some
                 .filter(|session| session.durable.queue.bytes() > level_bytes && !protected.contains(session.class));
             levelling
@@ -73,7 +75,7 @@ impl Shard {
                     self.space.quotas.count(
                         number,
                         Overflow::DropOldest,
-                        self.dropped_queue_full - levelling.dropped_before,
+                        self.queues.totals().ends.full() - levelling.dropped_before,
                     );
                 }
                 return;

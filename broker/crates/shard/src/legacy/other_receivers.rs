@@ -33,7 +33,7 @@ pub(crate) struct ReceiverSearch {
 impl ReceiverSearch {
     /// `None` unless the shard drops for other receivers.
     pub(crate) fn begin(shard: &Shard, others_receive: bool, is_all_or_none: bool) -> Option<ReceiverSearch> {
-        let policy = &shard.queue_policy;
+        let policy = shard.queues.policy();
         shard.drops_for_others(Overflow::DropOldest).then(|| {
             let mut overflows = policy.classes.iter().filter_map(|class| class.overflow).chain([policy.overflow]);
             let may_be_refused = overflows.any(|overflow| overflow == Overflow::Refuse);
@@ -46,7 +46,7 @@ impl ReceiverSearch {
         let Some(session) = shard.sessions.get(client_id).filter(|of| shard.forgotten_since_ms(of).is_none()) else {
             return;
         };
-        let policy = shard.queue_policy.limits(session.class);
+        let policy = shard.queues.policy().limits(session.class);
         match shard.find_room(client_id, bytes) {
             Err((NoRoom::Refused, _)) => self.is_refused |= policy.overflow == Overflow::Refuse,
             Err((NoRoom::Overflow(_), _)) => {}

@@ -58,7 +58,7 @@ impl Shard {
         let queue = &session.durable.queue;
         let (since_ms, bytes) = match payers {
             Payers::Forgotten => (self.forgotten_since_ms(session)?, queue.bytes() as u64),
-            Payers::Borrowers if self.queue_policy.limits(session.class).overflow != Overflow::DropOldest => {
+            Payers::Borrowers if self.queues.policy().limits(session.class).overflow != Overflow::DropOldest => {
                 return None;
             }
             Payers::Borrowers => self.overdue_loan(session)?,
@@ -80,7 +80,7 @@ impl Shard {
             }
             Scope::Quota(_) => return,
         };
-        let (place, dropped_before) = (Some(SessionPlace::default()), self.dropped_queue_full);
+        let (place, dropped_before) = (Some(SessionPlace::default()), self.queues.totals().ends.full());
         let collection = Collection { payers, until_ms, goal, place, oldest_first: BinaryHeap::new(), dropped_before };
         self.step.defer(Rest::Reclaim(Reclaim::Collect(collection)));
     }
@@ -92,7 +92,8 @@ impl Shard {
         let mut shrink = None;
         if let Some(place) = place {
             let (some, next) = self.sessions.some(place);
-            let is_in_scope = |of: &&Session| quota.is_none() || self.queued.quotas.number_of(&of.client_id) == quota;
+            let is_in_scope =
+                |of: &&Session| quota.is_none() || self.queues.totals().quotas.number_of(&of.client_id) == quota;
             for session in some.filter(|session| session.durable.queue.bytes() > 0).filter(is_in_scope) {
                 let debt = self.debt_of(payers, session).filter(|(since_ms, _)| *since_ms <= until_ms);
                 let ranked = debt.map(|(since_ms, bytes)| Reverse((since_ms, session.client_id.clone(), bytes)));
@@ -110,7 +111,7 @@ impl Shard {
             self.space.reserves.cancel(&client_id);
             shrink = Some(Rest::Shrink(Shrink::new(client_id, queue_bytes.saturating_sub(bytes as usize), goal)));
         } else {
-            let dropped = self.dropped_queue_full - collection.dropped_before;
+            let dropped = self.queues.totals().ends.full() - collection.dropped_before;
             return quota.into_iter().for_each(|number| self.space.quotas.count(number, Overflow::DropOldest, dropped));
         }
         self.step.defer(Rest::Reclaim(Reclaim::Collect(collection)));

@@ -7,19 +7,19 @@ use std::collections::{BTreeMap, BinaryHeap};
 
 use mqtt_model::cluster_version::ClusterVersion;
 use mqtt_model::identity::ClientId;
+use mqtt_model::message::QoS;
 
-use crate::backlog::Part;
-use crate::backlog::segments::SegmentIo;
 use crate::command::{Effect, Owner};
 use crate::legacy::short_queues;
 use crate::limits;
-use crate::queue::overflow::{drop_oldest, droppable_from};
+use crate::queue::overflow::droppable_from;
 use crate::queue::stored::Stored;
-use crate::queue::{Account, QueueTotals, Queued, without_content};
-use crate::session::{Session, SessionPlace};
+use crate::queue::{Cause, Editor, Queued, without_content};
+use crate::session::SessionPlace;
 use crate::state_machine::Shard;
 use crate::steps::Rest;
 
+const CAUSE: Cause = Cause::OldSpaceRule;
 /// The cost of ranking a queue or a user, in units of [`limits::APPLY_WORK_MAX`].
 const RANK_WORK: usize = 2;
 
@@ -117,7 +117,7 @@ impl Shard {
     pub(crate) fn needs_relief(&self, bytes: usize) -> bool {
         !self.step.version.has_lossless_space()
             && !self.has_room_for(bytes)
-            && self.queued.has_droppable()
+            && self.queues.totals().has_droppable()
             && self.step.now_ms >= self.next_relief_ms
             && !self.is_relieved()
             && !self.restore.is_open
@@ -133,7 +133,7 @@ impl Shard {
     /// Surveys some sessions, or ranks a user. The order of the sessions differs between replicas; the ranking does not.
     pub(crate) fn survey(&mut self, mut survey: Survey) {
         if let Some(place) = survey.place {
-            let protected = self.queue_policy.protected();
+            let protected = self.queues.policy().protected();
             let (some, next) = self.sessions.some(place);
             survey.place = next;
             for session in
@@ -149,7 +149,7 @@ impl Shard {
             survey.ranking.insert((queues.bytes, owner), queues);
             self.step.work += RANK_WORK;
         } else {
-            let (bytes_before, others) = (self.queued.bytes, survey.ranking);
+            let (bytes_before, others) = (self.queues.totals().bytes, survey.ranking);
             return self.relieve(Relief { bytes_before, user: Queues::default(), user_keeps: 0, others });
         }
         self.step.defer(Rest::Survey(survey));
@@ -161,7 +161,7 @@ impl Shard {
             return;
         }
         let Some((client_id, keeps)) = relief.next_queue(self.step.version) else {
-            if relief.bytes_before - self.queued.bytes <= relief_bytes(self.room().bytes_max) / 2 {
+            if relief.bytes_before - self.queues.totals().bytes <= relief_bytes(self.room().bytes_max) / 2 {
                 self.next_relief_ms = self.step.now_ms.saturating_add(limits::RELIEF_PAUSE_MS);
             }
             return;
@@ -179,57 +179,42 @@ impl Shard {
             }
             let session = self.sessions.get_mut(&shrink.client_id);
             let Some(session) = session.filter(|session| session.durable.queue.bytes() > shrink.keeps) else { break };
-            let (unsent, sent_to) = (droppable_from(session), session.durable.sent_to);
-            let queue = &mut *session.durable.queue;
-            let (oldest, next) = match shrink.loses {
+            let (first, next) = (session.durable.queue.first(), session.durable.queue.next());
+            let has_whole_exchanges = self.step.version.has_whole_exchanges();
+            let mut queue = self.queues.edit(session, &mut self.step);
+            let (has_dropped, otherwise) = match shrink.loses {
                 Loses::Waiting => {
                     let dropped = match shrink.goal {
-                        Goal::Relief => Some(drop_oldest(session, &mut self.queued, unsent, u64::MAX)),
-                        Goal::LiveBytes(_) | Goal::QuotaBytes(..) => {
-                            drop_towards(session, shrink.keeps, &mut self.queued, &mut self.step.segment_io)
-                        }
+                        Goal::Relief => Some(queue.drop_oldest(droppable_from(queue.session()), u64::MAX, CAUSE)),
+                        Goal::LiveBytes(_) | Goal::QuotaBytes(..) => drop_towards(&mut queue, shrink.keeps),
                     };
                     let Some(dropped) = dropped else { continue };
-                    session.durable.dropped += dropped;
-                    self.dropped_queue_full += dropped;
-                    self.step.work += usize::from(dropped > 0);
-                    shrink.has_dropped |= dropped > 0;
-                    shrink.loses = match dropped {
-                        1.. => Loses::Waiting,
-                        0 if self.step.version.has_whole_exchanges() => {
-                            Loses::Unacknowledged(session.durable.queue.first())
-                        }
-                        0 => Loses::InFlight,
-                    };
-                    self.backlogs.check(session);
-                    continue;
+                    queue.plan_refill();
+                    (dropped > 0, if has_whole_exchanges { Loses::Unacknowledged(first) } else { Loses::InFlight })
                 }
-                Loses::Unacknowledged(number) if number < queue.next() => {
-                    self.step.work += 1;
+                Loses::Unacknowledged(number) if number < next => {
                     shrink.loses = Loses::Unacknowledged(number + 1);
-                    (queue.take_unless_exactly_once(number), Some(shrink.loses))
+                    let may_go = queue.queue().get(number).is_some_and(|queued| queued.qos != QoS::ExactlyOnce);
+                    let has_dropped = may_go && queue.take(number, CAUSE).is_some();
+                    self.step.work += 1;
+                    (has_dropped, shrink.loses)
                 }
                 Loses::Unacknowledged(_) => break,
-                Loses::InFlight => (queue.take_oldest(queue.first(), sent_to), Some(Loses::Contents(queue.first()))),
-                _ if queue.bytes() <= limits::EXCHANGES_KEPT_BYTES => break,
-                Loses::Contents(number) if number < queue.next() => {
+                Loses::InFlight => (queue.drop_from_head(first, CAUSE), Loses::Contents(first)),
+                _ if queue.queue().bytes() <= limits::EXCHANGES_KEPT_BYTES => break,
+                Loses::Contents(number) if number < next => {
                     shrink.has_dropped |= self.drop_content(&shrink.client_id, number);
-                    shrink.loses = Loses::Contents(number + 1);
-                    continue;
+                    (false, Loses::Contents(number + 1))
                 }
-                Loses::Contents(_) => (None, Some(Loses::Exchanges)),
-                Loses::Exchanges => (queue.take_first().map(|(_, first)| first), None),
+                Loses::Contents(_) => (false, Loses::Exchanges),
+                Loses::Exchanges if queue.take(first, CAUSE).is_some() => (true, Loses::Exchanges),
+                Loses::Exchanges => break,
             };
-            match (oldest, next) {
-                (Some(oldest), _) => {
-                    self.queued.subtract(session.account(), &oldest);
-                    session.durable.dropped += 1;
-                    self.dropped_queue_full += 1;
-                    self.step.work += 1;
-                    shrink.has_dropped = true;
-                }
-                (None, Some(next)) => shrink.loses = next,
-                (None, None) => break,
+            if has_dropped {
+                self.step.work += 1;
+                shrink.has_dropped = true;
+            } else {
+                shrink.loses = otherwise;
             }
         }
         if shrink.has_dropped {
@@ -243,12 +228,9 @@ impl Shard {
         let Some(session) = self.sessions.get_mut(client_id) else { return false };
         let Some(old) = session.durable.queue.get(number).cloned() else { return false };
         let message = Stored::new(&self.step.spill_buffer, &without_content(&old.message), old.message.stored_at_ms());
-        let new = Queued { message, received: true, ..old.clone() };
-        self.queued.subtract(session.account(), &old);
-        self.queued.add(session.account(), &new);
-        session.durable.queue.replace(number, new);
-        session.durable.dropped += u64::from(!old.received);
-        self.dropped_queue_full += u64::from(!old.received);
+        let mut queue = self.queues.edit(session, &mut self.step);
+        queue.replace(number, Queued { message, received: true, ..old.clone() });
+        queue.end(CAUSE, u64::from(!old.received));
         !old.received
     }
 
@@ -256,7 +238,7 @@ impl Shard {
         match goal {
             Goal::Relief => self.is_relieved(),
             Goal::LiveBytes(bytes) => self.session_live_bytes() <= bytes,
-            Goal::QuotaBytes(number, bytes) => self.queued.quotas.live_bytes(number) <= bytes,
+            Goal::QuotaBytes(number, bytes) => self.queues.totals().quotas.live_bytes(number) <= bytes,
         }
     }
 
@@ -269,26 +251,19 @@ impl Shard {
 
 /// Drops the oldest waiting message or run of a queue that is to keep so many bytes, and returns the number of messages. A run that is
 /// much of that is split; `None` if the replica has to supply it first.
-fn drop_towards(session: &mut Session, keeps: usize, totals: &mut QueueTotals, io: &mut SegmentIo) -> Option<u64> {
-    let (unsent, sent_to) = (droppable_from(session), session.durable.sent_to);
-    let account = Account::new(&session.client_id, session.owner.as_ref(), session.class);
-    let queue = &mut *session.durable.queue;
-    if let Some(oldest) = queue.take_oldest(unsent, sent_to) {
-        totals.subtract(account, &oldest);
+fn drop_towards(queue: &mut Editor<'_>, keeps: usize) -> Option<u64> {
+    if queue.drop_from_head(droppable_from(queue.session()), CAUSE) {
         return Some(1);
     }
-    let mut excess = queue.bytes() - keeps;
-    let Some(backlog) = queue.backlog.if_any() else { return Some(0) };
-    let Some(run) = backlog.oldest_run().filter(|run| run.amount().bytes > excess + keeps / 32) else {
-        return Some(backlog.drop_some(u64::MAX, totals, account));
-    };
-    let mut items = io.read(Part::Run(run), totals.segments())?;
-    items.retain(|item| {
+    let mut excess = queue.queue().bytes() - keeps;
+    if queue.queue().backlog().oldest_run().is_none_or(|run| run.amount().bytes <= excess + keeps / 32) {
+        return Some(queue.drop_from_backlog(u64::MAX, CAUSE));
+    }
+    queue.filter_run(0, CAUSE, |item| {
         let stays = excess == 0;
         excess = excess.saturating_sub(item.size());
         stays
-    });
-    Some(backlog.keep_in_run(0, &items, totals, account))
+    })
 }
 
 /// The room that is made at a time in a shard with this limit.

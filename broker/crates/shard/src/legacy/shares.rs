@@ -6,14 +6,6 @@ use crate::queue::QueueTotals;
 use crate::queue::budget::{Room, protected_room};
 use crate::queue_policy::{Overflow, QueueLimits};
 use crate::session::Session;
-use crate::state_machine::Shard;
-
-impl Shard {
-    /// The room that is divided into those shares; `None` from cluster version 9 on.
-    pub(crate) fn shared_room(&self) -> Option<Room> {
-        (!self.step.version.has_lossless_space()).then(|| self.room())
-    }
-}
 
 impl QueueLimits {
     /// The room in a shard that holds `others` bytes beside its queues. Queues that drop their oldest messages keep a shard nearly

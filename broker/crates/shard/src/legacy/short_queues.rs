@@ -52,7 +52,7 @@ impl QueuePolicy {
 impl Shard {
     /// Only the setting limits the shard.
     pub(crate) fn room_of_short_queues(&self) -> Room {
-        let bytes_max = self.queue_policy.per_shard.queue_bytes();
+        let bytes_max = self.queues.policy().per_shard.queue_bytes();
         Room { others: self.bytes_beside_queues(), bytes_max, unprotected: None }
     }
 }

@@ -14,6 +14,7 @@ use crate::limits;
 use crate::message_queue::PartitionAddress;
 use crate::outbox::{Digest, Exchange, OnBehalfOf, OutboxEntry, Pending, RefusedCopy, Requester, Source, member_of};
 use crate::publish::Publisher;
+use crate::queue::Cause;
 use crate::queue::stored::Stored;
 use crate::recovery::begins_anew;
 use crate::refusals::{Flow, Path, Target};
@@ -56,7 +57,7 @@ impl Shard {
         let is_new = refused.is_none();
         let fanout = match refused {
             None => fanout,
-            Some(refused) if self.version.has_lossless_space() => with_members_of(*refused, &fanout),
+            Some(refused) if self.step.version.has_lossless_space() => with_members_of(*refused, &fanout),
             Some(refused) => *refused,
         };
         if let Some(exchange) = session.durable.exchanges.get_mut(&packet_id).filter(|_| is_new) {
@@ -112,7 +113,7 @@ impl Shard {
         // Nobody can be told that there is no room.
         let room = limits::SHARD_OUTBOX_BYTES_MAX.saturating_sub(self.traffic.bytes()) / message.size().max(1);
         let copies = room.max(limits::WILL_MEMBERS_MIN);
-        self.dropped_queue_full += fanout.recipients.len().saturating_sub(copies) as u64;
+        self.queues.end(Cause::ReserveFull, fanout.recipients.len().saturating_sub(copies) as u64);
         fanout.recipients.truncate(copies);
         let behalf = OnBehalfOf::Over { client_id: client_id.clone(), epoch };
         let sent = self.fanout(message, fanout, &behalf, effects);

@@ -11,6 +11,7 @@ use super::{Event, Reason, SEQUENCES_PER_MS};
 use crate::command::{Effect, Fanout, Outcome};
 use crate::limits;
 use crate::outbox::{OnBehalfOf, Requester};
+use crate::queue::Cause;
 use crate::retained::amount;
 use crate::snapshot::cow_map::CowMap;
 use crate::state_machine::Shard;
@@ -78,7 +79,7 @@ impl Shard {
         }
         let copies = fanout.destinations.len() + fanout.recipients.len();
         if copies > 0 && self.traffic.bytes() + copies * message.size() > limits::PRESENCE_OUTBOX_BYTES_MAX {
-            self.dropped_queue_full += copies as u64;
+            self.queues.end(Cause::ReserveFull, copies as u64);
             self.fanout(message, Fanout { here: fanout.here, ..Fanout::default() }, &OnBehalfOf::Nobody, effects);
         } else {
             self.fanout(message, fanout, &OnBehalfOf::Nobody, effects);
@@ -109,7 +110,7 @@ impl Shard {
         let is_store_short = self.space.limits().is_some_and(|of_store| of_store.share_bytes.is_some());
         let is_short = self.is_memory_scarce() || is_store_short;
         (is_short && shares.of(author).bytes >= limits::PRESENCE_STATES_BYTES_MIN)
-            || shares.admit(author, amount(state), None, self.queue_policy.per_shard.retained()).is_err()
+            || shares.admit(author, amount(state), None, self.queues.policy().per_shard.retained()).is_err()
     }
 }
 

@@ -39,7 +39,7 @@ impl Shard {
         if !self.step.version.has_long_queues() {
             return self.room_of_short_queues();
         }
-        let (others, configured) = (self.bytes_beside_queues(), self.queue_policy.per_shard.queue_bytes());
+        let (others, configured) = (self.bytes_beside_queues(), self.queues.policy().per_shard.queue_bytes());
         let resident_max = self.sealed_bytes() + limits::SHARD_RESIDENT_BYTES_MAX;
         if self.space.limits().is_some() {
             return Room { others, bytes_max: resident_max, unprotected: Some(limits::UNLIMITED as usize) };
@@ -51,6 +51,12 @@ impl Shard {
         let (budget, protected) = (budget as usize, self.protected_bytes());
         let bytes_max = budget.max(protected + budget / 8).min(resident_max);
         Room { others, bytes_max, unprotected: Some(budget.saturating_sub(protected)) }
+    }
+
+    /// What bounds the queue of every session: before cluster version 9 the room that is divided into shares, and the size of its head.
+    pub(crate) fn queue_bounds(&self) -> (Option<Room>, usize) {
+        let room = (!self.step.version.has_lossless_space()).then(|| self.room());
+        (room, self.queues.head_bytes_max(&self.space, self.step.version))
     }
 
     /// Whether the shard is so near its own limit that a message of this size may find no room. From cluster version 9 on.
@@ -69,7 +75,8 @@ impl Shard {
         let held_bytes = match self.space.limits() {
             // The store weighs the holders, and only the memory of the shard is short.
             Some(_) => 0,
-            None => queue_bytes.max(self.queued.distinct_part(self.queued.protected_of(session.account()))),
+            None => queue_bytes
+                .max(self.queues.totals().distinct_part(self.queues.totals().protected_of(session.account()))),
         };
         let keeps_up = self.is_reading(session) && queue_bytes < limits::QUEUE_SHARE_BYTES_MIN;
         (bytes <= free && held_bytes + bytes <= (free - bytes) * PROTECTED_TO_FREE)
@@ -89,7 +96,7 @@ impl Shard {
         match self.space.limits() {
             Some(_) => resident_max,
             None => {
-                resident_max.min(self.queue_budget().unwrap_or(self.queue_policy.per_shard.queue_bytes_max) as usize)
+                resident_max.min(self.queue_budget().unwrap_or(self.queues.policy().per_shard.queue_bytes_max) as usize)
             }
         }
     }
@@ -101,18 +108,23 @@ impl Shard {
     }
 
     pub(crate) fn protected_bytes(&self) -> usize {
-        self.bytes_beside_queues() + self.queued.protected_share()
+        self.bytes_beside_queues() + self.queues.totals().protected_share()
+    }
+
+    /// Bytes of unassigned and leased messages and of message queues, which share the space of the queues.
+    pub(crate) fn bytes_beside_queues(&self) -> usize {
+        self.unassigned.bytes() + self.leases.bytes() + self.message_queues.totals().distinct_bytes
     }
 
     /// Bytes of the queue segments in use.
     pub(crate) fn sealed_bytes(&self) -> usize {
-        self.queued.segments().bytes() + self.message_queues.totals().segments().bytes()
+        self.queues.totals().segments().bytes() + self.message_queues.totals().segments().bytes()
     }
 
     /// The disk budget, unless a setting is the limit.
     pub fn queue_budget(&self) -> Option<u64> {
         let applies =
-            self.step.version.has_long_queues() && self.queue_policy.per_shard.queue_bytes_max == limits::UNLIMITED;
+            self.step.version.has_long_queues() && self.queues.policy().per_shard.queue_bytes_max == limits::UNLIMITED;
         applies.then(|| self.space.budget_bytes.unwrap_or(limits::SHARD_QUEUE_BYTES_MAX as u64))
     }
 }

@@ -41,11 +41,11 @@ impl Shard {
     /// The queue of a session, if it is long, its client is connected, and no missing right holds it up.
     pub fn long_queue(&self, client_id: &str) -> Option<LongQueue> {
         let session = self.sessions.get(client_id).filter(|session| self.is_reading(session))?;
-        let (queue, limits) = (&session.durable.queue, self.queue_policy.limits(session.class));
+        let (queue, limits) = (&session.durable.queue, self.queues.policy().limits(session.class));
         let uncounted = if limits.overflow == Overflow::DropOldest { session.send_bound() - queue.first() } else { 0 };
         let messages_max = limits.messages_max + uncounted;
         let Room { others, bytes_max: shard_max, unprotected } = self.room();
-        let is_crowded = self.queued.distinct_bytes + others > shard_max / 4 * 3;
+        let is_crowded = self.queues.totals().distinct_bytes + others > shard_max / 4 * 3;
         let room = match limits.overflow {
             _ if let Some(of_store) = self.space.limits() => {
                 of_store.safe_bytes(limits.overflow).max(self.unpaced_bytes()) as usize
@@ -58,7 +58,7 @@ impl Shard {
             Overflow::DropOldest => shard_max,
             // Its share is queue <= free / 2, so it is full at (free + queue) / 3.
             Overflow::DropNewest | Overflow::Refuse => {
-                (limits.free(&self.queued, others, shard_max) + queue.bytes()) / 3
+                (limits.free(self.queues.totals(), others, shard_max) + queue.bytes()) / 3
             }
         };
         let of_quota = self.safe_quota_bytes(client_id, limits.overflow).unwrap_or(UNLIMITED);

@@ -13,7 +13,8 @@ use crate::backlog::Part;
 use crate::backlog::run::{Item, Run};
 use crate::limits;
 use crate::message_queue::Start;
-use crate::state_machine::Shard;
+use crate::queue::SessionQueues;
+use crate::session::Session;
 
 /// Bytes of a payload that count for its message's fingerprint.
 const FINGERPRINT_PAYLOAD_BYTES: usize = 256;
@@ -138,11 +139,9 @@ fn of_backlog(items: &[Item], from: u64) -> Vec<PeekedMessage> {
     wanted.map(|item| PeekedMessage::of(QueuePlace::Backlog(item.offset), item, false)).collect()
 }
 
-impl Shard {
-    /// Begins to read the next messages of a queue from a place on, about as many as a run has. The current connection was sent those
-    /// up to `sent_to`. `None` if there is no such session.
-    pub fn read_queue(&self, client_id: &str, from: QueuePlace, sent_to: u64) -> Option<QueueRead> {
-        let durable = &self.sessions.get(client_id)?.durable;
+impl SessionQueues {
+    /// See [`Shard::read_queue`](crate::Shard::read_queue).
+    pub(crate) fn read(&self, Session { durable, .. }: &Session, from: QueuePlace, sent_to: u64) -> Option<QueueRead> {
         let (mut read, mut bytes) = (QueueRead::default(), 0);
         let offset = match from {
             QueuePlace::Backlog(offset) => offset,
@@ -161,7 +160,7 @@ impl Shard {
         };
         if read.found.is_empty() {
             match durable.queue.backlog.part_from(Start::Offset(offset)) {
-                Part::Run(run) => read.run = Some((run.clone(), self.queued.segments().read_of(run)?, offset)),
+                Part::Run(run) => read.run = Some((run.clone(), self.totals.segments().read_of(run)?, offset)),
                 Part::Tail(items) => read.found = of_backlog(&items, offset),
             }
         }

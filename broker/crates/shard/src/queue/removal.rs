@@ -14,11 +14,11 @@ use crate::message_queue::Start;
 use crate::outbox::Requester;
 use crate::queue::peek::{QueuePlace, QueuedId};
 use crate::queue::stored::Stored;
-use crate::queue::{Account, Queue, Queued};
-use crate::session::Session;
+use crate::queue::{Cause, Editor, Queue, Queued, SessionQueues};
 use crate::session::connections::presumed_sent;
-use crate::state_machine::Shard;
-use crate::steps::Rest;
+use crate::session::{Session, Sessions};
+use crate::steps::{Rest, Step};
+use crate::streams::Streams;
 
 /// The messages that an administrator drops from a queue.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -60,114 +60,115 @@ impl Queue {
         waiting
     }
 
+    /// The stubs from a number on that need no PUBREL, up to one that does. Numbers up to `sent_to` may have been sent.
+    pub(crate) fn needless_stubs(&self, from: u64, sent_to: u64) -> Vec<u64> {
+        self.stubs(from).map_while(|(number, stub)| (!stub.needs_release(number, sent_to)).then_some(number)).collect()
+    }
+
     /// The stubs from a number on, up to the next message.
     fn stubs(&self, from: u64) -> impl Iterator<Item = (u64, &Queued)> {
         self.numbered(from).take_while(|(_, queued)| queued.is_stub())
     }
 }
 
-impl Shard {
-    /// The stubs in a queue from number `from` on that a connection can pass over, if it was sent none of them.
-    pub fn needless_stubs(&self, client_id: &str, from: u64) -> Vec<u64> {
-        let Some(Session { durable, .. }) = self.sessions.get(client_id) else { return Vec::new() };
-        let stubs = durable.queue.stubs(from);
-        stubs.map_while(|(number, stub)| (!stub.needs_release(number, durable.sent_to)).then_some(number)).collect()
-    }
-
-    /// A connection has ended: removes the stubs that only waited for its acknowledgements.
-    pub(crate) fn forget_stubs(&mut self, client_id: &str) {
-        let Some(session) = self.sessions.get_mut(client_id) else { return };
-        let stubs = session.durable.queue.stubs(0);
-        let needless = stubs.filter(|(number, stub)| !stub.needs_release(*number, session.durable.sent_to));
-        for number in needless.map(|(number, _)| number).collect::<Vec<_>>() {
-            self.step.work += 1;
-            if let Some(stub) = session.durable.queue.acknowledge(Ack::Done(number)) {
-                self.queued.subtract(session.account(), &stub);
-            }
-        }
-    }
-
-    /// Begins a removal. `None`: it is answered later.
-    pub(crate) fn begin_removal(
-        &mut self,
+impl Removal {
+    /// Begins the removal. `None`: it is answered later.
+    pub(crate) fn begin(
+        self,
         requester: Requester,
-        client_id: ClientId,
-        removal: Removal,
+        session: Option<&Session>,
+        streams: &mut Streams,
+        step: &mut Step,
     ) -> Option<Outcome> {
-        if !self.step.version.has_queue_removal() {
-            self.streams.refuse(requester.0, requester.1);
+        if !step.version.has_queue_removal() {
+            streams.refuse(requester.0, requester.1);
             return Some(Outcome::Refused(Refusal::Unavailable));
         }
-        let Some(session) = self.sessions.get(&client_id).filter(|session| session.expiry_seconds > 0) else {
-            self.streams.refuse(requester.0, requester.1);
+        let Some(session) = session.filter(|session| session.expiry_seconds > 0) else {
+            streams.refuse(requester.0, requester.1);
             return Some(Outcome::NotFound);
         };
         let sent_to = session.durable.sent_to.max(if session.holder.is_some() { presumed_sent(session) } else { 0 });
-        let number = session.durable.queue.first();
-        self.step.defer(Rest::Remove(Removing { requester, client_id, removal, number, sent_to, dropped: 0 }));
+        let (client_id, number) = (session.client_id.clone(), session.durable.queue.first());
+        step.defer(Rest::Remove(Removing { requester, client_id, removal: self, number, sent_to, dropped: 0 }));
         None
     }
 
     /// Answers a removal that was applied before. The number of purged messages is not known any more.
-    pub(crate) fn removed_before(&self, (origin, seq): Requester, removal: Removal) -> Outcome {
-        match removal {
-            _ if self.streams.may_have_refused(origin, seq) => Outcome::Refused(Refusal::Unavailable),
+    pub(crate) fn answer_again(self, (origin, seq): Requester, streams: &Streams) -> Outcome {
+        match self {
+            _ if streams.may_have_refused(origin, seq) => Outcome::Refused(Refusal::Unavailable),
             Removal::First(_) => Outcome::Dropped(1),
             Removal::All => Outcome::Done,
         }
     }
+}
 
+impl SessionQueues {
     /// Continues a removal, and answers it at its end.
-    pub(crate) fn remove_some(&mut self, mut removing: Removing, effects: &mut Vec<Effect>) {
+    pub(crate) fn remove_some(
+        &mut self,
+        sessions: &mut Sessions,
+        mut removing: Removing,
+        streams: &mut Streams,
+        step: &mut Step,
+        effects: &mut Vec<Effect>,
+    ) {
         loop {
-            if self.step.is_over() {
-                return self.step.defer(Rest::Remove(removing));
+            if step.is_over() {
+                return step.defer(Rest::Remove(removing));
             }
-            self.step.work += 1;
-            if !self.remove_next(&mut removing) {
+            step.work += 1;
+            let session = sessions.get_mut(&removing.client_id);
+            if !session.is_some_and(|session| self.edit(session, step).remove_next(&mut removing)) {
                 break;
             }
         }
         let Removing { requester: (origin, seq), client_id, removal, dropped, .. } = removing;
-        if let Some(session) = self.sessions.get_mut(&client_id).filter(|_| dropped > 0) {
-            session.durable.dropped += dropped;
-            if session.durable.queue.backlog.is_empty() {
-                session.durable.queue.backlog = Default::default();
-            }
-            self.backlogs.check(session);
+        if let Some(session) = sessions.get_mut(&client_id).filter(|_| dropped > 0) {
+            self.edit(session, step).free_empty_backlog();
+            self.plan_refill(session);
             effects.extend(session.holder.map(|_| Effect::Deliverable(client_id)));
         } else if removal != Removal::All {
-            self.streams.refuse(origin, seq);
+            streams.refuse(origin, seq);
         }
-        self.reply(origin, seq, Outcome::Dropped(dropped), effects);
+        effects.push(Effect::Reply { origin, seq, outcome: Outcome::Dropped(dropped) });
+    }
+}
+
+impl Editor<'_> {
+    /// A connection has ended: removes the stubs that only waited for its acknowledgements.
+    pub(crate) fn forget_stubs(&mut self) {
+        let sent_to = self.session.durable.sent_to;
+        let needless = self.queue().stubs(0).filter(|(number, stub)| !stub.needs_release(*number, sent_to));
+        for number in needless.map(|(number, _)| number).collect::<Vec<_>>() {
+            self.step.work += 1;
+            self.settle(Ack::Done(number), Cause::Stub);
+        }
     }
 
     /// Deals with one number of the head, or else with the front of the backlog. False if that was all.
     fn remove_next(&mut self, removing: &mut Removing) -> bool {
-        let Some(session) = self.sessions.get_mut(&removing.client_id) else { return false };
         let number = removing.number;
-        if number >= session.durable.queue.next() {
-            return self.remove_from_backlog(removing);
+        if number >= self.queue().next() {
+            return !self.queue().backlog.is_empty() && self.remove_from_backlog(removing);
         }
         removing.number += 1;
-        let Some(old) = session.durable.queue.get(number).filter(|queued| !queued.is_stub()).cloned() else {
-            return true;
-        };
+        let Some(old) = self.queue().get(number).filter(|queued| !queued.is_stub()).cloned() else { return true };
         if let Removal::First(Some(id)) = removing.removal
             && !id.names(QueuePlace::Head(number), &old.message.encoded())
         {
             return false;
         }
-        self.queued.subtract(session.account(), &old);
-        if old.needs_release(number, removing.sent_to) || (session.holder.is_some() && number <= removing.sent_to) {
+        if old.needs_release(number, removing.sent_to) || (self.session.holder.is_some() && number <= removing.sent_to)
+        {
             let placeholder = old.message.message().placeholder();
             let message = Stored::new(&self.step.spill_buffer, &placeholder, old.message.stored_at_ms());
-            let stub = Queued { message, received: old.qos == QoS::ExactlyOnce, ..old };
-            self.queued.add(session.account(), &stub);
-            session.durable.queue.replace(number, stub);
+            self.replace(number, Queued { message, received: old.qos == QoS::ExactlyOnce, ..old });
+            self.end(Cause::Administrator, 1);
         } else {
             // As if acknowledged: behind a stub, the gap must not count as in flight.
-            session.durable.queue.acknowledge(Ack::Done(number));
+            self.settle(Ack::Done(number), Cause::Administrator);
         }
         removing.dropped += 1;
         removing.removal == Removal::All
@@ -175,20 +176,17 @@ impl Shard {
 
     /// Drops the first message of the backlog, or for a purge its oldest run. False if that was all.
     fn remove_from_backlog(&mut self, removing: &mut Removing) -> bool {
-        let session = self.sessions.get_mut(&removing.client_id);
-        let Some(session) = session.filter(|session| !session.durable.queue.backlog.is_empty()) else { return false };
-        let account = Account::new(&session.client_id, session.owner.as_ref(), session.class);
-        let backlog = &mut *session.durable.queue.backlog;
         if let Removal::First(Some(id)) = removing.removal {
+            let backlog = &self.session.durable.queue.backlog;
             let part = backlog.part_from(Start::Offset(backlog.first()));
             // The step ends here until the replica has supplied the run.
-            let Some(items) = self.step.segment_io.read(part, self.queued.segments()) else { return true };
+            let Some(items) = self.step.segment_io.read(part, self.queues.totals.segments()) else { return true };
             if !items.first().is_some_and(|first| id.names(QueuePlace::Backlog(first.offset), &first.message)) {
                 return false;
             }
         }
         let is_purge = removing.removal == Removal::All;
-        removing.dropped += backlog.drop_some(if is_purge { u64::MAX } else { 1 }, &mut self.queued, account);
+        removing.dropped += self.drop_from_backlog(if is_purge { u64::MAX } else { 1 }, Cause::Administrator);
         is_purge
     }
 }

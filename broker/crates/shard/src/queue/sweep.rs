@@ -9,18 +9,15 @@ use std::mem;
 
 use mqtt_model::identity::ClientId;
 
-use crate::backlog::Part;
 use crate::backlog::run::Run;
 use crate::limits;
-use crate::queue::overflow::remove_expired;
-use crate::queue::{Account, Queue};
-use crate::session::{Session, SessionPlace};
-use crate::state_machine::Shard;
-use crate::steps::Rest;
+use crate::queue::{Cause, Editor, Queue, SessionQueues};
+use crate::session::{Session, SessionPlace, Sessions};
+use crate::steps::{Rest, Step};
 
 /// The sessions whose queues have a [`Queue::sweep_at_seconds`], by that time.
 #[derive(Default)]
-pub(crate) struct Sweeps(BTreeSet<(u32, ClientId)>);
+pub(super) struct Sweeps(BTreeSet<(u32, ClientId)>);
 
 /// The result of an attempt to sweep a run of a backlog.
 #[derive(PartialEq)]
@@ -33,7 +30,7 @@ pub(crate) enum RunSweep {
 
 impl Sweeps {
     /// Has the queue of a session swept at this second, unless an earlier sweep is planned.
-    pub(crate) fn plan_at(&mut self, session: &mut Session, at_seconds: u32) {
+    pub(super) fn plan_at(&mut self, session: &mut Session, at_seconds: u32) {
         if !(1..=at_seconds).contains(&session.durable.queue.sweep_at_seconds) {
             self.cancel(session);
             session.durable.queue.sweep_at_seconds = at_seconds;
@@ -41,13 +38,13 @@ impl Sweeps {
         }
     }
 
-    pub(crate) fn cancel(&mut self, session: &mut Session) {
+    fn cancel(&mut self, session: &mut Session) {
         if session.durable.queue.sweep_at_seconds > 0 {
             self.0.remove(&(mem::take(&mut session.durable.queue.sweep_at_seconds), session.client_id.clone()));
         }
     }
 
-    pub(crate) fn into_client_ids(self) -> impl Iterator<Item = ClientId> {
+    pub(super) fn into_client_ids(self) -> impl Iterator<Item = ClientId> {
         self.0.into_iter().map(|(_, client_id)| client_id)
     }
 
@@ -79,99 +76,105 @@ impl Queue {
     }
 }
 
-impl Shard {
+impl SessionQueues {
     /// From this time on, a sweep may find expired messages.
     pub(crate) fn first_sweep_ms(&self) -> Option<u64> {
-        self.sweeps.first().map(|(at_ms, _)| at_ms).or(self.next_sweep_ms)
-    }
-
-    /// When the next sweep is due; never while the shard and its quotas have plenty of room.
-    pub(crate) fn sweep_due_ms(&self) -> Option<u64> {
-        let is_filling = self.space.is_any_filling();
-        self.first_sweep_ms().filter(|_| is_filling || self.stored_bytes() > self.room().bytes_max / 4)
+        self.sweeps.first().map(|(at_ms, _)| at_ms).or(self.full_sweep_ms)
     }
 
     /// The queues of these sessions get a message that expires then; `u64::MAX` for never.
     #[inline]
-    pub(crate) fn plan_sweep<'c>(&mut self, client_ids: impl IntoIterator<Item = &'c str>, expires_at_ms: u64) {
+    pub(crate) fn plan_sweep<'c>(
+        &mut self,
+        sessions: &mut Sessions,
+        client_ids: impl IntoIterator<Item = &'c str>,
+        expires_at_ms: u64,
+        step: &Step,
+    ) {
         if expires_at_ms == u64::MAX {
             return;
         }
-        if !self.step.version.has_planned_sweeps() {
-            return self.plan_full_sweep(expires_at_ms);
+        if !step.version.has_planned_sweeps() {
+            return self.plan_full_sweep(sessions, expires_at_ms, step.now_ms);
         }
         for client_id in client_ids {
-            if let Some(session) = self.sessions.get_mut(client_id) {
+            if let Some(session) = sessions.get_mut(client_id) {
                 self.sweeps.plan(session, expires_at_ms);
             }
         }
     }
 
     /// Plans a sweep for the queues from a place on, in place of the full sweep that an earlier cluster version has planned.
-    pub(crate) fn plan_all_sweeps(&mut self, place: SessionPlace, at_ms: u64) {
-        self.step.work += SessionPlace::STEP;
-        let next = self.sessions.change_some(place, SessionPlace::STEP, |session| {
+    pub(crate) fn plan_all_sweeps(
+        &mut self,
+        sessions: &mut Sessions,
+        place: SessionPlace,
+        at_ms: u64,
+        step: &mut Step,
+    ) {
+        step.work += SessionPlace::STEP;
+        let next = sessions.change_some(place, SessionPlace::STEP, |session| {
             if session.durable.queue.len() > 0 {
                 self.sweeps.plan(session, at_ms);
             }
         });
-        self.step.rest.extend(next.map(|next| Rest::PlanSweeps(next, at_ms)));
+        step.rest.extend(next.map(|next| Rest::PlanSweeps(next, at_ms)));
     }
 
-    /// Sweeps a batch of queues before the next command, if any are due.
-    pub(crate) fn begin_sweep(&mut self) {
-        match self.sweep_due_ms().is_some_and(|at_ms| at_ms <= self.step.now_ms) {
-            true if self.step.version.has_planned_sweeps() => self.step.defer(Rest::Sweep(limits::SWEEP_BATCH_ITEMS)),
-            true => self.begin_full_sweep(),
-            false => {}
+    pub(crate) fn cancel_sweep(&mut self, session: &mut Session) {
+        self.sweeps.cancel(session);
+    }
+
+    /// Sweeps a batch of queues before the next command.
+    pub(crate) fn begin_sweep(&mut self, sessions: &Sessions, step: &mut Step) {
+        match step.version.has_planned_sweeps() {
+            true => step.defer(Rest::Sweep(limits::SWEEP_BATCH_ITEMS)),
+            false => self.begin_full_sweep(sessions, step),
         }
     }
 
     /// Sweeps the first due queue, or one of its runs. `items_left` is the rest of the batch, which must be the same on all replicas.
-    pub(crate) fn sweep_next(&mut self, items_left: usize) {
-        let due = self.sweeps.first().filter(|(at_ms, _)| *at_ms <= self.step.now_ms);
+    pub(crate) fn sweep_next(&mut self, sessions: &mut Sessions, items_left: usize, step: &mut Step) {
+        let due = self.sweeps.first().filter(|(at_ms, _)| *at_ms <= step.now_ms);
         let Some(client_id) = due.map(|(_, client_id)| client_id.clone()) else { return };
-        let Some(session) = self.sessions.get_mut(&client_id) else { return };
+        let Some(session) = sessions.get_mut(&client_id) else { return };
         // A step that is repeated for a run finds the head swept.
-        let expired = remove_expired(session, &mut self.queued, self.step.now_ms, &mut self.step.work);
-        self.dropped_queue_expired += expired;
-        self.backlogs.check(session);
-        let items = match self.sweep_run(&client_id) {
+        let mut queue = self.edit(session, step);
+        let expired = queue.expire();
+        queue.plan_refill();
+        let items = match queue.sweep_run() {
             RunSweep::Swept => limits::SWEEP_BATCH_ITEMS / limits::SWEPT_RUNS_MAX,
             RunSweep::Awaited => 0,
-            RunSweep::NoneDue => 1 + expired as usize + self.plan_next_sweep(&client_id),
+            RunSweep::NoneDue => 1 + expired as usize + queue.plan_next_sweep(),
         };
-        self.step.work += items;
-        self.step.rest.extend(items_left.checked_sub(items).map(Rest::Sweep));
+        step.work += items;
+        step.rest.extend(items_left.checked_sub(items).map(Rest::Sweep));
     }
+}
 
-    /// Removes the expired messages from the first run of a session that has many.
-    pub(crate) fn sweep_run(&mut self, client_id: &str) -> RunSweep {
-        let with_backlog = |session: &&mut Session| !session.durable.queue.backlog.is_empty();
-        let Some(session) = self.sessions.get_mut(client_id).filter(with_backlog) else { return RunSweep::NoneDue };
-        let account = Account::new(&session.client_id, session.owner.as_ref(), session.class);
-        let backlog = &mut *session.durable.queue.backlog;
+impl Editor<'_> {
+    /// Removes the expired messages from the first run that has many.
+    pub(crate) fn sweep_run(&mut self) -> RunSweep {
+        let (backlog, now_ms) = (&self.session.durable.queue.backlog, self.step.now_ms);
         self.step.work += backlog.work();
-        let due = backlog.runs().iter().enumerate().find(|(_, run)| run.sweep_due_ms() <= self.step.now_ms);
+        let due = backlog.runs().iter().enumerate().find(|(_, run)| run.sweep_due_ms() <= now_ms);
         let Some((index, run)) = due else { return RunSweep::NoneDue };
-        let items = match run.expires_at_ms <= self.step.now_ms {
-            true => Some(Vec::new()),
-            false => self.step.segment_io.read(Part::Run(run), self.queued.segments()),
-        };
-        let Some(mut items) = items else { return RunSweep::Awaited };
-        self.step.work += items.len();
-        items.retain(|item| item.expires_at_ms() > self.step.now_ms);
-        self.dropped_queue_expired += backlog.keep_in_run(index, &items, &mut self.queued, account);
+        if run.expires_at_ms <= now_ms {
+            self.shorten_backlog(Cause::Expired, |backlog, totals, account| {
+                backlog.keep_in_run(index, &[], totals, account)
+            });
+        } else if self.filter_run(index, Cause::Expired, |item| item.expires_at_ms() > now_ms).is_none() {
+            return RunSweep::Awaited;
+        }
         RunSweep::Swept
     }
 
-    /// Replaces the sweep that a queue has just had. Returns its [`Queue::swept_items`].
-    fn plan_next_sweep(&mut self, client_id: &str) -> usize {
-        let Some(session) = self.sessions.get_mut(client_id) else { return 0 };
-        self.sweeps.cancel(session);
-        let expires_at_ms = session.durable.queue.next_expiry_ms(true);
-        self.sweeps.plan(session, expires_at_ms);
-        session.durable.queue.shrink();
-        session.durable.queue.swept_items()
+    /// Replaces the sweep that the queue has just had. Returns its [`Queue::swept_items`].
+    fn plan_next_sweep(&mut self) -> usize {
+        self.queues.sweeps.cancel(self.session);
+        let expires_at_ms = self.queue().next_expiry_ms(true);
+        self.queues.sweeps.plan(self.session, expires_at_ms);
+        self.session.durable.queue.shrink();
+        self.queue().swept_items()
     }
 }

@@ -76,5 +76,5 @@ pub fn sessions_with_suspensions(shard: &Shard) -> usize {
 
 /// The number of withheld messages that were dropped since this replica started.
 pub fn dropped_withheld_messages(shard: &Shard) -> u64 {
-    shard.restrictions.dropped
+    shard.queues.totals().ends.withheld()
 }

@@ -13,9 +13,9 @@ use serde::{Deserialize, Serialize};
 use super::{Restricted, RightsCommand};
 use crate::command::{Ack, Effect, Outcome};
 use crate::limits;
-use crate::queue::Queued;
 use crate::queue::overflow::may_drop;
 use crate::queue::stored::Stored;
+use crate::queue::{Cause, Queued};
 use crate::queue_policy::Overflow;
 use crate::session::{Attached, Session, SessionPlace};
 use crate::state_machine::Shard;
@@ -121,7 +121,7 @@ impl Shard {
 
     /// Whether a session loses withheld messages, to readable ones and by the grace period.
     pub(super) fn may_lose_withheld(&self, session: &Session) -> bool {
-        self.queue_policy.limits(session.class).overflow != Overflow::Refuse
+        self.queues.policy().limits(session.class).overflow != Overflow::Refuse
     }
 
     /// Whether a message in the queue of a connected client is for a suspended member, and was not sent on this connection.
@@ -165,14 +165,14 @@ impl Shard {
 
     fn drop_unsent(&mut self, client_id: &ClientId, acks: Vec<Ack>, effects: &mut Vec<Effect>) {
         let Some(session) = self.sessions.get_mut(client_id) else { return };
-        self.restrictions.dropped += acks.len() as u64;
-        session.durable.dropped += acks.len() as u64;
+        let mut queue = self.queues.edit(session, &mut self.step);
         for ack in acks {
-            if let Some(queued) = session.durable.queue.acknowledge(ack) {
-                self.queued.subtract(session.account(), &queued);
+            // After a PUBREC, only its PUBREL stays.
+            if queue.settle(ack, Cause::Withheld).is_none() {
+                queue.end(Cause::Withheld, 1);
             }
         }
-        self.backlogs.check(session);
+        queue.plan_refill();
         effects.push(Effect::Deliverable(client_id.clone()));
         effects.extend(session.durable.queue.has_shared().then_some(Effect::Unassigned));
     }
@@ -215,7 +215,7 @@ pub fn obstacle(shard: &Shard, client_id: &str, number: u64) -> Option<Obstacle>
         stop: Stop { client_id, epoch, revision, number, blocking_below: 0 },
         is_known: restricted.stopped_at == Some(number),
         may_be_dropped: shard.may_lose_withheld(session) && reader.verdict_of(queue.get(number)?) == Verdict::Withheld,
-        queue_end: (queue.next(), queue.backlog.end()),
+        queue_end: (queue.next(), queue.backlog().end()),
     })
 }
 

@@ -5,6 +5,7 @@
 
 use super::recent_pages::{PAGE_BYTES_MIN, StoredPage};
 use crate::limits;
+use crate::queue::refill::Placement;
 use crate::session::Session;
 use crate::space::Admitted;
 use crate::state_machine::Shard;
@@ -15,17 +16,6 @@ const LARGE_PAGE_BYTES: usize = 2 * limits::RETAINED_PAGE_BYTES_MAX;
 const RATIONED_BYTES_PER_MS: usize = 64;
 /// A backlog that has got a message within this time may never end.
 const GROWING_MS: u64 = 10_000;
-
-/// Where the messages of a page go.
-#[derive(Clone, Copy, PartialEq)]
-pub(super) enum Placement {
-    /// To the head, before the live messages that are postponed for them.
-    Ahead,
-    /// To the head, together with the tail before them.
-    Head,
-    /// Where a published message would.
-    End,
-}
 
 impl Shard {
     /// From cluster version 7 on, a page needs room like a message, since its copy may outlast the retained messages. `None` if the
@@ -43,7 +33,7 @@ impl Shard {
         if bytes > 0 && self.is_near_limits(session, bytes) {
             return None;
         }
-        if self.backlogs.postponements.is_waiting(client_id) {
+        if self.queues.postponements().is_waiting(client_id) {
             let has_room = session.durable.queue.head().bytes < self.page_head_bytes_max();
             let may_add = self.has_plenty_for_pages() || page.was_queued || bytes <= LARGE_PAGE_BYTES;
             return (bytes == 0 || (has_room && may_add)).then_some(Placement::Ahead);
@@ -52,11 +42,11 @@ impl Shard {
             return Some(Placement::End);
         }
         let queue = &session.durable.queue;
-        let has_room = queue.head().bytes < self.page_head_bytes_max() && queue.backlog.oldest_run().is_none();
+        let has_room = queue.head().bytes < self.page_head_bytes_max() && queue.backlog().oldest_run().is_none();
         if has_room && (self.has_plenty_for_pages() || page.was_queued || bytes <= LARGE_PAGE_BYTES) {
             return Some(Placement::Head);
         }
-        let is_growing = !queue.backlog.is_empty() && self.step.now_ms < queue.backlog.next_time(0, 0) + GROWING_MS;
+        let is_growing = !queue.backlog().is_empty() && self.step.now_ms < queue.backlog().next_time(0, 0) + GROWING_MS;
         if !(has_room || is_growing) || self.step.now_ms < self.next_rationed_page_ms {
             return None;
         }
@@ -66,19 +56,20 @@ impl Shard {
 
     /// Whether the copies that sessions share take little memory.
     fn has_plenty_for_pages(&self) -> bool {
-        self.queued.interned().bytes() < self.space.heads_bytes_plenty() / 4
+        self.queues.totals().interned().bytes() < self.space.heads_bytes_plenty() / 4
     }
 
     /// The size up to which the head of a queue takes pages.
     fn page_head_bytes_max(&self) -> usize {
-        self.head_bytes_max().min(if self.has_plenty_for_pages() { usize::MAX } else { limits::RUN_BYTES_MAX })
+        let bytes_max = self.queues.head_bytes_max(&self.space, self.step.version);
+        if self.has_plenty_for_pages() { bytes_max } else { bytes_max.min(limits::RUN_BYTES_MAX) }
     }
 
     /// Half of the queue, and of the shard, stays free for new messages. Others may keep the shard fuller for ever, so an empty queue
     /// still gets a page, and a large one while that makes no queue lose messages soon.
     fn is_near_limits(&self, session: &Session, bytes: usize) -> bool {
         let (stored_bytes, shard_room, policy) =
-            (self.stored_bytes(), self.room(), self.queue_policy.limits(session.class));
+            (self.stored_bytes(), self.room(), self.queues.policy().limits(session.class));
         let (queue, shard_max) = (&session.durable.queue, shard_room.bytes_max);
         // Under the space rule, only what is outside of segments has a limit.
         let sealed = if self.space.limits().is_some() { self.sealed_bytes() } else { 0 };
@@ -86,7 +77,7 @@ impl Shard {
         let room = if bytes > LARGE_PAGE_BYTES { sealed + (shard_max - sealed) / 8 * 7 } else { shard_max };
         let is_too_much = || {
             stored_bytes + bytes + limits::QUEUE_SHARE_BYTES_MIN > room
-                || !policy.is_within_share(session, bytes, &self.queued, self.shared_room())
+                || !policy.is_within_share(session, bytes, self.queues.totals(), self.queue_bounds().0)
         };
         queue.len() as u64 > policy.messages_max / 2
             || queue.bytes() as u64 > policy.bytes_max / 2

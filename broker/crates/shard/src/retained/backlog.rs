@@ -14,12 +14,9 @@ use mqtt_model::sparse::{EmptyValue, Sparse};
 use mqtt_model::trie::levels;
 use serde::{Deserialize, Serialize};
 
-use crate::backlog::Backlog;
 use crate::command::{Effect, Outcome, RetainedPosition};
 use crate::limits::QUEUE_ENTRY_BYTES;
 use crate::queue::Queued;
-use crate::queue::stored::Stored;
-use crate::retained::admission::Placement;
 use crate::retained::newer_topics::NewerTopics;
 use crate::retained::recent_pages::StoredPage;
 use crate::session::Durable;
@@ -169,8 +166,12 @@ impl Shard {
         for (stored, qos) in wanted {
             let identifiers = Vec::from_iter(options.identifier).into();
             let queued = Queued { message: stored.clone(), qos, retain: true, received: false, identifiers };
-            match self.enqueue_shared(client_id, &queued, placement) {
-                Some(copy) => *stored = copy,
+            let bounds = self.queue_bounds();
+            match self.edit_queue(client_id).and_then(|mut queue| queue.offer_copy(&queued, placement, bounds)) {
+                Some(copy) => {
+                    self.queues.plan_sweep(&mut self.sessions, [&**client_id], copy.expires_at_ms(), &self.step);
+                    *stored = copy;
+                }
                 // A message without room is counted, and no publisher waits for it.
                 None => _ = self.enqueue_for(client_id, queued, Assurance::Promised, effects),
             }
@@ -178,38 +179,7 @@ impl Shard {
         self.recent_pages.mark_queued(page);
         effects.push(Effect::Deliverable(client_id.clone()));
         let Some(session) = held(&mut self.sessions, client_id, epoch) else { return Outcome::Stale };
-        self.backlogs.check_postponement(session);
+        self.queues.check_postponement(session);
         Outcome::Pending(session.durable.retained_backlog.place(filter).cloned())
-    }
-
-    /// Queues the copy of a message that all sessions of the shard share, and returns it. `None` before cluster version 5, or if the
-    /// queue is at a limit of its own.
-    fn enqueue_shared(&mut self, client_id: &str, queued: &Queued, placement: Placement) -> Option<Stored> {
-        let (room, head_bytes_max) = (self.shared_room(), self.head_bytes_max());
-        let session = self.sessions.get_mut(client_id).filter(|_| self.step.version.has_shared_copies())?;
-        let (policy, amount) = (self.queue_policy.limits(session.class), session.durable.queue.amount());
-        if amount.items as u64 >= policy.messages_max
-            || (amount.bytes + queued.size()) as u64 > policy.bytes_max
-            || !policy.is_within_share(session, queued.size(), &self.queued, room)
-        {
-            return None;
-        }
-        let copy = self.queued.intern(queued.message.clone());
-        let queued = Queued { message: copy.clone(), ..queued.clone() };
-        self.queued.add(session.account(), &queued);
-        match placement {
-            Placement::Ahead => session.durable.queue.push(queued),
-            Placement::Head => {
-                let queue = &mut *session.durable.queue;
-                while let Some(earlier) = queue.backlog.if_any().and_then(Backlog::pop) {
-                    queue.push(earlier);
-                }
-                queue.backlog = Default::default();
-                queue.push(queued);
-            }
-            Placement::End => self.backlogs.push(session, queued, self.step.now_ms, head_bytes_max),
-        }
-        self.plan_sweep([client_id], copy.expires_at_ms());
-        Some(copy)
     }
 }

@@ -7,7 +7,6 @@ use mqtt_model::message::Subscription;
 use crate::command::{Close, CloseCause, Effect, Evicted, Holder, Open, Outcome, Owner, Refusal};
 use crate::outbox::relay::abandon;
 use crate::presence::{Arrival, Reason};
-use crate::queue::Queue;
 use crate::session::subscriptions::{LeftBehind, SESSION_WORK};
 use crate::session::{Session, Sessions, session_amount};
 use crate::state_machine::Shard;
@@ -34,7 +33,7 @@ impl Shard {
         if let Some(session) = known.filter(|session| !has_expired && session.is_denied_to(&open)) {
             return Some(self.denial(session));
         }
-        let most = self.queue_policy.per_shard.sessions();
+        let most = self.queues.policy().per_shard.sessions();
         let full = match known {
             None => self.sessions.len() >= most.items,
             Some(session) => session.holder.is_some() && self.evictions.is_full(),
@@ -82,17 +81,14 @@ impl Shard {
         session.expiry_seconds = open.session_expiry_seconds;
         session.receive_maximum = open.receive_maximum.max(1);
         session.was_present = was_present;
-        self.queued.subtract_protected(session.account(), session.durable.queue.amount());
-        session.set_user(open.owner, open.user);
-        session.classify(&self.queue_policy);
-        self.queued.add_protected(session.account(), session.durable.queue.amount());
+        self.queues.reassign(session, |session| session.set_user(open.owner, open.user));
         if let Some(will) = &open.will {
             self.wills.hold(will, self.epochs, origin);
             self.space.publishes += u64::from(will.message.size() > crate::limits::SMALL_WILL_BYTES_MAX);
         }
         session.set_will(open.will.map(|will| *will));
         self.session_shares.add(session);
-        self.backlogs.check(session);
+        self.queues.plan_refill(session);
         session.tell_members(self.restrictions.of(&client_id), effects);
         self.step.work += session.memberships_work();
         if let Some(arrival) = arrival {
@@ -120,10 +116,7 @@ impl Shard {
             return Outcome::NotFound;
         };
         self.session_shares.subtract(session);
-        self.queued.subtract_protected(session.account(), session.durable.queue.amount());
-        session.owner = Some(to);
-        session.classify(&self.queue_policy);
-        self.queued.add_protected(session.account(), session.durable.queue.amount());
+        self.queues.reassign(session, |session| session.owner = Some(to));
         self.session_shares.add(session);
         Outcome::Done
     }
@@ -227,11 +220,9 @@ impl Shard {
             session.durable.sent_to = sent_to;
         }
         if let Some(durable) = session.durable.if_any() {
-            durable.queue.if_any().into_iter().for_each(Queue::shrink);
             durable.pack_retained_backlog();
         }
-        self.backlogs.postponements.remove(client_id);
-        self.backlogs.check(session);
+        self.queues.edit(session, &mut self.step).disconnect();
         self.restrictions.leave(session);
         session.tell_members(None, effects);
         self.step.work += session.memberships_work();
@@ -251,8 +242,10 @@ impl Shard {
                 self.expiries.insert((at, client_id.clone()));
             }
         }
-        if self.step.version.has_queue_removal() {
-            self.forget_stubs(client_id);
+        if self.step.version.has_queue_removal()
+            && let Some(mut queue) = self.edit_queue(client_id)
+        {
+            queue.forget_stubs();
         }
     }
 
@@ -269,13 +262,11 @@ impl Shard {
             self.expiries.remove(&(at, client_id.clone()));
         }
         self.session_shares.subtract(&session);
-        self.sweeps.cancel(&mut session);
+        self.queues.cancel_sweep(&mut session);
         if let Some(durable) = session.durable.if_any() {
             self.step.work += SESSION_WORK;
             let filters = durable.subscriptions.take().into_keys();
-            let (queue, sent_to) = (std::mem::take(&mut durable.queue), durable.sent_to);
-            let Session { client_id, owner, class, .. } = session;
-            self.step.defer(Rest::Forget(LeftBehind { client_id, owner, class, filters, queue, sent_to }));
+            self.step.defer(Rest::Forget(LeftBehind { session, filters }));
         }
     }
 }

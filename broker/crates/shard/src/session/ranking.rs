@@ -34,7 +34,7 @@ impl SessionOrder {
             SessionOrder::ClientId => 0,
             SessionOrder::QueuedMessages => u64::MAX - session.durable.queue.waiting().items as u64,
             SessionOrder::QueuedBytes => u64::MAX - session.durable.queue.waiting().bytes as u64,
-            SessionOrder::DroppedMessages => u64::MAX - session.durable.dropped,
+            SessionOrder::DroppedMessages => u64::MAX - session.durable.dropped.count(),
             SessionOrder::OldestMessageAtMs => session.durable.queue.oldest_at_ms().unwrap_or(u64::MAX),
         }
     }
@@ -107,7 +107,7 @@ impl Shard {
     pub fn rank_sessions(&self, place: SessionPlace, ranking: &mut SessionRanking) -> Option<SessionPlace> {
         self.sessions.visit_some(place, |session| {
             if session.expiry_seconds > 0 {
-                ranking.offer(session, &self.queue_policy);
+                ranking.offer(session, self.queues.policy());
             }
         })
     }
@@ -115,6 +115,6 @@ impl Shard {
     /// The stored session of a client id.
     pub fn listed_session(&self, client_id: &str) -> Option<ListedSession> {
         let session = self.sessions.get(client_id).filter(|session| session.expiry_seconds > 0)?;
-        Some(ListedSession::of(session, &self.queue_policy))
+        Some(ListedSession::of(session, self.queues.policy()))
     }
 }

@@ -20,9 +20,9 @@ use mqtt_model::shared_subscription::{Kind, Member, shared_filter};
 use crate::command::{Ack, Destination, Effect, NewOwner, Outcome, Redistribute};
 use crate::limits;
 use crate::outbox::{OnBehalfOf, OutboxEntry};
-use crate::queue::Queued;
 use crate::queue::overflow::may_drop;
 use crate::queue::stored::Stored;
+use crate::queue::{Cause, Queued};
 use crate::queue_policy::Overflow;
 use crate::refusal_cause::Limit;
 use crate::restrictions::Restricted;
@@ -228,7 +228,7 @@ impl Shard {
             let Some(message) = message else { continue };
             moved += 1;
             match to {
-                NewOwner::Nowhere => self.dropped_without_member += 1,
+                NewOwner::Nowhere => self.queues.end(Cause::NoMember, 1),
                 NewOwner::Here(recipient) => {
                     let message = message.with_recipient(recipient);
                     if let Outcome::Refused(_) = self.dispatch(message.clone(), effects) {
@@ -272,9 +272,8 @@ impl Shard {
         session.durable.queue.get(number).filter(|queued| self.may_move(session, number, queued))?;
         let session = self.sessions.get_mut(client_id)?;
         effects.extend(session.holder.map(|_| Effect::Deliverable(client_id.clone())));
-        let queued = session.durable.queue.acknowledge(Ack::Done(number))?;
-        self.queued.subtract(session.account(), &queued);
-        self.backlogs.check(session);
+        let queued = self.queues.edit(session, &mut self.step).settle(Ack::Done(number), Cause::Moved)?;
+        self.queues.plan_refill(session);
         Some(queued.message.message())
     }
 }

@@ -8,15 +8,13 @@ use std::vec;
 use mqtt_model::identity::{ClientId, NodeIncarnation};
 use mqtt_model::message::{QoS, Subscription, SubscriptionOptions};
 use mqtt_model::shared_subscription::shared_filter;
-use mqtt_model::sparse::Sparse;
 
-use crate::command::{Effect, Outcome, Owner};
+use crate::command::{Effect, Outcome};
 use crate::limits;
-use crate::queue::{Account, Queue};
-use crate::queue_policy::ClassNumber;
+use crate::session::Session;
 use crate::session::connections::held;
 use crate::session::session_shares::filter_amount;
-use crate::session::shared_subscriptions::{may_leave, set_member};
+use crate::session::shared_subscriptions::set_member;
 use crate::state_machine::Shard;
 use crate::steps::Rest;
 
@@ -36,20 +34,12 @@ pub(crate) struct Request {
 
 /// The remains of a deleted session.
 pub(crate) struct LeftBehind {
-    pub client_id: ClientId,
-    pub owner: Option<Owner>,
-    pub class: ClassNumber,
+    pub session: Session,
     pub filters: btree_map::IntoKeys<Arc<str>, SubscriptionOptions>,
-    pub queue: Sparse<Queue>,
-    /// The highest queue number that may have been sent.
-    pub sent_to: u64,
 }
 
 /// The cost of ending a persistent session, in units of [`limits::APPLY_WORK_MAX`], without its filters and messages.
 pub(crate) const SESSION_WORK: usize = 8;
-
-/// The cost of decoding a message for another member of a shared subscription.
-const HAND_ON_WORK: usize = 4;
 
 /// The cost of a topic filter, in units of [`limits::APPLY_WORK_MAX`].
 pub(crate) fn filter_work(filter: &str) -> usize {
@@ -82,7 +72,7 @@ impl Shard {
                 let stays = session.expiry_seconds > 0;
                 if is_full
                     || (stays
-                        && self.session_shares.admit(owner, more, self.queue_policy.per_shard.sessions()).is_err())
+                        && self.session_shares.admit(owner, more, self.queues.policy().per_shard.sessions()).is_err())
                 {
                     request.codes.push(QUOTA_EXCEEDED);
                     continue;
@@ -102,7 +92,7 @@ impl Shard {
             {
                 // A worker does not report the end of a read at QoS 0.
                 retained_backlog.end(&subscription.filter);
-                self.backlogs.check_postponement(session);
+                self.queues.check_postponement(session);
             }
             let Subscription { mut filter, options } = subscription;
             if shared {
@@ -151,7 +141,7 @@ impl Shard {
         self.step.work += filter_work(filter);
         if let Some(retained_backlog) = session.retained_backlog_if_any() {
             retained_backlog.end(filter);
-            self.backlogs.check_postponement(session);
+            self.queues.check_postponement(session);
         }
         let existed = session.durable.subscriptions.remove(filter).is_some();
         if existed {
@@ -167,27 +157,16 @@ impl Shard {
         existed
     }
 
-    /// Removes what a deleted session has left behind. Other members get its messages of shared subscriptions, except those that it has
-    /// begun to receive.
+    /// Removes what a deleted session has left behind.
     pub(crate) fn forget(&mut self, mut left: LeftBehind, effects: &mut Vec<Effect>) {
         while !self.step.is_over() {
             if let Some(filter) = left.filters.next() {
                 self.step.work += filter_work(&filter);
                 if shared_filter(&filter).is_none() {
-                    self.matching.unsubscribe(&filter, &left.client_id, effects);
+                    self.matching.unsubscribe(&filter, &left.session.client_id, effects);
                 }
-            } else if let Some((number, queued)) = left.queue.if_any().and_then(Queue::take_first) {
-                self.step.work += 1;
-                self.queued.subtract(Account::new(&left.client_id, left.owner.as_ref(), left.class), &queued);
-                if may_leave(&queued, number, left.sent_to) {
-                    self.step.work += HAND_ON_WORK;
-                    self.unassigned.put(queued.message.message());
-                    effects.push(Effect::Unassigned);
-                }
-            } else {
-                let backlog = left.queue.if_any().and_then(|queue| queue.backlog.if_any()).map(std::mem::take);
-                let account = Account::new(&left.client_id, left.owner.as_ref(), left.class);
-                return self.forget_backlog(backlog.unwrap_or_default(), account);
+            } else if !self.queues.edit(&mut left.session, &mut self.step).end_next(&mut self.unassigned, effects) {
+                return;
             }
         }
         self.step.defer(Rest::Forget(left));

@@ -4,7 +4,7 @@
 use std::io;
 
 use mqtt_model::identity::ClientId;
-use mqtt_model::queue_segment::{Segment, SegmentId};
+use mqtt_model::queue_segment::SegmentId;
 use serde::{Deserialize, Serialize};
 
 use super::reader::{Reader, invalid};
@@ -33,9 +33,9 @@ impl Shard {
         BacklogsRecord {
             budget_bytes: self.space.budget_bytes,
             sealed: self.step.segment_io.sealed,
-            segments: self.queued.segments().ids(),
-            candidates: self.backlogs.candidates.clone(),
-            orphans: self.backlogs.orphans.iter().map(|backlog| backlog.record(place)).collect(),
+            segments: self.queues.totals().segments().ids(),
+            candidates: self.queues.candidates().clone(),
+            orphans: self.queues.orphans().iter().map(|backlog| backlog.record(place)).collect(),
             queues: self.message_queues.record(),
             restore: self.restore,
         }
@@ -48,13 +48,15 @@ impl Shard {
         let BacklogsRecord { budget_bytes, sealed, segments, candidates, orphans, queues, restore } =
             reader.value().await?;
         self.restore = restore;
-        (self.space.budget_bytes, self.step.segment_io.sealed, self.backlogs.candidates) =
-            (budget_bytes, sealed, candidates);
-        segments.into_iter().for_each(|id| self.queued.add_segment(Segment::stored(id)));
-        self.backlogs.orphans = orphans.into_iter().map(backlog).collect::<io::Result<_>>()?;
+        (self.space.budget_bytes, self.step.segment_io.sealed) = (budget_bytes, sealed);
+        self.queues.restore_segments(
+            segments,
+            candidates,
+            orphans.into_iter().map(backlog).collect::<io::Result<_>>()?,
+        );
         for _ in 0..reader.value::<usize>().await? {
             let (client_id, record): (ClientId, _) = reader.value().await?;
-            *self.sessions.get_mut(&client_id).ok_or_else(missing)?.durable.queue.backlog = backlog(record)?;
+            self.queues.restore_backlog(self.sessions.get_mut(&client_id).ok_or_else(missing)?, backlog(record)?);
         }
         self.message_queues = MessageQueues::restored(queues, reader.collect().await?, messages).ok_or_else(missing)?;
         Ok(())

@@ -14,8 +14,8 @@ use crate::broadcasts::Broadcasts;
 use crate::legacy::read_rules::SessionReadRules;
 use crate::message_queue::{PartitionRecord, RejectionsRecord};
 use crate::outbox::leases::LeaseRecord;
+use crate::queue::postponement::PostponementsRecord;
 use crate::queue::stored::Stored;
-use crate::retained::postponement::PostponementsRecord;
 use crate::space::holders::HolderRecord;
 use crate::state_machine::Shard;
 
@@ -89,7 +89,7 @@ impl Freezing {
             holder_limits: shard.holder_record(),
             read_rules: shard.read_rules.clone(),
             rejections: shard.message_queues.rejections_record(),
-            postponements: shard.backlogs.postponements.until_ms.clone(),
+            postponements: shard.queues.postponements().until_ms.clone(),
             shortage,
         }
     }

@@ -17,11 +17,11 @@ use crate::broadcasts::Broadcasts;
 use crate::outbox::Exchange;
 use crate::outbox::leases::MessageLeases;
 use crate::presence::Presence;
+use crate::queue::postponement::Postponements;
 use crate::queue::stored::{Stored, StoredRecord};
-use crate::queue::{Account, Queued, QueuedRecord};
+use crate::queue::{Queued, QueuedRecord};
 use crate::restrictions::Restrictions;
 use crate::retained::entry::{RetainedEntry, RetainedRecord};
-use crate::retained::postponement::Postponements;
 use crate::retained::publisher_epochs::PublisherEpochs;
 use crate::session::shared_subscriptions::Strays;
 use crate::session::subscriptions::filter_work;
@@ -44,7 +44,7 @@ pub(crate) fn load(replaced: &Shard, bytes: Bytes) -> Steps<io::Result<Shard>> {
 pub(super) fn dismantle(shard: &mut Shard) -> Steps<()> {
     let sessions = mem::take(&mut shard.sessions).into_values();
     let subscribers = mem::take(&mut shard.matching).into_subscribers();
-    let swept = mem::take(&mut shard.sweeps).into_client_ids();
+    let swept = shard.queues.take_sweeps();
     let publishers = mem::take(&mut shard.publisher_epochs).into_client_ids();
     let users = mem::take(&mut shard.users.table).into_rows();
     let restricted = mem::take(&mut shard.restrictions).into_client_ids();
@@ -123,7 +123,7 @@ impl Shard {
             self.message_queues.restore_rejections(reader.collect().await?);
         }
         if self.step.version.has_postponements() {
-            self.backlogs.postponements = Postponements::restored(reader.collect().await?);
+            self.queues.restore_postponements(Postponements::restored(reader.collect().await?));
         }
         if self.step.version.has_fixed_reserves() {
             (self.space.reserves, self.space.absences, self.refusals) = reader.value().await?;
@@ -163,7 +163,7 @@ impl Shard {
                 items.push(item.map(|item| Queued::restored(item, messages).ok_or_else(missing)).transpose()?);
             }
             let mut session = record.restore(items);
-            session.classify(&self.queue_policy);
+            session.classify(self.queues.policy());
             client_ids.push(session.client_id.clone());
             self.sessions.insert(session);
         }
@@ -203,7 +203,7 @@ impl Shard {
         let plan = |at_seconds: u32| {
             let planned = client_ids.next().filter(|_| at_seconds > 0);
             if let Some(session) = planned.and_then(|client_id| self.sessions.get_mut(client_id)) {
-                self.sweeps.plan_at(session, at_seconds);
+                self.queues.restore_sweep(session, at_seconds);
             }
         };
         reader.each(plan).await
@@ -211,13 +211,12 @@ impl Shard {
 
     /// Computes the indexes and totals, which no snapshot has.
     async fn rebuild(&mut self, client_ids: Vec<ClientId>, budget: &mut StepBudget) {
-        self.space.follow(&self.queue_policy);
-        self.queued.reset_protected(self.protected_classes());
+        self.space.follow(self.queues.policy());
+        self.queues.begin_counting(&self.space, self.step.version);
         self.wills.index_unpublished(self.step.now_ms);
         for client_id in client_ids {
             budget.spend(self.index_subscriptions(&client_id) + self.index_session(client_id)).await;
         }
-        self.backlogs.orphans.iter().for_each(|backlog| backlog.count(&mut self.queued, Account::NOBODY));
         self.message_queues.routes().iter().for_each(|route| _ = self.wanted.insert(route));
         self.index_will_copies();
     }
@@ -246,7 +245,7 @@ impl Shard {
         let Some(session) = self.sessions.get(&client_id) else { return 0 };
         let queue = &session.durable.queue;
         self.session_shares.add(session);
-        if queue.has_shared() || queue.backlog.has_addressed() {
+        if queue.has_shared() || queue.backlog().has_addressed() {
             // It may have unsubscribed since.
             self.sharing.insert(client_id.clone());
         }
@@ -255,9 +254,8 @@ impl Shard {
         if let Some((will, holder)) = session.durable.will.as_ref().zip(session.holder) {
             self.wills.hold(will, session.epoch, holder.origin);
         }
-        queue.items().iter().flatten().for_each(|queued| self.queued.add(session.account(), queued));
-        queue.backlog.count(&mut self.queued, session.account());
-        1 + queue.items().len() + queue.backlog.work()
+        self.queues.count_restored(session);
+        1 + queue.items().len() + queue.backlog().work()
     }
 }
 

@@ -12,7 +12,7 @@ use crate::command::{Destination, Holder, Owner, Will};
 use crate::outbox::{Exchange, OnBehalfOf, Outbox, OutboxEntry, Outboxes, Source};
 use crate::policy_record;
 use crate::queue::stored::Stored;
-use crate::queue::{Queue, Queued};
+use crate::queue::{Losses, Queue, Queued, SessionQueues};
 use crate::queue_policy::{ClassNumber, QueuePolicy};
 use crate::retained::backlog::RetainedBacklog;
 use crate::session::{Durable, Session};
@@ -49,7 +49,7 @@ pub(super) struct SessionRecord {
     first: u64,
     acknowledged_to: u64,
     swept_ms: u64,
-    dropped: u64,
+    dropped: Losses,
     sent_to: u64,
     exchanges: BTreeMap<u16, Exchange>,
     retained_backlog: RetainedBacklog,
@@ -78,11 +78,11 @@ impl Header {
             now_ms: shard.step.now_ms,
             streams: shard.streams.clone(),
             epochs: shard.epochs,
-            queue_policy: shard.queue_policy.clone(),
+            queue_policy: shard.queues.policy().clone(),
             next_relief_ms: shard.next_relief_ms,
-            next_sweep_ms: shard.next_sweep_ms,
+            next_sweep_ms: shard.queues.full_sweep_ms,
             memory_is_scarce: shard.session_shares.memory_is_scarce,
-            dropped_queue_full: shard.dropped_queue_full,
+            dropped_queue_full: shard.queues.totals().ends.full(),
         }
     }
 
@@ -92,11 +92,9 @@ impl Header {
             shard.streams = self.streams;
         }
         shard.epochs = self.epochs;
-        shard.queue_policy = self.queue_policy;
+        shard.queues = SessionQueues::restored(self.queue_policy, self.next_sweep_ms, self.dropped_queue_full);
         shard.next_relief_ms = self.next_relief_ms;
-        shard.next_sweep_ms = self.next_sweep_ms;
         shard.session_shares.memory_is_scarce = self.memory_is_scarce;
-        shard.dropped_queue_full = self.dropped_queue_full;
     }
 }
 

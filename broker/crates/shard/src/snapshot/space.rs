@@ -41,11 +41,11 @@ impl Shard {
         SpaceRecord {
             limits: self.space_limits().cloned(),
             quotas: self.space.quotas.record().clone(),
-            session_moves: self.queued.segments().moves().clone(),
+            session_moves: self.queues.totals().segments().moves().clone(),
             partition_moves: self.message_queues.totals().segments().moves().clone(),
             sweeps: self.message_queues.sweep_records(),
             credits: self.message_queues.credits(),
-            interned: self.queued.interned().all().map(&mut *place).collect(),
+            interned: self.queues.totals().interned().all().map(&mut *place).collect(),
             recent_pages: self.recent_pages.records(place),
             next_rationed_page_ms: self.next_rationed_page_ms,
             absences_from_ms: self.absences_from_ms,
@@ -56,15 +56,14 @@ impl Shard {
     pub(super) fn restore_space(&mut self, record: SpaceRecord, messages: &[Stored]) -> Option<()> {
         self.space.restore_limits(record.limits);
         self.restore_quotas(record.quotas);
-        self.queued.add_moves(record.session_moves);
+        let interned = record.interned.iter().map(|index| messages.get(*index).cloned());
+        self.queues.restore_copies(record.session_moves, interned.collect::<Option<_>>()?);
         self.message_queues.restore_sweeps(record.partition_moves, record.sweeps);
         self.message_queues.restore_credits(record.credits);
         self.recent_pages = RecentPages::restored(record.recent_pages, messages)?;
         self.next_rationed_page_ms = record.next_rationed_page_ms;
         self.absences_from_ms = record.absences_from_ms;
-        for index in record.interned {
-            self.queued.intern(messages.get(index)?.clone());
-        }
+
         Some(())
     }
 }

@@ -273,8 +273,8 @@ impl Sections {
         if session.is_absent_without_expiry() {
             self.departures_ms.push(&durable.left_at_ms);
         }
-        self.sweeps_seconds.push(&durable.queue.sweep_at_seconds);
-        let backlog = &durable.queue.backlog;
+        self.sweeps_seconds.push(&durable.queue.sweep_at_seconds());
+        let backlog = durable.queue.backlog();
         if !backlog.is_empty() || backlog.first() > 0 {
             work += self.backlogs.push(&(client_id, backlog.record(&mut |message| self.messages.place(message))));
         }

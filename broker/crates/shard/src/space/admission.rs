@@ -6,6 +6,7 @@ use mqtt_model::identity::ClientId;
 use super::reserve::Claim;
 use super::{Limits, NoRoom, Shortage};
 use crate::command::Effect;
+use crate::queue::Cause;
 use crate::queue_policy::Overflow;
 use crate::state_machine::Shard;
 
@@ -36,7 +37,7 @@ impl Shard {
         // The limits that a leader of release 0.7 has left behind may still ask for a drop.
         room.or_else(|(no_room, quota)| match self.sessions.get(client_id) {
             _ if !self.step.version.has_lossless_space() => Err((no_room, quota)),
-            Some(of) if self.queue_policy.limits(of.class).makes_room(of, bytes) => Ok(Admitted::WithinLimits),
+            Some(of) if self.queues.policy().limits(of.class).makes_room(of, bytes) => Ok(Admitted::WithinLimits),
             _ => Err((NoRoom::Refused, quota)),
         })
     }
@@ -45,11 +46,11 @@ impl Shard {
         if !self.has_own_room(client_id, bytes) {
             return Err((NoRoom::Refused, None));
         }
-        let checks_always = !self.step.version.has_lossless_space() && self.queued.has_protected();
+        let checks_always = !self.step.version.has_lossless_space() && self.queues.totals().has_protected();
         let is_limiting = |limits: &&Limits| limits.droppable_bytes_max.is_some() || checks_always;
         let Some(of_store) = self.space.limits().filter(is_limiting) else { return Ok(Admitted::WithinLimits) };
         let Some(session) = self.sessions.get(client_id) else { return Ok(Admitted::WithinLimits) };
-        let overflow = self.queue_policy.limits(session.class).overflow;
+        let overflow = self.queues.policy().limits(session.class).overflow;
         match of_store.admit(self.space.holder_limits.as_ref(), session, overflow, bytes) {
             Ok(()) => Ok(Admitted::WithinLimits),
             Err(_) if self.may_borrow(None, session, bytes) => Ok(Admitted::OnLoan),
@@ -95,7 +96,7 @@ impl Shard {
         let is_taken = claim == Claim::Will || assurance != Assurance::None;
         // Neither happens from cluster version 9 on.
         let drops = self.forgotten_since_ms(session).is_some()
-            || (is_taken && self.drops_for_others(self.queue_policy.limits(session.class).overflow));
+            || (is_taken && self.drops_for_others(self.queues.policy().limits(session.class).overflow));
         let shortage = match shortage {
             Some(shortage @ (NoRoom::Overflow(_), _)) => shortage,
             _ if self.session_has_reserve(client_id, bytes, claim) => return Ok(()),
@@ -128,12 +129,10 @@ impl Shard {
         }
         let Some(session) = self.sessions.get_mut(client_id) else { return };
         effects.push(Effect::Overflowed(ClientId::clone(&session.client_id)));
-        if self.step.version.has_lossless_space() {
-            self.dropped_queue_full += u64::from(claim == Claim::Will);
-            session.durable.dropped += u64::from(claim == Claim::Will);
-        } else {
-            self.dropped_queue_full += 1;
-            session.durable.dropped += u64::from(no_room != NoRoom::Refused);
+        match self.step.version.has_lossless_space() {
+            true => self.queues.edit(session, &mut self.step).end(Cause::ReserveFull, u64::from(claim == Claim::Will)),
+            false if no_room == NoRoom::Refused => self.queues.end(Cause::OldSpaceRule, 1),
+            false => self.queues.edit(session, &mut self.step).end(Cause::OldSpaceRule, 1),
         }
     }
 }

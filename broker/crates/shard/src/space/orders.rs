@@ -75,10 +75,10 @@ impl Shard {
                 if !self.may_store_refuse() && !self.space.quotas.is_any_filling() {
                     self.space.reserves.cancel_all();
                 }
-                self.follow_protected_classes();
+                self.queues.follow_protected_classes(&self.space, &mut self.step);
             }
             SpaceCommand::Compact => {
-                let (sessions, partitions) = (self.queued.segments(), self.message_queues.totals().segments());
+                let (sessions, partitions) = (self.queues.totals().segments(), self.message_queues.totals().segments());
                 let reclaim = match sessions.garbage_bytes() > partitions.garbage_bytes() {
                     true => Compaction::begin(sessions, &self.step.segment_io).map(Reclaim::CompactSessions),
                     false => Compaction::begin(partitions, &self.step.segment_io).map(Reclaim::CompactPartitions),
@@ -112,7 +112,7 @@ impl Shard {
     pub(crate) fn reclaim(&mut self, reclaim: Reclaim) {
         let rest = match reclaim {
             Reclaim::CompactSessions(compaction) => {
-                compaction.resume(&mut self.step.segment_io, &mut self.queued).map(Reclaim::CompactSessions)
+                self.queues.compact(compaction, &mut self.step).map(Reclaim::CompactSessions)
             }
             Reclaim::CompactPartitions(compaction) => {
                 self.message_queues.compact(compaction, &mut self.step).map(Reclaim::CompactPartitions)

@@ -127,12 +127,12 @@ impl QuotaState {
 impl Shard {
     /// Whether the quota of a session has room for a new message of this size in its queue.
     pub(super) fn find_room_in_quota(&self, client_id: &str, bytes: usize) -> Result<Admitted, Shortage> {
-        let Some(number) = self.queued.quotas.number_of(client_id) else { return Ok(Admitted::WithinLimits) };
+        let Some(number) = self.queues.totals().quotas.number_of(client_id) else { return Ok(Admitted::WithinLimits) };
         let Some((limits, session)) = self.space.quotas.limits(number).zip(self.sessions.get(client_id)) else {
             return Ok(Admitted::WithinLimits);
         };
         let (overflow, holders) =
-            (self.queue_policy.limits(session.class).overflow, self.space.quotas.holder_limits(number));
+            (self.queues.policy().limits(session.class).overflow, self.space.quotas.holder_limits(number));
         let can_shrink =
             holders.map_or(overflow == Overflow::DropOldest, |holders| holders.is_dropping(session, overflow));
         match limits.queues.admit(holders, session, overflow, bytes) {
@@ -163,7 +163,7 @@ impl Shard {
 
     /// The size up to which the quota of a session lets its queue keep all messages for now.
     pub(crate) fn safe_quota_bytes(&self, client_id: &str, overflow: Overflow) -> Option<u64> {
-        Some(self.space.quotas.limits(self.queued.quotas.number_of(client_id)?)?.queues.safe_bytes(overflow))
+        Some(self.space.quotas.limits(self.queues.totals().quotas.number_of(client_id)?)?.queues.safe_bytes(overflow))
     }
 
     /// If the quota of a partition has no room for a new message of this size: its number, and what becomes of the message.
@@ -215,7 +215,7 @@ impl Shard {
     /// Begins to count by the prefixes of the quotas in force. Sessions and retained messages have to be counted again.
     fn follow_prefixes(&mut self) {
         let quotas = &self.space.quotas.record.quotas;
-        self.queued.quotas = ledger::SessionLedgers::of(quotas);
+        self.queues.set_ledgers(ledger::SessionLedgers::of(quotas));
         self.retained.quotas = ledger::RetainedLedgers::of(quotas);
         self.space.quotas.queue_prefixes = Prefixes::of(quotas, |quota| &quota.queue_prefixes);
         self.assign_partitions();

@@ -140,12 +140,12 @@ impl Shard {
         let Some(reserves) = self.reserves(quota) else {
             return holder_limits(self, quota).is_some_and(|holders| holders.keeps_up(session, bytes));
         };
-        if self.version.has_lossless_space() && quota.is_none() {
+        if self.step.version.has_lossless_space() && quota.is_none() {
             // The whole queue counts, so that clients which connect and acknowledge nothing leave most of the reserve to others.
             let bytes_max = reserves.loan_bytes_max.div_ceil(READER_PARTS);
             return self.is_reading(session) && is_within(session.durable.queue.bytes() as u64, bytes, bytes_max);
         }
-        let bytes_max = match self.queue_policy.limits(session.class).overflow {
+        let bytes_max = match self.queues.policy().limits(session.class).overflow {
             Overflow::DropOldest => reserves.loan_bytes_max,
             Overflow::DropNewest | Overflow::Refuse => reserves.protected_loan_bytes_max,
         };
@@ -195,7 +195,7 @@ impl Shard {
     pub(crate) fn session_has_reserve(&self, client_id: &str, bytes: usize, claim: Claim) -> bool {
         let Some(session) = self.sessions.get(client_id).filter(|_| claim != Claim::None) else { return false };
         let grown_bytes = (session.durable.queue.bytes() + bytes) as u64;
-        self.has_will_reserve(self.queued.quotas.number_of(client_id), claim, |quota| {
+        self.has_will_reserve(self.queues.totals().quotas.number_of(client_id), claim, |quota| {
             self.has_scaled_reserve(quota, grown_bytes, |holders| {
                 session.user().is_some_and(|user| holders.exhausted_users.contains(user))
             })

@@ -175,7 +175,7 @@ impl Shard {
             garbage_bytes: self.garbage_bytes(),
             publishes: self.space.publishes,
             partitions: self.message_queues.usage(),
-            has_expired: self.first_sweep_ms().is_some_and(|at_ms| at_ms <= now_ms)
+            has_expired: self.queues.first_sweep_ms().is_some_and(|at_ms| at_ms <= now_ms)
                 || self.message_queues.has_garbage(now_ms),
             is_restoring: self.restore.is_open,
             is_exempt: !self.space.applies,
@@ -196,12 +196,13 @@ impl Shard {
 
     /// See [`Usage::session_bytes`].
     pub fn session_bytes(&self) -> u64 {
-        self.queued.bytes as u64
+        self.queues.totals().bytes as u64
     }
 
     /// See [`Usage::garbage_bytes`].
     pub fn garbage_bytes(&self) -> u64 {
-        (self.queued.segments().garbage_bytes() + self.message_queues.totals().segments().garbage_bytes()) as u64
+        (self.queues.totals().segments().garbage_bytes() + self.message_queues.totals().segments().garbage_bytes())
+            as u64
     }
 
     /// The live bytes that are in segments. The others are in snapshots.
@@ -216,17 +217,17 @@ impl Shard {
         sizes: &mut SessionSizes,
         mut visit: impl FnMut(&Session),
     ) -> Option<SessionPlace> {
-        if self.queued.bytes == 0 || self.sessions.restarts(place) {
+        if self.queues.totals().bytes == 0 || self.sessions.restarts(place) {
             *sizes = SessionSizes::default();
         }
-        if self.queued.bytes == 0 {
+        if self.queues.totals().bytes == 0 {
             return None;
         }
         self.sessions.visit_some(place, |session| {
             let bytes = session.durable.queue.bytes() as u64;
             if bytes > 0 {
                 visit(session);
-                let overflow = self.queue_policy.limits(session.class).overflow;
+                let overflow = self.queues.policy().limits(session.class).overflow;
                 sizes.protected.add(bytes);
                 if sizes.largest.get(LargeQueue::LISTED - 1).is_none_or(|last| bytes >= last.bytes) {
                     LargeQueue { name: QueueName::Session(session.client_id.clone()), bytes, overflow }
@@ -238,10 +239,10 @@ impl Shard {
 
     pub(crate) fn session_live_bytes(&self) -> u64 {
         if faults::has(Bug::CountEveryCopy) {
-            return self.queued.bytes as u64;
+            return self.queues.totals().bytes as u64;
         }
         let counts_copies = self.step.version.has_counted_copies() && !faults::has(Bug::HideCopies);
-        let copy_bytes = if counts_copies { self.queued.interned().bytes() } else { 0 };
-        (self.queued.segments().live_bytes() + self.queued.unsealed_bytes() + copy_bytes) as u64
+        let copy_bytes = if counts_copies { self.queues.totals().interned().bytes() } else { 0 };
+        (self.queues.totals().segments().live_bytes() + self.queues.totals().unsealed_bytes() + copy_bytes) as u64
     }
 }

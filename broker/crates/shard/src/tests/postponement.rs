@@ -41,7 +41,7 @@ fn k8_retained_messages_get_their_numbers_before_the_live_ones_of_their_subscrip
     given.say(NODE_A, page(epoch, "t/#", &["b"], true));
     assert!(given.has(|effect| matches!(effect, Effect::Deliverable(_))));
     assert_eq!(numbered(&mut given), "unrelated a b live later");
-    assert!(given.shard.backlogs.postponements.until_ms.is_empty());
+    assert!(given.shard.queues.postponements().until_ms.is_empty());
 }
 
 #[test]
@@ -75,6 +75,6 @@ fn the_wait_ends_with_the_subscription_with_the_connection_and_at_half_of_the_qu
         assert_eq!(numbered(&mut given), "");
         end(&mut given, epoch);
         assert!(numbered(&mut given).starts_with("live"));
-        assert_eq!(given.shard.backlogs.postponements.next_due_ms(), None);
+        assert_eq!(given.shard.queues.postponements().next_due_ms(), None);
     }
 }

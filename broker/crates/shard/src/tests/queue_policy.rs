@@ -36,7 +36,7 @@ impl Given {
     fn restart(&mut self) {
         let mut restored = Shard::default();
         restored.restore(&self.shard.snapshot().to_bytes()).unwrap();
-        assert_eq!(restored.queued, self.shard.queued);
+        assert_eq!(restored.queues.totals(), self.shard.queues.totals());
         self.shard = restored;
     }
 }

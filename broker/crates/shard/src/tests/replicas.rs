@@ -101,7 +101,7 @@ impl Replicas {
         assert!(snapshot == self.leader.snapshot().to_bytes(), "the replicas differ after {} entries", self.entries);
         self.follower = Shard::default();
         self.follower.restore(&snapshot).unwrap();
-        assert_eq!(self.follower.queued, self.leader.queued);
+        assert_eq!(self.follower.queues.totals(), self.leader.queues.totals());
         assert_eq!(self.follower.message_queues.totals(), self.leader.message_queues.totals());
         assert_eq!(self.follower.wanted, self.leader.wanted);
         let named: BTreeSet<SegmentId> = self.follower.segments().iter().map(|segment| segment.id()).collect();

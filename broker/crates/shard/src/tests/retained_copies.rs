@@ -82,7 +82,7 @@ fn k9_subscribers_that_do_not_read_pull_in_little_and_nobody_waits_for_ever() {
     let commands: Vec<_> = (0..10).map(|image| subscribed(&mut replicas, &image.to_string(), image)).collect();
     let outcomes = replicas.say_all(NODE_A, commands.clone());
     assert_eq!(outcomes.iter().filter(|outcome| **outcome == QUEUED).count(), 3);
-    assert!(replicas.leader.queued.unsealed_bytes() < 100, "they count as usage");
+    assert!(replicas.leader.queues.totals().unsealed_bytes() < 100, "they count as usage");
     replicas.now_ms += 5_000;
     assert_eq!(replicas.say(NODE_A, commands[9].clone()), QUEUED);
 }

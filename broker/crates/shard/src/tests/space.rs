@@ -52,7 +52,10 @@ fn k14_readers_of_a_broadcast_share_one_copy_and_add_no_live_bytes() {
     }
     assert!(replicas.restart() < 2_200_000);
     clients.iter().for_each(|client| assert_eq!(replicas.drain(client), Vec::from_iter(0..500)));
-    assert_eq!((replicas.leader.usage(0).session_live_bytes, replicas.leader.queued.interned().bytes()), (0, 0));
+    assert_eq!(
+        (replicas.leader.usage(0).session_live_bytes, replicas.leader.queues.totals().interned().bytes()),
+        (0, 0)
+    );
 }
 
 #[test]

@@ -55,8 +55,8 @@ fn k13_thousands_of_full_queues_are_tried_in_steps() {
     given.crowd(6_000);
     assert_eq!(given.publish("all", "first"), Outcome::Stored(6_000));
     let publish = Command::Publish(message("all", "second").into());
-    let (outcome, tried) = given.most_in_a_step(publish, |shard| shard.dropped_queue_full);
-    assert_eq!((outcome, given.shard.dropped_queue_full), (Outcome::Refused(Refusal::Quota), 6_000));
+    let (outcome, tried) = given.most_in_a_step(publish, |shard| shard.queues.totals().ends.full());
+    assert_eq!((outcome, given.shard.queues.totals().ends.full()), (Outcome::Refused(Refusal::Quota), 6_000));
     assert!(tried < 600, "{tried} in one step");
 }
 
@@ -72,7 +72,7 @@ fn k13_a_full_shard_finds_and_shrinks_the_largest_of_thousands_of_queues_in_step
     }
     given.say(NODE_A, small_shard(Overflow::DropOldest, given.shard.stored_bytes() as u64 / 2));
     let publish = Command::Publish(message("long", "last").into());
-    let (outcome, dropped) = given.most_in_a_step(publish, |shard| shard.dropped_queue_full);
+    let (outcome, dropped) = given.most_in_a_step(publish, |shard| shard.queues.totals().ends.full());
     assert_eq!(outcome, Outcome::Stored(1));
     assert!(dropped <= limits::APPLY_WORK_MAX as u64, "{dropped} in one step");
     assert!(given.queue("long").len() < 10_000);
@@ -193,7 +193,7 @@ fn k13_a_large_will_for_thousands_of_shared_subscriptions_is_not_copied_for_all(
     let fanout = Fanout { recipients: (0..1_000).map(recipient).collect(), ..Fanout::default() };
     given.say(NODE_A, Command::FireWill { client_id: "c".into(), epoch, fanout });
     assert!(given.shard.traffic.bytes() <= limits::SHARD_OUTBOX_BYTES_MAX);
-    assert_eq!(given.shard.dropped_queue_full, 1_000 - (limits::SHARD_OUTBOX_BYTES_MAX / 250_001) as u64);
+    assert_eq!(given.shard.queues.totals().ends.full(), 1_000 - (limits::SHARD_OUTBOX_BYTES_MAX / 250_001) as u64);
 }
 
 #[test]
@@ -304,7 +304,7 @@ proptest! {
         for step in steps {
             match step {
                 Some(number) if number % 5 == 0 => {
-                    given.shard.sessions.get_mut("c").unwrap().durable.queue.take_oldest(number, 0);
+                    given.shard.edit_queue("c").unwrap().drop_from_head(number, crate::queue::Cause::OwnLimit);
                 }
                 Some(number) => _ = given.say(NODE_A, ack("c", epoch, vec![Ack::Done(number)])),
                 None => _ = given.publish("t", "x"),

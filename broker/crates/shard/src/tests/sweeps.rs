@@ -52,7 +52,7 @@ fn k13_each_tick_sweeps_a_batch_and_a_restarted_replica_sweeps_the_same() {
     assert!(given.shard.snapshot().to_bytes() == restarted.shard.snapshot().to_bytes());
     assert_eq!(given.sweep_at(9_000), [1]);
     assert!((1..DEVICES).all(|number| given.shard.unacknowledged(&device(number), 9) == [1]));
-    assert_eq!(given.shard.first_sweep_ms(), None);
+    assert_eq!(given.shard.queues.first_sweep_ms(), None);
 }
 
 #[test]
@@ -65,5 +65,5 @@ fn messages_that_were_queued_before_cluster_version_6_are_swept_after_it() {
     given.publish_until(&device(3), 9_000);
     upgrade(&mut given.shard);
     assert_eq!(given.sweep_at(5_000).iter().sum::<usize>(), DEVICES);
-    assert_eq!((given.sweep_at(9_000), given.shard.first_sweep_ms()), (vec![1], None));
+    assert_eq!((given.sweep_at(9_000), given.shard.queues.first_sweep_ms()), (vec![1], None));
 }

@@ -62,7 +62,7 @@ impl SessionSurvey {
     /// The results, by the index of a quota; `None` for the whole shard.
     pub fn results(&self, shard: &Shard) -> BTreeMap<Option<usize>, Surveyed> {
         let live_bytes = |quota: Option<usize>| {
-            quota.map_or_else(|| shard.session_live_bytes(), |number| shard.queued.quotas.live_bytes(number))
+            quota.map_or_else(|| shard.session_live_bytes(), |number| shard.queues.totals().quotas.live_bytes(number))
         };
         self.tallies.iter().map(|(quota, tally)| (*quota, tally.results(live_bytes(*quota)))).collect()
     }
@@ -70,7 +70,7 @@ impl SessionSurvey {
     fn add(&mut self, shard: &Shard, session: &Session) {
         let (sizes, bytes) = (Sizes::of(&session.durable.queue), session.durable.queue.bytes() as u64);
         let overdue_bytes = shard.overdue_loan(session).map_or(0, |(_, owed_bytes)| owed_bytes);
-        for quota in [None].into_iter().chain(shard.queued.quotas.number_of(&session.client_id).map(Some)) {
+        for quota in [None].into_iter().chain(shard.queues.totals().quotas.number_of(&session.client_id).map(Some)) {
             let tally = self.tallies.entry(quota).or_default();
             tally.all.add(sizes, 1, 1);
             tally.overdue.add(sizes, overdue_bytes, bytes);
@@ -103,11 +103,11 @@ impl Tally {
 impl Sizes {
     fn of(queue: &Queue) -> Sizes {
         let (mut sealed_bytes, mut shared_bytes) = (0, 0);
-        for run in queue.backlog.runs() {
+        for run in queue.backlog().runs() {
             sealed_bytes += run.amount().bytes as u64;
             shared_bytes += if run.is_shared() { run.amount().bytes as u64 } else { 0 };
         }
-        let in_memory = queue.items().iter().flatten().chain(queue.backlog.tail().map(|(_, queued)| queued));
+        let in_memory = queue.items().iter().flatten().chain(queue.backlog().tail().map(|(_, queued)| queued));
         let (mut sample_bytes, mut shared_sample_bytes) = (0, 0);
         for queued in in_memory.take(SAMPLE_MESSAGES) {
             sample_bytes += queued.size() as u64;

@@ -65,7 +65,7 @@ impl Shard {
         if !counts_alike {
             self.note_other_full_queues();
             self.follow_prefixes();
-            self.begin_classifying();
+            self.queues.begin_classifying(&self.space, &mut self.step);
             self.step.defer(Rest::Reclaim(Reclaim::CountRetained(None)));
         }
     }

@@ -63,13 +63,13 @@ impl Shard {
 
     /// The name of the quota of a session.
     pub fn quota_of_session(&self, client_id: &str) -> Option<&str> {
-        Some(&self.quotas().get(self.queued.quotas.number_of(client_id)?)?.name)
+        Some(&self.quotas().get(self.queues.totals().quotas.number_of(client_id)?)?.name)
     }
 
     /// The live bytes of the quota with this index.
     pub fn quota_bytes(&self, number: usize) -> u64 {
         let partitions: u64 = self.partitions_of(number).map(|id| self.message_queues.bytes_of(id)).sum();
-        partitions + self.queued.quotas.live_bytes(number) + self.retained.quotas.bytes(number)
+        partitions + self.queues.totals().quotas.live_bytes(number) + self.retained.quotas.bytes(number)
     }
 
     /// The usage of the quota with this index at a time of the cluster's clock; `None` while the shard counts anew.
@@ -83,20 +83,20 @@ impl Shard {
             return None;
         }
         let (quota, standing) = (self.quotas().get(number)?, self.space.quotas.record.standings.get(number)?);
-        let ledger = self.queued.quotas.get(number)?;
+        let ledger = self.queues.totals().quotas.get(number)?;
         let (droppable, protected) = (ledger.droppable.histogram.clone(), ledger.protected.histogram.clone());
         let session_bytes = droppable.total() + protected.total();
         let partitions: Vec<_> = self.partitions_of(number).filter_map(|id| self.message_queues.usage_of(id)).collect();
         let is_filling = standing.limits.as_ref().is_some_and(|limits| limits.queues.is_filling);
         let has_expired = is_filling
-            && ((session_bytes > 0 && self.first_sweep_ms().is_some_and(|at_ms| at_ms <= now_ms))
+            && ((session_bytes > 0 && self.queues.first_sweep_ms().is_some_and(|at_ms| at_ms <= now_ms))
                 || (!partitions.is_empty() && self.message_queues.has_garbage(now_ms)));
         Some(QuotaUsage {
             name: quota.name.as_str().into(),
             bytes_max: quota.bytes_max,
             usage: Usage {
                 live_bytes: self.quota_bytes(number),
-                session_live_bytes: self.queued.quotas.live_bytes(number),
+                session_live_bytes: self.queues.totals().quotas.live_bytes(number),
                 session_bytes,
                 partitions,
                 has_expired,

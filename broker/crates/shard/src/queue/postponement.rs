@@ -9,8 +9,10 @@ use mqtt_model::identity::ClientId;
 use mqtt_model::limits::RETAINED_FIRST_MS;
 
 use crate::limits;
+use crate::queue::SessionQueues;
 use crate::queue::stored::Stored;
-use crate::state_machine::Shard;
+use crate::session::{Session, Sessions};
+use crate::steps::Step;
 
 /// For each session that waits or has waited: when its wait ends; `None` once it has ended.
 pub(crate) type PostponementsRecord = BTreeMap<ClientId, Option<u64>>;
@@ -39,7 +41,7 @@ impl Postponements {
     }
 
     /// The session has all its retained messages, or no connection. Its head must be refilled.
-    pub(crate) fn remove(&mut self, client_id: &ClientId) {
+    pub(super) fn remove(&mut self, client_id: &ClientId) {
         if let Some(Some(at_ms)) = self.until_ms.remove(client_id) {
             self.deadlines.remove(&(at_ms, client_id.clone()));
         }
@@ -53,38 +55,47 @@ impl Postponements {
     }
 }
 
-impl Shard {
+impl SessionQueues {
     /// Called before a live message is queued for a connected session with outstanding retained messages. Starts the wait if the message
     /// belongs to their subscription, and ends it before the queue is so long that it could lose a message or slow a publisher.
     #[cold]
-    pub(crate) fn postpone(&mut self, client_id: &ClientId, message: &Stored) {
-        let Some(session) = self.sessions.get(client_id).filter(|_| self.step.version.has_postponements()) else {
+    pub(crate) fn postpone(&mut self, session: &Session, message: &Stored, step: &mut Step) {
+        if !step.version.has_postponements() {
             return;
-        };
-        let (queue, policy) = (&session.durable.queue, self.queue_policy.limits(session.class));
+        }
+        let client_id = &session.client_id;
+        let (queue, policy) = (&session.durable.queue, self.policy.limits(session.class));
         let is_long = queue.len() as u64 >= policy.messages_max / 2
             || (queue.bytes() + message.size()) as u64 > policy.bytes_max / 2
             || queue.backlog.amount().bytes >= limits::POSTPONED_BYTES_MAX;
-        let until_ms = match self.backlogs.postponements.until_ms.get(client_id) {
+        let until_ms = match self.postponements.until_ms.get(client_id) {
             Some(Some(_)) if is_long => None,
             Some(_) => return,
             // Retained messages must not pass those that were queued before the subscription.
             None if is_long || !queue.backlog.is_empty() => None,
-            None if session.durable.retained_backlog.matches(message.encoded().view().topic, &mut self.step.work) => {
-                Some(self.step.now_ms + RETAINED_FIRST_MS)
+            None if session.durable.retained_backlog.matches(message.encoded().view().topic, &mut step.work) => {
+                Some(step.now_ms + RETAINED_FIRST_MS)
             }
             None => return,
         };
-        self.backlogs.postponements.set(client_id, until_ms);
-        self.backlogs.check(session);
+        self.postponements.set(client_id, until_ms);
+        self.plan_refill(session);
+    }
+
+    /// Ends the postponement of a session that has no retained messages outstanding.
+    pub(crate) fn check_postponement(&mut self, session: &Session) {
+        if session.durable.retained_backlog.is_empty() && self.postponements.until_ms.contains_key(&session.client_id) {
+            self.postponements.remove(&session.client_id);
+            self.plan_refill(session);
+        }
     }
 
     /// Ends one wait whose time is over. False if there is none.
-    pub(crate) fn end_overdue_postponement(&mut self) -> bool {
-        let first = self.backlogs.postponements.deadlines.first().filter(|(at_ms, _)| *at_ms <= self.step.now_ms);
+    pub(crate) fn end_overdue_postponement(&mut self, sessions: &Sessions, now_ms: u64) -> bool {
+        let first = self.postponements.deadlines.first().filter(|(at_ms, _)| *at_ms <= now_ms);
         let Some((_, client_id)) = first.cloned() else { return false };
-        self.backlogs.postponements.set(&client_id, None);
-        self.sessions.get(&client_id).into_iter().for_each(|session| self.backlogs.check(session));
+        self.postponements.set(&client_id, None);
+        sessions.get(&client_id).into_iter().for_each(|session| self.plan_refill(session));
         true
     }
 }

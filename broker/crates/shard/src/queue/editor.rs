@@ -1,0 +1,153 @@
+//! The only way to change the queue of a session. It keeps the totals, and every message that leaves has its [`Cause`].
+
+use crate::backlog::run::Item;
+use crate::backlog::{Backlog, Part};
+use crate::command::Ack;
+use crate::queue::overflow::droppable_from;
+use crate::queue::{Account, Cause, Queue, QueueTotals, Queued, SessionQueues, Tally};
+use crate::session::Session;
+use crate::steps::Step;
+
+/// The queue of one session, while it is changed.
+pub(crate) struct Editor<'e> {
+    pub(super) queues: &'e mut SessionQueues,
+    pub(super) session: &'e mut Session,
+    pub(super) step: &'e mut Step,
+}
+
+impl Editor<'_> {
+    pub(crate) fn session(&self) -> &Session {
+        self.session
+    }
+
+    pub(crate) fn queue(&self) -> &Queue {
+        &self.session.durable.queue
+    }
+
+    /// So many messages have ended for this session.
+    #[inline]
+    pub(crate) fn end(&mut self, cause: Cause, messages: u64) {
+        self.queues.totals.ends.count(cause, messages, Tally::Session(&mut self.session.durable.dropped));
+    }
+
+    /// Applies acknowledgements, and returns the size of the messages that leave.
+    #[inline]
+    pub(crate) fn acknowledge(&mut self, acks: Vec<Ack>) -> usize {
+        let bytes_before = self.queues.totals.bytes;
+        for ack in acks {
+            self.settle(ack, Cause::Acknowledged);
+        }
+        self.queues.plan_refill(self.session);
+        bytes_before - self.queues.totals.bytes
+    }
+
+    /// Applies an acknowledgement, which the shard may give in place of the client. Returns the message if it leaves.
+    #[inline]
+    pub(crate) fn settle(&mut self, ack: Ack, cause: Cause) -> Option<Queued> {
+        self.session.durable.queue.acknowledge(ack).inspect(|queued| self.leave(queued, cause))
+    }
+
+    /// Takes a message out of the head, whatever the client knows of it.
+    pub(crate) fn take(&mut self, number: u64, cause: Cause) -> Option<Queued> {
+        self.session.durable.queue.remove(number).inspect(|queued| self.leave(queued, cause))
+    }
+
+    /// Replaces a message by a smaller form of it.
+    pub(crate) fn replace(&mut self, number: u64, queued: Queued) {
+        let Some(old) = self.session.durable.queue.get(number) else { return };
+        self.queues.totals.subtract(self.session.account(), old);
+        self.queues.totals.add(self.session.account(), &queued);
+        self.session.durable.queue.replace(number, queued);
+    }
+
+    /// Drops the oldest message from number `from` on that is not in the middle of an exchange; if that is in a run, up to `count` of
+    /// the run. Returns their number.
+    pub(crate) fn drop_oldest(&mut self, from: u64, count: u64, cause: Cause) -> u64 {
+        if self.drop_from_head(from, cause) { 1 } else { self.drop_from_backlog(count, cause) }
+    }
+
+    /// The same in the head alone. False if it has no such message.
+    pub(crate) fn drop_from_head(&mut self, from: u64, cause: Cause) -> bool {
+        let sent_to = self.session.durable.sent_to;
+        self.session.durable.queue.take_oldest(from, sent_to).inspect(|queued| self.leave(queued, cause)).is_some()
+    }
+
+    /// The same in the backlog alone.
+    pub(crate) fn drop_from_backlog(&mut self, count: u64, cause: Cause) -> u64 {
+        self.shorten_backlog(cause, |backlog, totals, account| backlog.drop_some(count, totals, account))
+    }
+
+    /// Drops the messages of the run with this index that do not stay, and returns their number. `None` if the replica has to supply
+    /// the run first.
+    pub(crate) fn filter_run(&mut self, index: usize, cause: Cause, stays: impl FnMut(&Item) -> bool) -> Option<u64> {
+        let Some(run) = self.session.durable.queue.backlog.runs().get(index) else { return Some(0) };
+        let mut items = self.step.segment_io.read(Part::Run(run), self.queues.totals.segments())?;
+        self.step.work += items.len();
+        items.retain(stays);
+        Some(
+            self.shorten_backlog(cause, |backlog, totals, account| backlog.keep_in_run(index, &items, totals, account)),
+        )
+    }
+
+    /// Removes the expired messages, and returns their number: once a second at most, since that goes through the whole queue.
+    pub(crate) fn expire(&mut self) -> u64 {
+        let (from, sent_to, now_ms) = (droppable_from(self.session), self.session.durable.sent_to, self.step.now_ms);
+        let swept_ms = self.queue().swept_ms();
+        let of_head = self.session.durable.queue.take_expired(from, sent_to, now_ms, &mut self.step.work);
+        of_head.iter().for_each(|queued| self.leave(queued, Cause::Expired));
+        if self.queue().swept_ms() == swept_ms {
+            return 0;
+        }
+        self.step.work += self.queue().backlog.work();
+        of_head.len() as u64
+            + self.shorten_backlog(Cause::Expired, |backlog, totals, account| {
+                backlog.drop_expired(now_ms, totals, account)
+            })
+    }
+
+    /// Has an empty queue of a backup go on with this number.
+    pub(crate) fn begin_at(&mut self, first: u64) {
+        self.session.durable.queue.first = first;
+    }
+
+    /// Appends a message of a backup that may have been sent under this number.
+    pub(crate) fn push_sent(&mut self, number: u64, queued: Queued) {
+        self.queues.totals.add(self.session.account(), &queued);
+        self.session.durable.queue.push_as(number, queued);
+        self.session.durable.sent_to = number;
+    }
+
+    /// The client has left: frees the room that it needed, and ends its wait for retained messages.
+    pub(crate) fn disconnect(&mut self) {
+        if let Some(queue) = self.session.durable.if_any().and_then(|durable| durable.queue.if_any()) {
+            queue.shrink();
+        }
+        self.queues.postponements.remove(&self.session.client_id);
+        self.queues.plan_refill(self.session);
+    }
+
+    /// A message has been taken out of the head.
+    #[inline]
+    pub(super) fn leave(&mut self, queued: &Queued, cause: Cause) {
+        self.queues.totals.subtract(self.session.account(), queued);
+        self.end(cause, 1);
+    }
+
+    /// `drop` returns the number of the messages that it has dropped.
+    pub(super) fn shorten_backlog(
+        &mut self,
+        cause: Cause,
+        drop: impl FnOnce(&mut Backlog, &mut QueueTotals, Account<'_>) -> u64,
+    ) -> u64 {
+        let (queue, account) = self.session.queue_and_account();
+        let dropped = queue.backlog.if_any().map_or(0, |backlog| drop(backlog, &mut self.queues.totals, account));
+        self.end(cause, dropped);
+        dropped
+    }
+}
+
+impl Session {
+    pub(super) fn queue_and_account(&mut self) -> (&mut Queue, Account<'_>) {
+        (&mut self.durable.queue, Account::new(&self.client_id, self.owner.as_ref(), self.class))
+    }
+}

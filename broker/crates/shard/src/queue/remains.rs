@@ -1,0 +1,69 @@
+//! The queue of a deleted session. Other members get its messages of shared subscriptions, except those that it has begun to receive.
+
+use crate::backlog::Backlog;
+use crate::command::Effect;
+use crate::queue::refill::take_oldest;
+use crate::queue::{Account, Cause, Editor, SessionQueues};
+use crate::session::shared_subscriptions::{Strays, may_leave};
+use crate::steps::Step;
+
+/// The cost of decoding a message for another member of a shared subscription.
+const HAND_ON_WORK: usize = 4;
+
+impl Editor<'_> {
+    /// Ends the first message of the head, or else the backlog. False if that was all.
+    pub(crate) fn end_next(&mut self, unassigned: &mut Strays, effects: &mut Vec<Effect>) -> bool {
+        let (number, sent_to) = (self.queue().first(), self.session.durable.sent_to);
+        let Some(is_moved) = self.queue().get(number).map(|queued| may_leave(queued, number, sent_to)) else {
+            if !self.queue().backlog.is_empty() {
+                let (queue, account) = self.session.queue_and_account();
+                self.queues.forget_backlog(std::mem::take(&mut *queue.backlog), account, self.step);
+            }
+            return false;
+        };
+        self.step.work += 1;
+        let taken = self.take(number, if is_moved { Cause::Moved } else { Cause::SessionEnded });
+        if let Some(queued) = taken.filter(|_| is_moved) {
+            self.step.work += HAND_ON_WORK;
+            unassigned.put(queued.message.message());
+            effects.push(Effect::Unassigned);
+        }
+        true
+    }
+}
+
+impl SessionQueues {
+    /// Makes the oldest messages of a deleted session unassigned.
+    pub(super) fn adopt_orphans(&mut self, unassigned: &mut Strays, step: &mut Step, effects: &mut Vec<Effect>) {
+        let Some(backlog) = self.orphans.front_mut() else { return };
+        if backlog.oldest_run().is_some_and(|run| !run.has_addressed()) {
+            let dropped = backlog.drop_some(u64::MAX, &mut self.totals, Account::NOBODY);
+            return self.end(Cause::SessionEnded, dropped);
+        }
+        for queued in take_oldest(backlog, usize::MAX, &mut self.totals, Account::NOBODY, step).into_iter().flatten() {
+            step.work += 1;
+            self.totals.subtract(Account::NOBODY, &queued);
+            self.end(if queued.message.is_for_one() { Cause::Moved } else { Cause::SessionEnded }, 1);
+            if queued.message.is_for_one() {
+                unassigned.put(queued.message.message());
+            }
+        }
+        effects.push(Effect::Unassigned);
+        if let Some(rest) = self.orphans.pop_front_if(|backlog| !backlog.has_addressed()) {
+            self.forget_backlog(rest, Account::NOBODY, step);
+        }
+    }
+
+    /// Deletes the backlog of a deleted session, unless other members of a shared subscription have to get some of it.
+    fn forget_backlog(&mut self, mut backlog: Backlog, account: Account<'_>, step: &mut Step) {
+        step.work += backlog.work();
+        if backlog.has_addressed() {
+            self.totals.subtract_protected(account, backlog.amount());
+            self.totals.quotas.enter(account, |ledger| ledger.release_backlog(&backlog));
+            self.orphans.push_back(backlog);
+        } else {
+            self.end(Cause::SessionEnded, backlog.amount().items as u64);
+            backlog.drop_below(backlog.end(), &mut self.totals, account);
+        }
+    }
+}
