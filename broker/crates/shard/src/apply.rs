@@ -18,6 +18,7 @@ use crate::refusals::{Flow, Path, Target};
 use crate::session::connections::{held, opened};
 use crate::session::subscriptions::{QUOTA_EXCEEDED, Request, SESSION_WORK, SUCCESS, filter_work};
 use crate::snapshot::{self, Draft};
+use crate::space::orders::Reclaim;
 use crate::state_machine::Shard;
 use crate::steps::Rest;
 use crate::streams::Expected;
@@ -162,10 +163,15 @@ impl Shard {
         match command {
             Command::SetVersion(version) => self.set_version(version),
             _ if !self.step.version.has_holder_rule() => {}
-            Command::SetHolderLimits(scope, limits) => self.set_holder_limits(scope, *limits),
-            Command::DropOfflineStates { bytes } => self.begin_dropping_offline_states(bytes),
-            Command::SetAclRules { client_id, epoch, rules } => self.set_acl_rules(&client_id, epoch, rules),
-            Command::SetReadRules { client_id, epoch, rules } => _ = self.set_read_rules(&client_id, epoch, rules),
+            Command::SetHolderLimits(scope, limits) => self.space.set_holder_limits(scope, *limits),
+            Command::DropOfflineStates { .. } if self.restore.is_open => {}
+            Command::DropOfflineStates { bytes } => self.step.defer(Rest::Reclaim(Reclaim::DropOfflineStates(bytes))),
+            Command::SetAclRules { client_id, epoch, rules } => {
+                self.restrictions.set_acl_rules(self.sessions.get(&client_id), epoch, rules, self.step.version)
+            }
+            Command::SetReadRules { client_id, epoch, rules } => {
+                _ = self.restrictions.set_read_rules(self.sessions.get(&client_id), epoch, rules, self.step.version)
+            }
             _ => debug_assert!(false, "{command:?} needs an origin"),
         }
     }
@@ -235,7 +241,9 @@ impl Shard {
             Command::PresenceWithEvents(with) => {
                 return self.presence_command((origin, seq), with.command, Some(with.details), effects);
             }
-            Command::SetReadRules { client_id, epoch, rules } => self.set_read_rules(&client_id, epoch, rules),
+            Command::SetReadRules { client_id, epoch, rules } => {
+                self.restrictions.set_read_rules(self.sessions.get(&client_id), epoch, rules, self.step.version)
+            }
             Command::Subscribe { client_id, epoch, subscriptions } => {
                 let request = Request { origin, seq, client_id, epoch, codes: Vec::with_capacity(subscriptions.len()) };
                 return self.subscribe(request, subscriptions.into_iter(), effects);
@@ -289,7 +297,8 @@ impl Shard {
                 Outcome::Done
             }
             Command::Retain { message, .. }
-                if self.follows_refusal(
+                if self.refusals.precede(
+                    self.step.version,
                     origin,
                     (&message.publisher, &message.topic, message.qos),
                     Target::Retained,
@@ -302,11 +311,11 @@ impl Shard {
                     0 => self.retain(message.clone(), 0),
                     epoch => self.keep(message.clone(), epoch),
                 };
-                self.note_outcome((origin, seq), &outcome, || Flow::to_retained(&message));
+                self.refusals.note_outcome((origin, seq), &outcome, &self.step, || Flow::to_retained(&message));
                 outcome
             }
             Command::Enqueue { client_id, epoch, filter, messages, next } => {
-                let page = self.store_page((origin, seq), &messages);
+                let page = self.recent_pages.store((origin, seq), &messages, &self.space, &self.step);
                 self.enqueue(&client_id, epoch, &filter, Some(page), next, effects)
             }
             Command::EnqueueAgain { client_id, epoch, filter, page, next } => {
@@ -391,7 +400,10 @@ impl Shard {
                 Outcome::Done
             }
             Command::MessageQueues(command) => return self.queue_command((origin, seq), command, effects),
-            Command::Users(command) => self.user_command(*command),
+            Command::Users(command) => {
+                let (will_bytes, is_memory_scarce) = (self.will_bytes(), self.is_memory_scarce());
+                self.users.command(*command, (&mut self.space, will_bytes), is_memory_scarce, &mut self.step)
+            }
             Command::Rights(command) => self.rights_command(*command, effects),
             Command::Restore(batch) => Outcome::Restored(self.restore_batch(batch, effects)),
         })

@@ -149,6 +149,13 @@ impl MessageQueues {
         self.partitions.keys().copied().collect::<Vec<_>>().into_iter().for_each(|id| self.wake(id));
     }
 
+    /// Other message queues are full than before. Groups may wait for room in their dead-letter queues.
+    pub(crate) fn note_other_full_queues(&mut self, version: ClusterVersion) {
+        if version.has_holder_rule() {
+            self.wake_all();
+        }
+    }
+
     fn declare(&mut self, catalog: Catalog, shard: ShardId, shards: u16, context: &mut Context<'_>) {
         context.step.work += catalog.queues.len() + self.members.len();
         if context.step.version.has_backlog_gaps() {
@@ -286,9 +293,9 @@ impl Shard {
         let new = (id, message, assurance.is_none());
         match self.message_queues.append(new, allowance, &mut self.space.quotas, recoveries, &self.step) {
             Ok(is_stored) => Outcome::Stored(is_stored.into()),
-            Err(limit) => {
-                Outcome::Refused(self.refusal_by(self.message_queues.name_of(id.queue).unwrap_or_default(), limit))
-            }
+            Err(limit) => Outcome::Refused(
+                limit.refusal(self.message_queues.name_of(id.queue).unwrap_or_default(), self.step.version),
+            ),
         }
     }
 

@@ -354,6 +354,11 @@ impl Shard {
         }
     }
 
+    /// Searches some states after a topic. Returns the topic after which to continue; `None` at the end, or once `found` is full.
+    pub fn list_presence(&self, wanted: &Wanted, after: Option<&str>, found: &mut Listing) -> Option<Arc<str>> {
+        found.search(&self.retained, wanted, after)
+    }
+
     fn track(
         &mut self,
         origin: NodeIncarnation,

@@ -12,15 +12,15 @@ use crate::legacy::other_receivers::{OtherReceiver, ReceiverSearch};
 use crate::limits::QUEUE_ENTRY_BYTES;
 use crate::message_queue::PartitionAddress;
 use crate::outbox::{OnBehalfOf, RefusedCopy, Requester};
-use crate::queue::Queued;
 use crate::queue::stored::{Outline, Stored};
+use crate::queue::{Cause, Queued};
 use crate::queue_policy::Overflow;
 use crate::receivers::{Match, Receivers};
 use crate::refusal_cause::Limit;
 use crate::refusals::{Flow, Path, Target};
 use crate::session::subscriptions::filter_work;
 use crate::space::reserve::Claim;
-use crate::space::{Assurance, NoRoom, Shortage};
+use crate::space::{Assurance, Decision, NoRoom, Shortage};
 use crate::state_machine::Shard;
 use crate::steps::Rest;
 
@@ -121,7 +121,8 @@ impl Shard {
         self.space.publishes += 1;
         let message = encoded.view();
         if let Publisher::Command(requester) = publisher
-            && self.follows_refusal(
+            && self.refusals.precede(
+                self.step.version,
                 requester.0,
                 (message.publisher, message.topic, message.qos),
                 Target::Queues(message.recipient),
@@ -129,7 +130,7 @@ impl Shard {
         {
             return self.answer_publish(requester, Outcome::Refused(Refusal::Quota), effects);
         }
-        let others_receive = other_receiver.is_some_and(|other| self.has_room_elsewhere(other));
+        let others_receive = other_receiver.is_some_and(|other| self.space.has_room_elsewhere(other));
         if let Some(recipient) = message.recipient {
             let assurance = if others_receive { Assurance::OthersReceive } else { Assurance::None };
             if let Some(PartitionAddress { partition, group }) = PartitionAddress::parse(recipient) {
@@ -181,9 +182,11 @@ impl Shard {
     /// What becomes of a message for which the queue of a session has no room.
     fn fate_in(&self, client_id: &str, shortage: Shortage) -> Fate {
         match shortage {
-            (NoRoom::Overflow(Overflow::Refuse), _) => Fate::Refused(self.refusal_by(client_id, Limit::Own)),
+            (NoRoom::Overflow(Overflow::Refuse), _) => Fate::Refused(Limit::Own.refusal(client_id, self.step.version)),
             (NoRoom::Overflow(_), _) => Fate::Dropped,
-            (NoRoom::Refused, quota) => Fate::RefusedForSpace(self.refusal_by(client_id, Limit::of_scope(quota))),
+            (NoRoom::Refused, quota) => {
+                Fate::RefusedForSpace(Limit::of_scope(quota).refusal(client_id, self.step.version))
+            }
         }
     }
 
@@ -200,7 +203,11 @@ impl Shard {
         let is_lossless = self.step.version.has_lossless_space();
         let is_all_or_none =
             matches > 1 && (is_lossless || (message.qos == QoS::ExactlyOnce && self.step.version.has_refused_copies()));
-        let may_lack_space = if may_be_pending { self.may_store_refuse() } else { self.may_refuse() };
+        let may_lack_space = if may_be_pending {
+            self.space.may_store_refuse(&self.queues)
+        } else {
+            self.space.may_refuse(&self.queues)
+        };
         let may_meet_limit = match is_lossless {
             true => self.queues.policy().has_refusing_limit() || self.is_tight(message.size() + QUEUE_ENTRY_BYTES),
             false => !may_be_pending && is_all_or_none && self.queues.totals().has_protected(),
@@ -210,7 +217,9 @@ impl Shard {
         if claim == Claim::Will || faults::has(Bug::DropWhenFull) {
             return SpaceCheck::Each;
         }
-        if !(may_lack_space || may_meet_limit) || !(is_all_or_none || self.drops_for_others(Overflow::DropOldest)) {
+        if !(may_lack_space || may_meet_limit)
+            || !(is_all_or_none || self.space.drops_for_others(Overflow::DropOldest, self.step.version))
+        {
             return if is_lossless { SpaceCheck::Passed } else { SpaceCheck::Each };
         }
         let unchecked = match self.step.version.has_other_receivers() {
@@ -229,7 +238,7 @@ impl Shard {
         while !check.is_over()
             && let Some(Match { client_id, .. }) = check.unchecked.next(&self.matching, &mut self.step.work)
         {
-            if self.collects(&client_id, &broadcast.message) {
+            if self.restrictions.collects(&self.sessions, &client_id, &broadcast.message) {
                 check.add(self, client_id, bytes);
             }
             if self.step.is_over() && !check.is_over() {
@@ -266,7 +275,8 @@ impl Shard {
             self.catch_up(&receiver.client_id, effects);
             let is_promised = matches!(broadcast.space, SpaceCheck::Passed);
             // Any queue may refuse the message while the store is short of space.
-            let may_be_pending = broadcast.may_be_pending && (is_promised || !self.may_store_refuse());
+            let may_be_pending =
+                broadcast.may_be_pending && (is_promised || !self.space.may_store_refuse(&self.queues));
             let last = may_be_pending.then(|| receiver.client_id.clone());
             let retained_topic = broadcast.retained_topic.as_deref();
             let assurance = if is_promised { Assurance::Promised } else { Assurance::None };
@@ -276,7 +286,7 @@ impl Shard {
                 self.leave_pending(broadcast.message.clone(), last);
                 break;
             }
-            let is_certain = |_: &mut Publisher| broadcast.fate == Fate::Stored && !self.may_refuse();
+            let is_certain = |_: &mut Publisher| broadcast.fate == Fate::Stored && !self.space.may_refuse(&self.queues);
             if let Some(publisher) = broadcast.publisher.take_if(is_certain) {
                 self.published(publisher, Outcome::Stored(broadcast.matches), || broadcast.message.encoded(), effects);
                 if self.step.version.has_holder_rule() {
@@ -307,7 +317,7 @@ impl Shard {
         effects: &mut Vec<Effect>,
     ) -> Fate {
         let Match { client_id, qos, retain, mut identifiers } = receiver;
-        let is_collected = self.collects(&client_id, message);
+        let is_collected = self.restrictions.collects(&self.sessions, &client_id, message);
         let Some(session) = self.sessions.get_mut(&client_id).filter(|_| is_collected) else {
             return Fate::Dropped;
         };
@@ -352,6 +362,46 @@ impl Shard {
         queue.offer(queued, assurance, bounds, effects)
     }
 
+    /// Takes the space for a message of this size in the queue of a session, or counts the message.
+    #[inline]
+    fn check_space(
+        &mut self,
+        client_id: &str,
+        bytes: usize,
+        assurance: Assurance,
+        claim: impl FnOnce() -> Claim,
+        effects: &mut Vec<Effect>,
+    ) -> Result<(), Shortage> {
+        let (shortage, claim) = match self.decide(client_id, bytes, assurance, claim) {
+            Decision::Admit => return Ok(()),
+            Decision::Borrow => {
+                self.lend(client_id, bytes);
+                return Ok(());
+            }
+            Decision::Displace(quota, _) if self.drop_for_message(client_id, bytes, quota, effects) => return Ok(()),
+            Decision::Displace(quota, claim) => ((NoRoom::Overflow(Overflow::DropNewest), quota), claim),
+            Decision::TurnAway(shortage, claim) => (shortage, claim),
+        };
+        self.turn_away(client_id, shortage, claim, effects);
+        Err(shortage)
+    }
+
+    /// Counts a message that a session does not get. From cluster version 9 on, one whose publisher is refused is no loss.
+    #[cold]
+    fn turn_away(&mut self, client_id: &str, (no_room, quota): Shortage, claim: Claim, effects: &mut Vec<Effect>) {
+        if let Some(number) = quota {
+            let fate = if let NoRoom::Overflow(overflow) = no_room { overflow } else { Overflow::Refuse };
+            self.space.quotas.count(number, fate, 1);
+        }
+        let Some(session) = self.sessions.get_mut(client_id) else { return };
+        effects.push(Effect::Overflowed(ClientId::clone(&session.client_id)));
+        match self.step.version.has_lossless_space() {
+            true => self.queues.edit(session, &mut self.step).end(Cause::ReserveFull, u64::from(claim == Claim::Will)),
+            false if no_room == NoRoom::Refused => self.queues.end(Cause::OldSpaceRule, 1),
+            false => self.queues.edit(session, &mut self.step).end(Cause::OldSpaceRule, 1),
+        }
+    }
+
     /// Records the outcome of a message, and tells it to its publisher. The message is needed only after a refusal.
     #[inline]
     fn published(
@@ -363,12 +413,17 @@ impl Shard {
     ) {
         match publisher {
             Publisher::Command(requester) => {
-                self.note_outcome(requester, &outcome, || Flow::to_queues(&message().view()));
+                self.refusals.note_outcome(requester, &outcome, &self.step, || Flow::to_queues(&message().view()));
                 self.answer_publish(requester, outcome, effects);
             }
             Publisher::Relay { requester: (origin, seq), from, number, is_awaited } => {
                 if is_awaited && matches!(outcome, Outcome::Refused(_)) {
-                    self.remember_refusal(Path::FromShard(from), Flow::to_queues(&message().view()), number);
+                    self.refusals.remember(
+                        Path::FromShard(from),
+                        Flow::to_queues(&message().view()),
+                        number,
+                        &self.step,
+                    );
                 }
                 self.relayed_in((from, false), number, &outcome);
                 self.reply(origin, seq, outcome, effects);

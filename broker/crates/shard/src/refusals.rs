@@ -7,6 +7,7 @@
 use std::collections::BTreeMap;
 use std::mem;
 
+use mqtt_model::cluster_version::ClusterVersion;
 use mqtt_model::encoding::encoded;
 use mqtt_model::identity::{NodeIncarnation, ShardId};
 use mqtt_model::message::{Message, MessageView, QoS};
@@ -16,7 +17,7 @@ use siphasher::sip::SipHasher13;
 use crate::command::{Command, Outcome};
 use crate::limits::{REFUSAL_MEMORY_MS, REFUSED_FLOWS_MAX};
 use crate::outbox::Requester;
-use crate::state_machine::Shard;
+use crate::steps::Step;
 
 /// The messages of one publisher on one topic and QoS, for the same holders. Shards store it, so it is computed in this way for good.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -126,12 +127,10 @@ impl Refusals {
     fn forget_older(&mut self, now_ms: u64) {
         (self.older, self.since_ms) = (mem::take(&mut self.newer), now_ms);
     }
-}
 
-impl Shard {
-    pub(crate) fn remember_refusal(&mut self, path: Path, flow: Option<Flow>, number: u64) {
-        if let Some(flow) = flow.filter(|_| self.step.version.has_ordered_refusals()) {
-            self.refusals.insert(path, flow, number, self.step.now_ms);
+    pub(crate) fn remember(&mut self, path: Path, flow: Option<Flow>, number: u64, step: &Step) {
+        if let Some(flow) = flow.filter(|_| step.version.has_ordered_refusals()) {
+            self.insert(path, flow, number, step.now_ms);
         }
     }
 
@@ -141,26 +140,27 @@ impl Shard {
         &mut self,
         (origin, seq): Requester,
         outcome: &Outcome,
+        step: &Step,
         flow: impl FnOnce() -> Option<Flow>,
     ) {
         if matches!(outcome, Outcome::Refused(refusal) if refusal.is_for_room()) {
-            self.remember_refusal(Path::FromNode(origin), flow(), seq);
+            self.remember(Path::FromNode(origin), flow(), seq, step);
         }
     }
 
     /// Whether a node has sent a message before it knew that an earlier one of its flow was refused. From cluster version 9 on, that
     /// may have had the other QoS, since it is held and not sent again by its publisher.
     #[inline]
-    pub(crate) fn follows_refusal(
+    pub(crate) fn precede(
         &self,
+        version: ClusterVersion,
         origin: NodeIncarnation,
         (publisher, topic, qos): (&str, &str, QoS),
         target: Target<'_>,
     ) -> bool {
-        let is_refused =
-            |qos| self.refusals.get(Path::FromNode(origin), || Flow::of(publisher, topic, qos, target)).is_some();
+        let is_refused = |qos| self.get(Path::FromNode(origin), || Flow::of(publisher, topic, qos, target)).is_some();
         let other_qos = if qos == QoS::AtLeastOnce { QoS::ExactlyOnce } else { QoS::AtLeastOnce };
-        let may_follow = !self.refusals.is_empty() && qos > QoS::AtMostOnce;
-        may_follow && (is_refused(qos) || (self.step.version.has_lossless_space() && is_refused(other_qos)))
+        let may_follow = !self.is_empty() && qos > QoS::AtMostOnce;
+        may_follow && (is_refused(qos) || (version.has_lossless_space() && is_refused(other_qos)))
     }
 }

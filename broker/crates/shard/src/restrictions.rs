@@ -13,6 +13,7 @@ use std::sync::Arc;
 
 use mqtt_model::cluster_version::ClusterVersion;
 use mqtt_model::identity::ClientId;
+use mqtt_model::protocol::ReasonCode;
 use mqtt_model::read_rules::{Restriction, RuleList};
 use serde::{Deserialize, Serialize};
 
@@ -22,7 +23,9 @@ pub use self::listing::{
 };
 pub(crate) use self::records::RestrictionsDraft;
 use self::withholding::Stop;
-use crate::command::{Command, Effect, Outcome, Owner};
+use crate::command::{Command, Effect, Evicted, Outcome, Owner};
+use crate::legacy::read_rules::SessionReadRules;
+use crate::presence::Reason;
 use crate::session::Session;
 use crate::snapshot::cow_map::CowMap;
 use crate::state_machine::Shard;
@@ -97,6 +100,8 @@ pub(crate) struct Restrictions {
     inherited_below: u64,
     /// The sessions with a suspended subscription.
     suspended: BTreeSet<ClientId>,
+    /// What cluster versions 6 and 7 have in their place.
+    pub read_rules: SessionReadRules,
 }
 
 /// What the client of one session may not read. It stays until the connection ends, even if it has no subscriptions left.
@@ -145,15 +150,39 @@ impl Shard {
         // Its sender knows that the upgrade is finalized, which the leader may learn a moment later. A report is not sent again.
         self.set_version(ClusterVersion::first_with(ClusterVersion::has_suspended_subscriptions));
         match command {
-            RightsCommand::Report(report) => self.report_rights(report, effects),
+            RightsCommand::Report(report) => {
+                let Some(client_id) = self.restrictions.report(report, &self.sessions, &mut self.step) else {
+                    return Outcome::Stale;
+                };
+                self.revise_restrictions(&client_id, effects);
+                Outcome::Done
+            }
             RightsCommand::EndSuspensions { client_id } => self.end_suspensions(&client_id, u64::MAX, effects),
-            RightsCommand::EndOverdue { client_id } => match self.overdue_by_ms(&client_id, self.step.now_ms) {
-                Some(by_ms) => self.end_suspensions(&client_id, by_ms, effects),
-                None => Outcome::NotFound,
-            },
-            RightsCommand::Stop(stop) => self.stop_delivery(stop, effects),
+            RightsCommand::EndOverdue { client_id } => {
+                let by_ms =
+                    self.restrictions.overdue_by_ms(self.sessions.get(&client_id), &self.queues, self.step.now_ms);
+                by_ms.map_or(Outcome::NotFound, |by_ms| self.end_suspensions(&client_id, by_ms, effects))
+            }
+            RightsCommand::Stop(stop) => {
+                self.restrictions.stop_delivery(stop, &mut self.sessions, &mut self.queues, &mut self.step, effects)
+            }
             RightsCommand::RenameOwner { client_id, from, to } => self.rename_owner(&client_id, &from, to),
         }
+    }
+
+    /// Ends the suspensions of a session that have begun by this time. A denied subscription is removed, and its client is disconnected
+    /// so that it subscribes again.
+    fn end_suspensions(&mut self, client_id: &ClientId, by_ms: u64, effects: &mut Vec<Effect>) -> Outcome {
+        let Some(denied) = self.restrictions.end_suspensions(client_id, by_ms) else { return Outcome::NotFound };
+        for filter in &denied {
+            self.remove_subscription(client_id, filter, effects);
+        }
+        self.revise_restrictions(client_id, effects);
+        if !denied.is_empty() {
+            let words = format!("{}: a suspended subscription has ended", ReasonCode::NOT_AUTHORIZED.words());
+            self.evict_for(client_id, Evicted::Administrative, Reason::ServerDisconnect(words.into()), effects);
+        }
+        Outcome::Done
     }
 
     /// The rights or the subscriptions of a session have changed. If it has restrictions, the leader judges its queue again.

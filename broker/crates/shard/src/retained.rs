@@ -260,7 +260,7 @@ impl Shard {
                     Full::Share => &mut self.refused_retained_share,
                 };
                 *count += 1;
-                Outcome::Refused(self.refusal_by(RETAINED, exceeded.unwrap_or(Limit::Own)))
+                Outcome::Refused(exceeded.unwrap_or(Limit::Own).refusal(RETAINED, self.step.version))
             }
         }
     }

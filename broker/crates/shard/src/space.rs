@@ -13,11 +13,10 @@ mod usage;
 
 use std::collections::BTreeMap;
 
-use mqtt_model::faults::{self, Bug};
-use mqtt_model::message::Message;
+use mqtt_model::cluster_version::ClusterVersion;
 use serde::{Deserialize, Serialize};
 
-pub(crate) use self::admission::{Admitted, Assurance};
+pub(crate) use self::admission::{Admitted, Assurance, Decision};
 use self::holders::HolderLimits;
 pub use self::orders::SpaceCommand;
 use self::quota::QuotaState;
@@ -27,10 +26,10 @@ use crate::command::Refusal;
 use crate::legacy::forgotten::Absences;
 use crate::limits;
 use crate::message_queue::QueueId;
+use crate::queue::SessionQueues;
 use crate::queue_policy::{Overflow, QueuePolicy};
 use crate::refusal_cause::{FullHolder, Limit};
 use crate::session::Session;
-use crate::state_machine::Shard;
 
 /// What the stores of a shard's replicas allow its queues.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -144,52 +143,27 @@ impl Space {
     pub(crate) fn protected_bytes_max(&self) -> Option<u64> {
         Some(self.limits()?.protected_bytes_max)
     }
-}
-
-impl Shard {
-    /// The limits that were set last.
-    pub fn space_limits(&self) -> Option<&Limits> {
-        self.space.limits.as_ref()
-    }
 
     /// Whether [`NoRoom::Refused`] is possible.
-    pub(crate) fn may_refuse(&self) -> bool {
-        !self.space.quotas.is_empty() || self.may_store_refuse()
+    pub(crate) fn may_refuse(&self, queues: &SessionQueues) -> bool {
+        !self.quotas.is_empty() || self.may_store_refuse(queues)
     }
 
     /// The same without the quotas.
-    pub(crate) fn may_store_refuse(&self) -> bool {
-        self.space.limits().is_some_and(|limits| {
-            let stops_protected = match self.space.holder_limits {
+    pub(crate) fn may_store_refuse(&self, queues: &SessionQueues) -> bool {
+        self.limits().is_some_and(|limits| {
+            let stops_protected = match self.holder_limits {
                 Some(_) => limits.share_bytes.is_some(),
                 None => Some(limits.protected_bytes_max) < limits.share_bytes,
             };
-            limits.droppable_bytes_max.is_some() || (self.queues.totals().has_protected() && stops_protected)
+            limits.droppable_bytes_max.is_some() || (queues.totals().has_protected() && stops_protected)
         })
     }
+}
 
+impl Limit {
     /// The refusal of a message for which a holder has no room.
-    pub(crate) fn refusal_by(&self, holder: &str, limit: Limit) -> Refusal {
-        if self.step.version.has_lossless_space() {
-            Refusal::Full(FullHolder::new(holder, limit))
-        } else {
-            Refusal::Quota
-        }
-    }
-
-    /// Whether the store has no room for this retained message. The broker's own are few, or replace each other.
-    pub(crate) fn exceeds_store(&self, message: &Message) -> bool {
-        let limits = self.space.holder_limits.as_ref().filter(|_| self.space.applies);
-        limits.is_some_and(|limits| self.retained.lasting_bytes() as u64 >= limits.retained_bytes_max)
-            && !message.topic.starts_with("$SYS/")
-            && !self.may_replace_from_reserve(message, None)
-            && (self.retained.grows_by(message) || faults::has(Bug::RefuseReplacements))
-    }
-
-    /// Other message queues are full than before. Groups may wait for room in their dead-letter queues.
-    fn note_other_full_queues(&mut self) {
-        if self.step.version.has_holder_rule() {
-            self.message_queues.wake_all();
-        }
+    pub(crate) fn refusal(self, holder: &str, version: ClusterVersion) -> Refusal {
+        if version.has_lossless_space() { Refusal::Full(FullHolder::new(holder, self)) } else { Refusal::Quota }
     }
 }

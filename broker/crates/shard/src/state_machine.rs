@@ -12,7 +12,6 @@ use mqtt_model::spill_buffer::SpillBuffer;
 use crate::backup::restore::Restore;
 use crate::broadcasts::Broadcasts;
 use crate::command::{ClientEpoch, Delivery, Effect, Numbered};
-use crate::legacy::read_rules::SessionReadRules;
 use crate::limits;
 use crate::matching::Matching;
 use crate::message_queue::MessageQueues;
@@ -31,6 +30,7 @@ use crate::session::evictions::Evictions;
 use crate::session::session_shares::SessionShares;
 use crate::session::shared_subscriptions::Strays;
 use crate::session::subscriptions::filter_work;
+use crate::session::will_index::{WillPlace, WillTopic};
 use crate::session::wills::Wills;
 use crate::session::{Attached, Session, SessionPlace, Sessions};
 use crate::space::Space;
@@ -66,7 +66,6 @@ pub struct Shard {
     /// Sessions with shared subscriptions.
     pub(crate) sharing: BTreeSet<ClientId>,
     pub(crate) matching: Matching,
-    pub(crate) read_rules: SessionReadRules,
     pub(crate) restrictions: Restrictions,
     pub(crate) broadcasts: Broadcasts,
     /// All filters that this shard wants, in order.
@@ -281,6 +280,21 @@ impl Shard {
     /// Some of the wills that are due and not published yet, in order and after one of them.
     pub fn due_wills(&self, after: Option<&ClientEpoch>) -> Vec<Effect> {
         self.wills.due(after)
+    }
+
+    /// The places of the wills on a topic whose connections began before an epoch, each once, however many wills share the topic.
+    pub fn will_places(&self, topic: WillTopic, before_epoch: u64) -> impl Iterator<Item = WillPlace> {
+        self.wills.index.places(topic, before_epoch)
+    }
+
+    /// The node that had the connection of a will in flight, if this replica knows it.
+    pub fn node_of_will(&self, epoch: u64) -> Option<NodeIncarnation> {
+        self.wills.index.node_of(epoch)
+    }
+
+    /// The epoch that the next connection gets.
+    pub fn next_epoch(&self) -> u64 {
+        self.epochs + 1
     }
 
     /// The retained messages that match `filter`, after a topic.

@@ -161,7 +161,7 @@ impl Shard {
             subscription: Subscription { filter: filter.clone(), options },
             awaits_retained: retained_backlog.place(filter).is_some(),
         }));
-        let rules = self.read_rules.get(client_id).filter(|_| self.step.version.has_restored_read_rules());
+        let rules = self.restrictions.read_rules.get(client_id).filter(|_| self.step.version.has_restored_read_rules());
         records.extend(rules.map(|rules| Record::ReadRules { client_id: client_id.clone(), rules: rules.clone() }));
         records.extend(self.restrictions.export(client_id));
         if self.step.version.has_whole_backups() {

@@ -154,9 +154,14 @@ impl Shard {
             Record::User(row) => self.users.restore(&row),
             // A restored session has had no connection, and so no epoch.
             Record::ReadRules { client_id, rules } => {
-                self.set_read_rules(&client_id, 0, Some(Arc::unwrap_or_clone(rules)));
+                self.restrictions.set_read_rules(
+                    self.sessions.get(&client_id),
+                    0,
+                    Some(Arc::unwrap_or_clone(rules)),
+                    self.step.version,
+                );
             }
-            Record::Restriction(record) => self.restore_restriction(*record),
+            Record::Restriction(record) => self.restrictions.restore(&self.sessions, *record),
             Record::Will { client_id, will } => {
                 // An epoch of its own names the will, and is older than those of the client's next connections (K8).
                 self.epochs += 1;

@@ -41,7 +41,7 @@ pub struct DropSettings {
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(crate) struct Absences {
     /// `None` until a leader has set them.
-    settings: Option<DropSettings>,
+    pub(super) settings: Option<DropSettings>,
     /// From and to, the oldest first.
     outages_ms: VecDeque<(u64, u64)>,
 }

@@ -5,11 +5,12 @@ use std::collections::BinaryHeap;
 use mqtt_model::identity::ClientId;
 
 use super::relief::{Goal, Shrink};
+use crate::queue::SessionQueues;
 use crate::queue_policy::Overflow;
-use crate::session::SessionPlace;
+use crate::session::{SessionPlace, Sessions};
+use crate::space::Space;
 use crate::space::orders::Reclaim;
-use crate::state_machine::Shard;
-use crate::steps::Rest;
+use crate::steps::{Rest, Step};
 
 /// Sizes that are compared for each unit of [`crate::limits::APPLY_WORK_MAX`].
 const SIZES_PER_WORK: usize = 16;
@@ -25,64 +26,52 @@ pub(crate) struct Levelling {
     dropped_before: u64,
 }
 
-impl Shard {
-    /// Shrinks the queues above a level, until all have so many live bytes together.
-    pub(crate) fn level_sessions(&mut self, level_bytes: u64, live_bytes: u64) {
-        let place = Some(SessionPlace::default());
-        self.begin_levelling(level_bytes, Goal::LiveBytes(live_bytes), place, BinaryHeap::new());
-    }
-
-    /// The same for the sessions of the quota with this number.
-    pub(crate) fn level_quota(&mut self, number: usize, level_bytes: u64, live_bytes: u64) {
-        let Some(sizes) = self.queues.totals().quotas.get(number).map(|ledger| &ledger.droppable.by_client_id) else {
-            return;
-        };
-        let large = sizes.iter().filter(|(_, bytes)| **bytes as u64 > level_bytes);
-        let large = large.map(|(client_id, bytes)| (*bytes, client_id.clone())).collect();
-        self.step.work += sizes.len() / SIZES_PER_WORK;
-        self.begin_levelling(level_bytes, Goal::QuotaBytes(number, live_bytes), None, large);
-    }
-
-    /// Shrinks these queues, and those that a search from `place` on finds.
-    fn begin_levelling(
-        &mut self,
+impl Levelling {
+    /// Shrinks the queues above a level until they have so many live bytes together: those of the quota with this number, or else all.
+    pub(crate) fn begin(
+        quota: Option<usize>,
         level_bytes: u64,
-        goal: Goal,
-        place: Option<SessionPlace>,
-        largest_first: BinaryHeap<(usize, ClientId)>,
+        live_bytes: u64,
+        queues: &SessionQueues,
+        step: &mut Step,
     ) {
-        let (level_bytes, dropped_before) = (level_bytes as usize, self.queues.totals().ends.full());
+        let (level_bytes, dropped_before) = (level_bytes as usize, queues.totals().ends.full());
+        let (goal, place, largest_first) = match quota {
+            None => (Goal::LiveBytes(live_bytes), Some(SessionPlace::default()), BinaryHeap::new()),
+            Some(number) => {
+                let Some(ledger) = queues.totals().quotas.get(number) else { return };
+                let large = ledger.droppable.by_client_id.iter().filter(|(_, bytes)| **bytes > level_bytes);
+                let large = large.map(|(client_id, bytes)| (*bytes, client_id.clone())).collect();
+                step.work += ledger.droppable.by_client_id.len() / SIZES_PER_WORK;
+                (Goal::QuotaBytes(number, live_bytes), None, large)
+            }
+        };
         let levelling = Levelling { level_bytes, goal, place, largest_first, dropped_before };
-        self.step.defer(Rest::Reclaim(Reclaim::ShrinkSessions(levelling)));
+        step.defer(Rest::Reclaim(Reclaim::ShrinkSessions(levelling)));
     }
 
     /// Searches some sessions, or shrinks the next. The order of the search differs between replicas; the ranking does not.
-    pub(crate) fn level(&mut self, mut levelling: Levelling) {
-        let Levelling { level_bytes, goal, place, .. } = levelling;
+    pub(crate) fn resume(mut self, sessions: &Sessions, queues: &SessionQueues, space: &mut Space, step: &mut Step) {
+        let Levelling { level_bytes, goal, place, dropped_before, .. } = self;
         let mut shrink = None;
         if let Some(place) = place {
-            let (protected, (some, next)) = (self.queues.policy().protected(), self.sessions.some(place));
+            let (protected, (some, next)) = (queues.policy().protected(), sessions.some(place));
             let large = some
                 .filter(|session| session.durable.queue.bytes() > level_bytes && !protected.contains(session.class));
-            levelling
-                .largest_first
-                .extend(large.map(|session| (session.durable.queue.bytes(), session.client_id.clone())));
-            levelling.place = next;
-            self.step.work += SessionPlace::WORK;
+            self.largest_first.extend(large.map(|session| (session.durable.queue.bytes(), session.client_id.clone())));
+            self.place = next;
+            step.work += SessionPlace::WORK;
         } else {
-            let Some((_, client_id)) = levelling.largest_first.pop().filter(|_| !self.has_reached(goal)) else {
+            let Some((_, client_id)) = self.largest_first.pop().filter(|_| !goal.is_size_reached(queues, step.version))
+            else {
                 if let Goal::QuotaBytes(number, _) = goal {
-                    self.space.quotas.count(
-                        number,
-                        Overflow::DropOldest,
-                        self.queues.totals().ends.full() - levelling.dropped_before,
-                    );
+                    space.quotas.count(number, Overflow::DropOldest, queues.totals().ends.full() - dropped_before);
                 }
                 return;
             };
             shrink = Some(Rest::Shrink(Shrink::new(client_id, level_bytes, goal)));
         }
-        self.step.defer(Rest::Reclaim(Reclaim::ShrinkSessions(levelling)));
-        self.step.rest.extend(shrink);
+        step.defer(Rest::Reclaim(Reclaim::ShrinkSessions(self)));
+        step.rest.extend(shrink);
     }
 }

@@ -3,11 +3,11 @@
 
 use std::sync::Arc;
 
+use mqtt_model::cluster_version::ClusterVersion;
 use serde::{Deserialize, Serialize};
 
 use crate::queue_policy::Overflow;
-use crate::space::NoRoom;
-use crate::space::holders::holder_limits;
+use crate::space::{NoRoom, Space};
 use crate::state_machine::Shard;
 
 /// A receiver in another shard that takes a message at QoS 1 or 2. The default is one that no limit stops.
@@ -34,7 +34,7 @@ impl ReceiverSearch {
     /// `None` unless the shard drops for other receivers.
     pub(crate) fn begin(shard: &Shard, others_receive: bool, is_all_or_none: bool) -> Option<ReceiverSearch> {
         let policy = shard.queues.policy();
-        shard.drops_for_others(Overflow::DropOldest).then(|| {
+        shard.space.drops_for_others(Overflow::DropOldest, shard.step.version).then(|| {
             let mut overflows = policy.classes.iter().filter_map(|class| class.overflow).chain([policy.overflow]);
             let may_be_refused = overflows.any(|overflow| overflow == Overflow::Refuse);
             ReceiverSearch { has_receiver: others_receive, is_refused: false, may_be_refused, is_all_or_none }
@@ -68,17 +68,17 @@ impl ReceiverSearch {
     }
 }
 
-impl Shard {
+impl Space {
     /// Whether a queue that may not grow loses messages itself, instead of failing one that others receive.
-    pub(crate) fn drops_for_others(&self, overflow: Overflow) -> bool {
-        let is_on = self.step.version.has_other_receivers()
-            && self.drop_settings().is_none_or(|settings| settings.drops_for_other_receivers);
+    pub(crate) fn drops_for_others(&self, overflow: Overflow, version: ClusterVersion) -> bool {
+        let is_on = version.has_other_receivers()
+            && self.absences.settings.is_none_or(|settings| settings.drops_for_other_receivers);
         overflow != Overflow::Refuse && is_on
     }
 
     /// Whether a receiver in another shard has room, as far as the limits of this one tell.
     pub(crate) fn has_room_elsewhere(&self, other: &OtherReceiver) -> bool {
-        self.space.limits().zip(holder_limits(self, None)).is_none_or(|(limits, holders)| {
+        self.limits().zip(self.holder_limits(None)).is_none_or(|(limits, holders)| {
             other.queue_bytes <= limits.protected_bytes_max
                 && other.user.as_ref().is_none_or(|user| !holders.full_users.contains(user))
         })

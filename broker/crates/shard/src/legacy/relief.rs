@@ -14,7 +14,7 @@ use crate::legacy::short_queues;
 use crate::limits;
 use crate::queue::overflow::droppable_from;
 use crate::queue::stored::Stored;
-use crate::queue::{Cause, Editor, Queued, without_content};
+use crate::queue::{Cause, Editor, Queued, SessionQueues, without_content};
 use crate::session::SessionPlace;
 use crate::state_machine::Shard;
 use crate::steps::Rest;
@@ -89,6 +89,17 @@ pub(crate) enum Goal {
     LiveBytes(u64),
     /// The same for the sessions of the quota with this number.
     QuotaBytes(usize, u64),
+}
+
+impl Goal {
+    /// Whether it names a size, and the queues are within that.
+    pub(crate) fn is_size_reached(self, queues: &SessionQueues, version: ClusterVersion) -> bool {
+        match self {
+            Goal::Relief => false,
+            Goal::LiveBytes(bytes) => queues.live_bytes(version) <= bytes,
+            Goal::QuotaBytes(number, bytes) => queues.totals().quotas.live_bytes(number) <= bytes,
+        }
+    }
 }
 
 impl Shrink {
@@ -235,11 +246,7 @@ impl Shard {
     }
 
     pub(crate) fn has_reached(&self, goal: Goal) -> bool {
-        match goal {
-            Goal::Relief => self.is_relieved(),
-            Goal::LiveBytes(bytes) => self.session_live_bytes() <= bytes,
-            Goal::QuotaBytes(number, bytes) => self.queues.totals().quotas.live_bytes(number) <= bytes,
-        }
+        matches!(goal, Goal::Relief if self.is_relieved()) || goal.is_size_reached(&self.queues, self.step.version)
     }
 
     /// Whether enough room was made.

@@ -2,9 +2,9 @@
 
 use crate::limits;
 use crate::session::Session;
-use crate::space::holders::{HolderLimits, holder_limits};
+use crate::space::Space;
+use crate::space::holders::HolderLimits;
 use crate::space::reserve::READER_BYTES_MIN;
-use crate::state_machine::Shard;
 
 /// With its reserve for wills, a holder may have so many times the size at which its publishers are refused.
 const RESERVE_FACTOR: u64 = 4;
@@ -29,26 +29,26 @@ impl HolderLimits {
     }
 }
 
-impl Shard {
+impl Space {
     /// The size up to which the store refuses nothing to a connected reader.
     pub(crate) fn reader_reserve_bytes(&self) -> u64 {
         let of_limits = |limits: &HolderLimits| limits.reader_bytes_max.unwrap_or(limits::QUEUE_SHARE_BYTES_MIN as u64);
-        holder_limits(self, None).map_or(0, of_limits)
+        self.holder_limits(None).map_or(0, of_limits)
     }
 
-    /// Whether a holder may grow to this size by a will or a presence event, in the quota with this index or else in the store.
+    /// Whether a holder may grow to this size by a will or a presence event, in the quota with this index and size or else in the store.
     pub(crate) fn has_scaled_reserve(
         &self,
-        quota: Option<usize>,
+        quota: Option<(usize, u64)>,
         grown_bytes: u64,
         is_exhausted: impl Fn(&HolderLimits) -> bool,
     ) -> bool {
-        let of_quota = |number| {
-            let limits = self.quota_limits(number)?;
-            Some((&limits.queues, self.quota_bytes(number) < limits.protected_ceiling_bytes))
+        let of_quota = |(number, bytes)| {
+            let limits = self.quotas.limits(number)?;
+            Some((&limits.queues, bytes < limits.protected_ceiling_bytes))
         };
-        let limits = quota.map_or_else(|| self.space.limits().map(|limits| (limits, true)), of_quota);
-        limits.zip(holder_limits(self, quota)).is_none_or(|((limits, is_below_ceiling), holders)| {
+        let limits = quota.map_or_else(|| self.limits().map(|limits| (limits, true)), of_quota);
+        limits.zip(self.holder_limits(quota.unzip().0)).is_none_or(|((limits, is_below_ceiling), holders)| {
             is_below_ceiling
                 && grown_bytes <= limits.protected_bytes_max.saturating_mul(RESERVE_FACTOR)
                 && !is_exhausted(holders)

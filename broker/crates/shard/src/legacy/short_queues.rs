@@ -7,7 +7,6 @@ use mqtt_model::cluster_version::ClusterVersion;
 use crate::limits;
 use crate::queue::budget::Room;
 use crate::queue_policy::{PolicyError, QueuePolicy, wrong};
-use crate::state_machine::Shard;
 
 impl QueuePolicy {
     /// The policy as a cluster of this version can have it. Without long queues, [`limits::UNLIMITED`] stands for the default.
@@ -47,13 +46,10 @@ impl QueuePolicy {
         }
         Ok(self)
     }
-}
 
-impl Shard {
-    /// Only the setting limits the shard.
-    pub(crate) fn room_of_short_queues(&self) -> Room {
-        let bytes_max = self.queues.policy().per_shard.queue_bytes();
-        Room { others: self.bytes_beside_queues(), bytes_max, unprotected: None }
+    /// Only the setting limits a shard, which has `others` bytes beside its queues.
+    pub(crate) fn room_of_short_queues(&self, others: usize) -> Room {
+        Room { others, bytes_max: self.per_shard.queue_bytes(), unprotected: None }
     }
 }
 

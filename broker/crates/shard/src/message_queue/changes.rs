@@ -1,5 +1,7 @@
 //! An administrator's changes of a partition: purge, seek, redrive and reject.
 
+use mqtt_model::message::EncodedMessage;
+
 use super::MessageQueues;
 use super::address::{PartitionAddress, PartitionId};
 use super::command::{Change, Start};
@@ -11,7 +13,6 @@ use crate::command::Outcome;
 use crate::outbox::Requester;
 use crate::queue::{Cause, QueueTotals, Tally};
 use crate::steps::Rest;
-use mqtt_model::message::EncodedMessage;
 
 impl MessageQueues {
     /// Applies a change. `None`: it is answered when the replica has supplied a run. The caller appends the `staying` messages to the

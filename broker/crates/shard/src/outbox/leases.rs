@@ -127,14 +127,21 @@ impl Shard {
     ) -> Outcome {
         let is_lossless = self.step.version.has_lossless_space();
         let target = Target::Queues(message.recipient.as_deref());
-        if is_lossless && self.follows_refusal(requester.0, (&message.publisher, &message.topic, message.qos), target) {
+        if is_lossless
+            && self.refusals.precede(
+                self.step.version,
+                requester.0,
+                (&message.publisher, &message.topic, message.qos),
+                target,
+            )
+        {
             return Outcome::Refused(Refusal::Quota);
         }
         let has_room = self.has_room_for(message.size());
         if is_lossless && !(has_room && self.may_lease(node, &message)) {
             let encoded = EncodedMessage::from(message.clone().with_recipient(fallback.clone()));
             let outcome = self.store_for(&fallback, &encoded, &encoded.view(), Assurance::None, effects);
-            self.note_outcome(requester, &outcome, || Flow::of_copy(&message));
+            self.refusals.note_outcome(requester, &outcome, &self.step, || Flow::of_copy(&message));
             return outcome;
         }
         if has_room { self.lease_out(node, message, Some(fallback), effects) } else { Outcome::Refused(Refusal::Quota) }

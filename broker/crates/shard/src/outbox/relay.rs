@@ -42,7 +42,8 @@ impl Shard {
         effects: &mut Vec<Effect>,
     ) -> Option<Outcome> {
         let PublishOnce { client_id, epoch, packet_id, message, fanout } = publish;
-        let follows_refusal = self.follows_refusal(
+        let follows_refusal = self.refusals.precede(
+            self.step.version,
             requester.0,
             (&message.publisher, &message.topic, QoS::ExactlyOnce),
             Target::Exchanges,
@@ -73,7 +74,7 @@ impl Shard {
             || follows_refusal
         {
             let flow = Flow::of_exchange(&message.publisher, &message.topic).filter(|_| !follows_refusal);
-            self.remember_refusal(Path::FromNode(requester.0), flow, requester.1);
+            self.refusals.remember(Path::FromNode(requester.0), flow, requester.1, &self.step);
             return Some(Outcome::Refused(Refusal::Quota));
         }
         let number = self.traffic.next_exchange();
@@ -260,7 +261,7 @@ impl Shard {
             _ => self.keep_relayed(message.clone(), sender),
         };
         if let (Sender::WaitsInOrder { .. }, Outcome::Refused(_)) = (sender, &outcome) {
-            self.remember_refusal(Path::FromShard(from), Flow::to_retained(&message), number);
+            self.refusals.remember(Path::FromShard(from), Flow::to_retained(&message), number, &self.step);
         }
         self.relayed_in((from, true), number, &outcome);
         outcome
@@ -281,7 +282,12 @@ impl Shard {
         if let Some(&Pending { requester: (origin, seq), .. }) =
             self.exchange_for(behalf).and_then(|of| of.pending.as_ref())
         {
-            self.remember_refusal(Path::FromNode(origin), Flow::of_exchange(message.publisher, message.topic), seq);
+            self.refusals.remember(
+                Path::FromNode(origin),
+                Flow::of_exchange(message.publisher, message.topic),
+                seq,
+                &self.step,
+            );
         }
     }
 
@@ -298,7 +304,7 @@ impl Shard {
         if self.refusals.get(Path::ToShard(to), || flow).is_none_or(|end| end <= number) {
             let outbox = self.traffic.outboxes.get(&destination);
             let end = outbox.map_or(0, |outbox| outbox.first + outbox.leaving.len() as u64);
-            self.remember_refusal(Path::ToShard(to), flow, end);
+            self.refusals.remember(Path::ToShard(to), flow, end, &self.step);
             self.stop_exchanges(&leaving.behalf, &encoded.view());
         }
     }

@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 
 use super::{Payload, State};
 use crate::limits::RETAINED_PAGE_STEPS_MAX;
-use crate::state_machine::Shard;
+use crate::retained::Retained;
 
 /// The states that an administrator asks for.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -44,25 +44,23 @@ impl Listing {
             self.states.pop_last();
         }
     }
-}
 
-impl Shard {
-    /// Searches some states after a topic. Returns the topic after which to continue; `None` at the end, or once `found` is full.
-    pub fn list_presence(&self, wanted: &Wanted, after: Option<&str>, found: &mut Listing) -> Option<Arc<str>> {
+    /// See [`Shard::list_presence`](crate::Shard::list_presence).
+    pub(super) fn search(&mut self, retained: &Retained, wanted: &Wanted, after: Option<&str>) -> Option<Arc<str>> {
         let is_full = |found: &Listing| wanted.limit > 0 && found.states.len() >= wanted.limit;
-        let next = self.retained.search(&format!("{TOPIC_PREFIX}+"), after, RETAINED_PAGE_STEPS_MAX, |message| {
+        let next = retained.search(&format!("{TOPIC_PREFIX}+"), after, RETAINED_PAGE_STEPS_MAX, |message| {
             let state = State::of(message.payload);
             let has_text = || client_id(message.topic).is_some_and(|id| id.contains(&wanted.search));
             if wanted.state.is_none_or(|wanted| wanted == state) && has_text() {
-                *(if state == State::Online { &mut found.online } else { &mut found.offline }) += 1;
+                *(if state == State::Online { &mut self.online } else { &mut self.offline }) += 1;
                 if wanted.limit > 0
                     && let Ok(payload) = serde_json::from_slice(message.payload)
                 {
-                    found.states.insert(message.topic.into(), payload);
+                    self.states.insert(message.topic.into(), payload);
                 }
             }
-            if is_full(found) { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
+            if is_full(self) { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
         });
-        next.filter(|_| !is_full(found))
+        next.filter(|_| !is_full(self))
     }
 }

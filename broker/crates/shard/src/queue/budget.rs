@@ -1,10 +1,11 @@
 //! The room for the queues of a shard: `queues.per_shard.queue_bytes_max` if that is set. Otherwise the [space rule](crate::space)
 //! applies, and only its memory limits a shard. Until a store has set limits, the shard has a budget of its own.
 
+use mqtt_model::cluster_version::ClusterVersion;
+
 use crate::limits;
 use crate::space::Space;
 use crate::state_machine::Shard;
-use mqtt_model::cluster_version::ClusterVersion;
 
 /// A queue that may not drop gets up to so many times what is left of the budget.
 const PROTECTED_TO_FREE: usize = 7;
@@ -37,7 +38,7 @@ pub(crate) fn protected_room(own: usize, free: usize) -> usize {
 impl Shard {
     pub(crate) fn room(&self) -> Room {
         if !self.step.version.has_long_queues() {
-            return self.room_of_short_queues();
+            return self.queues.policy().room_of_short_queues(self.bytes_beside_queues());
         }
         let (others, configured) = (self.bytes_beside_queues(), self.queues.policy().per_shard.queue_bytes());
         let resident_max = self.sealed_bytes() + limits::SHARD_RESIDENT_BYTES_MAX;
@@ -78,7 +79,7 @@ impl Shard {
             None => queue_bytes
                 .max(self.queues.totals().distinct_part(self.queues.totals().protected_of(session.account()))),
         };
-        let keeps_up = self.is_reading(session) && queue_bytes < limits::QUEUE_SHARE_BYTES_MIN;
+        let keeps_up = self.restrictions.is_reading(session) && queue_bytes < limits::QUEUE_SHARE_BYTES_MIN;
         (bytes <= free && held_bytes + bytes <= (free - bytes) * PROTECTED_TO_FREE)
             || (keeps_up && self.has_own_reserve(false))
     }

@@ -40,7 +40,7 @@ impl LongQueue {
 impl Shard {
     /// The queue of a session, if it is long, its client is connected, and no missing right holds it up.
     pub fn long_queue(&self, client_id: &str) -> Option<LongQueue> {
-        let session = self.sessions.get(client_id).filter(|session| self.is_reading(session))?;
+        let session = self.sessions.get(client_id).filter(|session| self.restrictions.is_reading(session))?;
         let (queue, limits) = (&session.durable.queue, self.queues.policy().limits(session.class));
         let uncounted = if limits.overflow == Overflow::DropOldest { session.send_bound() - queue.first() } else { 0 };
         let messages_max = limits.messages_max + uncounted;

@@ -6,6 +6,7 @@ use std::collections::{BTreeSet, VecDeque};
 use std::mem;
 
 use mqtt_model::cluster_version::ClusterVersion;
+use mqtt_model::faults::{self, Bug};
 use mqtt_model::identity::ClientId;
 use mqtt_model::queue_segment::{Segment, SegmentId};
 
@@ -65,6 +66,16 @@ impl SessionQueues {
 
     pub(crate) fn postponements(&self) -> &Postponements {
         &self.postponements
+    }
+
+    /// What the store needs for the queues, with each message once.
+    pub(crate) fn live_bytes(&self, version: ClusterVersion) -> u64 {
+        if faults::has(Bug::CountEveryCopy) {
+            return self.totals.bytes as u64;
+        }
+        let counts_copies = version.has_counted_copies() && !faults::has(Bug::HideCopies);
+        let copy_bytes = if counts_copies { self.totals.interned().bytes() } else { 0 };
+        (self.totals.segments().live_bytes() + self.totals.unsealed_bytes() + copy_bytes) as u64
     }
 
     /// So many messages for sessions have ended outside of their queues.

@@ -7,6 +7,7 @@ use mqtt_model::identity::ClientId;
 use serde::{Deserialize, Serialize};
 
 use super::RestrictedSubscription;
+use super::withholding::may_lose_withheld;
 use crate::state_machine::Shard;
 
 /// A stored subscription whose client may read less of it than before.
@@ -51,7 +52,7 @@ pub fn suspended_subscriptions_of(shard: &Shard, client_id: &str) -> Vec<Suspend
     else {
         return Vec::new();
     };
-    let may_end = shard.may_lose_withheld(session);
+    let may_end = may_lose_withheld(session, &shard.queues);
     let describe = |(filter, subscription): (&Arc<str>, &RestrictedSubscription)| {
         let since_ms = subscription.suspension.as_ref()?.since_ms;
         Some(SuspendedSubscription {

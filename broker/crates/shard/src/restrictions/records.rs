@@ -7,9 +7,9 @@ use mqtt_model::identity::ClientId;
 
 use super::{Restricted, RestrictedSubscription, Restrictions};
 use crate::backup::{Record, RestrictionRecord};
+use crate::session::Sessions;
 use crate::snapshot::Reader;
 use crate::snapshot::cow_map::MapDraft;
-use crate::state_machine::Shard;
 
 /// The part of [`Restrictions`] that is written to a snapshot so far.
 pub(crate) struct RestrictionsDraft {
@@ -37,10 +37,9 @@ impl Restrictions {
     }
 
     /// Restores those of a snapshot.
-    pub(crate) async fn read(reader: &mut Reader<'_>) -> io::Result<Restrictions> {
-        let mut restrictions = Restrictions { inherited_below: reader.value().await?, ..Restrictions::default() };
-        reader.each(|(client_id, restricted)| restrictions.put(client_id, restricted)).await?;
-        Ok(restrictions)
+    pub(crate) async fn read(&mut self, reader: &mut Reader<'_>) -> io::Result<()> {
+        self.inherited_below = reader.value().await?;
+        reader.each(|(client_id, restricted)| self.put(client_id, restricted)).await
     }
 
     /// The client id of each record, which is freed as it is taken.
@@ -57,15 +56,13 @@ impl Restrictions {
         };
         subscriptions.clone().into_iter().map(record).collect()
     }
-}
 
-impl Shard {
-    pub(crate) fn restore_restriction(&mut self, record: RestrictionRecord) {
+    pub(crate) fn restore(&mut self, sessions: &Sessions, record: RestrictionRecord) {
         let RestrictionRecord { client_id, filter, restriction, suspension, grace_ms } = record;
-        if self.is_subscribed(&client_id, &filter) {
-            let mut restricted = Restricted { grace_ms, ..self.restrictions.take(&client_id).unwrap_or_default() };
+        if sessions.get(&client_id).is_some_and(|session| session.durable.subscriptions.get(&filter).is_some()) {
+            let mut restricted = Restricted { grace_ms, ..self.take(&client_id).unwrap_or_default() };
             restricted.subscriptions.insert(filter, RestrictedSubscription { restriction, suspension });
-            self.restrictions.put(client_id, restricted);
+            self.put(client_id, restricted);
         }
     }
 }

@@ -15,10 +15,12 @@ use crate::command::{Ack, Effect, Outcome};
 use crate::limits;
 use crate::queue::overflow::may_drop;
 use crate::queue::stored::Stored;
-use crate::queue::{Cause, Queued};
+use crate::queue::{Cause, Queued, SessionQueues};
 use crate::queue_policy::Overflow;
-use crate::session::{Attached, Session, SessionPlace};
+use crate::restrictions::Restrictions;
+use crate::session::{Attached, Session, SessionPlace, Sessions};
 use crate::state_machine::Shard;
+use crate::steps::Step;
 
 /// The leader has reached a message that the client may not read. The shard drops those from there on that need not wait.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -99,34 +101,35 @@ impl Reader<'_> {
     }
 }
 
-impl Shard {
+impl Restrictions {
     /// Whether the queue of a session takes a message that matches one of its subscriptions.
     #[inline]
-    pub(crate) fn collects(&self, client_id: &str, message: &Stored) -> bool {
-        let has_rules = self.read_rules.contains_key(client_id) || self.restrictions.of(client_id).is_some();
-        !has_rules || self.collects_topic(client_id, message.encoded().view().topic)
+    pub(crate) fn collects(&self, sessions: &Sessions, client_id: &str, message: &Stored) -> bool {
+        let has_rules = self.read_rules.contains_key(client_id) || self.of(client_id).is_some();
+        !has_rules || self.collects_topic(sessions, client_id, message.encoded().view().topic)
     }
 
     /// The same for a topic.
-    pub(crate) fn collects_topic(&self, client_id: &str, topic: &str) -> bool {
+    pub(crate) fn collects_topic(&self, sessions: &Sessions, client_id: &str, topic: &str) -> bool {
         self.read_rules.get(client_id).is_none_or(|rules| rules.allow(topic))
-            && self.reader(client_id).is_none_or(|reader| reader.verdict(topic, None) != Verdict::Unreadable)
+            && self.reader(sessions, client_id).is_none_or(|reader| reader.verdict(topic, None) != Verdict::Unreadable)
     }
 
     /// Whether the client of a session is connected, and its queue does not wait for a right.
     pub(crate) fn is_reading(&self, session: &Session) -> bool {
-        let stopped_at = || session.durable.queue.get(self.restrictions.of(&session.client_id)?.stopped_at?);
+        let stopped_at = || session.durable.queue.get(self.of(&session.client_id)?.stopped_at?);
         session.holder.is_some() && stopped_at().is_none_or(|queued| queued.received)
     }
 
-    /// Whether a session loses withheld messages, to readable ones and by the grace period.
-    pub(super) fn may_lose_withheld(&self, session: &Session) -> bool {
-        self.queues.policy().limits(session.class).overflow != Overflow::Refuse
-    }
-
     /// Whether a message in the queue of a connected client is for a suspended member, and was not sent on this connection.
-    pub(crate) fn is_withheld_from_member(&self, client_id: &str, number: u64, queued: &Queued) -> bool {
-        self.reader(client_id).is_some_and(|reader| {
+    pub(crate) fn is_withheld_from_member(
+        &self,
+        sessions: &Sessions,
+        client_id: &str,
+        number: u64,
+        queued: &Queued,
+    ) -> bool {
+        self.reader(sessions, client_id).is_some_and(|reader| {
             // The numbers behind a message that stays remain in use.
             let end = reader.session.durable.queue.first() + limits::SESSION_SPAN_MAX;
             reader.restricted.stopped_at.is_some_and(|from| (from..end).contains(&number))
@@ -134,14 +137,21 @@ impl Shard {
         })
     }
 
-    pub(super) fn stop_delivery(&mut self, stop: Stop, effects: &mut Vec<Effect>) -> Outcome {
+    pub(super) fn stop_delivery(
+        &mut self,
+        stop: Stop,
+        sessions: &mut Sessions,
+        queues: &mut SessionQueues,
+        step: &mut Step,
+        effects: &mut Vec<Effect>,
+    ) -> Outcome {
         let Stop { client_id, epoch, revision, number, blocking_below } = stop;
         let is_unchanged = |reader: &Reader<'_>| {
             reader.restricted.is_current(reader.session)
                 && (reader.session.epoch, reader.restricted.revision) == (epoch, revision)
         };
-        let Some(reader) = self.reader(&client_id).filter(is_unchanged) else { return Outcome::Stale };
-        let blocking_below = if self.may_lose_withheld(reader.session) { blocking_below } else { 0 };
+        let Some(reader) = self.reader(sessions, &client_id).filter(is_unchanged) else { return Outcome::Stale };
+        let blocking_below = if may_lose_withheld(reader.session, queues) { blocking_below } else { 0 };
         let (mut acks, durable) = (Vec::new(), &reader.session.durable);
         for (number, queued) in durable.queue.numbered(number).take(reader.batch()) {
             match reader.verdict_of(queued) {
@@ -157,31 +167,32 @@ impl Shard {
                 Ack::Received(number)
             });
         }
-        self.step.work += reader.batch();
-        self.restrictions.change(&client_id, |restricted| restricted.stopped_at = Some(number));
-        self.drop_unsent(&client_id, acks, effects);
-        Outcome::Done
-    }
-
-    fn drop_unsent(&mut self, client_id: &ClientId, acks: Vec<Ack>, effects: &mut Vec<Effect>) {
-        let Some(session) = self.sessions.get_mut(client_id) else { return };
-        let mut queue = self.queues.edit(session, &mut self.step);
+        step.work += reader.batch();
+        self.change(&client_id, |restricted| restricted.stopped_at = Some(number));
+        let Some(session) = sessions.get_mut(&client_id) else { return Outcome::Done };
+        let mut queue = queues.edit(session, step);
         for ack in acks {
-            // After a PUBREC, only its PUBREL stays.
+            // A message of which only the PUBREL stays has ended too.
             if queue.settle(ack, Cause::Withheld).is_none() {
                 queue.end(Cause::Withheld, 1);
             }
         }
         queue.plan_refill();
-        effects.push(Effect::Deliverable(client_id.clone()));
+        effects.push(Effect::Deliverable(client_id));
         effects.extend(session.durable.queue.has_shared().then_some(Effect::Unassigned));
+        Outcome::Done
     }
 
     #[inline]
-    fn reader(&self, client_id: &str) -> Option<Reader<'_>> {
-        let restricted = self.restrictions.of(client_id).filter(|restricted| !restricted.subscriptions.is_empty())?;
-        Some(Reader { session: self.sessions.get(client_id)?, restricted })
+    fn reader<'s>(&'s self, sessions: &'s Sessions, client_id: &str) -> Option<Reader<'s>> {
+        let restricted = self.of(client_id).filter(|restricted| !restricted.subscriptions.is_empty())?;
+        Some(Reader { session: sessions.get(client_id)?, restricted })
     }
+}
+
+/// Whether a session loses withheld messages, to readable ones and by the grace period.
+pub(super) fn may_lose_withheld(session: &Session, queues: &SessionQueues) -> bool {
+    queues.policy().limits(session.class).overflow != Overflow::Refuse
 }
 
 /// A number that changes with each report of a connected client's rights, and with its subscriptions; 0 before the first report.
@@ -193,7 +204,7 @@ pub fn rights_revision(shard: &Shard, client_id: &str) -> u64 {
 /// How many of up to `count` messages from a number on may be sent, and the number of the unreadable one that follows them, if any.
 #[inline]
 pub fn readable_run(shard: &Shard, client_id: &str, from: u64, count: usize, now_ms: u64) -> (usize, Option<u64>) {
-    let Some(reader) = shard.reader(client_id) else {
+    let Some(reader) = shard.restrictions.reader(&shard.sessions, client_id) else {
         return (count, None);
     };
     let (durable, count) = (&reader.session.durable, count.min(reader.batch()));
@@ -207,14 +218,18 @@ pub fn readable_run(shard: &Shard, client_id: &str, from: u64, count: usize, now
 
 /// The message with this number, at which [`readable_run`] has stopped. `None` until the client's connection has reported its rights.
 pub fn obstacle(shard: &Shard, client_id: &str, number: u64) -> Option<Obstacle> {
-    let reader = shard.reader(client_id).filter(|reader| reader.restricted.is_current(reader.session))?;
+    let reader = shard
+        .restrictions
+        .reader(&shard.sessions, client_id)
+        .filter(|reader| reader.restricted.is_current(reader.session))?;
     let Reader { session, restricted } = reader;
     let queue = &session.durable.queue;
     let (client_id, epoch, revision) = (session.client_id.clone(), session.epoch, restricted.revision);
     Some(Obstacle {
         stop: Stop { client_id, epoch, revision, number, blocking_below: 0 },
         is_known: restricted.stopped_at == Some(number),
-        may_be_dropped: shard.may_lose_withheld(session) && reader.verdict_of(queue.get(number)?) == Verdict::Withheld,
+        may_be_dropped: may_lose_withheld(session, &shard.queues)
+            && reader.verdict_of(queue.get(number)?) == Verdict::Withheld,
         queue_end: (queue.next(), queue.backlog().end()),
     })
 }
@@ -226,7 +241,7 @@ pub fn are_readable<'m>(
     messages: impl Iterator<Item = &'m Message>,
     now_ms: u64,
 ) -> Vec<bool> {
-    let Some(reader) = shard.reader(client_id) else { return Vec::new() };
+    let Some(reader) = shard.restrictions.reader(&shard.sessions, client_id) else { return Vec::new() };
     let is_readable = |message: &Message| {
         message.expires_at_ms.is_none_or(|at_ms| at_ms > now_ms)
             && reader.verdict(&message.topic, message.recipient.as_deref()) == Verdict::Readable
@@ -260,7 +275,7 @@ pub fn review_suspensions(
 ) -> Vec<(ClientId, Option<RightsCommand>)> {
     let from = after.map_or(Bound::Unbounded, Bound::Excluded);
     let review = |client_id: &ClientId| {
-        let end = shard.overdue_by_ms(client_id, now_ms);
+        let end = shard.restrictions.overdue_by_ms(shard.sessions.get(client_id), &shard.queues, now_ms);
         (client_id.clone(), end.map(|_| RightsCommand::EndOverdue { client_id: client_id.clone() }))
     };
     shard.restrictions.suspended.range::<str, _>((from, Bound::Unbounded)).take(count).map(review).collect()

@@ -3,6 +3,7 @@
 
 use std::collections::VecDeque;
 
+use mqtt_model::cluster_version::ClusterVersion;
 use mqtt_model::message::Message;
 use serde::{Deserialize, Serialize};
 
@@ -10,7 +11,9 @@ use crate::command::Command;
 use crate::limits::QUEUE_ENTRY_BYTES;
 use crate::outbox::Requester;
 use crate::queue::stored::Stored;
+use crate::space::Space;
 use crate::state_machine::Shard;
+use crate::steps::Step;
 use crate::streams::Expected;
 
 /// A smaller page is not worth a name.
@@ -57,6 +60,10 @@ impl Outline {
             topics_checksum: messages.iter().map(|message| message.topic.as_bytes()).fold(0, crc32c::crc32c_append),
         }
     }
+
+    fn is_worth_keeping(self, version: ClusterVersion) -> bool {
+        version.has_shared_copies() && self.bytes >= PAGE_BYTES_MIN
+    }
 }
 
 impl<M> StoredPage<M> {
@@ -99,30 +106,24 @@ impl RecentPages {
         };
         records.iter().map(page).collect::<Option<_>>().map(RecentPages)
     }
-}
 
-impl Shard {
     /// The page of a [`Command::Enqueue`]. It is kept even if the queue has no room, since the session will ask again.
-    pub(crate) fn store_page(&mut self, name: Requester, messages: &[Message]) -> StoredPage {
-        let (outline, at_ms) = (Outline::of(messages), self.step.now_ms);
-        let messages = messages.iter().map(|message| Stored::new(&self.step.spill_buffer, message, at_ms)).collect();
+    pub(crate) fn store(&mut self, name: Requester, messages: &[Message], space: &Space, step: &Step) -> StoredPage {
+        let (outline, at_ms) = (Outline::of(messages), step.now_ms);
+        let messages = messages.iter().map(|message| Stored::new(&step.spill_buffer, message, at_ms)).collect();
         let page = StoredPage { name, at_ms, outline, was_queued: false, messages };
-        if self.keeps_page(outline) {
-            self.recent_pages.0.push_back(page.clone());
-            let kept = self.kept_pages(std::iter::empty());
-            self.recent_pages.0.drain(..self.recent_pages.0.len() - kept);
+        if outline.is_worth_keeping(step.version) {
+            self.0.push_back(page.clone());
+            let kept = self.kept(std::iter::empty(), space);
+            self.0.drain(..self.0.len() - kept);
         }
         page
     }
 
-    fn keeps_page(&self, outline: Outline) -> bool {
-        self.step.version.has_shared_copies() && outline.bytes >= PAGE_BYTES_MIN
-    }
-
     /// How many of the newest pages stay when these, the newest first, have come.
-    fn kept_pages(&self, coming: impl Iterator<Item = Outline>) -> usize {
-        let bytes_max = self.space.budget_bytes.map_or(u64::MAX, |bytes| bytes / STORE_PARTS).min(PAGES_BYTES_MAX);
-        let (outlines, mut bytes) = (coming.chain(self.recent_pages.0.iter().rev().map(|page| page.outline)), 0);
+    fn kept(&self, coming: impl Iterator<Item = Outline>, space: &Space) -> usize {
+        let bytes_max = space.budget_bytes.map_or(u64::MAX, |bytes| bytes / STORE_PARTS).min(PAGES_BYTES_MAX);
+        let (outlines, mut bytes) = (coming.chain(self.0.iter().rev().map(|page| page.outline)), 0);
         let fits = |outline: &Outline| {
             bytes += outline.bytes as u64;
             bytes <= bytes_max
@@ -137,7 +138,7 @@ impl ProposedPages {
         while self.0.pop_front_if(|(earlier, ..)| is_over(shard, *earlier)).is_some() {}
         let Command::Enqueue { client_id, epoch, filter, messages, next } = command else { return command };
         let outline = Outline::of(&messages);
-        if shard.keeps_page(outline) {
+        if outline.is_worth_keeping(shard.step.version) {
             if let Some(page) = self.find(shard, outline, &messages) {
                 return Command::EnqueueAgain { client_id, epoch, filter, page, next };
             }
@@ -147,7 +148,7 @@ impl ProposedPages {
     }
 
     fn find(&self, shard: &Shard, outline: Outline, messages: &[Message]) -> Option<Requester> {
-        let kept = shard.kept_pages(self.0.iter().rev().map(|(_, outline, _)| *outline));
+        let kept = shard.recent_pages.kept(self.0.iter().rev().map(|(_, outline, _)| *outline), &shard.space);
         let proposed =
             self.0.iter().rev().map(|(name, of, known)| (*of == outline && known == messages).then_some(*name));
         let applied = shard.recent_pages.0.iter().rev().map(|page| {

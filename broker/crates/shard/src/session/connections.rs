@@ -47,7 +47,9 @@ impl Shard {
             }
         }
         let has = known.and_then(|session| session.durable.will.as_deref());
-        let has_room = |will| self.wills.admits(&client_id, will, has) && self.has_room_for_will(will, has);
+        let has_room = |will| {
+            self.wills.admits(&client_id, will, has) && self.space.has_room_for_will(will, has, self.will_bytes())
+        };
         if full || !open.will.as_deref().is_none_or(has_room) {
             return Some(Outcome::Refused(Refusal::Quota));
         }
@@ -60,7 +62,7 @@ impl Shard {
         }
         self.wills.fall_due(&client_id, self.step.now_ms, effects);
         self.wills.cancel(&client_id);
-        let has_read_rules = self.read_rules.remove(&client_id).is_some();
+        let has_read_rules = self.restrictions.read_rules.remove(&client_id).is_some();
         self.epochs += 1;
         let resumed = self.sessions.get(&client_id);
         let was_present = resumed.is_some();
@@ -253,7 +255,7 @@ impl Shard {
     pub(crate) fn delete(&mut self, client_id: &ClientId, effects: &mut Vec<Effect>) {
         self.wills.hasten(client_id, self.step.now_ms);
         let Some(mut session) = self.sessions.remove(client_id) else { return };
-        self.read_rules.remove(client_id);
+        self.restrictions.read_rules.remove(client_id);
         let restricted = self.restrictions.take(client_id);
         self.space.reserves.cancel(client_id);
         abandon(session.durable.exchanges.values(), effects);

@@ -189,7 +189,7 @@ impl Shard {
         let queued = Queued { message, qos, retain, received: false, identifiers };
         if let Err(overflow) = self.enqueue_for(&client_id, queued, Assurance::None, effects) {
             return match overflow {
-                Overflow::Refuse => Outcome::Refused(self.refusal_by(&client_id, Limit::Own)),
+                Overflow::Refuse => Outcome::Refused(Limit::Own.refusal(&client_id, self.step.version)),
                 Overflow::DropOldest | Overflow::DropNewest => Outcome::Stored(0),
             };
         }
@@ -264,7 +264,8 @@ impl Shard {
     /// Whether a message in the queue of a session may go to another member: its own is away or suspended.
     fn may_move(&self, session: &Session, number: u64, queued: &Queued) -> bool {
         may_leave(queued, number, session.durable.sent_to)
-            && (session.holder.is_none() || self.is_withheld_from_member(&session.client_id, number, queued))
+            && (session.holder.is_none()
+                || self.restrictions.is_withheld_from_member(&self.sessions, &session.client_id, number, queued))
     }
 
     fn take_shared(&mut self, client_id: &ClientId, number: u64, effects: &mut Vec<Effect>) -> Option<Message> {
@@ -302,7 +303,8 @@ impl Shard {
         let mut work = 0;
         for client_id in sharing {
             work += 1;
-            let leaves_some = |session: &&Session| session.durable.queue.has_shared() && !self.is_reading(session);
+            let leaves_some =
+                |session: &&Session| session.durable.queue.has_shared() && !self.restrictions.is_reading(session);
             let Some(session) = self.sessions.get(client_id).filter(leaves_some) else {
                 continue;
             };

@@ -8,8 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use mqtt_model::identity::NodeIncarnation;
 use serde::{Deserialize, Serialize};
 
-use crate::outbox::OnBehalfOf;
-use crate::state_machine::Shard;
+use crate::outbox::{OnBehalfOf, Outboxes};
 
 /// A checksum of a will's topic, the same on all nodes. A collision only makes a client wait for another's will.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -87,36 +86,27 @@ impl WillIndex {
             self.by_topic.remove(&(ended.topic, WillPlace::InFlight, epoch));
         }
     }
-}
 
-impl Shard {
-    /// The places of the wills on a topic whose connections began before an epoch, each once, however many wills share the topic.
-    pub fn will_places(&self, topic: WillTopic, before_epoch: u64) -> impl Iterator<Item = WillPlace> {
+    /// See [`Shard::will_places`](crate::Shard::will_places).
+    pub(crate) fn places(&self, topic: WillTopic, before_epoch: u64) -> impl Iterator<Item = WillPlace> {
         let first = move |place: WillPlace, epoch: u64| {
-            self.wills.index.by_topic.range((topic, place, epoch)..).next().copied().filter(|will| will.0 == topic)
+            self.by_topic.range((topic, place, epoch)..).next().copied().filter(|will| will.0 == topic)
         };
         let oldest = std::iter::successors(first(WillPlace::InFlight, 0), move |will| first(will.1, u64::MAX));
         oldest.filter_map(move |(_, place, epoch)| (epoch < before_epoch).then_some(place))
     }
 
-    /// The epoch that the next connection gets.
-    pub fn next_epoch(&self) -> u64 {
-        self.epochs + 1
-    }
-
-    /// The node that had the connection of a will in flight, if this replica knows it.
-    pub fn node_of_will(&self, epoch: u64) -> Option<NodeIncarnation> {
-        self.wills.index.ended.get(&epoch)?.node
+    pub(crate) fn node_of(&self, epoch: u64) -> Option<NodeIncarnation> {
+        self.ended.get(&epoch)?.node
     }
 
     /// Adds the copies of wills in the outboxes to the index, after a snapshot was restored.
-    pub(crate) fn index_will_copies(&mut self) {
-        let index = &mut self.wills.index;
-        for copy in self.traffic.outboxes.values().flat_map(|outbox| &outbox.leaving) {
+    pub(crate) fn add_copies(&mut self, traffic: &Outboxes) {
+        for copy in traffic.outboxes.values().flat_map(|outbox| &outbox.leaving) {
             if let OnBehalfOf::Over { epoch, .. } = copy.behalf {
-                index.disconnect(epoch, copy.message.encoded().view().topic, None);
-                index.fall_due(epoch);
-                index.count_copies(epoch, |copies| copies + 1);
+                self.disconnect(epoch, copy.message.encoded().view().topic, None);
+                self.fall_due(epoch);
+                self.count_copies(epoch, |copies| copies + 1);
             }
         }
     }

@@ -32,7 +32,7 @@ pub(crate) struct Wills {
     leaving: BTreeMap<ClientId, u32>,
     /// The usage of each user: these wills, and those of connected clients.
     shares: Shares,
-    pub(super) index: WillIndex,
+    pub index: WillIndex,
 }
 
 /// The wills that are written to a snapshot so far.

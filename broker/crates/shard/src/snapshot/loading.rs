@@ -20,7 +20,6 @@ use crate::presence::Presence;
 use crate::queue::postponement::Postponements;
 use crate::queue::stored::{Stored, StoredRecord};
 use crate::queue::{Queued, QueuedRecord};
-use crate::restrictions::Restrictions;
 use crate::retained::entry::{RetainedEntry, RetainedRecord};
 use crate::retained::publisher_epochs::PublisherEpochs;
 use crate::session::shared_subscriptions::Strays;
@@ -111,13 +110,13 @@ impl Shard {
             self.session_shares.scarce_bytes_max = reader.value().await?;
         }
         if self.step.version.has_holder_rule() {
-            self.restore_holder_limits(reader.value().await?);
+            self.space.restore_holder_limits(reader.value().await?);
         }
         if self.step.version.has_refused_copies() {
             self.load_exchange_parts(reader, |exchange, to| exchange.refused = Some(to)).await?;
         }
         if self.step.version.has_read_rules() {
-            self.read_rules = reader.collect().await?;
+            self.restrictions.read_rules = reader.collect().await?;
         }
         if self.step.version.has_rejection_marks() {
             self.message_queues.restore_rejections(reader.collect().await?);
@@ -136,7 +135,7 @@ impl Shard {
             self.users = Users::read(reader).await?;
         }
         if self.step.version.has_suspended_subscriptions() {
-            self.restrictions = Restrictions::read(reader).await?;
+            self.restrictions.read(reader).await?;
         }
         reader.budget.drop_all(messages).await;
         Ok(client_ids)
@@ -218,7 +217,7 @@ impl Shard {
             budget.spend(self.index_subscriptions(&client_id) + self.index_session(client_id)).await;
         }
         self.message_queues.routes().iter().for_each(|route| _ = self.wanted.insert(route));
-        self.index_will_copies();
+        self.wills.index.add_copies(&self.traffic);
     }
 
     /// Returns the work, as does the next.

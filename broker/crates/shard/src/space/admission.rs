@@ -1,14 +1,24 @@
 //! Whether the queue of a session gets a new message while its shard, its store or its quota is short of space.
+//!
+//! Deliberately absent: any change. `publish` carries the [`Decision`] out.
 
 use mqtt_model::faults::{self, Bug};
-use mqtt_model::identity::ClientId;
+use mqtt_model::message::Message;
 
 use super::reserve::Claim;
 use super::{Limits, NoRoom, Shortage};
-use crate::command::Effect;
-use crate::queue::Cause;
 use crate::queue_policy::Overflow;
 use crate::state_machine::Shard;
+
+/// What space allows a new message for the queue of a session.
+pub(crate) enum Decision {
+    Admit,
+    /// It is admitted, and the session owes it to the reserve of readers.
+    Borrow,
+    /// Before cluster version 9: the queue has to drop its oldest messages for it. With the number of the quota, if that is the cause.
+    Displace(Option<usize>, Claim),
+    TurnAway(Shortage, Claim),
+}
 
 /// Why a session gets a message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -66,73 +76,56 @@ impl Shard {
         (!has_other_room).then_some(shortage)
     }
 
-    /// Finds that room, or counts the message.
+    /// Decides about a message of this size for the queue of a session.
     #[inline]
-    pub(crate) fn check_space(
-        &mut self,
+    pub(crate) fn decide(
+        &self,
         client_id: &str,
         bytes: usize,
         assurance: Assurance,
         claim: impl FnOnce() -> Claim,
-        effects: &mut Vec<Effect>,
-    ) -> Result<(), Shortage> {
+    ) -> Decision {
         match self.find_room(client_id, bytes) {
-            Ok(Admitted::WithinLimits) => Ok(()),
-            beyond_limits => self.exceed_limits(client_id, bytes, beyond_limits.err(), (assurance, claim()), effects),
+            Ok(Admitted::WithinLimits) => Decision::Admit,
+            beyond_limits => self.exceed_limits(client_id, bytes, beyond_limits.err(), assurance, claim()),
         }
     }
 
-    /// Decides about a message that is beyond the limits of a session. Without a `shortage`, the session may borrow it.
+    /// The same beyond the limits of the session. Without a `shortage`, the session may borrow the message.
     #[cold]
     fn exceed_limits(
-        &mut self,
+        &self,
         client_id: &str,
         bytes: usize,
         shortage: Option<Shortage>,
-        (assurance, claim): (Assurance, Claim),
-        effects: &mut Vec<Effect>,
-    ) -> Result<(), Shortage> {
-        let Some(session) = self.sessions.get(client_id) else { return Ok(()) };
+        assurance: Assurance,
+        claim: Claim,
+    ) -> Decision {
+        let Some(session) = self.sessions.get(client_id) else { return Decision::Admit };
         let is_taken = claim == Claim::Will || assurance != Assurance::None;
         // Neither happens from cluster version 9 on.
         let drops = self.forgotten_since_ms(session).is_some()
-            || (is_taken && self.drops_for_others(self.queues.policy().limits(session.class).overflow));
-        let shortage = match shortage {
-            Some(shortage @ (NoRoom::Overflow(_), _)) => shortage,
-            _ if self.session_has_reserve(client_id, bytes, claim) => return Ok(()),
-            None => {
-                self.lend(client_id, bytes);
-                return Ok(());
+            || (is_taken
+                && self.space.drops_for_others(self.queues.policy().limits(session.class).overflow, self.step.version));
+        match shortage {
+            Some(shortage @ (NoRoom::Overflow(_), _)) => Decision::TurnAway(shortage, claim),
+            _ if self.session_has_reserve(client_id, bytes, claim) => Decision::Admit,
+            None => Decision::Borrow,
+            Some((_, quota)) if drops => Decision::Displace(quota, claim),
+            Some((_, quota)) if faults::has(Bug::DropWhenFull) => {
+                Decision::TurnAway((NoRoom::Overflow(Overflow::DropNewest), quota), claim)
             }
-            Some((_, quota)) if drops && self.drop_for_message(client_id, bytes, quota, effects) => return Ok(()),
-            Some((_, quota)) if drops || faults::has(Bug::DropWhenFull) => {
-                (NoRoom::Overflow(Overflow::DropNewest), quota)
-            }
-            Some(_) if assurance == Assurance::Promised => return Ok(()),
-            Some(shortage) => shortage,
-        };
-        self.turn_away(client_id, shortage, claim, effects);
-        Err(shortage)
+            Some(_) if assurance == Assurance::Promised => Decision::Admit,
+            Some(shortage) => Decision::TurnAway(shortage, claim),
+        }
     }
 
-    /// Counts a message that a session does not get. From cluster version 9 on, one whose publisher is refused is no loss.
-    pub(crate) fn turn_away(
-        &mut self,
-        client_id: &str,
-        (no_room, quota): Shortage,
-        claim: Claim,
-        effects: &mut Vec<Effect>,
-    ) {
-        if let Some(number) = quota {
-            let fate = if let NoRoom::Overflow(overflow) = no_room { overflow } else { Overflow::Refuse };
-            self.space.quotas.count(number, fate, 1);
-        }
-        let Some(session) = self.sessions.get_mut(client_id) else { return };
-        effects.push(Effect::Overflowed(ClientId::clone(&session.client_id)));
-        match self.step.version.has_lossless_space() {
-            true => self.queues.edit(session, &mut self.step).end(Cause::ReserveFull, u64::from(claim == Claim::Will)),
-            false if no_room == NoRoom::Refused => self.queues.end(Cause::OldSpaceRule, 1),
-            false => self.queues.edit(session, &mut self.step).end(Cause::OldSpaceRule, 1),
-        }
+    /// Whether the store has no room for this retained message. The broker's own are few, or replace each other.
+    pub(crate) fn exceeds_store(&self, message: &Message) -> bool {
+        let limits = self.space.holder_limits.as_ref().filter(|_| self.space.applies);
+        limits.is_some_and(|limits| self.retained.lasting_bytes() as u64 >= limits.retained_bytes_max)
+            && !message.topic.starts_with("$SYS/")
+            && !self.may_replace_from_reserve(message, None)
+            && (self.retained.grows_by(message) || faults::has(Bug::RefuseReplacements))
     }
 }

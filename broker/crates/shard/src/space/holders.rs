@@ -9,7 +9,6 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 
 pub use self::survey::{SessionSurvey, Surveyed, UserBytes};
-use super::orders::Reclaim;
 use super::payers::PayerUsage;
 use super::{Limits, NoRoom};
 use crate::command::Will;
@@ -17,8 +16,8 @@ use crate::limits;
 use crate::message_queue::QueueId;
 use crate::queue_policy::Overflow;
 use crate::session::Session;
+use crate::space::Space;
 use crate::state_machine::Shard;
-use crate::steps::Rest;
 
 /// What the rule is applied to.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -125,53 +124,43 @@ impl HolderLimits {
     }
 }
 
-impl Shard {
+impl Space {
     pub(crate) fn set_holder_limits(&mut self, scope: Scope, limits: HolderLimits) {
         match scope {
-            Scope::Store => self.space.holder_limits = Some(limits),
-            Scope::Quota(name) => self.space.quotas.set_holder_limits(&name, limits),
+            Scope::Store => self.holder_limits = Some(limits),
+            Scope::Quota(name) => self.quotas.set_holder_limits(&name, limits),
         }
     }
 
-    pub(crate) fn begin_dropping_offline_states(&mut self, kept_bytes: u64) {
-        if !self.restore.is_open {
-            self.step.defer(Rest::Reclaim(Reclaim::DropOfflineStates(kept_bytes)));
-        }
-    }
-
-    /// The size of the wills, from the version on in which they count as live data.
-    pub(crate) fn will_bytes(&self) -> u64 {
-        if self.step.version.has_holder_rule() { self.wills.bytes() as u64 } else { 0 }
+    pub(crate) fn holder_limits(&self, quota: Option<usize>) -> Option<&HolderLimits> {
+        quota.map_or(self.holder_limits.as_ref(), |number| self.quotas.holder_limits(number))
     }
 
     /// Whether the store has room for the will of a connecting client, in place of the one that its session has.
-    pub(crate) fn has_room_for_will(&self, new: &Will, old: Option<&Will>) -> bool {
+    pub(crate) fn has_room_for_will(&self, new: &Will, old: Option<&Will>, will_bytes: u64) -> bool {
         new.message.size() <= old.map_or(0, |old| old.message.size()).max(limits::SMALL_WILL_BYTES_MAX)
-            || self.has_room_beside_messages()
+            || self.has_room_beside_messages(will_bytes)
     }
 
-    /// Whether wills may grow. Stored users cannot shrink either, and grow only then.
-    pub(crate) fn has_room_beside_messages(&self) -> bool {
-        let limits = self.space.holder_limits.as_ref().filter(|_| self.space.applies);
-        limits.is_none_or(|limits| self.will_bytes() < limits.will_bytes_max)
+    /// Whether wills that have this size may grow. Stored users cannot shrink either, and grow only then.
+    pub(crate) fn has_room_beside_messages(&self, will_bytes: u64) -> bool {
+        let limits = self.holder_limits.as_ref().filter(|_| self.applies);
+        limits.is_none_or(|limits| will_bytes < limits.will_bytes_max)
     }
 
     pub(crate) fn holder_record(&self) -> HolderRecord {
-        (self.space.holder_limits.clone(), self.space.quotas.holder_record())
+        (self.holder_limits.clone(), self.quotas.holder_record())
     }
 
     pub(crate) fn restore_holder_limits(&mut self, (of_store, of_quotas): HolderRecord) {
-        self.space.holder_limits = of_store;
-        self.space.quotas.restore_holder_limits(of_quotas);
+        self.holder_limits = of_store;
+        self.quotas.restore_holder_limits(of_quotas);
     }
 }
 
 /// The holder limits that were set last: for the quota with this index, or else for the store.
 pub fn holder_limits(shard: &Shard, quota: Option<usize>) -> Option<&HolderLimits> {
-    match quota {
-        Some(number) => shard.space.quotas.holder_limits(number),
-        None => shard.space.holder_limits.as_ref(),
-    }
+    shard.space.holder_limits(quota)
 }
 
 /// The usage of the quota with this index, or else of the whole shard, with the results of a survey.

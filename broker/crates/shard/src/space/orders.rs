@@ -68,11 +68,11 @@ impl Shard {
             _ if !self.step.version.has_space_rule() => {}
             SpaceCommand::SetLimits(of_store) => {
                 if self.space.limits.as_ref().is_some_and(|old| old.full_queues != of_store.full_queues) {
-                    self.note_other_full_queues();
+                    self.message_queues.note_other_full_queues(self.step.version);
                 }
                 self.space.budget_bytes = Some(of_store.store_bytes);
                 self.space.limits = Some(*of_store);
-                if !self.may_store_refuse() && !self.space.quotas.is_any_filling() {
+                if !self.space.may_store_refuse(&self.queues) && !self.space.quotas.is_any_filling() {
                     self.space.reserves.cancel_all();
                 }
                 self.queues.follow_protected_classes(&self.space, &mut self.step);
@@ -94,7 +94,9 @@ impl Shard {
             SpaceCommand::ShrinkPartition { partition, bytes } => {
                 _ = self.message_queues.shrink(partition, bytes as usize, self.step.version)
             }
-            SpaceCommand::ShrinkSessions { level_bytes, live_bytes } => self.level_sessions(level_bytes, live_bytes),
+            SpaceCommand::ShrinkSessions { level_bytes, live_bytes } => {
+                Levelling::begin(None, level_bytes, live_bytes, &self.queues, &mut self.step)
+            }
         }
     }
 
@@ -117,7 +119,9 @@ impl Shard {
             Reclaim::CompactPartitions(compaction) => {
                 self.message_queues.compact(compaction, &mut self.step).map(Reclaim::CompactPartitions)
             }
-            Reclaim::ShrinkSessions(levelling) => return self.level(levelling),
+            Reclaim::ShrinkSessions(levelling) => {
+                return levelling.resume(&self.sessions, &self.queues, &mut self.space, &mut self.step);
+            }
             Reclaim::Collect(collection) => return self.collect(collection),
             Reclaim::TrimRun(client_id) => return self.trim_run(client_id),
             Reclaim::CountRetained(after) => {

@@ -1,6 +1,5 @@
 //! Whether a partition of a message queue gets a new message while its shard, its store or its quota is short of space.
 
-use super::holders::holder_limits;
 use super::reserve::Claim;
 use crate::limits;
 use crate::message_queue::PartitionId;
@@ -33,7 +32,10 @@ impl Shard {
         let is_reserved = is_moved || (self.is_tight(bytes) && self.partition_has_reserve(id, bytes, claim()));
         let drops_for_others = shortage == Some(Overflow::Refuse)
             && assurance == Some(Assurance::OthersReceive)
-            && self.message_queues.declaration_of(id).is_some_and(|declared| self.drops_for_others(declared.overflow));
+            && self
+                .message_queues
+                .declaration_of(id)
+                .is_some_and(|declared| self.space.drops_for_others(declared.overflow, self.step.version));
         Allowance {
             free_bytes: self.unprotected_bytes(),
             shortage,
@@ -71,7 +73,9 @@ impl Shard {
         let outgrows_limit = || {
             let (limits, queues) = (self.space.limits()?, &self.message_queues);
             // That is an upper bound, and the history takes longer to measure.
-            let holders = holder_limits(self, None)
+            let holders = self
+                .space
+                .holder_limits(None)
                 .filter(|_| queues.bytes_of(id) + bytes as u64 > limits.protected_bytes_max)?;
             let unread_bytes = queues.usage_of(id).map_or(0, |usage| usage.unread_bytes);
             let queue = (id.queue, queues.declaration_of(id)?.overflow);

@@ -91,7 +91,7 @@ impl QuotaState {
         }
     }
 
-    pub(super) fn limits(&self, number: usize) -> Option<&QuotaLimits> {
+    pub(crate) fn limits(&self, number: usize) -> Option<&QuotaLimits> {
         self.record.standings.get(number)?.limits.as_ref()
     }
 

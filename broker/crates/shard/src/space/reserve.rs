@@ -12,7 +12,7 @@ use mqtt_model::message::{Message, MessageView, WILL_SERIAL};
 use mqtt_model::presence;
 use serde::{Deserialize, Serialize};
 
-use super::holders::{Scope, holder_limits};
+use super::holders::{HolderLimits, Scope};
 use crate::limits;
 use crate::message_queue::PartitionId;
 use crate::queue_policy::Overflow;
@@ -138,18 +138,19 @@ impl Shard {
     /// Whether the client of a session is connected, and may borrow so many bytes from the reserve of a quota or of the store.
     pub(super) fn may_borrow(&self, quota: Option<usize>, session: &Session, bytes: usize) -> bool {
         let Some(reserves) = self.reserves(quota) else {
-            return holder_limits(self, quota).is_some_and(|holders| holders.keeps_up(session, bytes));
+            return self.space.holder_limits(quota).is_some_and(|holders| holders.keeps_up(session, bytes));
         };
         if self.step.version.has_lossless_space() && quota.is_none() {
             // The whole queue counts, so that clients which connect and acknowledge nothing leave most of the reserve to others.
             let bytes_max = reserves.loan_bytes_max.div_ceil(READER_PARTS);
-            return self.is_reading(session) && is_within(session.durable.queue.bytes() as u64, bytes, bytes_max);
+            return self.restrictions.is_reading(session)
+                && is_within(session.durable.queue.bytes() as u64, bytes, bytes_max);
         }
         let bytes_max = match self.queues.policy().limits(session.class).overflow {
             Overflow::DropOldest => reserves.loan_bytes_max,
             Overflow::DropNewest | Overflow::Refuse => reserves.protected_loan_bytes_max,
         };
-        self.is_reading(session) && is_within(self.space.reserves.owed_bytes(session), bytes, bytes_max)
+        self.restrictions.is_reading(session) && is_within(self.space.reserves.owed_bytes(session), bytes, bytes_max)
     }
 
     /// Whether the groups of a partition all have readers, and the reserve of a quota or of the store has room for so many bytes.
@@ -160,7 +161,9 @@ impl Shard {
         let parts = declaration.map_or(1, |of| u64::from(of.partitions.max(1)));
         self.message_queues.unread_bytes_of_readers(id).is_some_and(|unread_bytes| match self.reserves(quota) {
             Some(reserves) => is_within(unread_bytes, bytes, reserves.partition_bytes_max.div_ceil(parts)),
-            None => holder_limits(self, quota)
+            None => self
+                .space
+                .holder_limits(quota)
                 .is_some_and(|holders| holders.is_within_reader_reserve(unread_bytes, unread_bytes + bytes as u64)),
         })
     }
@@ -187,18 +190,18 @@ impl Shard {
     /// The size of a connected client's queue up to which its publishers need not wait, however full the store is.
     pub(crate) fn unpaced_bytes(&self) -> u64 {
         let of_reserve = |reserves: &Reserves| reserves.loan_bytes_max / limits::UNPACED_LOAN_PARTS;
-        self.reserves(None)
-            .map_or_else(|| self.reader_reserve_bytes(), |of| of_reserve(of).max(limits::QUEUE_SHARE_BYTES_MIN as u64))
+        self.reserves(None).map_or_else(
+            || self.space.reader_reserve_bytes(),
+            |of| of_reserve(of).max(limits::QUEUE_SHARE_BYTES_MIN as u64),
+        )
     }
 
     /// Whether the reserves of the shard, the store and the quota of a session have room for a message with this claim and size.
     pub(crate) fn session_has_reserve(&self, client_id: &str, bytes: usize, claim: Claim) -> bool {
         let Some(session) = self.sessions.get(client_id).filter(|_| claim != Claim::None) else { return false };
         let grown_bytes = (session.durable.queue.bytes() + bytes) as u64;
-        self.has_will_reserve(self.queues.totals().quotas.number_of(client_id), claim, |quota| {
-            self.has_scaled_reserve(quota, grown_bytes, |holders| {
-                session.user().is_some_and(|user| holders.exhausted_users.contains(user))
-            })
+        self.has_will_reserve(self.queues.totals().quotas.number_of(client_id), claim, grown_bytes, |holders| {
+            session.user().is_some_and(|user| holders.exhausted_users.contains(user))
         })
     }
 
@@ -207,28 +210,32 @@ impl Shard {
         let declaration = (claim != Claim::None).then(|| self.message_queues.declaration_of(id));
         let Some(declaration) = declaration.flatten() else { return false };
         let grown_bytes = self.message_queues.usage_of(id).map_or(0, |usage| usage.unread_bytes) + bytes as u64;
-        self.has_will_reserve(self.space.quotas.number_of_queue(&declaration.name), claim, |quota| {
-            self.has_scaled_reserve(quota, grown_bytes, |holders| holders.exhausted_queues.contains(&id.queue))
+        self.has_will_reserve(self.space.quotas.number_of_queue(&declaration.name), claim, grown_bytes, |holders| {
+            holders.exhausted_queues.contains(&id.queue)
         })
     }
 
     /// Whether a small will may replace a retained message although those of a quota or of the store are full. A device would otherwise
     /// stay "online", because "offline" is longer.
     pub(super) fn may_replace_from_reserve(&self, message: &Message, quota: Option<usize>) -> bool {
-        let by_version_6 = || holder_limits(self, quota).is_some_and(|holders| !holders.is_limit_exceeded());
+        let by_version_6 = || self.space.holder_limits(quota).is_some_and(|holders| !holders.is_limit_exceeded());
         message.serial == WILL_SERIAL
             && message.size() <= limits::SMALL_WILL_BYTES_MAX
             && self.is_below_will_ceiling(quota, Claim::Will).unwrap_or_else(by_version_6)
             && self.retained.contains(&message.topic)
     }
 
-    /// `by_version_6` decides for the quota or the store while that has no reserves.
+    /// The holder's size with the message and `is_exhausted` decide for the quota or the store while that has no reserves.
     fn has_will_reserve(
         &self,
         quota: Option<usize>,
         claim: Claim,
-        by_version_6: impl Fn(Option<usize>) -> bool,
+        grown_bytes: u64,
+        is_exhausted: impl Fn(&HolderLimits) -> bool,
     ) -> bool {
+        let with_size = |number| (number, self.quota_bytes(number));
+        let by_version_6 =
+            |quota: Option<usize>| self.space.has_scaled_reserve(quota.map(with_size), grown_bytes, &is_exhausted);
         let admits = |quota| self.is_below_will_ceiling(quota, claim).unwrap_or_else(|| by_version_6(quota));
         self.has_own_reserve(claim == Claim::Will)
             && (self.space.limits().is_none() || admits(None))

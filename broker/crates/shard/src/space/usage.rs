@@ -8,10 +8,10 @@ use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
 use std::sync::Arc;
 
-use mqtt_model::faults::{self, Bug};
 use mqtt_model::identity::ClientId;
 use serde::{Deserialize, Serialize};
 
+use super::Limits;
 use crate::message_queue::PartitionId;
 use crate::queue_policy::Overflow;
 use crate::session::{Session, SessionPlace};
@@ -170,7 +170,7 @@ impl Shard {
     pub fn usage(&self, now_ms: u64) -> Usage {
         Usage {
             live_bytes: self.live_bytes(),
-            session_live_bytes: self.session_live_bytes(),
+            session_live_bytes: self.queues.live_bytes(self.step.version),
             session_bytes: self.session_bytes(),
             garbage_bytes: self.garbage_bytes(),
             publishes: self.space.publishes,
@@ -182,12 +182,17 @@ impl Shard {
         }
     }
 
+    /// The limits that were set last.
+    pub fn space_limits(&self) -> Option<&Limits> {
+        self.space.limits.as_ref()
+    }
+
     /// See [`Usage::live_bytes`].
     pub fn live_bytes(&self) -> u64 {
         let messages =
             self.message_queues.live_bytes() + self.unassigned.bytes() + self.leases.bytes() + self.retained.bytes();
         let in_outboxes = if self.step.version.has_counted_copies() { self.traffic.bytes() as u64 } else { 0 };
-        self.session_live_bytes()
+        self.queues.live_bytes(self.step.version)
             + in_outboxes
             + self.will_bytes()
             + self.users.table.bytes() as u64
@@ -237,12 +242,8 @@ impl Shard {
         })
     }
 
-    pub(crate) fn session_live_bytes(&self) -> u64 {
-        if faults::has(Bug::CountEveryCopy) {
-            return self.queues.totals().bytes as u64;
-        }
-        let counts_copies = self.step.version.has_counted_copies() && !faults::has(Bug::HideCopies);
-        let copy_bytes = if counts_copies { self.queues.totals().interned().bytes() } else { 0 };
-        (self.queues.totals().segments().live_bytes() + self.queues.totals().unsealed_bytes() + copy_bytes) as u64
+    /// The size of the wills, from the version on in which they count as live data.
+    pub(crate) fn will_bytes(&self) -> u64 {
+        if self.step.version.has_holder_rule() { self.wills.bytes() as u64 } else { 0 }
     }
 }

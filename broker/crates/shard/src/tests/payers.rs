@@ -61,7 +61,7 @@ fn k14_forgotten_sessions_pay_the_longest_absent_first_and_keep_their_subscripti
     }
     let lengths = |replicas: &Replicas| ["first", "second", "recent"].map(|client_id| replicas.queued(client_id));
     assert_eq!(lengths(&replicas), [10, 20, 10]);
-    let live_bytes = replicas.leader.session_live_bytes();
+    let live_bytes = replicas.leader.queues.live_bytes(replicas.leader.step.version);
     collect(&mut replicas, Payers::Forgotten, live_bytes - 50_000);
     assert_eq!(lengths(&replicas), [0, 17, 10]);
     collect(&mut replicas, Payers::Forgotten, 0);

@@ -8,7 +8,8 @@ use serde::{Deserialize, Serialize};
 
 use super::{Change, Condition, Key, Outcome, Record, Row, State, Users};
 use crate::command::{self, Refusal};
-use crate::state_machine::Shard;
+use crate::space::Space;
+use crate::steps::Step;
 
 /// The rows of one shard.
 const TABLE_BYTES_MAX: usize = 1 << 30;
@@ -58,41 +59,43 @@ pub struct Applied {
     pub deletion: Option<u64>,
 }
 
-impl Shard {
-    pub(crate) fn user_command(&mut self, command: UserCommand) -> command::Outcome {
-        if !self.step.version.has_stored_users() {
+impl Users {
+    /// The store has no more room for users than for wills, which have `will_bytes`.
+    pub(crate) fn command(
+        &mut self,
+        command: UserCommand,
+        (space, will_bytes): (&mut Space, u64),
+        is_memory_scarce: bool,
+        step: &mut Step,
+    ) -> command::Outcome {
+        if !step.version.has_stored_users() {
             return command::Outcome::Refused(Refusal::Unavailable);
         }
         match command {
             UserCommand::Change { batch, changes, is_store_full } => {
-                self.step.work += CHANGE_WORK * changes.len();
-                let bytes_before = self.users.table.bytes();
+                step.work += CHANGE_WORK * changes.len();
+                let bytes_before = self.table.bytes();
+                let bytes_max = if is_memory_scarce { TABLE_BYTES_MIN } else { TABLE_BYTES_MAX };
+                let has_store_room = !is_store_full && space.has_room_beside_messages(will_bytes);
                 let apply = |change| {
-                    let has_room = !is_store_full && self.has_room_for_users();
-                    self.users.apply(change, has_room, self.step.now_ms)
+                    let has_room = has_store_room && self.table.bytes() < bytes_max;
+                    self.apply(change, has_room, step.now_ms)
                 };
                 // Collecting would reuse the allocation of the changes, which is many times as large.
                 let mut results = Vec::with_capacity(changes.len());
                 results.extend(changes.into_iter().map(apply));
-                self.users.keep_results(batch, results, self.step.now_ms);
-                self.space.publishes += u64::from(self.users.table.bytes() > bytes_before);
+                self.keep_results(batch, results, step.now_ms);
+                space.publishes += u64::from(self.table.bytes() > bytes_before);
             }
-            UserCommand::EndSessions(deletions) => self.begin_purge(deletions),
+            UserCommand::EndSessions(deletions) => self.begin_purge(deletions, step),
             UserCommand::FinishDeletions(deletions) => {
-                self.step.work += CHANGE_WORK * deletions.len();
-                deletions.into_iter().for_each(|deletion| self.users.finish_deletion(deletion));
+                step.work += CHANGE_WORK * deletions.len();
+                deletions.into_iter().for_each(|deletion| self.finish_deletion(deletion));
             }
         }
         command::Outcome::Done
     }
 
-    fn has_room_for_users(&self) -> bool {
-        let bytes_max = if self.is_memory_scarce() { TABLE_BYTES_MIN } else { TABLE_BYTES_MAX };
-        self.users.table.bytes() < bytes_max && self.has_room_beside_messages()
-    }
-}
-
-impl Users {
     fn apply(&mut self, change: Change, has_room: bool, now_ms: u64) -> Applied {
         let old = match self.table.get(&change.key) {
             Some(Row { state: State::Deleting { .. }, revision, .. }) => {

@@ -6,10 +6,11 @@ use std::sync::Arc;
 use mqtt_model::identity::ClientId;
 
 use super::Deletion;
+use super::Users;
 use crate::command::Effect;
 use crate::session::SessionPlace;
 use crate::state_machine::Shard;
-use crate::steps::Rest;
+use crate::steps::{Rest, Step};
 
 /// The deletions that are remembered. Two nodes may finish the same one, and the later must spare the sessions of a new owner.
 const PURGED_MAX: usize = 2_048;
@@ -21,23 +22,21 @@ pub(crate) struct Purge {
     found: BTreeSet<ClientId>,
 }
 
-impl Shard {
-    pub(super) fn begin_purge(&mut self, mut deletions: Vec<Deletion>) {
-        let purged = &mut self.users.header.purged;
-        self.step.work += deletions.len();
+impl Users {
+    pub(super) fn begin_purge(&mut self, mut deletions: Vec<Deletion>, step: &mut Step) {
+        let purged = &mut self.header.purged;
+        step.work += deletions.len();
         deletions.retain(|deletion| !purged.contains(deletion));
         let users = BTreeSet::from_iter(deletions.iter().map(|(_, name)| name.clone()));
         purged.extend(deletions);
         purged.drain(..purged.len().saturating_sub(PURGED_MAX));
         if !users.is_empty() {
-            self.step.defer(Rest::Purge(Purge {
-                users,
-                search: Some(SessionPlace::default()),
-                found: BTreeSet::new(),
-            }));
+            step.defer(Rest::Purge(Purge { users, search: Some(SessionPlace::default()), found: BTreeSet::new() }));
         }
     }
+}
 
+impl Shard {
     pub(crate) fn purge_some(&mut self, mut purge: Purge, effects: &mut Vec<Effect>) {
         if let Some(place) = purge.search {
             let (some, next) = self.sessions.some(place);

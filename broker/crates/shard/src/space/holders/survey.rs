@@ -62,7 +62,10 @@ impl SessionSurvey {
     /// The results, by the index of a quota; `None` for the whole shard.
     pub fn results(&self, shard: &Shard) -> BTreeMap<Option<usize>, Surveyed> {
         let live_bytes = |quota: Option<usize>| {
-            quota.map_or_else(|| shard.session_live_bytes(), |number| shard.queues.totals().quotas.live_bytes(number))
+            quota.map_or_else(
+                || shard.queues.live_bytes(shard.step.version),
+                |number| shard.queues.totals().quotas.live_bytes(number),
+            )
         };
         self.tallies.iter().map(|(quota, tally)| (*quota, tally.results(live_bytes(*quota)))).collect()
     }

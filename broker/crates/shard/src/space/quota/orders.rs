@@ -5,6 +5,7 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 
 use super::{QuotaLimits, QuotaRecord, Quotas};
+use crate::legacy::levelling::Levelling;
 use crate::message_queue::PartitionId;
 use crate::queue_policy::Overflow;
 use crate::space::orders::Reclaim;
@@ -63,7 +64,7 @@ impl Shard {
         self.space.reserves.retain_quotas(|name| quotas.number_of(name).is_some());
         self.space.quotas.record = QuotaRecord { quotas, standings };
         if !counts_alike {
-            self.note_other_full_queues();
+            self.message_queues.note_other_full_queues(self.step.version);
             self.follow_prefixes();
             self.queues.begin_classifying(&self.space, &mut self.step);
             self.step.defer(Rest::Reclaim(Reclaim::CountRetained(None)));
@@ -77,7 +78,7 @@ impl Shard {
                 let Some(standing) = quotas.record.standings.get_mut(number) else { return };
                 let full_queues = limits.queues.full_queues.clone();
                 if standing.limits.replace(*limits).is_some_and(|old| old.queues.full_queues != full_queues) {
-                    self.note_other_full_queues();
+                    self.message_queues.note_other_full_queues(self.step.version);
                 }
             }
             _ if self.restore.is_open || self.step.version.has_lossless_space() => {}
@@ -87,7 +88,9 @@ impl Shard {
                     quotas.count(number, Overflow::DropOldest, dropped);
                 }
             }
-            QuotaOrder::ShrinkSessions { level_bytes, live_bytes } => self.level_quota(number, level_bytes, live_bytes),
+            QuotaOrder::ShrinkSessions { level_bytes, live_bytes } => {
+                Levelling::begin(Some(number), level_bytes, live_bytes, &self.queues, &mut self.step)
+            }
         }
     }
 }
