@@ -5,10 +5,8 @@
 
 use std::sync::Arc;
 
-use mqtt_model::cluster_version::ClusterVersion;
 use mqtt_model::identity::{ClientId, ConnectionId, NodeId, Principal, ShardId};
 use mqtt_model::message::{Message, QoS, Subscription};
-use mqtt_model::read_rules::ReadRules;
 use mqtt_model::shared_subscription::MessageLease;
 use smallvec::SmallVec;
 
@@ -205,9 +203,7 @@ pub enum ToCluster {
         epoch: u64,
         subscriptions: Vec<Subscription>,
     },
-    /// Which messages the shard keeps out of the queue of a persistent session; `None` for none. Not answered.
-    SetReadRules { connection: ConnectionId, client_id: ClientId, epoch: u64, rules: Option<ReadRules> },
-    /// What the client of a persistent session may read, from cluster version 8 on. The shard applies it in the order of the
+    /// What the client of a persistent session may read. The shard applies it in the order of the
     /// connection's commands. Answered by [`ToWorker::RightsReported`].
     ReportRights { connection: ConnectionId, report: Box<RightsReport> },
     /// UNSUBSCRIBE of a persistent session. Answered by [`ToWorker::Subscribed`].
@@ -555,8 +551,6 @@ pub enum ToWorker {
     CutOffAfter { ms: u64 },
     /// The answer to [`ToCluster::Reader`].
     Reader { connection: ConnectionId, number: u64, answer: Box<ReaderAnswer> },
-    /// The cluster version: before the node serves, and after each change.
-    ClusterVersion(ClusterVersion),
     /// Asks for the receivers of the broker's own messages. Answered by [`ToCluster::FoundReceivers`].
     FindReceivers { token: u64, messages: Vec<Message> },
 }

@@ -15,7 +15,7 @@ mod tests;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 pub(crate) use self::entry::decode_entry;
-pub use self::entry::{encode_entry, numbered_version};
+pub use self::entry::encode_entry;
 pub(crate) use self::read_rules::repeated_read_rules_outcome;
 pub use self::read_rules::{decode_read_rules, encode_read_rules, has_read_rules};
 pub use self::stored_record::{decode_identity, encode_identity, join_rejections, split_rejections};

@@ -1,4 +1,4 @@
-//! An entry in the log: the [`Entry`], then possibly a cluster version after 5, and then possibly the leader's unnumbered commands.
+//! An entry in the log: the [`Entry`], then possibly a cluster version, and then possibly the leader's unnumbered commands.
 
 use bytes::Bytes;
 use mqtt_model::cluster_version::ClusterVersion;
@@ -21,18 +21,10 @@ pub(super) enum Trailing {
     SetReadRules { client_id: ClientId, epoch: u64, rules: Option<ReadRules> },
 }
 
-/// The version that a leader names in a numbered [`Command::SetVersion`]. Release 0.5 reads none after 5 there.
-pub fn numbered_version(cluster_version: ClusterVersion) -> ClusterVersion {
-    cluster_version.min(ClusterVersion::NEWEST_NUMBERED)
-}
-
-/// The bytes of an entry for the log of `shard`. Once that has its [numbered version](numbered_version), each entry sets a later
-/// `cluster_version` until the shard has it. The `unnumbered` commands are left out before version 6.
+/// The bytes of an entry for the log of `shard`. Each entry sets a later `cluster_version` until the shard has it.
 pub fn encode_entry(shard: &Shard, entry: &Entry, cluster_version: ClusterVersion, unnumbered: Vec<Command>) -> Bytes {
     let version = cluster_version.max(shard.step.version);
-    if shard.step.version < numbered_version(version) {
-        encoded(entry)
-    } else if !unnumbered.is_empty() && version.has_holder_rule() {
+    if !unnumbered.is_empty() {
         encoded(&(entry, version, Vec::from_iter(unnumbered.into_iter().filter_map(Trailing::of))))
     } else if version > shard.step.version {
         encoded(&(entry, version))

@@ -43,10 +43,8 @@ fn golden_bytes_of_unnumbered_commands() {
 
 #[test]
 fn a_version_after_5_and_unnumbered_commands_follow_an_entry() {
-    let cases: [(_, _, &[u8], &[u8]); 9] = [
-        (V4, V5, &[], &[]),
-        (V4, V6, &[], &[]),
-        (V5, V5, &[], &[]),
+    let cases: [(_, _, &[u8], &[u8]); 7] = [
+        (V4, V8, &[6], &[6, 1, 1, 7]),
         (V5, V6, &[4], &[4, 1, 1, 7]),
         (V6, V5, &[], &[4, 1, 1, 7]),
         (V6, V6, &[], &[4, 1, 1, 7]),
@@ -62,7 +60,6 @@ fn a_version_after_5_and_unnumbered_commands_follow_an_entry() {
     }
     assert_eq!(decode_entry(&[9, 0]), Ok((ENTRY, vec![])));
     assert_eq!(decode_entry(&[9, 0, 4]), Ok((ENTRY, vec![Command::SetVersion(V6)])));
-    assert_eq!([V4, V5, V6].map(numbered_version), [V4, V5, V5]);
 }
 
 #[test]
