@@ -263,7 +263,7 @@ fn a_session_that_release_0_5_stored_under_a_token_belongs_to_the_user_of_that_t
     let (server, address) = (Server::start(web), plan.addresses[0]);
     let auth = format!("auth: {{ http: {{ url: 'http://{web}/', cache_seconds: 0 }} }}");
     let config = format!("{}data_dir: FOLDER/data\n{auth}", plan.config(0, 1));
-    let broker = Broker::start_at_version(tempfile::tempdir().unwrap(), &config, 7);
+    let broker = Broker::start(tempfile::tempdir().unwrap(), &config);
     let dial = |client_id: &str, token: &str| {
         let (user, password) = (Some(token.into()), Some("any".into()));
         mqtt_test_support::client::dial(address, &Connect { user, password, ..Connect::kept(V5, client_id) })
@@ -279,12 +279,9 @@ fn a_session_that_release_0_5_stored_under_a_token_belongs_to_the_user_of_that_t
     assert!(!is_resumed("of-0.5", &first));
     server.answers(200, ALLOW);
     assert!(!is_resumed("of-0.6", &first));
-    for is_finalized in [false, true] {
-        assert!(!is_finalized || broker.ctl(["finalize"]).output().unwrap().status.success());
-        for client_id in ["of-0.5", "of-0.6"] {
-            dial(client_id, &token("bob", "first")).refused(0x87, 5);
-            assert!(is_resumed(client_id, &token("ann", "renewed")), "{client_id}, finalized: {is_finalized}");
-        }
+    for client_id in ["of-0.5", "of-0.6"] {
+        dial(client_id, &token("bob", "first")).refused(0x87, 5);
+        assert!(is_resumed(client_id, &token("ann", "renewed")), "{client_id}");
     }
     let log = std::fs::read_to_string(broker.path("log")).unwrap();
     assert_eq!(

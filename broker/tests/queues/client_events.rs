@@ -146,20 +146,16 @@ fn access_rules_choose_the_events_of_a_reader() {
 
 #[test]
 #[ignore = "e2e/test processes"]
-fn events_begin_when_the_upgrade_is_finalized_and_an_assigned_client_id_leaves_no_state() {
+fn an_assigned_client_id_leaves_no_state() {
     let plan = Plan::new(1);
     let config = format!("{}data_dir: FOLDER/data\npresence: {{ emqx_events: true }}", plan.config(0, 1));
-    let (broker, address) = (&Broker::start_at_version(tempfile::tempdir().unwrap(), &config, 6), plan.addresses[0]);
+    let (broker, address) = (&Broker::start(tempfile::tempdir().unwrap(), &config), plan.addresses[0]);
     let mut watcher = subscriber(address, &Connect::clean(V5, ""), FILTER);
-    device(address, 0).disconnect();
     let _stays = device(address, 1);
-    until_count(broker, 1, 1);
-    watcher.nothing();
-    ctl(broker, "finalize");
-    assert_eq!(histories(&mut watcher, 2), [["connected"]; 2]);
+    assert_eq!(histories(&mut watcher, 1), [["connected"]]);
     connected(address, &Connect::clean(V5, "")).0.disconnect();
     assert_eq!(histories(&mut watcher, 2), [["connected", "normal"]]);
-    until_count(broker, 1, 1);
+    until_count(broker, 1, 0);
 }
 
 #[test]

@@ -74,26 +74,3 @@ fn a_restored_session_gets_the_rights_of_the_new_cluster_when_its_client_returns
     returned.disconnect();
     broker.until("both messages are queued", || growth(broker, address, "guest") == 2);
 }
-
-#[test]
-#[ignore = "e2e/test processes"]
-fn after_an_upgrade_a_partly_readable_subscription_is_not_suspended() {
-    let (folder, plan) = (tempfile::tempdir().unwrap(), Plan::new(1));
-    let acl = acl_setting(&folder, "acl", ACL);
-    let config = format!("{}data_dir: FOLDER/data\n{acl}", plan.config(0, 1));
-    let (broker, address) = (&Broker::start_at_version(tempfile::tempdir().unwrap(), &config, 5), plan.addresses[0]);
-    subscriber(address, &Connect::kept(V5, "absent"), "plant/#").disconnect();
-    assert_eq!(growth(broker, address, "absent"), 2);
-    let mut staying = subscriber(address, &Connect::kept(V5, "connected"), "plant/#");
-    ctl(broker, "finalize");
-    assert_eq!(growth(broker, address, "absent"), 2, "its rights are known only when its client returns");
-    staying.gets("readable");
-    staying.disconnect();
-    let (mut returned, _) = connected(address, &Connect::kept(V5, "absent"));
-    returned.gets("readable");
-    returned.gets("readable");
-    returned.disconnect();
-    for client_id in ["connected", "absent"] {
-        broker.until("only the readable message is queued", || growth(broker, address, client_id) == 1);
-    }
-}

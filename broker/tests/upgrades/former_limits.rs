@@ -17,8 +17,6 @@ fn the_kept_data_of_an_old_cluster_loses_the_defaults_that_its_file_lacks() {
     for release in Release::upgradable().filter(|release| !release.has_long_queues()) {
         let alone = Alone::new(&format!("{FILES}\nqueues: {{ messages_max: 100000 }}"));
         let broker = alone.start(&program(), releases::unpack(release.name));
-        until_limits(&broker, FORMER);
-        finalize(&broker);
         until_limits(&broker, [FORMER[0], UNLIMITED, UNLIMITED]);
         state::check(alone.address);
     }
@@ -61,7 +59,7 @@ fn a_backup_with_former_defaults_is_restored_without_them() {
 }
 
 /// Waits for these values of `messages_max`, `bytes_max` and `per_shard.queue_bytes_max`.
-pub(crate) fn until_limits(broker: &Broker, wanted: [u64; 3]) {
+fn until_limits(broker: &Broker, wanted: [u64; 3]) {
     broker.until(&format!("queues have the limits {wanted:?}"), || {
         let limits = broker.answer(get_queue_limits());
         limits.is_some_and(|has| [has.messages_max, has.bytes_max, has.per_shard.queue_bytes_max] == wanted)

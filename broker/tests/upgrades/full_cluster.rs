@@ -46,11 +46,11 @@ fn full_clusters_of_older_releases_are_upgraded_without_a_loss() {
     }
 }
 
-/// This build has filled the stores, by the rules of the release.
+/// This build has filled the stores, by the rules of the last release.
 #[test]
 #[ignore = "e2e/soak upgrades"]
 fn a_cluster_that_fills_before_it_is_finalized_loses_nothing_by_that() {
-    Release::all().filter(|release| release.has_long_queues()).for_each(|release| is_upgraded(release, &program()));
+    is_upgraded(Release::last(), &program());
 }
 
 fn is_upgraded(release: Release, previous: &Path) {
@@ -77,8 +77,12 @@ fn is_upgraded(release: Release, previous: &Path) {
     assert_eq!(before[DEVICES] == sent, release.has_space_rule(), "whether the session has all {sent} messages");
     assert_eq!(before[..DEVICES], [COMMANDS; DEVICES]);
 
-    (0..NODES).for_each(|number| cluster.restart(number));
-    assert_eq!(cluster.calm_lengths(), before, "after the roll");
+    if release == Release::last() {
+        (0..NODES).for_each(|number| cluster.restart(number));
+    } else {
+        cluster.restart_all();
+    }
+    assert_eq!(cluster.calm_lengths(), before, "before finalizing");
     cluster.finalize();
     assert_eq!(cluster.calm_lengths(), before, "after finalizing");
     assert_eq!(cluster.queue()["backlog"], jobs.len());
@@ -127,6 +131,12 @@ impl Cluster {
     fn restart(&mut self, number: usize) {
         let (_, folder) = self.brokers.remove(number).terminate();
         self.brokers.insert(number, self.spawn(number, &program(), folder));
+        self.until_whole();
+    }
+
+    fn restart_all(&mut self) {
+        let folders = Vec::from_iter(self.brokers.drain(..).map(Broker::kill));
+        self.brokers = (0..).zip(folders).map(|(number, folder)| self.spawn(number, &program(), folder)).collect();
         self.until_whole();
     }
 

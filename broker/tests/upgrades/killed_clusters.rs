@@ -3,6 +3,8 @@
 //! The last node of each was killed early, so it lags. Later, one node has logged a message while the others were stopped, so its log
 //! has an uncommitted tail. An archive has a folder `data/NUMBER` for each node. [`recording`] makes them.
 
+mod interrupted;
+mod mistaken_roll;
 mod recording;
 
 use std::collections::BTreeMap;
@@ -10,6 +12,7 @@ use std::net::SocketAddr;
 use std::ops::Range;
 use std::path::{Path, PathBuf};
 
+use mqtt_model::cluster_version::ClusterVersion;
 use mqtt_model::identity::ShardId;
 use mqtt_shard::Command;
 use mqtt_shard::space::SpaceCommand;
@@ -19,7 +22,7 @@ use mqtt_test_support::wire::{Connect, PUBACK, V5, answer};
 use tempfile::{TempDir, tempdir};
 
 use crate::upgrades::logs::{self, ShardLog};
-use crate::upgrades::nodes::{Nodes, json};
+use crate::upgrades::nodes::{FILES, Nodes, json};
 use crate::upgrades::reopening::{self, Origin};
 use crate::upgrades::state::{self, QOS_1, connect, session};
 use crate::upgrades::{long_queues, releases};
@@ -37,6 +40,9 @@ const FULL_STORE_BYTES: usize = 16 << 20;
 const BACKLOG: &str = "backlog";
 /// The file in the archive with the numbers of the messages that the release has kept of it, as `FIRST..END`.
 const BACKLOG_KEPT: &str = "data/backlog";
+
+/// The version that older data is raised to.
+const RAISED: u8 = ClusterVersion::OLDEST_SERVING.number();
 
 /// A recorded cluster.
 #[derive(Clone, Copy)]
@@ -117,27 +123,53 @@ impl Recording {
         if self.kind == Kind::FiveNodes { 5 } else { 3 }
     }
 
-    fn spawn(self, nodes: &Nodes, number: usize, program: &Path, folder: TempDir) -> Broker {
+    fn needs_migration(self) -> bool {
+        self.founder().cluster_version < RAISED
+    }
+
+    /// `url` is that of a database, which then has the data in place of the folder.
+    fn config(self, nodes: &Nodes, number: usize, url: Option<&str>) -> String {
         let store_bytes = if self.kind == Kind::Full { FULL_STORE_BYTES } else { 64 << 20 };
-        let store = format!("storage: {{ size_bytes: {store_bytes} }}");
-        let store = if self.founder().has_long_queues() { &store } else { "" };
+        let store = match url {
+            Some(url) => format!("storage: {{ url: \"{url}\", size_bytes: {store_bytes} }}"),
+            None if self.founder().has_long_queues() => format!("storage: {{ size_bytes: {store_bytes} }}"),
+            None => String::new(),
+        };
         let settings =
             format!("replication: {{ shards: 4, factor: 3 }}\n{store}\n{}", reopening::settings(self.founder()));
-        nodes.spawn(number, program, folder, self.nodes(), &settings)
+        let config = nodes.config(number, self.nodes(), &settings);
+        if url.is_some() { config.replace(FILES, "") } else { config }
+    }
+
+    fn spawn(self, nodes: &Nodes, number: usize, program: &Path, folder: TempDir) -> Broker {
+        Broker::spawn_program(program, folder, &self.config(nodes, number, None))
+    }
+
+    fn spawn_all(self, nodes: &Nodes, program: &Path, folders: Vec<TempDir>) -> Vec<Broker> {
+        (0..).zip(folders).map(|(number, folder)| self.spawn(nodes, number, program, folder)).collect()
+    }
+
+    /// Moves the data directory of each node out of the archive, into a folder for its broker.
+    fn take_folders(self, archive: &TempDir) -> Vec<TempDir> {
+        let take = |number| {
+            let folder = tempdir().unwrap();
+            std::fs::rename(directory(archive, number), folder.path().join("data")).unwrap();
+            folder
+        };
+        (0..self.nodes()).map(take).collect()
     }
 
     fn opens(self) {
         println!("opening {}", self.name());
-        let (archive, nodes, founder) = (releases::unpack(&self.name()), Nodes::new(self.nodes()), self.founder());
-        let spawn = |number| {
-            let folder = tempdir().unwrap();
-            std::fs::rename(directory(&archive, number), folder.path().join("data")).unwrap();
-            self.spawn(&nodes, number, &program(), folder)
-        };
-        let brokers = Vec::from_iter((0..self.nodes()).map(spawn));
-        until_whole(&brokers);
-        let (broker, address) = (&brokers[self.nodes() - 1], nodes.clients[self.nodes() - 1]);
-        assert_eq!(json(broker, "GET /api/v1/cluster")["cluster_version"], founder.cluster_version);
+        let (archive, nodes) = (releases::unpack(&self.name()), Nodes::new(self.nodes()));
+        self.check(&archive, &nodes, &self.spawn_all(&nodes, &program(), self.take_folders(&archive)));
+    }
+
+    /// The brokers have the oldest version that serves, or a later one of the recording, and everything that was acknowledged.
+    fn check(self, archive: &TempDir, nodes: &Nodes, brokers: &[Broker]) {
+        until_whole(brokers);
+        let (broker, address, founder) = (&brokers[self.nodes() - 1], nodes.clients[self.nodes() - 1], self.founder());
+        assert_eq!(json(broker, "GET /api/v1/cluster")["cluster_version"], founder.cluster_version.max(RAISED));
 
         if self.kind == Kind::Full {
             let kept = std::fs::read_to_string(archive.path().join(BACKLOG_KEPT)).unwrap();

@@ -1,9 +1,10 @@
 //! This build beside the programs and the data of releases.
 //!
-//! - [`rolling`]: a cluster of a release is upgraded, rolled back and finalized, and snapshots travel between the two.
+//! - [`rolling`]: a cluster of the last release is upgraded, rolled back and finalized, and snapshots travel between the two.
 //! - [`full_cluster`]: the same upgrade with full stores.
 //! - [`reopening`]: what a release has stored opens, and its log gives the recorded state.
-//! - [`killed_clusters`]: the same for clusters with a lagging follower and an uncommitted tail.
+//! - [`killed_clusters`]: the same for clusters with a lagging follower and an uncommitted tail; also if their migration is interrupted,
+//!   and after a roll that needed a stop.
 //! - [`former_limits`]: the limits that old clusters got by default are lifted.
 //! - [`first_release`]: what release 0.1 has stored is exported and restored.
 //! - [`backups`]: what the backups of this build have, and which release restores them.

@@ -153,13 +153,6 @@ fn keys_of_a_newer_format_in_redis_are_left_untouched() {
 
 #[test]
 #[ignore = "e2e/test upgrade"]
-fn a_peer_of_the_first_release_is_named() {
-    // Protocol 4, cluster 7, node 2 in its run 3; its name, address and version.
-    is_named(b"\x04\x01\x07\x02\x03\x05other\x03a:7\x050.1.0", "no link to other at a:7: it runs release 0.1");
-}
-
-#[test]
-#[ignore = "e2e/test upgrade"]
 fn a_peer_of_a_newer_protocol_is_named() {
     // Protocols 99 and from 98, no cluster, node 2 in its run 3, process 4; its name, address and version; a field of the future.
     is_named(

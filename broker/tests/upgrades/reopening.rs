@@ -46,9 +46,11 @@ fn older_releases_are_killed_and_their_stores_open() {
     }
 }
 
-/// Nothing is finalized, so the data also goes back once.
+/// Nothing is finalized, so the data also goes to the last release once.
 fn is_killed_and_reopened(release: Release, place: &str) {
-    let Some(previous) = releases::broker(release.name) else { return };
+    let Some((previous, last)) = releases::broker(release.name).zip(releases::broker(Release::last().name)) else {
+        return;
+    };
     let alone = Alone::new(&format!("{place}\n{}", settings(release)));
     let mut broker = alone.start(&previous, tempfile::tempdir().unwrap());
     state::store(&broker, alone.address);
@@ -56,7 +58,7 @@ fn is_killed_and_reopened(release: Release, place: &str) {
         long_queues::store(&broker, alone.address);
     }
     let _online = store_named(release, &broker, alone.address, "log");
-    for program in [program(), previous, program()] {
+    for program in [program(), last, program()] {
         broker = alone.start(&program, broker.kill());
     }
     state::check(alone.address);

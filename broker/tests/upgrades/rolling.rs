@@ -6,7 +6,6 @@ use std::rc::Rc;
 use std::time::{Duration, Instant};
 
 use mqtt_admin_api::cluster::finalize_cluster;
-use mqtt_shard::limits::UNLIMITED;
 use mqtt_test_support::broker::{Broker, PATIENCE, program};
 use mqtt_test_support::client::Client;
 use mqtt_test_support::ledger::client::{Dial, Wire};
@@ -19,9 +18,7 @@ use tokio::net::TcpStream;
 use tokio::sync::watch;
 
 use crate::upgrades::nodes::{Alone, FILES, Nodes, files, log, ready};
-use crate::upgrades::{
-    former_limits, long_queues, read_rules, rejections_and_terms, releases, state, stored_users, suspensions,
-};
+use crate::upgrades::{long_queues, read_rules, rejections_and_terms, releases, state, stored_users, suspensions};
 
 const NODES: usize = 3;
 const SHAPE: Shape = Shape { publishers: 2, persistent: 4, passing: 0, contended: 0, pace: Duration::from_millis(20) };
@@ -37,17 +34,7 @@ fn number(variable: &str, default: usize) -> usize {
 #[test]
 #[ignore = "e2e/test upgrade"]
 fn a_cluster_is_upgraded_rolled_back_and_finalized_under_load_and_loses_nothing() {
-    is_upgraded(Release::last());
-}
-
-#[test]
-#[ignore = "e2e/soak upgrades"]
-fn clusters_of_older_releases_are_upgraded_rolled_back_and_finalized() {
-    Release::older().for_each(is_upgraded);
-}
-
-fn is_upgraded(release: Release) {
-    let seed = number("UPGRADE_SEED", 1) as u64;
+    let (release, seed) = (Release::last(), number("UPGRADE_SEED", 1) as u64);
     println!("from release {}, with UPGRADE_SEED={seed}", release.name);
     let Some(previous) = releases::broker(release.name) else { return };
     let (report, acknowledged) = watch::channel(0);
@@ -56,19 +43,11 @@ fn is_upgraded(release: Release) {
     cluster.until_whole();
     let clients = cluster.nodes.clients.clone();
     state::store(&cluster.brokers[0], clients[0]);
-    if release.has_long_queues() {
-        long_queues::store(&cluster.brokers[0], clients[0]);
-    }
-    if release.has_read_rules() {
-        read_rules::store(&cluster.brokers[0], clients[0], "log");
-        rejections_and_terms::store(&cluster.brokers[0], clients[0], "log");
-    }
-    if release.has_stored_users() {
-        stored_users::store(&cluster.brokers[0], clients[0], "log");
-    }
-    if release.has_suspended_subscriptions() {
-        suspensions::store(&cluster.brokers[0], clients[0], "log");
-    }
+    long_queues::store(&cluster.brokers[0], clients[0]);
+    read_rules::store(&cluster.brokers[0], clients[0], "log");
+    rejections_and_terms::store(&cluster.brokers[0], clients[0], "log");
+    stored_users::store(&cluster.brokers[0], clients[0], "log");
+    suspensions::store(&cluster.brokers[0], clients[0], "log");
     let mut long = Numbered::subscribe(clients[0], "long", 32 << 10);
     long.publish(clients[1], 0..QUEUE_LIMIT + 10);
 
@@ -88,19 +67,11 @@ fn is_upgraded(release: Release) {
     let violations = history.violations();
     assert!(violations.is_empty(), "{} violations: {:?}", violations.len(), &violations[..violations.len().min(20)]);
     state::check(clients[1]);
-    if release.has_long_queues() {
-        long_queues::check(&cluster.brokers[1], clients[1]);
-    }
-    if release.has_read_rules() {
-        read_rules::check(&cluster.brokers[1], clients[1], "log");
-        rejections_and_terms::check(&cluster.brokers[1], clients[1], "log");
-    }
-    if release.has_stored_users() {
-        stored_users::check(&cluster.brokers[1], clients[1], "log");
-    }
-    if release.has_suspended_subscriptions() {
-        suspensions::check(&cluster.brokers[1], clients[1], "log");
-    }
+    long_queues::check(&cluster.brokers[1], clients[1]);
+    read_rules::check(&cluster.brokers[1], clients[1], "log");
+    rejections_and_terms::check(&cluster.brokers[1], clients[1], "log");
+    stored_users::check(&cluster.brokers[1], clients[1], "log");
+    suspensions::check(&cluster.brokers[1], clients[1], "log");
     cluster.outgrows_its_limits(long);
 }
 
@@ -131,10 +102,6 @@ impl Cluster {
         self.restart(0, &program());
         self.until_version(self.release.cluster_version);
         let broker = &self.brokers[1];
-        if !self.release.has_long_queues() {
-            let (status, refusal) = broker.call(DECLARE, DECLARATION);
-            assert!(status == 409 && refusal.to_string().contains("ctl finalize"), "{status} {refusal}");
-        }
         broker.until("it is finalized", || {
             broker.answer(finalize_cluster()).is_some_and(|done| done.cluster_version == u32::from(CLUSTER_VERSION))
         });
@@ -150,15 +117,10 @@ impl Cluster {
         self
     }
 
-    /// The finalized cluster loses the limits that it got by default, and keeps its class until that is deleted.
+    /// The finalized cluster keeps its class until that is deleted.
     fn outgrows_its_limits(&self, mut long: Numbered) {
         let (broker, address) = (&self.brokers[0], self.nodes.clients[0]);
-        let mut earlier_segments = Vec::new();
-        if self.release.has_long_queues() {
-            earlier_segments = broker.queue_segments();
-        } else {
-            former_limits::until_limits(broker, [UNLIMITED; 3]);
-        }
+        let earlier_segments = broker.queue_segments();
         long.publish(address, QUEUE_LIMIT + 10..QUEUE_LIMIT + 20);
         assert_eq!(broker.call("PUT /api/v1/queues", "{}").0, 200);
         broker.until("the shards know it", || !broker.ask("GET /api/v1/sessions").contains(r#""queue_class":"long""#));
@@ -254,21 +216,12 @@ fn a_new_cluster_has_the_newest_version() {
     }
 }
 
+/// The only replica of a shard moves from this build to the release, and on to this build.
 #[test]
 #[ignore = "e2e/test upgrade"]
 fn snapshots_travel_in_both_directions() {
-    snapshots_travel(Release::last());
-}
-
-#[test]
-#[ignore = "e2e/soak upgrades"]
-fn snapshots_travel_to_and_from_older_releases() {
-    Release::older().for_each(snapshots_travel);
-}
-
-/// The only replica of a shard moves from this build to the release, and on to this build.
-fn snapshots_travel(release: Release) {
     const ONE_REPLICA: &str = "replication: { shards: 1, factor: 1 }";
+    let release = Release::last();
     let Some(previous) = releases::broker(release.name) else { return };
     let nodes = Nodes::new(NODES);
     let start =

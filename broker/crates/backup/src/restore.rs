@@ -122,7 +122,7 @@ impl<R: Read> Batches<R> {
         while self.divided.is_empty() {
             match self.next_record()? {
                 Some(Record::Broadcast(broadcast)) => self.divided = self.divide(broadcast),
-                // The cluster may have version 4, whose nodes need not know the record.
+                // A restore that has begun at cluster version 4 has not counted the record.
                 Some(Record::Progress(_) | Record::Presence(_)) if !self.is_grouped => {}
                 other => return Ok(other),
             }

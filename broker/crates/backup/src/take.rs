@@ -5,7 +5,7 @@
 //! 3. The logs up to the cut are fetched at once, so that the nodes can purge them again.
 //! 4. The messages that are between two shards at the cut are taken from their outboxes.
 //! 5. One shard after the other is loaded, gets those messages, and is exported.
-//! 6. From cluster version 5 on, the queues that share messages follow, grouped by message.
+//! 6. The queues that share messages follow, grouped by message.
 
 use std::cell::Cell;
 use std::collections::{BTreeMap, BTreeSet};
@@ -102,23 +102,18 @@ impl<A: AsyncFn(BackupRequest) -> Result<BackupAnswer, Failure>> Backup<'_, A> {
         output: W,
         mut progress: impl FnMut(u64, u64),
     ) -> Result<Summary> {
-        let (mut arrivals, mut first) = (self.arrivals(cut).await?, Some(self.load(ShardId(0)).await?));
-        // Until an upgrade is finalized, the previous release must be able to restore the backup.
-        let groups = first.as_ref().is_some_and(|state| state.version().has_grouped_backups());
-        let mut writer = Writer::new(output, Header { format: groups.then_some(2), ..header })?;
+        let mut arrivals = self.arrivals(cut).await?;
+        let mut writer = Writer::new(output, Header { format: Some(2), ..header })?;
         let expected = cut.shards.iter().map(|shard| shard.records).sum();
         let mut tell =
             |writer: &Writer<W>| progress(writer.counts().records() - writer.counts().subscriptions, expected);
         let (mut queues, mut cache, shards) =
             (SharedQueues::default(), SegmentCache::default(), cut.shards.len() as u16);
         for shard in (0..shards).map(ShardId) {
-            let mut state = match first.take() {
-                Some(state) => state,
-                None => self.load(shard).await?,
-            };
+            let mut state = self.load(shard).await?;
             let refused = self.close(shard, &mut state, cut, arrivals.remove(&shard).unwrap_or_default()).await?;
             refused.into_iter().try_for_each(|record| writer.write(record))?;
-            let Export { pieces, shared } = state.export_with(&cut.catalog, groups);
+            let Export { pieces, shared } = state.export_with(&cut.catalog, true);
             for piece in pieces {
                 let parts = self.read(shard, piece.needs()).await?;
                 let records = piece.finish(&parts).with_context(|| damaged(shard))?;

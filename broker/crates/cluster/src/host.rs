@@ -15,7 +15,6 @@ mod frames;
 mod io;
 mod leader;
 mod leaders;
-mod legacy;
 mod losses;
 mod origin;
 pub(super) mod ports;
@@ -65,8 +64,6 @@ use self::ports::{LocalFuture, ShardHostDeps, Shards};
 use self::receiver::{PageRequest, Reader, Receiver};
 use self::replicas::Replicas;
 use self::session_queues::SessionRequest;
-use self::space::ScopeReport;
-use self::space::quotas::QuotaReport;
 pub use self::space::rule::{Contents, Holder};
 use crate::control::replica::Replica;
 use crate::control::status::{Overflows, Waiting};
@@ -215,22 +212,19 @@ impl ShardHost {
             ShardFrame::AskNextPage { shard, connection, query } => {
                 leaders.serve(from, shard, |led| led.asked_next_page(from, connection, query));
             }
-            ShardFrame::QueueLevel { bytes } => leaders.shared().levels.announced(from.node, bytes),
             ShardFrame::Capacity(capacity) => {
                 leaders.shared().stores.announced(from.node, capacity);
                 io.end_of_turn.ask();
             }
-            ShardFrame::Usage { shard, report } => leaders.reported(from, shard, ScopeReport::Store(*report)),
-            ShardFrame::QuotaUsage { shard, usage } => {
-                leaders.reported(from, shard, ScopeReport::Quota(QuotaReport { usage: *usage, holders: None }));
-            }
-            ShardFrame::HolderUsage { shard, report, holders } => {
-                leaders.reported(from, shard, report.with_holders(holders))
-            }
             ShardFrame::PayerUsage { shard, report, holders, payers } => {
                 leaders.reported(from, shard, report.with_holders(HolderUsage { payers: Some(*payers), ..holders }))
             }
-            ShardFrame::NominalRoom { .. } => {}
+            // Only a node of release 0.7 sends these, and none of them is needed.
+            ShardFrame::QueueLevel { .. }
+            | ShardFrame::Usage { .. }
+            | ShardFrame::QuotaUsage { .. }
+            | ShardFrame::HolderUsage { .. }
+            | ShardFrame::NominalRoom { .. } => {}
             // Without an answer the other leader asks again.
             ShardFrame::AskMembers { shard, asker, token, client_ids } => {
                 if let Some(busy) = leaders.with(shard, |led| led.busy_members(client_ids)) {
@@ -370,16 +364,9 @@ impl Shards for ShardHost {
                     leader.borrow_mut().presence_routed(receivers);
                 }
             }
-            ToCluster::SetReadRules { client_id, epoch, rules, .. } => {
-                if self.io.deps.directory.cluster_version().has_read_rules() {
-                    request(shard_of(&client_id), Command::SetReadRules { client_id, epoch, rules }, ReplyTo::Nobody);
-                }
-            }
             ToCluster::ReportRights { connection, report } => {
-                if self.io.deps.directory.cluster_version().has_suspended_subscriptions() {
-                    let shard = shard_of(&report.client_id);
-                    request(shard, RightsCommand::Report(*report).into(), ReplyTo::Rights(connection));
-                }
+                let shard = shard_of(&report.client_id);
+                request(shard, RightsCommand::Report(*report).into(), ReplyTo::Rights(connection));
             }
             ToCluster::Subscribe { connection, token, client_id, epoch, subscriptions } => {
                 let reply_to = ReplyTo::Subscribe { connection, token };
@@ -412,18 +399,13 @@ impl Shards for ShardHost {
                     ReplyTo::Nobody,
                 );
             }
-            ToCluster::CountOlder { connection, client_id }
-                if self.io.deps.directory.cluster_version().has_session_queue_first() =>
-            {
+            ToCluster::CountOlder { connection, client_id } => {
                 let shard = shard_of(&client_id);
                 request(
                     shard,
                     Command::MessageQueues(QueueCommand::CountOlder(client_id)),
                     ReplyTo::CountOlder(connection),
                 );
-            }
-            ToCluster::CountOlder { connection, .. } => {
-                self.io.to_worker(connection, ToWorker::CountedOlder { connection, count: Some(0) });
             }
             ToCluster::Reader { connection, number, request } => self.serve_reader(connection, number, *request),
             ToCluster::Chosen { token, chosen } => match self.leaders.awaiting(token) {
@@ -467,7 +449,6 @@ impl Shards for ShardHost {
     fn link_up(&self, peer: NodeIncarnation) {
         self.io.link_up(peer);
         self.origin().link_up(peer.node);
-        self.leaders.shared().levels.link_up(peer.node);
         self.leaders.shared().stores.link_up(&self.io, peer.node);
         self.leaders.each(|leader| leader.link_up(peer));
         self.io.end_of_turn.ask();

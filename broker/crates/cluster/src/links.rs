@@ -4,7 +4,7 @@
 
 pub mod dialer;
 pub mod frames;
-mod incompatible;
+pub(crate) mod incompatible;
 pub mod link;
 pub mod net;
 pub mod pace;

@@ -21,6 +21,7 @@ mod joining;
 mod lag;
 mod lease;
 mod membership;
+mod migration;
 mod pauses;
 mod readiness;
 mod stall;
@@ -49,10 +50,11 @@ mod status;
 mod upgrade;
 pub mod users;
 
-use std::cell::{OnceCell, RefCell};
+use std::cell::{Cell, OnceCell, RefCell};
 use std::rc::{Rc, Weak};
 use std::time::Duration;
 
+use mqtt_model::cluster_version::ClusterVersion;
 use mqtt_model::identity::{GroupId, NodeId, NodeIncarnation};
 use mqtt_replication::LOOK;
 use mqtt_runtime::clock::Clock;
@@ -90,6 +92,8 @@ struct ClusterNode {
     clock: Clock,
     host: OnceCell<Rc<dyn Shards>>,
     end_of_turn: EndOfTurn,
+    /// The cluster version that the links and the shards were last told.
+    followed_version: Cell<Option<ClusterVersion>>,
 
     workers: RefCell<workers::LocalWorkers>,
     routes: RefCell<Routes<Wait>>,
@@ -134,6 +138,7 @@ impl ClusterNode {
             clock: world.clock.clone(),
             host: OnceCell::new(),
             end_of_turn: EndOfTurn::default(),
+            followed_version: Cell::default(),
             workers: RefCell::new(workers::LocalWorkers::new(world.to_workers.clone())),
             routes: RefCell::new(Routes::new(world.to_workers.len() as u16)),
             forwards: RefCell::default(),
@@ -193,6 +198,7 @@ impl ClusterNode {
         self.spawn(|this| this.beat_loop(first_beat));
         self.spawn(|this| this.lease_loop(first_beat));
         self.spawn(|this| this.join_loop(first_beat));
+        self.spawn(|this| this.migration_loop(first_beat));
         if self.config.listen.is_some() {
             self.spawn(|this| this.route_lock_loop(first_beat));
         }

@@ -219,8 +219,6 @@ pub(crate) const STALLED_NAMED_MAX: usize = 5;
 /// Milliseconds that clients stay connected to a node that has lost the majority, in case it regains it (K3), unless the cluster
 /// thread names another time.
 pub const CUT_OFF_MS: u64 = 1_600;
-/// Within this time, all nodes and shards have a cluster version that one node has learnt.
-pub(crate) const VERSION_SPREAD_MS: u64 = 2_000;
 /// Ticks of one revolution of a worker's timer wheel.
 pub const WHEEL_TICKS: u32 = 1024;
 /// Bytes of a worker's read buffer, which is the most that one read returns.

@@ -1,7 +1,8 @@
 //! The cluster version: which formats the nodes of a cluster write, and by which rules its state machines apply entries.
 //!
-//! It belongs to the cluster, not to the program. A newer release behaves as the older one until an administrator finalizes the
-//! upgrade, so the two can run side by side, and going back works. `CONTRIBUTING.md` says how to add a version.
+//! It belongs to the cluster, not to the program. A release behaves as the previous one until an administrator finalizes the
+//! upgrade, so the two can run side by side, and going back works. Data of still earlier versions is migrated before it is used.
+//! `CONTRIBUTING.md` says how to add a version.
 //!
 //! Code never compares versions. It asks for a capability of the table in `cluster_version/capabilities.rs`.
 
@@ -37,7 +38,7 @@ impl ClusterVersion {
     /// All versions, the oldest first.
     pub const ALL: [ClusterVersion; 8] =
         [Self::V2, Self::V3, Self::V4, Self::V5, Self::V6, Self::V7, Self::V8, Self::V9];
-    /// The oldest version that this release supports.
+    /// The oldest version whose data this release opens.
     pub const OLDEST: ClusterVersion = Self::ALL[0];
     /// The newest version that this release supports.
     pub const NEWEST: ClusterVersion = Self::ALL[Self::ALL.len() - 1];

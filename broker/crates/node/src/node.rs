@@ -454,7 +454,7 @@ fn policy(config: &Config) -> Result<Policy> {
 /// The version at which a test has this node found its cluster. Release builds found only the newest.
 fn version_of_tests() -> Option<ClusterVersion> {
     let number = std::env::var("MQTT_TEST_CLUSTER_VERSION").ok().filter(|_| cfg!(debug_assertions))?;
-    ClusterVersion::from_number(number.parse().ok()?)
+    ClusterVersion::from_number(number.parse().ok()?).filter(|version| !version.needs_migration())
 }
 
 fn peer_files(peers: &Peers) -> TlsFiles {

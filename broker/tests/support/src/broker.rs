@@ -66,7 +66,7 @@ impl Broker {
         Broker::spawn_by(command, folder, config).ready()
     }
 
-    /// The same for a broker that founds its cluster at an older version.
+    /// The same for a broker that founds its cluster at the version of the previous release.
     pub fn start_at_version(folder: tempfile::TempDir, config: &str, version: u8) -> Broker {
         let broker = Broker::spawn_at_version(&program(), folder, config, version).ready();
         broker.until_version(version);

@@ -28,12 +28,12 @@ impl Release {
         })
     }
 
-    /// The releases whose data opens and whose clusters roll: all but the first.
+    /// The releases whose data opens: all but the first.
     pub fn upgradable() -> impl Iterator<Item = Release> {
         Self::all().skip(1)
     }
 
-    /// The upgradable releases before the last one.
+    /// The upgradable releases before the last one. Their clusters are stopped for the upgrade.
     pub fn older() -> impl Iterator<Item = Release> {
         Self::upgradable().filter(|release| *release != Self::last())
     }

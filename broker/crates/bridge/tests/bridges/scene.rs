@@ -23,8 +23,6 @@ pub(crate) const COLUMNS: &str = "columns: { topic: topic, n: json.n }";
 pub(crate) struct Scene<D = Postgres> {
     /// `None` only while it is started again.
     broker: Option<Broker>,
-    /// The cluster version of the broker; `None`: the newest.
-    version: Option<u8>,
     pub address: SocketAddr,
     /// The lines of the broker's configuration that admit clients.
     pub listener: String,
@@ -66,13 +64,7 @@ impl Scene {
     /// `flags` are further ones of `ctl queue declare`.
     pub(crate) fn new(flags: &str) -> Scene {
         let database = Postgres::start();
-        Scene { url: database.own_url(), ..Scene::start(database, None, flags) }
-    }
-
-    /// With a broker of an older cluster version.
-    pub(crate) fn at_version(version: u8, flags: &str) -> Scene {
-        let database = Postgres::start();
-        Scene { url: database.own_url(), ..Scene::start(database, Some(version), flags) }
+        Scene { url: database.own_url(), ..Scene::with(database, flags) }
     }
 
     #[track_caller]
@@ -106,13 +98,9 @@ impl Scene {
 impl<D> Scene<D> {
     /// With another target than a database, or with none.
     pub(crate) fn with(database: D, flags: &str) -> Scene<D> {
-        Scene::start(database, None, flags)
-    }
-
-    fn start(database: D, version: Option<u8>, flags: &str) -> Scene<D> {
         let address = free_address();
         let listener = format!("listeners: [{{ url: \"mqtt://{address}\", allow_anonymous: true }}]");
-        let mut scene = Scene { broker: None, version, address, listener, url: String::new(), database };
+        let mut scene = Scene { broker: None, address, listener, url: String::new(), database };
         scene.start_broker(tempfile::tempdir().unwrap(), "");
         scene.ctl("queue declare failed --dead-letters --partitions 1 --group alarm --group later --metadata");
         scene.declare(flags);
@@ -131,10 +119,7 @@ impl<D> Scene<D> {
              {}\n{more}",
             self.listener
         );
-        self.broker = Some(match self.version {
-            Some(version) => Broker::start_at_version(folder, &config, version),
-            None => Broker::start(folder, &config),
-        });
+        self.broker = Some(Broker::start(folder, &config));
     }
 
     pub(crate) fn broker(&self) -> &Broker {

@@ -98,7 +98,7 @@ impl QueueFile {
     pub(crate) fn policy_for(&self, control: &Control, node: &str, has_founded: bool) -> QueuePolicy {
         let (records, mut policy) = (&control.queue_files, control.queues.clone());
         let is_written = |name: &str| self.keys.0.contains_key(name);
-        if records.is_empty() && !self.applied_at.is_some_and(ClusterVersion::has_long_queues) {
+        if records.is_empty() && self.applied_at.is_none() {
             copy(&without_former_defaults(policy.clone()), &mut policy, |name| !is_written(name));
         }
         let is_known = records.contains_key(node) || records.values().any(|keys| *keys == self.keys);

@@ -48,7 +48,7 @@ pub(crate) struct ProbeAnswer {
 pub(crate) enum ControlRequest {
     /// Become a member, or start a new incarnation of one.
     Join(Joiner),
-    /// Renew the lease.
+    /// Renew the lease. Only a node of release 0.7 sends this, until it knows the version of the cluster that it has joined.
     Renew(NodeIncarnation, Report),
     /// This incarnation ends now and serves no more clients.
     IncarnationEnded(NodeIncarnation),
@@ -115,14 +115,14 @@ pub(crate) enum ControlRequest {
         /// The position of the configuration.
         configuration: Position,
     },
-    /// Raise the cluster version. Sent only once every member is known to support it, and so to know this request.
+    /// Raise the cluster version. Sent only once every member is known to support it.
     SetVersion {
         /// The new version.
         version: ClusterVersion,
         /// The version of the control state whose members were checked.
         checked: u64,
     },
-    /// Add or change a message queue. Sent only from cluster version 4 on, as is the next.
+    /// Add or change a message queue.
     DeclareQueue {
         /// The queue.
         declaration: Box<Declaration>,
@@ -131,15 +131,15 @@ pub(crate) enum ControlRequest {
     },
     /// Delete a message queue.
     DeleteQueue(QueueId),
-    /// Change the restore of a backup. Sent only from cluster version 4 on.
+    /// Change the restore of a backup.
     Restore(RestoreStep),
-    /// Asks for the version of the control state, which a majority confirms. This and the next need link protocol 6.
+    /// Asks for the version of the control state, which a majority confirms.
     ReadVersion,
     /// To the leader of a shard: where is it? With `true`, it pauses its relays to other shards for a moment; with `false`, it resumes them.
     Position(ShardId, bool),
     /// To one node: a request about its captures for the backup with this number.
     Capture(u64, CaptureRequest),
-    /// Add or lift bans. Sent only from cluster version 4 on, as is the next.
+    /// Add or lift bans.
     ChangeBans {
         /// The change.
         change: BanChange,
@@ -148,14 +148,14 @@ pub(crate) enum ControlRequest {
     },
     /// To one node: it answers once its workers enforce the bans of this version of the control state.
     AwaitBans(u64),
-    /// Change the suspension of a member. Sent only from cluster version 5 on.
+    /// Change the suspension of a member.
     Suspension(NodeIncarnation, SuspensionStep),
-    /// To one node: it answers at once. This needs link protocol 8.
+    /// To one node: it answers at once.
     Probe {
         /// Makes the packets as large as the network should carry.
         padding: Bytes,
     },
-    /// Takes the place of [`ControlRequest::Renew`] from cluster version 6 on.
+    /// Renew the lease, and report the links.
     RenewWithLinks {
         origin: NodeIncarnation,
         report: Report,
@@ -163,11 +163,11 @@ pub(crate) enum ControlRequest {
         /// The digest of the last overview that the sender got.
         known_overview: Option<u64>,
     },
-    /// To the leader of a shard: a question about its users. Sent only from cluster version 7 on, as is the next.
+    /// To the leader of a shard: a question about its users.
     QueryUsers(ShardId, UserQuery),
     /// To one node: it applies the changes of a shard's users to its connections, up to this position of their feed.
     FollowUsers(ShardId, u64),
-    /// Lock or unlock the routes of shards. Sent only from cluster version 7 on, as is the next.
+    /// Lock or unlock the routes of shards.
     RouteLocks(RouteLockStep),
     /// To one node: it answers once it has applied this version of the control state.
     AwaitVersion(u64),

@@ -60,9 +60,9 @@ pub(super) enum ShardFrame {
     AskOutboxes { shard: ShardId, number: u64, scope: Scope },
     /// Answers `AskOutboxes`.
     OutboxesKept { shard: ShardId, number: u64 },
-    /// From a leader to an incarnation of a node: a message leased to a member of a shared subscription there.
+    /// `LeasesOut` with one message. Only a node of release 0.7 sends it.
     LeaseOut { shard: ShardId, to: Incarnation, number: u64, message: Message },
-    /// Answers `LeaseOut`: everything up to this number has arrived.
+    /// Answers `LeasesOut`: everything up to this number has arrived.
     Leased { shard: ShardId, to: Incarnation, number: u64 },
     /// To a node: asks it to answer when everything that its workers have read until now has arrived.
     AskArrivals { number: u64 },
@@ -76,22 +76,21 @@ pub(super) enum ShardFrame {
     AskReaders(Question),
     /// Answers `AskReaders`.
     ReadersTook { shard: ShardId, numbers: Vec<u64> },
-    /// To all nodes, when it has changed: the bytes that the queues of a shard may take on the sender. From link protocol 6 on, as are
-    /// the next.
+    /// Unused; it keeps its number.
     QueueLevel { bytes: u64 },
     /// To a leader: a question about a partition of a message queue. The answer repeats `read`.
     AskPartition { shard: ShardId, read: u64, partition: PartitionId, query: Query },
     /// Answers `AskPartition`.
     Partition { read: u64, answer: QueryAnswer },
-    /// To all nodes, when it has changed: what the sender's store can take. From link protocol 7 on, as is the next.
+    /// To all nodes, when it has changed: what the sender's store can take.
     Capacity(Capacity),
-    /// From a leader to all nodes, when it has changed.
+    /// Unused; it keeps its number.
     Usage { shard: ShardId, report: Box<Report> },
-    /// To a leader: asks which of these filters match retained messages. From link protocol 7 on, as is the next.
+    /// To a leader: asks which of these filters match retained messages.
     Survey { shard: ShardId, number: u64, filters: Vec<Arc<str>> },
     /// Answers `Survey`, for each filter.
     Surveyed { shard: ShardId, number: u64, may_match: Vec<bool> },
-    /// To a leader: asks which new connections have to wait for wills. From link protocol 7 on, as are the next.
+    /// To a leader: asks which new connections have to wait for wills.
     AskWills { shard: ShardId, question: WillQuestion },
     /// Answers `AskWills`.
     Wills { shard: ShardId, answer: WillAnswer },
@@ -99,32 +98,31 @@ pub(super) enum ShardFrame {
     AskCloses { shard: ShardId, number: u64 },
     /// Answers `AskCloses`.
     ClosesStored { shard: ShardId, number: u64 },
-    /// To a leader: a reader asks for its next page. From link protocol 7 on, as is the next.
+    /// To a leader: a reader asks for its next page.
     AskNextPage { shard: ShardId, connection: ConnectionId, query: PageQuery },
     /// Answers `AskNextPage` of the reader with this number.
     NextPage { connection: ConnectionId, number: u64, answer: PageAnswer },
-    /// From a leader to all nodes, when it has changed and at intervals. From link protocol 7 on.
+    /// Unused; it keeps its number.
     QuotaUsage { shard: ShardId, usage: Box<QuotaUsage> },
-    /// From a leader that is applying entries, at intervals: the commands from this number on wait behind those. From link protocol 8 on.
+    /// From a leader that is applying entries, at intervals: the commands from this number on wait behind those.
     Progress { shard: ShardId, next: u64 },
-    /// Takes the place of `Usage` and `QuotaUsage` from cluster version 6 on.
+    /// Unused; it keeps its number.
     HolderUsage { shard: ShardId, report: Box<ScopeReport>, holders: HolderUsage },
     /// Goes to the nodes of `via`, the last one first, and then back to its origin. On each link it follows what was delivered before.
-    /// From link protocol 9 on.
     Fence { origin: NodeIncarnation, key: u64, via: Vec<NodeId> },
-    /// Takes the place of `HolderUsage` from cluster version 7 on, which the next need too.
+    /// From a leader to all nodes, when it has changed: its report on the store or on a quota.
     PayerUsage { shard: ShardId, report: Box<ScopeReport>, holders: HolderUsage, payers: Box<PayerUsage> },
-    /// Only nodes of releases 0.6 and 0.7 send and read this.
+    /// Unused; it keeps its number.
     NominalRoom { bytes: u64 },
     /// To a leader, from that of `asker`: asks which of these members of shared subscriptions have enough to read for now.
     AskMembers { shard: ShardId, asker: ShardId, token: u64, client_ids: Vec<ClientId> },
     /// Answers `AskMembers`, from the leader of shard `of`.
     BusyMembers { shard: ShardId, of: ShardId, token: u64, client_ids: Vec<ClientId> },
-    /// Takes the place of several `LeaseOut`, whose numbers begin with `first`.
+    /// From a leader to an incarnation of a node: messages leased to members of shared subscriptions there, numbered from `first`.
     LeasesOut { shard: ShardId, to: Incarnation, first: u64, messages: Vec<EncodedMessage> },
     /// From a leader to all nodes, at intervals: messages of its queues wait until members settle others.
     AwaitsSettlements { shard: ShardId },
-    /// From a leader to the node of a connection: asks for a whole report of its rights. From cluster version 8 on.
+    /// From a leader to the node of a connection: asks for a whole report of its rights.
     AskRights { connection: ConnectionId, epoch: u64 },
 }
 

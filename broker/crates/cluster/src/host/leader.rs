@@ -37,7 +37,7 @@ use mqtt_model::identity::{NodeId, NodeIncarnation, ShardId};
 use mqtt_replication::{Group, Position};
 use mqtt_runtime::latency::Latencies;
 use mqtt_shard::limits::UNFINISHED_PAGE_ITEMS;
-use mqtt_shard::wire::{encode_entry, numbered_version};
+use mqtt_shard::wire::encode_entry;
 use mqtt_shard::{ClientEpoch, Command, Effect, Entry, Outcome, Refusal, SessionPlace, Shard};
 use tokio::time::Instant;
 
@@ -61,7 +61,6 @@ use self::withholding::Withholding;
 use crate::control::status::Overflows;
 use crate::host::frames::ShardFrame;
 use crate::host::io::Io;
-use crate::host::legacy::disk_budget::Levels;
 use crate::host::origin::{LeaderRequest, OriginPort, ReplyTo};
 use crate::host::space::Stores;
 use crate::limits::ROUTE_PAGES_PER_TURN;
@@ -98,7 +97,6 @@ pub(super) struct Shared {
     pub commits: Latencies,
     pub overflows: Overflows,
     pub large_answers: LargeAnswers,
-    pub levels: Levels,
     pub stores: Stores,
     /// The shards that are doing what has fallen due.
     pub expiring: BTreeSet<ShardId>,
@@ -424,9 +422,7 @@ impl Leader {
     /// Tells the origins whose commands wait behind others that the shard is slow, and has not failed.
     fn report_progress(&mut self) {
         let waiting = self.group.with(|state| self.proposals.take_waiting_origins(state));
-        for (origin, next) in
-            waiting.into_iter().filter(|_| self.io.deps.directory.cluster_version().has_progress_reports())
-        {
+        for (origin, next) in waiting {
             self.io.send_to(origin, ShardFrame::Progress { shard: self.shard, next });
         }
     }
@@ -461,17 +457,13 @@ impl Leader {
         });
         differences.into_iter().flatten().for_each(|command| self.submit(command));
         self.propose_catalog();
-        let budget = self.shared.borrow().levels.proposal(&self.io, &self.group);
-        budget.into_iter().for_each(|command| self.submit(command));
         self.tick_space();
     }
 
-    /// Proposes the cluster version, if the shard has an older one. A version that no command can name follows the entry of this one, so
-    /// an idle shard gets it too.
+    /// Every entry sets the cluster version if the shard has an older one. This gives an idle shard an entry.
     fn propose_version(&self) {
-        let version = self.io.deps.directory.cluster_version();
-        if self.read(Shard::version) < version {
-            self.submit(Command::SetVersion(numbered_version(version)));
+        if self.read(Shard::version) < self.io.deps.directory.cluster_version() {
+            self.submit(Command::Tick);
         }
     }
 

@@ -6,12 +6,15 @@ use std::cell::{RefCell, RefMut};
 use std::collections::BTreeMap;
 use std::rc::Rc;
 
+use mqtt_model::cluster_version::ClusterVersion;
 use mqtt_model::identity::{ClientId, GroupId, NodeId, NodeIncarnation, ShardId};
 use mqtt_replication::{Group, Position, Stepping};
-use mqtt_shard::{Command, Effect, Outcome, Shard};
+use mqtt_shard::wire::encode_entry;
+use mqtt_shard::{Command, Effect, Entry, Outcome, Shard};
 use tokio::time::{Instant, sleep};
 
 use crate::control::replica::{Replica, replica_of};
+use crate::host::TICK;
 use crate::host::frames::ShardFrame;
 use crate::host::io::Io;
 use crate::host::leader::{Leader, Shared};
@@ -76,6 +79,10 @@ impl Leaders {
             let term = now.ready.then_some(now.term);
             if term != self.with(shard, |leader| leader.term()) {
                 self.resign(shard);
+                if term.is_some() && group.with(Shard::version).needs_migration() {
+                    migrate(shard, &group, self.io.deps.clock.cluster_ms()).await;
+                    continue;
+                }
                 if let Some(term) = term {
                     let (io, origin, shared) = (self.io.clone(), self.origin.clone(), self.shared.clone());
                     self.replicas.update(shard, |hosted| hosted.is_led = true);
@@ -194,7 +201,6 @@ impl Leaders {
 
     /// Measures this node's store.
     pub(super) fn measure(&self) {
-        self.shared().levels.measure(&self.io, &self.replicas);
         self.shared().stores.measure(&self.io, &self.replicas);
     }
 
@@ -232,5 +238,19 @@ impl Leaders {
     pub(super) fn begin_incarnation(&self) {
         self.shared().large_answers = Default::default();
         self.each(Leader::begin_incarnation);
+    }
+}
+
+/// Tries to raise the log of an older release, or a new one, by an entry without commands. The shard has no [`Leader`] until that is applied.
+async fn migrate(shard: ShardId, group: &Group<Shard>, now_ms: u64) {
+    let (entry, version) = (Entry { now_ms, commands: Vec::new() }, ClusterVersion::OLDEST_SERVING);
+    match group.propose(group.with(|state| encode_entry(state, &entry, version, Vec::new()))).await {
+        Ok(()) => {
+            tracing::debug!(shard = shard.0, cluster_version = version.number(), "raised the version of the shard")
+        }
+        Err(error) => {
+            tracing::debug!(shard = shard.0, %error, "the version of the shard was not raised");
+            sleep(TICK).await;
+        }
     }
 }

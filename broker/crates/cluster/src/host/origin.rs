@@ -209,7 +209,6 @@ impl Origin {
     pub(super) fn may_piggyback(&self, shard: ShardId, commands: &[(u64, Command)]) -> bool {
         commands.iter().all(|(_, command)| is_settlement(command))
             && defers_settlements(self.io.deps.commit_delay)
-            && self.io.deps.directory.cluster_version().has_lease_batches()
             && !self.streams.get(&shard).is_some_and(CommandStream::are_settlements_awaited)
     }
 
@@ -279,10 +278,9 @@ impl Origin {
         let of_token = name.and_then(|name| directory.user_of_token(name, &client_id));
         let is_own = |asking: &Owner| of_token.is_some() && asking.user() == of_token.as_ref();
         match open.owner.clone().filter(is_own) {
-            Some(to) if directory.cluster_version().has_suspended_subscriptions() => {
+            Some(to) => {
                 self.push(shard, RightsCommand::RenameOwner { client_id, from: owner, to }.into(), ReplyTo::Nobody);
             }
-            Some(_) => open.owner = Some(owner),
             None if directory.is_removed_user(name) => {
                 // A token is a secret.
                 let user = of_token.as_deref().or(name);

@@ -257,13 +257,13 @@ pub(crate) trait Shards {
     /// How far this node's store is from dropping or refusing messages; `None` without the space rule.
     fn outlook(&self) -> Option<mqtt_shard::space::Outlook>;
 
-    /// What takes the space of this node's store; `None` before cluster version 6.
+    /// What takes the space of this node's store; `None` without a plan.
     fn contents(&self) -> Option<super::Contents>;
 
     /// The usage of the quotas in this node's configuration, as far as it is known.
     fn quota_outlooks(&self) -> Vec<QuotaOutlook>;
 
-    /// Whether a node has announced that its store is full. None does before cluster version 5.
+    /// Whether a node has announced that its store is full.
     fn is_store_full(&self, node: NodeId) -> bool;
 
     /// Figures of the shards that this node leads.

@@ -180,10 +180,8 @@ impl Receiver {
         }
         for read in reads {
             match self.reads.release(read) {
-                Some(filter) if self.io.deps.directory.cluster_version().has_surveys() => {
-                    self.surveys.join(read, filter)
-                }
-                _ => self.reads.queue(read),
+                Some(filter) => self.surveys.join(read, filter),
+                None => self.reads.queue(read),
             }
             self.io.end_of_turn.ask();
         }

@@ -99,13 +99,10 @@ impl ShardHost {
                     let _ = answer.send(peek.unwrap_or(Peek::Unknown));
                 });
             }
-            SessionRequest::Remove(client_id, removal, answer) => match self.io.deps.directory.cluster_version() {
-                version if !version.has_queue_removal() => _ = answer.send(Err(version)),
-                _ => {
-                    let shard = self.io.shard_of_client(&client_id);
-                    self.origin().administer(shard, Command::DropQueued { client_id, removal }, answer, Ok);
-                }
-            },
+            SessionRequest::Remove(client_id, removal, answer) => {
+                let shard = self.io.shard_of_client(&client_id);
+                self.origin().administer(shard, Command::DropQueued { client_id, removal }, answer, Ok);
+            }
         }
     }
 

@@ -23,7 +23,7 @@ use crate::host::io::Io;
 use crate::host::replicas::Replicas;
 
 /// Queues leave one part in so many of the room to segments that wait to be removed, and to growth until the next limit is in force.
-pub(super) const SLACK_PARTS: u64 = 8;
+const SLACK_PARTS: u64 = 8;
 /// Other files have *crowded out* the queues if they leave less than one part in so many of the room, and less than so many bytes.
 const CROWDED_PARTS: u64 = 4;
 const CROWDED_BYTES: u64 = 128 << 20;
@@ -75,9 +75,9 @@ pub(super) struct Report {
     pub usage: Usage,
     /// Measured only while a store is filling.
     pub sessions: Option<SessionSizes>,
-    /// From cluster version 6 on. They are sent beside the report.
+    /// They are sent beside the report.
     #[serde(skip)]
-    pub holders: Option<HolderUsage>,
+    pub holders: HolderUsage,
 }
 
 /// A leader's report on the store or on a quota.
@@ -126,8 +126,7 @@ struct Store {
 #[derive(Clone, Copy)]
 struct Size {
     live_bytes: u64,
-    /// From cluster version 6 on.
-    snapshot_bytes: Option<u64>,
+    snapshot_bytes: u64,
 }
 
 /// What publishers have lately asked of the stores.
@@ -156,22 +155,17 @@ impl ScopeReport {
     }
 
     pub(super) fn with_holders(mut self, usage: HolderUsage) -> ScopeReport {
-        *self.holders_mut() = Some(usage);
+        *self.holders_mut() = usage;
         self
     }
 
     pub(super) fn into_frame(mut self, shard: ShardId) -> ShardFrame {
-        match (self.holders_mut().take(), self) {
-            (Some(mut holders), report) => match holders.payers.take() {
-                Some(payers) => ShardFrame::PayerUsage { shard, report: report.into(), holders, payers: payers.into() },
-                None => ShardFrame::HolderUsage { shard, report: report.into(), holders },
-            },
-            (None, ScopeReport::Store(report)) => ShardFrame::Usage { shard, report: report.into() },
-            (None, ScopeReport::Quota(report)) => ShardFrame::QuotaUsage { shard, usage: report.usage.into() },
-        }
+        let mut holders = std::mem::take(self.holders_mut());
+        let payers = holders.payers.take().unwrap_or_default().into();
+        ShardFrame::PayerUsage { shard, report: self.into(), holders, payers }
     }
 
-    fn holders_mut(&mut self) -> &mut Option<HolderUsage> {
+    fn holders_mut(&mut self) -> &mut HolderUsage {
         let (ScopeReport::Store(Report { holders, .. }) | ScopeReport::Quota(QuotaReport { holders, .. })) = self;
         holders
     }
@@ -180,15 +174,12 @@ impl ScopeReport {
 impl Stores {
     /// Whether a report has a larger snapshot than the last, which takes from the capacity.
     pub(super) fn enlarges_snapshot(&self, shard: ShardId, report: &ScopeReport) -> bool {
-        let last = self.reports.get(&shard).and_then(|(_, last)| Size::of(last).snapshot_bytes);
-        matches!(report, ScopeReport::Store(report) if Size::of(report).snapshot_bytes > last)
+        let last = self.reports.get(&shard).map(|(_, last)| last.holders.snapshot_bytes);
+        matches!(report, ScopeReport::Store(report) if Some(report.holders.snapshot_bytes) > last)
     }
 
     /// Called at intervals, and when a setting changes: announces this node's capacity if it has changed.
     pub(super) fn measure(&mut self, io: &Io, replicas: &Replicas) {
-        if !io.deps.directory.cluster_version().has_space_rule() {
-            return;
-        }
         let (mut overhead, mut largest, mut unsealed) = (0, 0, 0);
         for group in replicas.groups() {
             let counted = group.with(|shard| shard.live_bytes().saturating_sub(shard.sealed_live_bytes()));
@@ -224,7 +215,6 @@ impl Stores {
         self.full_alone_ticks = if is_full_alone { self.full_alone_ticks.saturating_add(1) } else { 0 };
         self.tick_away();
         self.quotas.tick();
-        self.quotas.check_version(&*io.deps.directory);
     }
 
     fn tick_away(&mut self) {
@@ -366,8 +356,8 @@ impl Stores {
     fn limits(&self, shard: ShardId) -> Option<ShardLimits> {
         let (_, report) = self.reports.get(&shard)?;
         let of_store = |Plan { admission, is_incomplete, .. }: &Plan| {
-            let limits = || ShardLimits::of_store(admission.limits.clone(), admission.holder_limits(report));
-            (!is_incomplete).then(|| ShardLimits { reserves: admission.reserves(report), ..limits() })
+            let (holders, reserves) = (admission.holder_limits(report), admission.reserves(report));
+            (!is_incomplete).then(|| ShardLimits::of_store(admission.limits.clone(), holders, reserves))
         };
         let limits = self.limiting_plans(shard).map(of_store).reduce(|one, other| Some(one?.strictest(other?)))??;
         // A group has to know that its dead-letter queue is full, in whatever store that lies.
@@ -452,8 +442,7 @@ impl Store {
 
 impl Size {
     fn of(report: &Report) -> Size {
-        let snapshot_bytes = report.holders.as_ref().map(|holders| holders.snapshot_bytes);
-        Size { live_bytes: report.usage.live_bytes, snapshot_bytes }
+        Size { live_bytes: report.usage.live_bytes, snapshot_bytes: report.holders.snapshot_bytes }
     }
 }
 
@@ -474,15 +463,13 @@ fn growth(before: &BTreeMap<ShardId, Size>, now: &BTreeMap<ShardId, Size>) -> i6
     let (mut live_bytes, mut largest_before, mut largest_now) = (0, 0, 0);
     for (old, new) in now.iter().filter_map(|(shard, new)| Some((before.get(shard)?, new))) {
         live_bytes += new.live_bytes as i64 - old.live_bytes as i64;
-        if let Some((old, new)) = old.snapshot_bytes.zip(new.snapshot_bytes) {
-            (largest_before, largest_now) = (largest_before.max(old), largest_now.max(new));
-        }
+        (largest_before, largest_now) = (largest_before.max(old.snapshot_bytes), largest_now.max(new.snapshot_bytes));
     }
     live_bytes + largest_now as i64 - largest_before as i64
 }
 
 /// The room to plan with. Queues that are crowded out are not limited for that: the node becomes full, and the others go on.
-pub(super) fn usable(room: QueueRoom) -> QueueRoom {
+fn usable(room: QueueRoom) -> QueueRoom {
     let is_crowded_out = room.now_bytes < CROWDED_BYTES.min(room.alone_bytes / CROWDED_PARTS);
     if is_crowded_out { QueueRoom { now_bytes: room.alone_bytes, ..room } } else { room }
 }

@@ -126,12 +126,6 @@ impl ShardHost {
             SuspensionRequest::Summarize(now_ms, answer) => {
                 self.io.deps.tasks.spawn(summarize(self.readers(), now_ms, answer));
             }
-            // An older member could not read the command, and no shard has a suspension yet.
-            SuspensionRequest::End(_, answer)
-                if !self.io.deps.directory.cluster_version().has_suspended_subscriptions() =>
-            {
-                let _ = answer.send(0);
-            }
             SuspensionRequest::End(client_ids, answer) => {
                 let end = |client_id: ClientId| {
                     let shard = self.io.shard_of_client(&client_id);

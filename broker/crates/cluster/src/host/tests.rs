@@ -11,7 +11,6 @@ use std::cell::Cell;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use mqtt_model::cluster_version::ClusterVersion;
 use mqtt_model::message::QoS;
 use mqtt_shard::bus::LeaseEnd;
 use mqtt_shard::limits::{MEMBER_LEASES_ITEMS_MAX, MEMBER_REDISTRIBUTED_ITEMS_MAX};
@@ -54,16 +53,6 @@ fn a_publish_waits_for_the_commit_delay_and_without_one_for_nothing() {
             assert!(expected_ms.contains(&begun.elapsed().as_millis()), "{delay_ms:?}: {:?}", begun.elapsed());
         });
     }
-}
-
-#[test]
-fn k14_a_shard_gets_its_disk_budget_with_the_version_that_has_one() {
-    simulate(1, async |world: &World| {
-        assert_eq!(world.queue_budget().await, None);
-        world.raise_version(ClusterVersion::V4);
-        tokio::time::sleep(super::TICK / 20).await;
-        assert!(world.queue_budget().await.is_some());
-    });
 }
 
 #[test]

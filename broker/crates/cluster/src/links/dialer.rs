@@ -19,7 +19,7 @@ use tokio::sync::{Notify, oneshot};
 use tokio::time::{Instant, sleep, timeout};
 
 use crate::links::frames::{Frame, Hello, Peer};
-use crate::links::incompatible::IncompatiblePeers;
+use crate::links::incompatible::{IncompatiblePeers, link_protocol};
 use crate::links::link::{self, Lane, LinkError, LinkUser, Outbound, Silence, Traffic, Transit};
 use crate::links::net::{BoxStream, Net};
 use crate::links::tasks::Tasks;
@@ -194,17 +194,12 @@ impl Links {
         }
     }
 
-    /// Has no link to peers that speak only protocols before this one from now on. False if that was so already.
-    pub fn require_protocol(&self, protocol: u16) -> bool {
-        let protocol_min = &mut self.inner.mine.borrow_mut().protocol_min;
-        if protocol <= *protocol_min {
-            return false;
-        }
-        *protocol_min = protocol;
+    /// Has no link to peers that speak only protocols before this one, until the next call.
+    pub fn require_protocol(&self, protocol: u16) {
+        self.inner.mine.borrow_mut().protocol_min = protocol;
         for live in self.inner.live.borrow().values().filter(|live| live.peer.protocol < protocol) {
             live.outbound.close("its release does not support the cluster version");
         }
-        true
     }
 
     /// The name of a peer that belongs to another cluster, and that cluster.
@@ -379,8 +374,7 @@ impl Links {
         live.calls.insert(number, sender);
         live.outbound.send(&frame(number), lane, Some(number));
         let forget = Forget { links: self.clone(), to, number };
-        let transit = (is_transfer && live.peer.link_version().has_exact_link_progress())
-            .then(|| (Transit::new(&live.outbound, lane, number), live.outbound.clone()));
+        let transit = is_transfer.then(|| (Transit::new(&live.outbound, lane, number), live.outbound.clone()));
         Box::pin(async move {
             let _forget = forget;
             await_answer(receiver, wait, transit).await
@@ -451,7 +445,7 @@ impl Links {
         if let Some(known) = self.inner.addresses.borrow_mut().get_mut(address) {
             known.node = Some(theirs.origin.node);
             known.answered = true;
-            if mine.agreed_protocol(&theirs).is_some() {
+            if link_protocol(&mine, &theirs).is_ok() {
                 known.failures = 0;
             }
         }
@@ -495,13 +489,7 @@ impl Links {
     /// Exchanges hellos. The peer must have proven the name that it gives.
     async fn greet(&self, stream: &mut BoxStream) -> Result<(Hello, Hello), LinkError> {
         let mine = self.inner.mine.borrow().clone();
-        let theirs = link::greet(stream, &mine).await.inspect_err(|error| {
-            if let LinkError::FirstRelease { name, address } = error {
-                let reason = "it runs release 0.1, which forms no cluster with later ones; run 0.1 on this node too, or take the \
-                              two out of each other's cluster.peers";
-                self.inner.incompatible.borrow_mut().note(name, address, reason);
-            }
-        })?;
+        let theirs = link::greet(stream, &mine).await?;
         if let Err(names) = stream.prove(&theirs.name) {
             if let Some(left_out) = self.inner.unproven.borrow_mut().admit(Instant::now()) {
                 tracing::warn!(
@@ -533,14 +521,10 @@ impl Links {
             }
             return Err(LinkError::Dropped("the peer is this node itself"));
         }
-        let Some(protocol) = mine.agreed_protocol(theirs) else {
-            let reason = format!(
-                "it speaks link protocols {} to {} (version {}), and this node {} to {}; upgrade the older of the two",
-                theirs.protocol_min, theirs.protocol, theirs.version, mine.protocol_min, mine.protocol
-            );
+        let protocol = link_protocol(mine, theirs).map_err(|reason| {
             self.inner.incompatible.borrow_mut().note(&theirs.name, &theirs.address, &reason);
-            return Err(LinkError::Dropped("it speaks no protocol that this node speaks"));
-        };
+            LinkError::Dropped("it speaks no protocol that this node speaks")
+        })?;
         self.inner.incompatible.borrow_mut().forget(&theirs.name);
         if let (Some(ours), Some(other)) = (mine.cluster, theirs.cluster)
             && ours != other

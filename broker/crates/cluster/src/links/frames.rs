@@ -15,8 +15,8 @@ use serde::{Deserialize, Serialize};
 /// The newest version of this protocol that this node speaks. It tells peers which cluster versions the node supports.
 pub const PROTOCOL: u16 = ClusterVersion::NEWEST.link_protocol();
 
-/// The oldest version that this node speaks, until its cluster has a newer cluster version.
-pub const PROTOCOL_MIN: u16 = ClusterVersion::OLDEST.link_protocol();
+/// The oldest version that this node speaks. It demands a later one by its cluster version.
+pub const PROTOCOL_MIN: u16 = ClusterVersion::OLDEST_SERVING.link_protocol();
 
 /// The first frame in both directions.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -44,25 +44,6 @@ impl Hello {
     pub fn agreed_protocol(&self, other: &Hello) -> Option<u16> {
         let newest = self.protocol.min(other.protocol);
         (newest >= self.protocol_min.max(other.protocol_min)).then_some(newest)
-    }
-}
-
-/// The hello of release 0.1. It has other fields than [`Hello`], and no other release has its protocol number.
-#[derive(Debug, Deserialize)]
-pub(super) struct FirstHello {
-    protocol: u16,
-    _cluster: Option<u64>,
-    _origin: NodeIncarnation,
-    pub name: String,
-    pub address: String,
-}
-
-impl FirstHello {
-    const PROTOCOL: u16 = 4;
-
-    /// `None` for the hello of any other release.
-    pub(super) fn decode(bytes: &[u8]) -> Option<FirstHello> {
-        postcard::from_bytes(bytes).ok().filter(|hello: &FirstHello| hello.protocol == Self::PROTOCOL)
     }
 }
 
@@ -252,7 +233,7 @@ impl Peer {
         self.origin.node
     }
 
-    /// The newest cluster version that both ends support. Its capabilities tell which frames the link may carry.
+    /// The newest cluster version that both ends support.
     pub(crate) fn link_version(&self) -> ClusterVersion {
         ClusterVersion::from_link_protocol(self.protocol)
     }

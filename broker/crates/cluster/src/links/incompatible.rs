@@ -6,12 +6,36 @@ use std::time::Duration;
 use mqtt_runtime::log_rate::LogRate;
 use tokio::time::Instant;
 
+use crate::links::frames::{Hello, PROTOCOL_MIN};
+
+/// How a cluster of a version that no longer serves gets to this release.
+pub(crate) const WAYS_FORWARD: &str = "either stop all nodes and start them with this release, or roll to release 0.7, run \
+                                       `mqtt-broker ctl finalize`, and then roll to this release";
+
 /// A peer that has not been heard for so long is gone. It is several times the longest wait between two attempts to dial.
 const FORGOTTEN_AFTER: Duration = Duration::from_secs(10);
 /// Interval of the warnings about one peer.
 const WARNING_INTERVAL: Duration = Duration::from_secs(60);
 /// Greatest number of peers. Further ones are ignored.
 const PEERS_MAX: usize = 64;
+
+/// The protocol of a link between the senders of two hellos; or why they have none, with the remedy.
+pub(super) fn link_protocol(mine: &Hello, theirs: &Hello) -> Result<u16, String> {
+    let Hello { protocol, protocol_min, version, .. } = theirs;
+    // A node without data knows no cluster version. Only the oldest protocol of a peer tells that of the cluster which it would join.
+    if mine.cluster.is_none() && *protocol_min < PROTOCOL_MIN {
+        return Err(format!(
+            "it runs version {version} and has no cluster that this release can join; if it has an older one, {WAYS_FORWARD}"
+        ));
+    }
+    mine.agreed_protocol(theirs).ok_or_else(|| {
+        format!(
+            "it speaks link protocols {protocol_min} to {protocol} (version {version}), and this node {} to {}; upgrade the older of \
+             the two",
+            mine.protocol_min, mine.protocol
+        )
+    })
+}
 
 /// The peers, by name.
 #[derive(Default)]

@@ -23,7 +23,7 @@ use tokio::time::{Instant, timeout, timeout_at};
 
 pub(crate) use self::transit::Transit;
 use crate::limits::{FRAME_BYTES_MAX, LINK_BACKLOG_BYTES_MIN, LINK_QUEUE_BYTES_MAX, LINK_WINDOW_BYTES};
-use crate::links::frames::{FirstHello, Frame, Hello};
+use crate::links::frames::{Frame, Hello};
 use crate::links::net::BoxStream;
 
 /// An idle sender sends a ping after this time.
@@ -93,14 +93,6 @@ pub enum LinkError {
     /// A frame is larger than [`FRAME_BYTES_MAX`].
     #[error("a frame has {0} bytes; the limit is {FRAME_BYTES_MAX}")]
     TooLarge(usize),
-    /// The peer runs a release that shares no protocol with any later one.
-    #[error("it runs release 0.1")]
-    FirstRelease {
-        /// The name of the peer.
-        name: String,
-        /// Its address.
-        address: String,
-    },
     /// This end closed it.
     #[error("{0}")]
     Dropped(&'static str),
@@ -420,9 +412,6 @@ pub async fn greet(stream: &mut BoxStream, mine: &Hello) -> Result<Hello, LinkEr
         }
         let mut body = vec![0; length];
         stream.read_exact(&mut body).await?;
-        if let Some(FirstHello { name, address, .. }) = FirstHello::decode(&body) {
-            return Err(LinkError::FirstRelease { name, address });
-        }
         Ok(postcard::from_bytes(&body)?)
     };
     timeout(Duration::from_millis(HELLO_MS), exchange).await.unwrap_or(Err(LinkError::Silent))

@@ -87,7 +87,7 @@ pub struct ClusterConfig {
     pub congestion: Box<dyn Fn() -> Duration>,
     /// For how long the calling thread has run, and waited for a processor, if that is known.
     pub thread_times: Box<dyn Fn() -> Option<ThreadTimes>>,
-    /// The cluster version, if this node bootstraps the cluster.
+    /// The cluster version, if this node bootstraps the cluster. It must need no migration.
     pub initial_version: ClusterVersion,
     /// Number of shards, if this node bootstraps the cluster.
     pub shards: u16,

@@ -64,11 +64,7 @@ impl ClusterNode {
     }
 
     async fn list_bans(&self) -> Result<Vec<Ban>, BanFailure> {
-        match self.control_with_bans().await {
-            Ok(control) => Ok(control.bans.in_force(self.clock.cluster_ms()).cloned().collect()),
-            Err(BanFailure::Version(_)) => Ok(Vec::new()),
-            Err(failure) => Err(failure),
-        }
+        Ok(self.control_with_bans().await?.bans.in_force(self.clock.cluster_ms()).cloned().collect())
     }
 
     async fn add_ban(&self, ban: Ban, seconds: Option<u32>) -> Result<Ban, BanFailure> {
@@ -91,15 +87,16 @@ impl ClusterNode {
     async fn control_with_bans(&self) -> Result<Rc<Control>, BanFailure> {
         let confirmed = async {
             loop {
-                match self.current_control().filter(|_| self.has_lease()).map(|control| control.cluster_version) {
-                    // The leader may run a release that cannot confirm anything.
-                    Some(version) if !version.has_bans() => return Err(BanFailure::Version(version)),
-                    Some(_) if let Ok(control) = self.confirmed_control().await => return Ok(control),
-                    _ => sleep(LEADER_POLL).await,
+                if self.has_lease()
+                    && self.current_control().is_some()
+                    && let Ok(control) = self.confirmed_control().await
+                {
+                    return control;
                 }
+                sleep(LEADER_POLL).await;
             }
         };
-        timeout(LEADER_WAIT, confirmed).await.unwrap_or(Err(BanFailure::Unavailable))
+        timeout(LEADER_WAIT, confirmed).await.map_err(|_| BanFailure::Unavailable)
     }
 
     /// Has the control group apply a change, and returns the version from which it holds.

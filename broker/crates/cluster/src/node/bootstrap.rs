@@ -3,7 +3,6 @@
 use std::io;
 use std::time::Duration;
 
-use mqtt_model::cluster_version::ClusterVersion;
 use mqtt_model::faults::{self, Bug};
 use mqtt_model::identity::NodeId;
 use tokio::time::Instant;
@@ -149,7 +148,7 @@ impl ClusterNode {
     async fn peers_give_way(&self) -> bool {
         for peer in self.links.peers() {
             let ask = ControlRequest::GiveWay(self.myself());
-            // A peer that has gone or is of an older version does not object.
+            // A peer that has gone does not object.
             if let Some(ControlResponse::GivesWay(false)) = self.ask_node(peer.node(), &ask, GIVE_WAY_TIMEOUT).await {
                 tracing::warn!(
                     peer = peer.name,
@@ -183,9 +182,7 @@ impl ClusterNode {
         tokio::time::timeout(Duration::from_secs(5), led).await??;
         // Before the cluster exists: no node can have joined.
         let (version, checked) = (self.config.initial_version, control.with(|control| control.version));
-        if version > ClusterVersion::OLDEST {
-            self.apply(ControlCommand::SetVersion { version, checked }).await?;
-        }
+        self.apply(ControlCommand::SetVersion { version, checked }).await?;
         // An earlier attempt may have had another configuration.
         let restorer = match self.config.founding {
             Founding::ToRestore(_) => Some(self.config.name.clone()),
@@ -195,7 +192,7 @@ impl ClusterNode {
         if control.with(|control| control.cluster == 0 && (restorer.is_some() || control.restore.is_some())) {
             self.apply(ControlCommand::Restore(RestoreStep::Expect(restorer))).await?;
         }
-        let (queues, founder) = (self.config.queues.clone().for_version(version)?, self.joiner());
+        let (queues, founder) = (self.config.queues.clone(), self.joiner());
         let version = self.apply(ControlCommand::Found { cluster, shards, factor, queues, founder }).await?;
         tracing::info!(shards, "bootstrapped the cluster");
         self.bootstrap.borrow_mut().has_founded = true;

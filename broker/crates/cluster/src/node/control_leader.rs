@@ -227,11 +227,13 @@ impl ControlLeader {
 }
 
 impl ClusterNode {
-    /// The control group and its term if this node leads it; otherwise the leader, if known.
+    /// The control group and its term if this node leads it; otherwise the leader, if known. A group that needs the migration has no
+    /// leader for anything else.
     pub(super) fn led_control(&self) -> Result<(Group<Control>, u64), Option<NodeId>> {
         let group = self.control.borrow().group().ok_or(None)?;
         let leadership = group.leadership().borrow().clone();
         match leadership.ready {
+            true if group.with(|control| control.cluster_version.needs_migration()) => Err(None),
             true => Ok((group, leadership.term)),
             false => Err(leadership.leader.filter(|leader| *leader != self.myself().node)),
         }
@@ -295,12 +297,8 @@ impl ClusterNode {
         if replica.led_term() != Some(leader.term) || leader.has_stood_still(now) {
             return;
         }
-        let contact = |origin: NodeIncarnation| match self.contact(origin) {
-            _ if self.is_withdrawn(origin.node) => Contact::Lost,
-            // Without suspensions, only an eviction frees the member's client ids in time (K2).
-            Contact::Silent if !control.cluster_version.has_suspensions() => Contact::Lost,
-            contact => contact,
-        };
+        let contact =
+            |origin: NodeIncarnation| if self.is_withdrawn(origin.node) { Contact::Lost } else { self.contact(origin) };
         let voters = replica.replication_status().voters;
         let mut commands = leader.check_members(&control, &voters, contact, self.pause_max.busy_max(), now);
         let has_changed = |ahead_ms: &i64| control.wall_offset_ms.abs_diff(*ahead_ms) > time::WALL_OFFSET_CHANGE_MIN_MS;

@@ -156,9 +156,9 @@ impl ClusterNode {
         Some(ControlResponse::Withdrawn(self.standings()))
     }
 
-    /// `None` unless this node leads the control group of a cluster that judges fitness.
+    /// `None` unless this node leads the control group.
     fn with_judge<T>(&self, act: impl FnOnce(&mut Judge) -> T) -> Option<T> {
-        let (_, term) = self.led_control().ok().filter(|_| self.cluster_version().has_fitness())?;
+        let (_, term) = self.led_control().ok()?;
         let Fitness { standings, judge, .. } = &mut *self.fitness.borrow_mut();
         judge.take_if(|(known, _)| *known != term);
         Some(act(&mut judge.get_or_insert_with(|| (term, Judge::resume(standings))).1))

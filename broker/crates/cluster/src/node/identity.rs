@@ -157,7 +157,7 @@ impl Volume {
     }
 
     /// The members and the version of the control state that they are from. After a start, that state may be older than the record.
-    fn latest_members(&self, control: Option<Rc<Control>>) -> (Vec<KnownMember>, u64) {
+    pub(super) fn latest_members(&self, control: Option<Rc<Control>>) -> (Vec<KnownMember>, u64) {
         let (members, version) = self.record.as_ref().map_or((&[][..], 0), |of| (&of.members[..], of.members_version));
         let Some(control) = control.filter(|control| !control.members.is_empty() && control.version >= version) else {
             return (members.to_vec(), version);
@@ -330,7 +330,7 @@ impl ClusterNode {
                  not used any more; save a copy if you need it, then empty its data directory, and it joins as a new node"
             );
         }
-        if let Some(sentence) = self.links.incompatible() {
+        if let Some(sentence) = self.describe_migration().or_else(|| self.links.incompatible()) {
             return sentence;
         }
         if let Some(name) = self.links.twin() {

@@ -109,15 +109,8 @@ impl ClusterNode {
     ) -> impl Future<Output = (Renewal, Option<ControlResponse>)> + use<'n> {
         let (origin, report) = (self.myself(), self.report(renewals));
         let renewal = Renewal { origin, sent_ms: self.clock.steady_ms(), overview: renewals.overview.clone() };
-        let request = match self.cluster_version().has_fitness() {
-            true => ControlRequest::RenewWithLinks {
-                origin,
-                report,
-                links: self.link_reports(),
-                known_overview: renewal.overview.0,
-            },
-            false => ControlRequest::Renew(origin, report),
-        };
+        let (links, known_overview) = (self.link_reports(), renewal.overview.0);
+        let request = ControlRequest::RenewWithLinks { origin, report, links, known_overview };
         async move { (renewal, self.ask_current_leader(request).await) }
     }
 
@@ -126,10 +119,6 @@ impl ClusterNode {
             return Next::Anew { at_once: true };
         }
         match reply {
-            Some(ControlResponse::Renewed { overview, time, version }) => {
-                renewals.overview = (None, Rc::new(overview));
-                return self.take_lease(renewals, renewal.sent_ms, time, version);
-            }
             Some(ControlResponse::RenewedWithStandings { overview, time, version, standings }) => {
                 renewals.overview =
                     overview.map_or(renewal.overview, |(digest, overview)| (Some(digest), Rc::new(overview)));
@@ -232,7 +221,6 @@ impl ClusterNode {
             true => tracing::info!(serving, "accepting clients"),
             false => tracing::info!(serving, "refusing clients until this node has a lease and knows all routes"),
         }
-        self.tell_cluster_version();
         self.to_all_workers(|| ToWorker::Serving(serving));
         // Before the status is published: a client that connects once the node is ready must not be refused.
         self.workers.borrow_mut().flush();

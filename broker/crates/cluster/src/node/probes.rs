@@ -171,8 +171,7 @@ impl ClusterNode {
             return;
         }
         let is_own_suspect = !self.has_lease() || self.is_suspect(self.myself().node);
-        for peer in self.links.peers().into_iter().filter(|peer| peer.link_version().has_fitness()) {
-            let node = peer.node();
+        for node in self.links.nodes() {
             let Some(padding) = probes.due(node, beat, is_own_suspect || self.is_suspect(node), now) else { continue };
             self.spawn(|this| async move {
                 let sent = Instant::now();

@@ -27,7 +27,6 @@ const EDIT_ATTEMPTS_MAX: usize = 16;
 
 impl ClusterNode {
     pub(super) async fn set_queue_policy(&self, policy: QueuePolicy) -> Result<QueuePolicy, QueueError> {
-        let policy = policy.for_version(self.cluster_version()).map_err(CatalogError::Conflict)?;
         match self.command(ControlRequest::SetQueues(policy.clone())).await {
             Some(ControlAnswer::Done(_)) => Ok(policy),
             _ => Err(QueueError::Unavailable),
@@ -40,7 +39,6 @@ impl ClusterNode {
             let control = self.confirmed_control().await.map_err(|_| QueueError::Unavailable)?;
             let (version, checked) = (control.cluster_version, control.version);
             let queues = file.policy_for(&control, node, has_founded);
-            let queues = queues.for_version(version).map_err(CatalogError::Conflict)?;
             let is_changed = queues != control.queues;
             let request = if version.has_queue_files() && control.queue_files.get(node) != Some(&file.keys) {
                 let edit = QueueEdit { checked, node: node.clone(), keys: file.keys.clone(), queues: queues.clone() };
@@ -119,9 +117,6 @@ impl ClusterNode {
     }
 
     pub(super) async fn declare(&self, declaration: Box<Declaration>) -> Result<Arc<DeclaredQueue>, QueueError> {
-        // The version is known once this node has caught up.
-        self.current_catalog().await?;
-        let declaration = Box::new(declaration.for_version(self.cluster_version()).map_err(CatalogError::Conflict)?);
         let request = ControlRequest::DeclareQueue {
             declaration: declaration.clone(),
             history: self.random_history(&declaration.name),
@@ -139,10 +134,6 @@ impl ClusterNode {
         request: ControlRequest,
     ) -> Result<Catalog, QueueError> {
         self.current_catalog().await?;
-        let version = self.cluster_version();
-        if !version.has_message_queues() {
-            return Err(QueueError::Version(version));
-        }
         if let Some(ControlAnswer::Done(version)) = self.command(request).await {
             return self.catalog_from(version).await;
         }

@@ -195,6 +195,10 @@ impl ClusterNode {
         if self.is_given_up() {
             return Err(format!("this node was given up by cluster {cluster:016x}: ask one that was not"));
         }
+        // The members that are missing may be serving under their release.
+        if let Some(wait) = self.describe_migration() {
+            return Err(wait);
+        }
         let control = match self.has_lease() {
             true => Control::clone(&self.control().unwrap_or_default()),
             false => {

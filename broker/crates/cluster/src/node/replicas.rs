@@ -166,7 +166,8 @@ impl ClusterNode {
 
     /// Starts a replica in the background, if it may run and does not.
     pub(super) fn start_replica(&self, group: GroupId) {
-        if self.is_given_up() || self.replicas.get(group).is_some() {
+        if self.is_given_up() || self.replicas.get(group).is_some() || (group.shard().is_some() && self.is_migrating())
+        {
             return;
         }
         // A damaged replica does not run until it is rebuilt. Nor does one of which another log may still have the group.
@@ -289,7 +290,7 @@ impl ClusterNode {
         let is_ready = |node| may_lead(node) && status.in_sync(node, IN_SYNC_ENTRIES);
         // An earlier placement of a shard may have a single replica.
         let control = if group.shard().is_some() { self.current_control() } else { self.control() };
-        let target = control.map(|control| {
+        let target = control.filter(|_| !self.is_migrating()).map(|control| {
             target(&control, group, me, &status.voters, is_full, is_ready)
                 .without(&self.rebuilds.borrow_mut().excluded_from(group), &status)
         });

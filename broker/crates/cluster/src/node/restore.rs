@@ -81,17 +81,8 @@ impl ClusterNode {
                 Err(Failure::Temporary("this node's store is full; enlarge it".to_owned()))
             }
             RestoreRequest::Store(shard, batch) => {
-                if batch.records.iter().any(|record| matches!(record, Record::ClientEvent(_))) {
-                    self.require("client events", ClusterVersion::has_client_events).await?;
-                }
-                if batch.records.iter().any(|record| matches!(record, Record::ReadRules { .. })) {
-                    self.require("read rules", ClusterVersion::has_restored_read_rules).await?;
-                }
-                if batch.records.iter().any(|record| matches!(record, Record::Restriction(_))) {
-                    self.require("restricted subscriptions", ClusterVersion::has_suspended_subscriptions).await?;
-                }
                 if batch.records.iter().any(|record| matches!(record, Record::Will { .. } | Record::Exchange { .. })) {
-                    self.require("wills and open exchanges", ClusterVersion::has_whole_backups).await?;
+                    self.require_whole_backups().await?;
                 }
                 let (answer, answered) = oneshot::channel();
                 self.host().restore(shard, batch, answer);
@@ -109,14 +100,14 @@ impl ClusterNode {
     }
 
     /// Refuses records that a node of an older release could not read.
-    async fn require(&self, records: &str, capability: fn(ClusterVersion) -> bool) -> Result<(), Failure> {
+    async fn require_whole_backups(&self) -> Result<(), Failure> {
         let version = self.confirmed_control().await?.cluster_version;
-        if capability(version) {
+        if version.has_whole_backups() {
             return Ok(());
         }
-        let needed = ClusterVersion::first_with(capability);
+        let needed = ClusterVersion::first_with(ClusterVersion::has_whole_backups);
         Err(Failure::Final(format!(
-            "its {records} need cluster version {needed}, and this cluster has {version}; \
+            "its wills and open exchanges need cluster version {needed}, and this cluster has {version}; \
              once all nodes have this release, run `mqtt-broker ctl finalize`, and restore the same backup again"
         )))
     }

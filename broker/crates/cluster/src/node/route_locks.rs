@@ -36,9 +36,6 @@ impl ClusterNode {
         loop {
             next_beat(first_beat, BEAT).await;
             let Some(control) = self.current_control().filter(|_| self.has_lease()) else { continue };
-            if !control.cluster_version.has_route_locks() {
-                continue;
-            }
             if let Some(step) = self.next_lock_step(&control, &mut leaderless_since) {
                 self.command(ControlRequest::RouteLocks(step)).await;
                 continue;

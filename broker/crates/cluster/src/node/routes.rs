@@ -27,7 +27,7 @@ pub(super) enum Wait {
 impl ClusterNode {
     pub(super) fn link_routes(&self, peer: &Peer) {
         let is_starting = self.membership.borrow().is_starting();
-        self.routes.borrow_mut().link_up(peer.node(), peer.link_version().has_route_digests());
+        self.routes.borrow_mut().link_up(peer.node());
         if is_starting {
             self.routes.borrow_mut().begin_exemption(peer.node());
         }

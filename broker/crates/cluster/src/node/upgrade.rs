@@ -4,32 +4,31 @@
 //! release, which therefore neither joins nor gets an entry that it cannot read.
 
 use mqtt_model::cluster_version::ClusterVersion;
-use mqtt_shard::bus::ToWorker;
 
 use crate::control::rpc::ControlRequest;
 use crate::control::state::{ControlAnswer, Member};
+use crate::links::frames::PROTOCOL;
 use crate::node::ClusterNode;
 use crate::node::api::FinalizeError;
 
 impl ClusterNode {
-    /// The version of this node's cluster. The volume has it before the control log is applied, and when that log is rebuilt.
+    /// The version of this node's cluster. The volume has it before the control log is applied, and when that log is rebuilt. A node
+    /// without data joins no cluster that needs the migration.
     pub(super) fn cluster_version(&self) -> ClusterVersion {
-        self.volume.borrow().cluster_version().max(self.control.borrow().cluster_version()).unwrap_or_default()
+        let known = self.volume.borrow().cluster_version().max(self.control.borrow().cluster_version());
+        known.unwrap_or(ClusterVersion::OLDEST_SERVING)
     }
 
-    /// Has the links, the workers and the shards that this node leads follow the cluster version.
+    /// Has the links and the shards that this node leads follow the cluster version.
     pub(super) fn follow_cluster_version(&self) {
         let version = self.cluster_version();
-        if self.links.require_protocol(version.link_protocol()) {
-            tracing::info!(cluster_version = version.number(), "using this cluster version");
-            self.host().settings_changed();
-            self.tell_cluster_version();
+        if self.followed_version.replace(Some(version)) == Some(version) {
+            return;
         }
-    }
-
-    pub(super) fn tell_cluster_version(&self) {
-        let version = self.cluster_version();
-        self.to_all_workers(|| ToWorker::ClusterVersion(version));
+        tracing::info!(cluster_version = version.number(), "using this cluster version");
+        // The previous release has the oldest protocol, and would go on serving at a version that needs the migration.
+        self.links.require_protocol(if version.needs_migration() { PROTOCOL } else { version.link_protocol() });
+        self.host().settings_changed();
     }
 
     /// Raises the cluster version to the newest of this release, if all members support that.

@@ -198,10 +198,10 @@ impl<W> Routes<W> {
         }
     }
 
-    /// Handles a new link to a node, whose protocol may have [`TransferFrame`]s.
-    pub(crate) fn link_up(&mut self, node: NodeId, has_digests: bool) {
+    /// Handles a new link to a node.
+    pub(crate) fn link_up(&mut self, node: NodeId) {
         self.link_down(node);
-        let mut peer = PeerRoutes { has_digests, ..PeerRoutes::default() };
+        let mut peer = PeerRoutes::default();
         peer.incoming.lists.insert(RouteSource::Node);
         peer.announce_list(RouteSource::Node);
         for (&shard, &term) in &self.led {
@@ -284,10 +284,8 @@ impl<W> Routes<W> {
     pub(crate) fn answer_syncs(&mut self, control_version: u64) {
         for peer in self.links.values_mut() {
             let Some(version) = peer.outgoing.sync.take_if(|version| *version <= control_version) else { continue };
-            // A peer without digests repeats its request while it waits, and would get whole lists again.
-            if peer.outgoing.synced.replace(version) != Some(version) || peer.has_digests {
-                self.led.iter().for_each(|(&shard, &term)| peer.announce_list(RouteSource::Shard { shard, term }));
-            }
+            peer.outgoing.synced = Some(version);
+            self.led.iter().for_each(|(&shard, &term)| peer.announce_list(RouteSource::Shard { shard, term }));
         }
     }
 

@@ -71,17 +71,3 @@ fn bans_are_unknown_without_a_majority_and_outlast_a_recovery() {
         assert_eq!(cluster.node("a").ask_bans(BanRequest::List).await, Ok(vec![ban]));
     });
 }
-
-#[test]
-fn bans_wait_for_the_end_of_an_upgrade() {
-    simulate(async |mut cluster| {
-        cluster.initial_version = ClusterVersion::V3;
-        cluster.start(&["a"]).await;
-        let node = cluster.node("a");
-        assert_eq!(node.ban("eve").await, Err(BanFailure::Version(ClusterVersion::V3)));
-        assert_eq!(node.ask_bans(BanRequest::List).await, Ok(Vec::new()));
-        node.finalize().await.unwrap();
-        node.ban("eve").await.unwrap();
-        assert!(node.enforces(&["eve"]));
-    });
-}

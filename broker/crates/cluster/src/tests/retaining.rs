@@ -88,10 +88,9 @@ pub(super) fn found(node: &Node, token: u32) -> Option<Vec<String>> {
 
 const TOPICS: u64 = 8;
 
-/// Three nodes; `b` and `c` do not reach each other, but both keep their leases. From cluster version 6 on, that lasts only until one of
-/// them withdraws.
+/// Three nodes; `b` and `c` do not reach each other, but both keep their leases: long pauses are allowed, so neither withdraws yet.
 async fn with_a_link_that_is_cut(cluster: &mut Cluster) {
-    cluster.initial_version = ClusterVersion::V5;
+    cluster.pause_max = Duration::from_secs(30);
     cluster.start(&["a", "b", "c"]).await;
     cluster.until_whole().await;
     // Neither leads the control group, because every member must reach its leader.
@@ -184,36 +183,33 @@ fn k8_a_new_subscriber_reads_what_was_on_its_way_when_it_came() {
 }
 
 #[test]
-fn k8_each_of_a_crowd_of_subscribers_reads_its_own_messages_with_and_without_surveys() {
+fn k8_each_of_a_crowd_of_subscribers_reads_its_own_messages() {
     const READERS: u32 = 1_200;
-    for version in [ClusterVersion::V4, ClusterVersion::NEWEST] {
-        simulate(async |mut cluster| {
-            cluster.initial_version = version;
-            cluster.start(&["a", "b", "c"]).await;
-            cluster.until_whole().await;
-            let (a, b) = (cluster.node("a"), cluster.node("b"));
-            open(a, 1, "p", None);
-            cluster.until("connected", |_| epoch(a, 1).is_some()).await;
-            let client = ("p", epoch(a, 1).expect("opened"));
-            for number in (0..u64::from(READERS)).step_by(4) {
-                retain(a, number, client, &format!("cmd/{number}/x"), &number.to_string());
-            }
-            cluster.until("acknowledged", |_| a.told.borrow().published.len() == READERS as usize / 4).await;
-            let case = |token: u32| match token % 3 {
-                0 => ("cmd/0/x".to_owned(), 0),
-                1 => (format!("cmd/{token}/#"), token),
-                _ => (format!("+/{token}/+"), token),
-            };
-            (0..READERS).for_each(|token| read(b, token, &case(token).0));
-            let took = cluster.until("read", |_| b.told.borrow().retained.len() == READERS as usize).await;
-            assert!(took < Duration::from_millis(500), "no read waits for a repetition: {took:?}");
-            for token in 0..READERS {
-                let (filter, number) = case(token);
-                let expected = Vec::from_iter(number.is_multiple_of(4).then(|| number.to_string()));
-                assert_eq!(found(b, token), Some(expected), "{filter} at version {version}");
-            }
-        });
-    }
+    simulate(async |mut cluster| {
+        cluster.start(&["a", "b", "c"]).await;
+        cluster.until_whole().await;
+        let (a, b) = (cluster.node("a"), cluster.node("b"));
+        open(a, 1, "p", None);
+        cluster.until("connected", |_| epoch(a, 1).is_some()).await;
+        let client = ("p", epoch(a, 1).expect("opened"));
+        for number in (0..u64::from(READERS)).step_by(4) {
+            retain(a, number, client, &format!("cmd/{number}/x"), &number.to_string());
+        }
+        cluster.until("acknowledged", |_| a.told.borrow().published.len() == READERS as usize / 4).await;
+        let case = |token: u32| match token % 3 {
+            0 => ("cmd/0/x".to_owned(), 0),
+            1 => (format!("cmd/{token}/#"), token),
+            _ => (format!("+/{token}/+"), token),
+        };
+        (0..READERS).for_each(|token| read(b, token, &case(token).0));
+        let took = cluster.until("read", |_| b.told.borrow().retained.len() == READERS as usize).await;
+        assert!(took < Duration::from_millis(500), "no read waits for a repetition: {took:?}");
+        for token in 0..READERS {
+            let (filter, number) = case(token);
+            let expected = Vec::from_iter(number.is_multiple_of(4).then(|| number.to_string()));
+            assert_eq!(found(b, token), Some(expected), "{filter}");
+        }
+    });
 }
 
 #[test]

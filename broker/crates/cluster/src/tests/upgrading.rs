@@ -1,6 +1,6 @@
 //! The cluster version: when it rises, and whom it keeps out. `tests/upgrades` runs older releases themselves.
 
-use mqtt_model::cluster_version::ClusterVersion::{V2, V5, V6, V7};
+use mqtt_model::cluster_version::ClusterVersion::{V2, V7, V8};
 
 use super::*;
 use crate::links::frames::Hello;
@@ -21,11 +21,11 @@ impl Cluster {
         self.nodes.values().all(|node| node.status().cluster_version == version && is_recorded(node))
     }
 
-    /// Whether `a` takes a link from a node that supports no version after this one.
-    async fn links_to(&self, version: ClusterVersion) -> bool {
+    /// Whether `a` takes a link from a node that supports no version after `newest`, and whose data has the version `stored`.
+    async fn links_to(&self, newest: ClusterVersion, stored: ClusterVersion) -> bool {
         let hello = Hello {
-            protocol: version.link_protocol(),
-            protocol_min: 2,
+            protocol: newest.link_protocol(),
+            protocol_min: stored.link_protocol(),
             cluster: None,
             origin: NodeIncarnation { node: NodeId(99), incarnation: Incarnation(1) },
             process: 1,
@@ -50,12 +50,8 @@ fn a_new_cluster_has_the_newest_version() {
 
 #[test]
 fn the_version_rises_only_when_asked_and_while_every_member_is_there() {
-    [V2, V5, V6, V7].into_iter().for_each(is_finalized_from);
-}
-
-fn is_finalized_from(version: ClusterVersion) {
     simulate(async |mut cluster| {
-        cluster.initial_version = version;
+        cluster.initial_version = V8;
         cluster.start(&["a", "b", "c"]).await;
         cluster.until_whole().await;
         let away = cluster.kill("c").await;
@@ -64,11 +60,11 @@ fn is_finalized_from(version: ClusterVersion) {
         cluster.restart(&away).await;
         cluster.until("c serves", |cluster| cluster.node("c").serves()).await;
         cluster.until_whole().await;
-        assert!(cluster.has_version(version) && cluster.links_to(version).await);
+        assert!(cluster.has_version(V8) && cluster.links_to(V8, V2).await && !cluster.links_to(V7, V2).await);
 
         assert_eq!(cluster.node("b").finalize().await, Ok(ClusterVersion::NEWEST));
         cluster.until("all know the version", |cluster| cluster.has_version(ClusterVersion::NEWEST)).await;
-        assert!(!cluster.links_to(V7).await);
+        assert!(!cluster.links_to(V8, V8).await);
     });
 }
 
@@ -82,6 +78,19 @@ fn a_node_that_starts_without_a_majority_knows_the_version_from_its_volume() {
         cluster.kill("c").await;
         cluster.restart(&first).await;
         cluster.until("it knows the version", |cluster| cluster.has_version(ClusterVersion::NEWEST)).await;
-        assert!(!cluster.links_to(V7).await);
+        assert!(!cluster.links_to(V8, V8).await);
+    });
+}
+
+#[test]
+fn a_node_without_data_links_to_the_previous_release_only_if_that_has_a_version_that_serves() {
+    simulate(async |mut cluster| {
+        cluster.bootstrap_starts = 0;
+        cluster.boot("a", 1, 1, Rc::new(MemoryDisk::default())).await;
+        cluster.until("it waits", |cluster| cluster.node("a").status().not_ready.contains("has not joined")).await;
+        assert!(!cluster.links_to(V8, V7).await);
+        let is_named = |cluster: &Cluster| cluster.node("a").status().not_ready.contains("roll to release 0.7");
+        cluster.until("it names the ways forward", is_named).await;
+        assert!(cluster.links_to(V8, V8).await);
     });
 }

@@ -28,7 +28,7 @@ pub(crate) enum Mark {
     Node(Arc<str>),
     /// The member of shared subscriptions whose client id has this hash lags.
     Member(u64),
-    /// That member only looks on, and keeps its turns. From cluster version 7 on, as is the next.
+    /// That member only looks on, and keeps its turns.
     Onlooker(u64),
     /// Messages of this topic wait for a slow subscriber, so their onlookers are to be marked.
     Topic(NamedTopic),

@@ -4,13 +4,12 @@
 //! A message waits if it matches such a subscription, or if an earlier one waits. At a limit of time or size all are sent, and the
 //! remaining retained messages follow them. Those of a persistent queue keep their numbers, and are only written later.
 //!
-//! A resend follows these numbers, so from cluster version 6 on no numbered message passes another: the shard puts the retained ones first.
+//! A resend follows these numbers, so no numbered message passes another: the shard puts the retained ones first.
 //! It postpones live messages for that, so they arrive here after later ones of QoS 0. Serial numbers restore their order (K5).
 
 use std::collections::{HashSet, VecDeque};
 use std::sync::Arc;
 
-use mqtt_model::cluster_version::ClusterVersion;
 use mqtt_model::message::{Message, MessageView, QoS};
 use mqtt_model::trie::Trie;
 use mqtt_shard::Delivery;
@@ -121,7 +120,6 @@ impl Postponed {
         deliveries: Vec<Delivery>,
         bounds: BacklogBounds,
         receive_maximum: u16,
-        version: ClusterVersion,
     ) -> Vec<Delivery> {
         let mut ready = Vec::new();
         for delivery in deliveries {
@@ -129,7 +127,7 @@ impl Postponed {
             // The copies of retained messages have no serial number.
             let is_retained_copy = delivery.retain && message.serial == 0;
             let is_shared = message.recipient.is_some();
-            if (is_retained_copy || is_shared) && version.has_postponements() && !self.queued.is_empty() {
+            if (is_retained_copy || is_shared) && !self.queued.is_empty() {
                 self.end_all();
                 ready.extend(std::iter::from_fn(|| self.next_queued()));
             }

@@ -12,9 +12,8 @@ use super::publish::delivery::Outgoing;
 use super::publish::fanout::Routed;
 use super::rebalance::BARRIER_PACKET_ID;
 use super::subscribe::filter_work;
-use super::{Core, Ending, ticks};
+use super::{Core, Ending};
 use crate::connection::State;
-use crate::limits::VERSION_SPREAD_MS;
 use crate::worker::members::HANDOVER_TOKEN;
 
 impl Core {
@@ -106,14 +105,6 @@ impl Core {
             }
             ToWorker::CutOffAfter { ms } => self.availability.set_cut_off_ms(ms),
             ToWorker::Reader { connection, number, answer } => self.reader_answered(connection.into(), number, *answer),
-            ToWorker::ClusterVersion(version) => {
-                let before = std::mem::replace(&mut self.cluster_version, version);
-                if version.has_read_rules() && version != before {
-                    self.report_rights_of_all();
-                    self.read_rules_due = Some(self.now() + ticks(VERSION_SPREAD_MS));
-                }
-                self.begin_tracking();
-            }
             ToWorker::Drain { rate } => self.begin_drain(rate),
         }
         None

@@ -7,7 +7,6 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use mqtt_auth::{AuthHandle, Policy};
-use mqtt_model::cluster_version::ClusterVersion;
 use mqtt_model::identity::{ConnectionId, NodeId};
 use mqtt_runtime::memory::MemoryUse;
 use mqtt_shard::bus::ToCluster;
@@ -38,7 +37,6 @@ use crate::router::Router;
 pub(crate) struct Core {
     pub index: u16,
     pub node: NodeId,
-    pub cluster_version: ClusterVersion,
     pub auth: AuthHandle,
     /// The policy in force.
     pub policy: Arc<Policy>,
@@ -69,8 +67,6 @@ pub(crate) struct Core {
     pub shedding: Shedding,
     /// The next slot whose client may have got presence while it was connected.
     pub next_untracked: Option<u32>,
-    /// The tick at which rights are reported again, for shards that have learnt of an upgrade later than this worker.
-    pub read_rules_due: Option<u32>,
     pub observers: Observers,
 }
 
@@ -87,7 +83,6 @@ impl Core {
         Core {
             index: config.index,
             node: config.node,
-            cluster_version: ClusterVersion::default(),
             connections: Connections::new(&policy, Promises::new(config.clock), config.memory.clone()),
             auth,
             policy,
@@ -111,7 +106,6 @@ impl Core {
             readers: BTreeSet::new(),
             shedding: Shedding::default(),
             next_untracked: None,
-            read_rules_due: None,
             observers: Observers::new(config.client_log, config.spans, published),
         }
     }
@@ -156,9 +150,6 @@ impl Core {
         self.check_promises();
         self.follow_policy();
         self.track_some();
-        if self.read_rules_due.take_if(|due| *due <= now).is_some() {
-            self.report_rights_of_all();
-        }
         self.router.tick();
         self.observers.end_traces();
         self.observers.topics.tick(self.memory.pressure(), self.connections.limits.single_use_topic_seconds);

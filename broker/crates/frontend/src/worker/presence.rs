@@ -3,7 +3,6 @@
 
 use mqtt_model::identity::ClientId;
 use mqtt_model::message::Message;
-use mqtt_model::presence::Settings;
 use mqtt_model::protocol::{Explained, ReasonCode};
 use mqtt_shard::bus::ToCluster;
 use mqtt_shard::presence::{Details, Peer, PresenceCommand, Reason, WithEvents};
@@ -25,16 +24,16 @@ impl Core {
 
     /// Reports the end of a session's connection to its shard.
     pub(crate) fn tell_close(&mut self, close: Close, why: Option<Explained>, ending: Ending) {
-        let reason = self.presence_settings().and_then(|_| reason(why, ending));
+        let reason = self.policy.presence.as_ref().and_then(|_| reason(why, ending));
         self.tell(match reason {
             Some(reason) => ToCluster::Presence(Box::new(PresenceCommand::Close(close, reason))),
             None => ToCluster::Close(close),
         });
     }
 
-    /// The settings or the cluster version have changed, so connected clients may have presence now.
+    /// The settings have changed, so connected clients may have presence now.
     pub(crate) fn begin_tracking(&mut self) {
-        self.next_untracked = self.presence_settings().map(|_| 0);
+        self.next_untracked = self.policy.presence.as_ref().map(|_| 0);
     }
 
     /// Called each tick: tells the shards of some more of those clients.
@@ -61,21 +60,16 @@ impl Core {
         self.tell(ToCluster::FoundReceivers { token, receivers });
     }
 
-    fn presence_settings(&self) -> Option<&Settings> {
-        self.policy.presence.as_ref().filter(|_| self.cluster_version.has_presence())
-    }
-
     /// `None` for a client without presence. An assigned client id is used once, so it has client events and no state.
     fn arrival(&self, slot: u32) -> Option<(ClientId, Peer, Option<Details>)> {
-        let (settings, connection) = (self.presence_settings()?, self.connections.at(slot)?);
+        let (settings, connection) = (self.policy.presence.as_ref()?, self.connections.at(slot)?);
         let (params, keep_alive_seconds) = match &connection.state {
             State::Opening(opening) => (&opening.params, opening.keep_alive_seconds),
             State::Open(session) => (&session.params, connection.keep_alive_seconds),
             _ => return None,
         };
         let listener = &connection.listener_state;
-        let may_have_events = self.cluster_version.has_client_events() && !listener.is_of_requests();
-        let node = settings.client_events_node.as_ref().filter(|_| may_have_events);
+        let node = settings.client_events_node.as_ref().filter(|_| !listener.is_of_requests());
         if (params.is_assigned && node.is_none()) || !settings.covers(connection.user.as_deref(), &params.client_id) {
             return None;
         }

@@ -90,7 +90,6 @@ impl Core {
     #[inline]
     pub(crate) fn name_author(&mut self, key: ConnectionKey, Routed { message, recipients, .. }: &mut Routed) {
         if recipients.iter().any(|recipient| PartitionAddress::parse(&recipient.text).is_some())
-            && self.cluster_version.has_pages()
             && let Some(user) = self.connections.get(key).and_then(|connection| connection.user.clone())
         {
             message.fields_mut().author = Some(user);

@@ -77,8 +77,6 @@ capabilities! {
     /// Every member obeys the confinements of an access control list. An older one refuses a whole file with one.
     has_confinements: V5..;
 
-    /// Links may carry digests of routes. Ask the version of the link, which has them before the upgrade is finalized.
-    has_route_digests: V6..;
     /// A message for very many sessions reaches their queues over several entries: `docs/internals/fleets.md`.
     has_pending_broadcasts: V6..;
     /// Each queue has its own time to be swept of expired messages, and a tick sweeps only some: `docs/internals/fleets.md`.
@@ -89,8 +87,6 @@ capabilities! {
     has_progress_reports: V6..;
     /// Members probe their links, and the control leader decides who is fit: `docs/internals/links.md`.
     has_fitness: V6..;
-    /// A node soon reports all bytes that it has processed, however few. Ask the version of the link.
-    has_exact_link_progress: V6..;
     /// Only the largest holder of a store or a quota loses messages, and other new data is refused: `docs/internals/space.md`.
     has_holder_rule: V6..;
     /// A shard keeps messages out of the queue of a session whose client may not read them.
@@ -155,8 +151,13 @@ capabilities! {
 }
 
 impl ClusterVersion {
-    /// The newest version that a shard gets by a numbered command. Later ones follow an entry of its log.
-    pub const NEWEST_NUMBERED: ClusterVersion = V5;
+    /// The oldest version at which a cluster serves. Only the state machines know earlier ones, by which they apply stored logs.
+    pub const OLDEST_SERVING: ClusterVersion = V8;
+
+    /// Whether data of this version has to be raised to [`ClusterVersion::OLDEST_SERVING`] before it is used.
+    pub fn needs_migration(self) -> bool {
+        self < Self::OLDEST_SERVING
+    }
 
     /// The oldest version that has a capability, such as `ClusterVersion::has_bans`.
     pub fn first_with(capability: impl Fn(ClusterVersion) -> bool) -> ClusterVersion {
@@ -181,12 +182,6 @@ mod tests {
         for version in ClusterVersion::ALL {
             assert_eq!(version.has_disk_budget(), version.has_long_queues() && !version.has_space_rule(), "{version}");
         }
-    }
-
-    #[test]
-    fn a_link_has_the_capabilities_of_its_protocol() {
-        let has_digests = |protocol| ClusterVersion::from_link_protocol(protocol).has_route_digests();
-        assert_eq!([2, 7, 8, 99].map(has_digests), [false, false, true, true]);
     }
 
     #[test]

@@ -184,14 +184,6 @@ fn each_message_ends_once_through_one_act_of_each_kind() {
     assert_eq!(run(Scene::new("--partitions 2 --keep-seconds 3600"), &ACTS), 0);
 }
 
-/// Groups of cluster version 5 do not remember their dead letters.
-#[test]
-#[ignore = "e2e/test databases"]
-fn the_ledger_finds_a_redriven_message_that_is_written_twice() {
-    let scene = Scene::at_version(5, "--partitions 2 --keep-seconds 3600");
-    assert!(run(scene, &[Constrain, Redrive, FailOver]) > 0);
-}
-
 #[test]
 #[ignore = "e2e/soak bridges"]
 fn each_message_ends_once_through_random_acts() {

@@ -1,4 +1,4 @@
-use mqtt_model::cluster_version::ClusterVersion::{V3, V8, V9};
+use mqtt_model::cluster_version::ClusterVersion::{V8, V9};
 use mqtt_replication::StateMachine as _;
 
 use super::*;
@@ -79,7 +79,6 @@ fn former_defaults_are_lifted_once_and_only_if_nobody_has_chosen_them() {
     assert_eq!(wanted(&empty, &QueuePolicy { messages_max: 7, ..former.clone() }), policy(Overflow::DropOldest, 7));
     assert_eq!(wanted(&started(chosen.clone(), &["messages_max"]), &former), chosen);
     assert_eq!(wanted(&empty, &chosen), chosen);
-    assert_eq!(wanted(&QueueFile { applied_at: Some(V3), ..empty.clone() }, &former), lifted);
     assert_eq!(wanted(&QueueFile { applied_at: Some(V8), ..empty.clone() }, &former), former);
     assert_eq!(empty.policy_for(&cluster(former.clone(), &[("b", &empty)]), "a", false), former);
 }

@@ -40,7 +40,7 @@ impl Leader {
     fn sender(&self, to: ShardId, number: u64, message: &Message) -> Sender {
         self.read(|state| match state.retaining_sender(to, number, message) {
             _ if faults::has(Bug::RetainLateMessages) => Sender::Unknown,
-            Sender::Over(epoch) if state.version().has_will_order() => {
+            Sender::Over(epoch) => {
                 let at_ms = state.node_of_will(epoch).and_then(|node| self.io.lost_at_ms(node));
                 at_ms.map_or(Sender::Over(epoch), |at_ms| Sender::Lost { epoch, at_ms })
             }
@@ -63,9 +63,7 @@ impl Leader {
             return;
         }
         let (shard, messages) = (self.shard, self.group.with(|state| self.relays.next(state, to)));
-        if let (Destination::LeaseHolder(node), Some(&(first, _))) = (to, messages.first())
-            && self.io.deps.directory.cluster_version().has_lease_batches()
-        {
+        if let (Destination::LeaseHolder(node), Some(&(first, _))) = (to, messages.first()) {
             let messages = messages.into_iter().map(|(_, message)| message).collect();
             return self.io.send_to(node, ShardFrame::LeasesOut { shard, to: node.incarnation, first, messages });
         }
@@ -73,12 +71,10 @@ impl Leader {
             let reply_to = ReplyTo::Leader(shard, LeaderRequest::Relay { to, number });
             match to {
                 Destination::Shard(other) => {
-                    let has_kinds = self.io.deps.directory.cluster_version().has_ordered_refusals();
-                    let command =
-                        match self.read(|state| state.relay_kind(other, number, &message)).filter(|_| has_kinds) {
-                            Some(kind) => Command::RelayAs { from: shard, number, message, kind },
-                            None => Command::Relay { from: shard, number, message },
-                        };
+                    let command = match self.read(|state| state.relay_kind(other, number, &message)) {
+                        Some(kind) => Command::RelayAs { from: shard, number, message, kind },
+                        None => Command::Relay { from: shard, number, message },
+                    };
                     self.origin.submit(other, command, reply_to);
                     if faults::has(Bug::CountRelaysAsStored) {
                         self.submit(Command::Relayed(vec![Relayed { to, number, refused: None }]));
@@ -92,9 +88,8 @@ impl Leader {
                         reply_to,
                     );
                 }
-                Destination::LeaseHolder(node) => {
-                    self.io.send_to(node, ShardFrame::LeaseOut { shard, to: node.incarnation, number, message });
-                }
+                // Its messages have left in one frame.
+                Destination::LeaseHolder(_) => {}
                 Destination::Node(node) => {
                     self.io.send_to(node, ShardFrame::Relay { shard, to: node.incarnation, number, message });
                 }

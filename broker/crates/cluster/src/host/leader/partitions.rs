@@ -33,8 +33,7 @@ impl Leader {
     pub(super) fn propose_catalog(&mut self) {
         let (directory, known) =
             (&self.io.deps.directory, self.read(Shard::catalog_revision).max(self.partitions.proposed));
-        if let Some(catalog) = directory.catalog_after(known).filter(|_| self.read(Shard::version).has_message_queues())
-        {
+        if let Some(catalog) = directory.catalog_after(known) {
             let (shard, shards) = (self.shard, directory.shards());
             self.partitions.proposed = catalog.revision;
             self.submit(Command::MessageQueues(QueueCommand::Declare { catalog, shard, shards }));

@@ -1,6 +1,6 @@
 //! Finds another member for a shard's messages of shared subscriptions whose member has gone.
 //!
-//! From cluster version 7 on, a backlog moves in small batches, and only to members that have little to read. It then takes no room in
+//! A backlog moves in small batches, and only to members that have little to read. It then takes no room in
 //! outboxes, and the first member that returns does not get all of it.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -56,7 +56,7 @@ impl Leader {
         if self.redistribution.in_flight.is_some() {
             return;
         }
-        let most = Amount { items: REDISTRIBUTED_MAX, bytes: self.batch_bytes().unwrap_or(usize::MAX) };
+        let most = Amount { items: REDISTRIBUTED_MAX, bytes: self.batch_bytes() };
         let Redistribution { in_flight, messages, after, .. } = &mut self.redistribution;
         let search = |after: Option<&ClientId>| self.group.with(|state| state.unassigned_batch(after, most));
         let (found, next) = match search(after.as_ref()) {
@@ -86,22 +86,17 @@ impl Leader {
         if moves.is_empty() {
             return self.redistributed(&Outcome::Stored(0));
         }
-        match self.batch_bytes() {
-            Some(batch_bytes) => self.ask_members(moves, batch_bytes),
-            None => self.propose_moves(moves),
-        }
+        self.ask_members(moves);
     }
 
-    /// The size of a batch; `None` before moves are paced.
-    fn batch_bytes(&self) -> Option<usize> {
+    fn batch_bytes(&self) -> usize {
         let store_bytes = self.read(|state| state.space_limits().map_or(u64::MAX, |limits| limits.store_bytes));
-        let bytes = (store_bytes / REDISTRIBUTED_STORE_PARTS).clamp(REDISTRIBUTED_BYTES_MIN, REDISTRIBUTED_BYTES_MAX);
-        self.io.deps.directory.cluster_version().has_paced_moves().then_some(bytes as usize)
+        (store_bytes / REDISTRIBUTED_STORE_PARTS).clamp(REDISTRIBUTED_BYTES_MIN, REDISTRIBUTED_BYTES_MAX) as usize
     }
 
     /// Leaves out the moves whose outboxes have a batch, and asks about the members of the others.
-    fn ask_members(&mut self, mut moves: Vec<Redistribute>, batch_bytes: usize) {
-        let mut is_crowded = BTreeMap::new();
+    fn ask_members(&mut self, mut moves: Vec<Redistribute>) {
+        let (mut is_crowded, batch_bytes) = (BTreeMap::new(), self.batch_bytes());
         moves.retain(|one| match one.to {
             NewOwner::To(to, _) => {
                 !*is_crowded.entry(to).or_insert_with(|| self.read(|state| state.has_outbox_of(to, batch_bytes)))
@@ -125,7 +120,7 @@ impl Leader {
 
     /// Those of this shard's sessions that have enough to read for now.
     pub(crate) fn busy_members(&self, mut client_ids: Vec<ClientId>) -> Vec<ClientId> {
-        let enough = Amount { items: BUSY_MEMBER_ITEMS, bytes: self.batch_bytes().unwrap_or(usize::MAX) };
+        let enough = Amount { items: BUSY_MEMBER_ITEMS, bytes: self.batch_bytes() };
         client_ids.retain(|client_id| self.read(|state| state.has_queue_of(client_id, enough)));
         client_ids
     }

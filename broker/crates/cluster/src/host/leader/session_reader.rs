@@ -33,19 +33,15 @@ impl SessionReader {
         self.0.with(|_| ()).is_some()
     }
 
-    /// Adds the shard's absent sessions to `found`. False if the leadership has ended meanwhile, or the shard does not know them yet.
+    /// Adds the shard's absent sessions to `found`. False if the leadership has ended meanwhile.
     pub(crate) async fn find_absent(&self, wanted: &AbsentWanted, found: &mut AbsentSessions) -> bool {
-        let knows = || self.0.with(|leader| leader.read(|state| state.version().has_absences())) == Some(true);
-        if !knows() {
-            return false;
-        }
         let before = found.clone();
         let step = |leader: &mut Leader, place| leader.read(|state| state.find_absent(place, wanted, &before, found));
         self.0.in_steps(SessionPlace::default(), step).await;
-        if !knows() {
+        if !self.is_leading() {
             *found = before;
         }
-        knows()
+        self.is_leading()
     }
 
     /// Runs a search in the order of client ids. A step returns the one after which the next continues.

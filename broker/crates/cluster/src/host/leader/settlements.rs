@@ -16,7 +16,7 @@ impl Leader {
         }
         let now = Instant::now();
         self.proposals.hurry_settlements(|| self.shared.borrow_mut().schedule.earliest(now));
-        if self.io.deps.directory.cluster_version().has_lease_batches() && self.next_settlement_notice <= now {
+        if self.next_settlement_notice <= now {
             self.next_settlement_notice = now + SETTLEMENT_NOTICE_INTERVAL;
             self.io.broadcast(&ShardFrame::AwaitsSettlements { shard: self.shard });
         }

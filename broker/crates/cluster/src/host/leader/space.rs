@@ -6,7 +6,7 @@ mod survey;
 use std::time::Duration;
 
 use mqtt_replication::is_freeing_segments;
-use mqtt_shard::space::holders::{HolderUsage, Scope, has_holder_rule, holder_usage};
+use mqtt_shard::space::holders::{HolderUsage, Scope, holder_usage};
 use mqtt_shard::space::quota::{QuotaCommand, Quotas};
 use mqtt_shard::space::{SessionSizes, SpaceCommand};
 use mqtt_shard::{Command, DropSettings, Shard};
@@ -80,16 +80,12 @@ fn quota_of(index: usize) -> Option<usize> {
 impl Leader {
     /// Proposes this node's quotas if the shard has others, and reports any change, however small.
     pub(super) fn tick_space(&mut self) {
-        if !self.read(Shard::version).max(self.io.deps.directory.cluster_version()).has_space_rule() {
-            return;
-        }
         let quotas = self.io.deps.directory.quotas();
-        if self.read(|state| state.version().has_quotas() && *state.quotas() != quotas) {
+        if self.read(|state| *state.quotas() != quotas) {
             self.submit(Command::Space(SpaceCommand::Quota(QuotaCommand::Set(quotas))));
         }
         // An older release may have left settings behind under which the shard drops messages by itself.
-        let (version, settings) = (self.read(Shard::version), Some(DropSettings::default()));
-        if version.has_forgotten_sessions() && self.read(Shard::drop_settings) != settings {
+        if self.read(Shard::drop_settings) != Some(DropSettings::default()) {
             self.submit(Command::SetDropSettings(DropSettings::default()));
         }
         self.watch_quotas();
@@ -113,7 +109,7 @@ impl Leader {
     pub(super) fn repeat_reports(&mut self) {
         self.watch_quotas();
         for index in 0..self.space.watches.len() {
-            self.space.watches[index].is_due |= self.read(Shard::version).has_space_rule();
+            self.space.watches[index].is_due = true;
             self.follow_plan(index);
         }
     }
@@ -250,9 +246,7 @@ impl Leader {
     /// `None` for a quota while the shard counts anew. Only the report on the store needs `sessions`.
     fn report(&self, index: usize, sessions: Option<SessionSizes>) -> Option<ScopeReport> {
         let (quota, now_ms) = (quota_of(index), self.io.deps.clock.cluster_ms());
-        let has_holders = self.read(has_holder_rule) || self.io.deps.directory.cluster_version().has_holder_rule();
-        let holders =
-            has_holders.then(|| self.read(|state| holder_usage(state, quota, self.space.survey.results(quota))));
+        let holders = self.read(|state| holder_usage(state, quota, self.space.survey.results(quota)));
         Some(match quota {
             Some(number) => ScopeReport::Quota(QuotaReport {
                 usage: self.read(|state| state.quota_usage(number, now_ms))?,
@@ -261,7 +255,7 @@ impl Leader {
             None => {
                 let (voters, usage) = (self.group.replication_status().voters, self.read(|state| state.usage(now_ms)));
                 let snapshot_bytes = self.group.state_size().live_bytes;
-                let holders = holders.map(|holders| HolderUsage { snapshot_bytes, ..holders });
+                let holders = HolderUsage { snapshot_bytes, ..holders };
                 ScopeReport::Store(Report { voters, usage, sessions, holders })
             }
         })

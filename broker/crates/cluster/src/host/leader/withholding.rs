@@ -110,9 +110,6 @@ impl Leader {
     }
 
     pub(super) fn tick_withholding(&mut self) {
-        if !self.read(|state| state.version().has_suspended_subscriptions()) {
-            return;
-        }
         if !mem::replace(&mut self.withholding.has_asked_all, true) {
             self.ask_all_rights();
         }

@@ -267,9 +267,7 @@ impl Origin {
     /// Tells a shard that this node has its answer to a message, and stops the later ones of that publisher itself (K5).
     #[cold]
     pub(super) fn confirm_refusal(&mut self, shard: ShardId, seq: u64, command: &Command) {
-        if let Some(flow) = Flow::of_command(command)
-            && self.io.deps.directory.cluster_version().has_ordered_refusals()
-        {
+        if let Some(flow) = Flow::of_command(command) {
             self.push(shard, Command::HeardRefusal(flow, seq), ReplyTo::Nobody);
         }
     }

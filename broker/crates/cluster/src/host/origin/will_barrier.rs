@@ -115,7 +115,7 @@ impl WillBarrier {
     /// Shard `own` has accepted a CONNECT, and its worker is about to hear that.
     pub(super) fn add(&mut self, own: ShardId, open: &Open, epoch: u64, is_resumed: bool) {
         let directory = &self.io.deps.directory;
-        let Some(will) = open.will.as_ref().filter(|_| directory.cluster_version().has_will_order()) else { return };
+        let Some(will) = &open.will else { return };
         let (key, topic, connection) = (self.io.keys.next(), WillTopic::of(&will.message.topic), open.connection);
         let mut waiter = Waiter { connection, since: Instant::now(), shards: 0 };
         for shard in (0..directory.shards()).map(ShardId).filter(|shard| *shard == own || !is_resumed) {

@@ -4,7 +4,6 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use mqtt_model::cluster_version::ClusterVersion;
 use mqtt_model::identity::ShardId;
 use mqtt_shard::space::holders::HolderUsage;
 use mqtt_shard::space::quota::{Quota, QuotaOutlook, QuotaUsage};
@@ -12,7 +11,6 @@ use serde::{Deserialize, Serialize};
 
 use super::Instructions;
 use super::rule::quota::QuotaPlan;
-use crate::host::ports::Directory;
 use crate::host::ticks_of;
 
 /// Leaders repeat their reports at this interval, which corrects one that a former leader has sent late.
@@ -30,9 +28,9 @@ const WARNING_PERCENT: u64 = 80;
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(in crate::host) struct QuotaReport {
     pub usage: QuotaUsage,
-    /// From cluster version 6 on. They are sent beside the report.
+    /// They are sent beside the report.
     #[serde(skip)]
-    pub holders: Option<HolderUsage>,
+    pub holders: HolderUsage,
 }
 
 /// The quotas on which leaders report, by name.
@@ -41,8 +39,6 @@ pub(in crate::host) struct QuotaPlans {
     quotas: BTreeMap<Arc<str>, Reported>,
     /// The quotas whose plans the leaders have to look at when the turn ends.
     due: BTreeSet<Arc<str>>,
-    /// Ticks for which the cluster version has been too old for the configured quotas.
-    unsupported_ticks: u32,
 }
 
 #[derive(Default)]
@@ -115,16 +111,6 @@ impl QuotaPlans {
             self.due.insert(name.clone());
             quota.silent_ticks < SILENT_TICKS_MAX
         });
-    }
-
-    /// Called at intervals. A node that starts assumes an old version for a moment.
-    pub(super) fn check_version(&mut self, directory: &dyn Directory) {
-        let version = directory.cluster_version();
-        let is_unsupported = !version.has_quotas() && directory.shards() > 0 && !directory.quotas().is_empty();
-        self.unsupported_ticks = if is_unsupported { self.unsupported_ticks.saturating_add(1) } else { 0 };
-        if self.unsupported_ticks == REPEAT_TICKS {
-            tracing::warn!("quotas are not in force: they need {}", version.upgrade_advice(ClusterVersion::has_quotas));
-        }
     }
 }
 

@@ -52,8 +52,8 @@ pub(super) struct Admission {
     pub limits: Limits,
     /// In these, the limits of retained messages and wills are the room that they have in any one shard.
     holders: HolderLimits,
-    /// From cluster version 7 on. Its ceiling is the room that wills have in any one shard.
-    reserves: Option<Reserves>,
+    /// Its ceiling is the room that wills have in any one shard.
+    reserves: Reserves,
     pub outlook: Outlook,
     pub contents: Contents,
 }
@@ -80,8 +80,7 @@ type Orders = Vec<(ShardId, Command)>;
 impl Plan {
     pub(super) fn of(rule: &Rule<'_>, has_new_data: bool) -> Plan {
         let garbage: u64 = rule.reports.iter().map(|(_, report)| report.usage.garbage_bytes).sum();
-        let lacks_sessions = rule.is_filling() && rule.reports.iter().any(|(_, report)| report.sessions.is_none());
-        let is_incomplete = lacks_sessions || rule.lacks_holders();
+        let is_incomplete = rule.is_filling() && rule.reports.iter().any(|(_, report)| report.sessions.is_none());
         let reclaiming = match has_new_data {
             _ if is_incomplete || rule.headroom >= 0 => Orders::new(),
             true => rule.reclaim(),
@@ -100,25 +99,25 @@ impl Plan {
 }
 
 impl Admission {
-    /// The holder limits of the shard with this report; `None` before cluster version 6.
-    pub(super) fn holder_limits(&self, report: &Report) -> Option<HolderLimits> {
-        let (mut limits, usage) = (self.holders.clone(), report.holders.as_ref()?);
+    /// The holder limits of the shard with this report.
+    pub(super) fn holder_limits(&self, report: &Report) -> HolderLimits {
+        let (mut limits, usage) = (self.holders.clone(), &report.holders);
         if limits.retained_bytes_max > 0 {
             limits.retained_bytes_max += usage.retained_bytes;
         }
         if limits.will_bytes_max > 0 {
             limits.will_bytes_max += usage.will_bytes;
         }
-        Some(limits)
+        limits
     }
 
     /// The reserves of the shard with this report.
-    pub(super) fn reserves(&self, report: &Report) -> Option<Reserves> {
-        let mut reserves = self.reserves?;
+    pub(super) fn reserves(&self, report: &Report) -> Reserves {
+        let mut reserves = self.reserves;
         if (1..UNLIMITED).contains(&reserves.will_ceiling_bytes) {
             reserves.will_ceiling_bytes += report.usage.live_bytes;
         }
-        Some(reserves)
+        reserves
     }
 
     /// Whether queues may soon have no room.
@@ -131,12 +130,6 @@ impl<'r> Rule<'r> {
     pub(super) fn of(kind: ScopeKind, (limit, headroom): (u64, i64), reports: &'r [(ShardId, &'r Report)]) -> Rule<'r> {
         let live = reports.iter().map(|(_, report)| report.usage.live_bytes).sum();
         Rule { kind, limit, live, headroom, reports, queues: Queues::of(reports) }
-    }
-
-    /// Whether only some leaders report as in cluster version 6 so far.
-    fn lacks_holders(&self) -> bool {
-        let count = self.reports.iter().filter(|(_, report)| report.holders.is_some()).count();
-        (1..self.reports.len()).contains(&count)
     }
 
     fn step(&self) -> u64 {
@@ -214,7 +207,7 @@ impl<'r> Rule<'r> {
 
     fn offline_states(&self) -> impl Iterator<Item = (ShardId, u64)> {
         let serving = self.reports.iter().filter(|(_, report)| report.follows_rule());
-        serving.filter_map(|(shard, report)| Some((*shard, report.holders.as_ref()?.offline_state_bytes)))
+        serving.map(|(shard, report)| (*shard, report.holders.offline_state_bytes))
     }
 
     /// The size to which data that nobody needs has to shrink. `None` if there is little, as in any queue that is being read.

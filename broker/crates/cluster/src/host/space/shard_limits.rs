@@ -14,39 +14,36 @@ const CHANGE_PARTS: u64 = 64;
 pub(in crate::host) struct ShardLimits {
     /// A store has only the limits of its queues here.
     pub limits: QuotaLimits,
-    /// From cluster version 6 on.
-    pub holders: Option<HolderLimits>,
-    /// From cluster version 7 on.
-    pub reserves: Option<Reserves>,
+    pub holders: HolderLimits,
+    pub reserves: Reserves,
 }
 
 impl ShardLimits {
-    pub(super) fn of_store(queues: Limits, holders: Option<HolderLimits>) -> ShardLimits {
+    pub(super) fn of_store(queues: Limits, holders: HolderLimits, reserves: Reserves) -> ShardLimits {
         let limits =
             QuotaLimits { queues, droppable_ceiling_bytes: 0, protected_ceiling_bytes: 0, retained_bytes_max: 0 };
-        ShardLimits { limits, holders, reserves: None }
+        ShardLimits { limits, holders, reserves }
     }
 
     /// Those that were set last: for the quota with this index, or else for the store.
     pub(in crate::host) fn in_force(shard: &Shard, quota: Option<usize>) -> Option<ShardLimits> {
-        let (holders, reserves) = (holder_limits(shard, quota).cloned(), shard.reserves(quota).copied());
+        let (holders, reserves) = (holder_limits(shard, quota)?.clone(), *shard.reserves(quota)?);
         Some(match quota {
             Some(number) => ShardLimits { limits: shard.quota_limits(number)?.clone(), holders, reserves },
-            None => ShardLimits { reserves, ..ShardLimits::of_store(shard.space_limits()?.clone(), holders) },
+            None => ShardLimits::of_store(shard.space_limits()?.clone(), holders, reserves),
         })
     }
 
     /// The commands that set them.
-    pub(in crate::host) fn into_commands(self, scope: &Scope) -> impl Iterator<Item = Command> + use<> {
+    pub(in crate::host) fn into_commands(self, scope: &Scope) -> [Command; 3] {
         let command = match scope {
             Scope::Store => SpaceCommand::SetLimits(self.limits.queues.into()),
             Scope::Quota(name) => {
                 SpaceCommand::Quota(QuotaCommand::Order(name.clone(), QuotaOrder::SetLimits(self.limits.into())))
             }
         };
-        let of_holders = self.holders.map(|holders| Command::SetHolderLimits(scope.clone(), holders.into()));
-        let of_reserves = self.reserves.map(|reserves| Command::SetReserves(scope.clone(), reserves.into()));
-        of_holders.into_iter().chain(of_reserves).chain([Command::Space(command)])
+        let of_holders = Command::SetHolderLimits(scope.clone(), self.holders.into());
+        [of_holders, Command::SetReserves(scope.clone(), self.reserves.into()), Command::Space(command)]
     }
 
     /// Whether these are worth an entry after `old`.
@@ -57,9 +54,8 @@ impl ShardLimits {
         let change_max = self.limits.queues.store_bytes / (2 * CHANGE_PARTS);
         let ceiling_differs = |(old, new): (u64, u64)| old.abs_diff(new) > change_max || (old == 0) != (new == 0);
         let (queues, old_queues) = (&self.limits.queues, &old.limits.queues);
-        let [full_users, old_full_users] = [self, old].map(|of| of.holders.as_ref().map(|holders| &holders.full_users));
         (queues.is_filling, &queues.full_queues) != (old_queues.is_filling, &old_queues.full_queues)
-            || full_users != old_full_users
+            || self.holders.full_users != old.holders.full_users
             || old.sizes().into_iter().zip(self.sizes()).any(size_differs)
             || old.ceilings().into_iter().zip(self.ceilings()).any(ceiling_differs)
     }
@@ -70,18 +66,16 @@ impl ShardLimits {
         let (ShardLimits { limits, mut holders, reserves }, other) =
             if is_tighter { (self, other) } else { (other, self) };
         let lower = |one: Option<u64>, other| one.into_iter().chain(other).min();
-        if let Some((holders, other)) = holders.as_mut().zip(other.holders) {
-            holders.retained_bytes_max = holders.retained_bytes_max.min(other.retained_bytes_max);
-            holders.will_bytes_max = holders.will_bytes_max.min(other.will_bytes_max);
-            holders.full_users.extend(other.full_users);
-        }
-        let reserves = reserves.zip(other.reserves).map(|(one, other)| Reserves {
-            will_ceiling_bytes: one.will_ceiling_bytes.min(other.will_ceiling_bytes),
-            loan_bytes_max: one.loan_bytes_max.min(other.loan_bytes_max),
-            protected_loan_bytes_max: one.protected_loan_bytes_max.min(other.protected_loan_bytes_max),
-            partition_bytes_max: one.partition_bytes_max.min(other.partition_bytes_max),
-            ..one
-        });
+        holders.retained_bytes_max = holders.retained_bytes_max.min(other.holders.retained_bytes_max);
+        holders.will_bytes_max = holders.will_bytes_max.min(other.holders.will_bytes_max);
+        holders.full_users.extend(other.holders.full_users);
+        let reserves = Reserves {
+            will_ceiling_bytes: reserves.will_ceiling_bytes.min(other.reserves.will_ceiling_bytes),
+            loan_bytes_max: reserves.loan_bytes_max.min(other.reserves.loan_bytes_max),
+            protected_loan_bytes_max: reserves.protected_loan_bytes_max.min(other.reserves.protected_loan_bytes_max),
+            partition_bytes_max: reserves.partition_bytes_max.min(other.reserves.partition_bytes_max),
+            ..reserves
+        };
         let (one, other) = (limits.queues, other.limits.queues);
         let queues = Limits {
             store_bytes: one.store_bytes.min(other.store_bytes),
@@ -90,7 +84,7 @@ impl ShardLimits {
             droppable_bytes_max: lower(one.droppable_bytes_max, other.droppable_bytes_max),
             ..one
         };
-        ShardLimits { reserves, ..ShardLimits::of_store(queues, holders) }.with_full_queues_of(&other)
+        ShardLimits::of_store(queues, holders, reserves).with_full_queues_of(&other)
     }
 
     /// Adds the message queues that are full under other limits.
@@ -100,23 +94,26 @@ impl ShardLimits {
     }
 
     fn sizes(&self) -> [Option<u64>; 7] {
-        let (queues, holders) = (&self.limits.queues, self.holders.as_ref());
+        let (queues, holders) = (&self.limits.queues, &self.holders);
         [
             Some(queues.store_bytes),
             Some(queues.protected_bytes_max),
             queues.share_bytes,
             queues.droppable_bytes_max,
             // It replaces the limits that a leader of release 0.7 has left behind.
-            holders.map(|holders| holders.dropping_bytes_min),
-            holders.map(|holders| holders.will_bytes_max),
-            self.reserves.map(|reserves| reserves.loan_bytes_max),
+            Some(holders.dropping_bytes_min),
+            Some(holders.will_bytes_max),
+            Some(self.reserves.loan_bytes_max),
         ]
     }
 
     fn ceilings(&self) -> [u64; 4] {
-        let QuotaLimits { droppable_ceiling_bytes, protected_ceiling_bytes, retained_bytes_max, .. } = self.limits;
-        let retained_bytes_max = self.holders.as_ref().map_or(retained_bytes_max, |holders| holders.retained_bytes_max);
-        let will_ceiling_bytes = self.reserves.map_or(0, |reserves| reserves.will_ceiling_bytes);
-        [droppable_ceiling_bytes, protected_ceiling_bytes, retained_bytes_max, will_ceiling_bytes]
+        let QuotaLimits { droppable_ceiling_bytes, protected_ceiling_bytes, .. } = self.limits;
+        [
+            droppable_ceiling_bytes,
+            protected_ceiling_bytes,
+            self.holders.retained_bytes_max,
+            self.reserves.will_ceiling_bytes,
+        ]
     }
 }

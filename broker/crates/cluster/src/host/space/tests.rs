@@ -61,7 +61,7 @@ fn sessions(sizes: &[u64]) -> Report {
     sizes.iter().for_each(|size| sessions.droppable.add(size * MIB));
     let usage = Usage { live_bytes: bytes, session_live_bytes: bytes, session_bytes: bytes, ..Usage::default() };
     let holders = HolderUsage { payers: Some(PayerUsage::default()), ..HolderUsage::default() };
-    Report { voters: NODES.into(), usage, sessions: Some(sessions), holders: Some(holders) }
+    Report { voters: NODES.into(), usage, sessions: Some(sessions), holders }
 }
 
 fn message_queue(unread: u64, history: u64) -> Report {
@@ -82,20 +82,16 @@ fn drop_history(kept: u64) -> Command {
 }
 
 #[test]
-fn k14_no_cluster_version_gets_an_order_or_a_limit_that_drops_an_unread_message() {
-    let of_version_6 = |report: Report| Report { holders: Some(HolderUsage::default()), ..report };
-    let of_version_5 = |report: Report| Report { holders: None, ..report };
-    for of_version in [std::convert::identity, of_version_6, of_version_5] {
-        let mut stores = stores();
-        for (shard, report) in (0..).zip([sessions(&[400, 1]), message_queue(300, 0), sessions(&[1; 9])]) {
-            stores.has(shard, of_version(report));
-        }
-        assert_eq!(stores.all_orders(), []);
-        let ShardLimits { limits, holders, .. } = stores.limits(ShardId(0)).unwrap();
-        assert_eq!((limits.queues.droppable_bytes_max, limits.queues.share_bytes), (Some(0), Some(UNLIMITED)));
-        assert_eq!(limits.queues.full_queues, [(PARTITION.queue, Overflow::Refuse)].into());
-        assert!(holders.is_none_or(|holders| holders.dropping_bytes_min == UNLIMITED));
+fn k14_no_order_and_no_limit_drops_an_unread_message() {
+    let mut stores = stores();
+    for (shard, report) in (0..).zip([sessions(&[400, 1]), message_queue(300, 0), sessions(&[1; 9])]) {
+        stores.has(shard, report);
     }
+    assert_eq!(stores.all_orders(), []);
+    let ShardLimits { limits, holders, .. } = stores.limits(ShardId(0)).unwrap();
+    assert_eq!((limits.queues.droppable_bytes_max, limits.queues.share_bytes), (Some(0), Some(UNLIMITED)));
+    assert_eq!(limits.queues.full_queues, [(PARTITION.queue, Overflow::Refuse)].into());
+    assert_eq!(holders.dropping_bytes_min, UNLIMITED);
 }
 
 #[test]

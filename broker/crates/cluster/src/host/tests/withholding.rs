@@ -2,7 +2,6 @@
 
 use std::time::Duration;
 
-use mqtt_model::cluster_version::ClusterVersion;
 use mqtt_shard::{dropped_withheld_messages, sessions_with_suspensions};
 use tokio::time::sleep;
 
@@ -10,8 +9,6 @@ use super::world::{GRACE, World, node, simulate};
 
 /// A client that subscribes to `a` and `b`.
 async fn reader(world: &World) -> u32 {
-    world.raise_version(ClusterVersion::NEWEST);
-    world.within(10, || world.read(|shard| shard.version().has_space_rule()).filter(|has| *has)).await;
     let client = world.open("c", node(1)).await;
     for filter in ["a", "b"] {
         world.subscribe(client, filter).await;

@@ -75,7 +75,6 @@ struct Inner {
     to_workers: RefCell<VecDeque<(NodeId, ToWorker)>>,
     leader: Cell<Option<(NodeId, u64)>>,
     leaders: Cell<u32>,
-    cluster_version: Cell<ClusterVersion>,
     queues: RefCell<Option<QueuePolicy>>,
     patience: Cell<Patience>,
     /// The tokens of the publishes that wait for room, each with the number of answers that are still to come.
@@ -361,16 +360,11 @@ impl World {
         self.within(10, || self.0.leader.get()).await.0
     }
 
-    pub(super) fn raise_version(&self, version: ClusterVersion) {
-        self.0.cluster_version.set(version);
-        self.0.nodes.borrow().values().for_each(|node| node.host.settings_changed());
-    }
-
     /// Has queues refuse messages beyond so many.
     pub(super) async fn limit_queues(&self, messages_max: u64) {
         let policy = QueuePolicy { overflow: mqtt_shard::Overflow::Refuse, messages_max, ..QueuePolicy::unlimited() };
         self.0.queues.replace(Some(policy.clone()));
-        self.raise_version(ClusterVersion::NEWEST);
+        self.0.nodes.borrow().values().for_each(|node| node.host.settings_changed());
         let is_in_force = |shard: &Shard| shard.queue_policy() == policy && shard.version() == ClusterVersion::NEWEST;
         self.within(10, || self.read(is_in_force).filter(|is| *is)).await;
     }
@@ -400,11 +394,6 @@ impl World {
             panic!("no leader")
         };
         next - 1
-    }
-
-    pub(super) async fn queue_budget(&self) -> Option<u64> {
-        self.leader().await;
-        self.read(Shard::last_queue_budget).flatten()
     }
 
     /// Reads the shard, if it has a leader.
@@ -746,7 +735,7 @@ impl Directory for Wire {
     }
 
     fn cluster_version(&self) -> ClusterVersion {
-        self.world.upgrade().map(|world| world.cluster_version.get()).unwrap_or_default()
+        ClusterVersion::NEWEST
     }
 
     fn is_removed_user(&self, _user: Option<&str>) -> bool {

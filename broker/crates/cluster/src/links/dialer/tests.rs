@@ -47,7 +47,7 @@ async fn process(
     let mine = Hello {
         protocol,
         protocol_min,
-        cluster: None,
+        cluster: Some(7),
         origin,
         process: run,
         name,

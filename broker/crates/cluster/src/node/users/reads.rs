@@ -1,5 +1,6 @@
 //! Reads users from the leaders of their shards. A majority confirms the leader first, so an answer has every answered change.
 
+use std::rc::Rc;
 use std::time::Duration;
 
 use futures_util::future::try_join_all;
@@ -13,6 +14,7 @@ use tokio::time::Instant;
 
 use super::{UserFailure, by_shard, retry};
 use crate::control::rpc::{ControlRequest, ControlResponse};
+use crate::control::state::Control;
 use crate::node::ClusterNode;
 
 /// After this time a search returns what it has found.
@@ -21,15 +23,8 @@ const SEARCH_TIME: Duration = Duration::from_secs(3);
 impl ClusterNode {
     /// The number of shards, once this node has a lease: it is a member then, so later changes wait for it.
     pub(super) async fn user_shards(&self) -> Result<u16, UserFailure> {
-        let control = retry(ANSWER_WITHIN, async || {
-            let known =
-                self.current_control().filter(|control| self.has_lease() && control.open_restore().is_none())?;
-            // Another node may know already that the upgrade is finalized.
-            if known.cluster_version.has_stored_users() { Some(known) } else { self.confirmed_control().await.ok() }
-        });
-        let control = control.await?;
-        let version = control.cluster_version;
-        if version.has_stored_users() { Ok(control.shards) } else { Err(UserFailure::Version(version)) }
+        let is_ready = |control: &Rc<Control>| self.has_lease() && control.open_restore().is_none();
+        retry(ANSWER_WITHIN, async || Some(self.current_control().filter(is_ready)?.shards)).await
     }
 
     pub(super) async fn query_users(&self, shard: ShardId, query: UserQuery) -> Result<UserAnswer, UserFailure> {

@@ -10,7 +10,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use mqtt_model::identity::ShardId;
-use mqtt_model::users::cache::{HashSamples, UserCache, Watched};
+use mqtt_model::users::cache::{UserCache, Watched};
 use mqtt_shard::bus::ToWorker;
 use mqtt_shard::limits::ANSWER_WITHIN;
 use mqtt_shard::users::{CHANGES_MAX, Key, UserAnswer, UserQuery};
@@ -101,11 +101,8 @@ impl ClusterNode {
         records.sort_by(|left, right| left.key.cmp(&right.key));
         records.dedup_by(|left, right| Arc::ptr_eq(left, right));
         let keys = Vec::from_iter(records.iter().map(|record| record.key.clone()));
-        let (rows, samples) = match self.user_shards().await {
-            Ok(_) => self.read_rows(shard, &keys).await?,
-            Err(UserFailure::Version(_)) => (vec![None; keys.len()], HashSamples::default()),
-            Err(failure) => return Err(failure),
-        };
+        self.user_shards().await?;
+        let (rows, samples) = self.read_rows(shard, &keys).await?;
         records.iter().zip(rows).for_each(|(record, row)| record.set(row.map(|row| row.state)));
         answers.into_iter().for_each(|answer| drop(answer.send(samples.clone())));
         Ok(())
@@ -114,9 +111,7 @@ impl ClusterNode {
     async fn feed_loop(self: Rc<Self>, shard: ShardId) {
         loop {
             sleep(FEED_INTERVAL).await;
-            if self.cluster_version().has_stored_users() {
-                self.follow_users(shard, u64::MAX).await;
-            }
+            self.follow_users(shard, u64::MAX).await;
         }
     }
 

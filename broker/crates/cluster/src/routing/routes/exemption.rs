@@ -19,7 +19,7 @@ pub(super) enum Exemption {
 impl<W> Routes<W> {
     /// Asks a newly linked peer not to wait for this node, which must not serve before [`RouteOut::Fetched`].
     pub(crate) fn begin_exemption(&mut self, node: NodeId) {
-        if let Some(peer) = self.links.get_mut(&node).filter(|peer| peer.has_digests) {
+        if let Some(peer) = self.links.get_mut(&node) {
             (peer.own_exemption, self.is_exempt) = (Exemption::Begun, true);
             self.out.push(RouteOut::Transfer(node, TransferFrame::BeginExemption));
         }

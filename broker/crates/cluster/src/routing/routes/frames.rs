@@ -1,4 +1,4 @@
-//! The frames that spare two nodes the transfer of lists, or the wait for it. From link protocol 8 on.
+//! The frames that spare two nodes the transfer of lists, or the wait for it.
 
 use bytes::Bytes;
 use mqtt_model::encoding::encoded;

@@ -15,8 +15,6 @@ use crate::links::frames::{RouteFrame, RouteSource};
 /// A linked node.
 #[derive(Default)]
 pub(super) struct PeerRoutes {
-    /// Its link protocol has [`TransferFrame`](super::TransferFrame)s.
-    pub has_digests: bool,
     pub outgoing: Outgoing,
     pub incoming: Incoming,
     /// It is starting, and no request waits for it.
@@ -96,8 +94,7 @@ impl PeerRoutes {
             // This tells who leads the shard; the filters may take a while.
             self.outgoing.changes.push_back(RouteFrame::Part { source, filters: Vec::new() });
         }
-        let stage = if self.has_digests { Stage::New } else { Stage::Sending(None) };
-        self.outgoing.transfers.push(Transfer { source, stage });
+        self.outgoing.transfers.push(Transfer { source, stage: Stage::New });
     }
 }
 

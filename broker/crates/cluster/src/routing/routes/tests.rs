@@ -43,7 +43,7 @@ impl Cluster {
             let others: BTreeSet<NodeId> = ids.iter().filter(|id| *id != node).copied().collect();
             let routes = cluster.on(node.0);
             for other in &others {
-                routes.link_up(*other, true);
+                routes.link_up(*other);
             }
             routes.set_members(others);
         }
@@ -172,9 +172,9 @@ fn k6_a_waiter_outlives_a_broken_link_and_a_dead_member() {
     }
     cluster.run();
     assert!(cluster.settled.is_empty());
-    cluster.on(1).link_up(NodeId(2), true);
+    cluster.on(1).link_up(NodeId(2));
     cluster.on(2).link_down(NodeId(1));
-    cluster.on(2).link_up(NodeId(1), true);
+    cluster.on(2).link_up(NodeId(1));
     cluster.run();
     assert_eq!(cluster.table(2, 0), [(RouteOwner::Node(NodeId(1)), "a")]);
     assert!(cluster.settled.is_empty(), "node 3 may still accept publishes");
@@ -229,8 +229,8 @@ fn a_long_list_is_announced_in_parts_and_synced_after_all_of_them() {
         cluster.on(1).worker_wants(0, format!("{number:0>FILTER_BYTES_MAX$}").into(), true);
     }
     cluster.nodes.insert(NodeId(2), Routes::new(1));
-    cluster.on(1).link_up(NodeId(2), true);
-    cluster.on(2).link_up(NodeId(1), true);
+    cluster.on(1).link_up(NodeId(2));
+    cluster.on(2).link_up(NodeId(1));
     cluster.on(1).frame(NodeId(2), RouteFrame::Sync { version: 7 });
     cluster.on(1).answer_syncs(7);
     cluster.stuck.insert((NodeId(2), 0));
@@ -252,8 +252,11 @@ fn a_long_list_that_is_announced_again_withdraws_nothing_meanwhile() {
     cluster.run();
     for (node, other) in [(1, 2), (2, 1)] {
         cluster.on(node).link_down(NodeId(other));
-        cluster.on(node).link_up(NodeId(other), false);
+        cluster.on(node).link_up(NodeId(other));
     }
+    // The offer of a digest is answered as if the copy differed.
+    cluster.on(1).flush(|_| false);
+    cluster.on(1).transfer_frame(NodeId(2), TransferFrame::Compared { source: RouteSource::Node, differs: true });
     let mut frames = 0;
     while frames == 0 || cluster.on(1).has_more() {
         for out in cluster.on(1).flush(|_| false) {
@@ -318,7 +321,7 @@ fn k13_lists_of_a_hundred_thousand_filters_are_told_and_forgotten_in_steps() {
     // A link returns.
     for (node, other) in [(1, 2), (2, 1)] {
         cluster.on(node).link_down(NodeId(other));
-        cluster.on(node).link_up(NodeId(other), true);
+        cluster.on(node).link_up(NodeId(other));
     }
     assert!(greatest_turn(&mut cluster) <= STEP_MAX);
     assert_eq!(cluster.table(2, 0).len(), COUNT);
@@ -356,7 +359,9 @@ fn a_list_waits_while_the_way_to_its_node_is_crowded() {
     cluster.on(1).worker_wants(0, "a".into(), true);
     cluster.run();
     cluster.on(1).link_down(NodeId(2));
-    cluster.on(1).link_up(NodeId(2), false);
+    cluster.on(1).link_up(NodeId(2));
+    assert_eq!(cluster.on(1).flush(|_| true).len(), 1, "the offer of its digest");
+    cluster.on(1).transfer_frame(NodeId(2), TransferFrame::Compared { source: RouteSource::Node, differs: true });
     assert!(cluster.on(1).flush(|_| true).is_empty() && !cluster.on(1).has_more());
     assert_eq!(cluster.on(1).flush(|_| false).len(), 1);
 }
@@ -379,8 +384,8 @@ fn k6_a_node_that_comes_back_hears_of_a_shard_without_a_leader_from_others() {
         cluster.tables.retain(|(node, _), _| *node != NodeId(4));
         for node in [2, 3] {
             cluster.on(node).link_down(NodeId(4));
-            cluster.on(node).link_up(NodeId(4), true);
-            cluster.on(4).link_up(NodeId(node), true);
+            cluster.on(node).link_up(NodeId(4));
+            cluster.on(4).link_up(NodeId(node));
         }
         cluster.run();
         assert_eq!(cluster.on(4).missing(5).last(), Some(&shard));
@@ -403,8 +408,8 @@ fn k6_a_node_that_comes_back_hears_of_a_shard_without_a_leader_from_others() {
     assert!(cluster.on(4).shards[&shard].list.is_begun(), "a part has come");
     assert!(!cluster.on(4).missing(5).contains(&shard), "nobody else is asked meanwhile");
     for node in 2..=4 {
-        cluster.on(node).link_up(NodeId(1), true);
-        cluster.on(1).link_up(NodeId(node), true);
+        cluster.on(node).link_up(NodeId(1));
+        cluster.on(1).link_up(NodeId(node));
     }
     cluster.lead(1, shard, 3, &["000007", "new"]);
     cluster.run();

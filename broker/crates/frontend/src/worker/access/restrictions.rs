@@ -10,8 +10,8 @@ use mqtt_auth::sources::Decisions;
 use mqtt_auth::{Decision, Grant, TopicRequest};
 use mqtt_model::message::{MessageView, QoS};
 use mqtt_model::protocol::ReasonCode;
-use mqtt_model::read_rules::{RULE_LIST_BYTES_MAX, ReadRules, Restriction, RuleList, may_read};
-use mqtt_model::shared_subscription::{Member, shared_filter};
+use mqtt_model::read_rules::{RULE_LIST_BYTES_MAX, Restriction, may_read};
+use mqtt_model::shared_subscription::Member;
 use mqtt_shard::bus::ToCluster;
 use mqtt_shard::{Delivery, RightsChange, RightsReport};
 use tokio::sync::oneshot::{self, error::TryRecvError};
@@ -108,19 +108,6 @@ impl Restrictions {
             changes,
         })
     }
-
-    /// The one list that a shard takes before cluster version 8; `None` if the session needs none, or if it is too large. A leader of
-    /// release 0.6 keeps `of_acl` up to date by its own access control list.
-    fn as_read_rules(&self, session: &Session, is_of_acl: bool) -> Option<ReadRules> {
-        self.by_filter.first_key_value()?;
-        let filters = session.subscriptions.iter().map(|subscription| &*subscription.filter);
-        let allowed = filters.filter(|filter| !self.has(filter) && shared_filter(filter).is_none());
-        let restricted = self.by_filter.values().flat_map(|restriction| restriction.reads.rules());
-        let (list, empty) =
-            (RuleList::of(allowed.map(|filter| (true, filter)).chain(restricted))?, RuleList::default());
-        let (of_acl, of_login) = if is_of_acl { (list, empty) } else { (empty, list) };
-        Some(ReadRules { of_acl, of_login })
-    }
 }
 
 impl Connection {
@@ -138,8 +125,7 @@ impl Connection {
 impl Core {
     /// Whether a subscription that the client of a session loses is suspended. Otherwise it ends.
     pub(crate) fn suspends(&self, key: ConnectionKey) -> bool {
-        self.cluster_version.has_suspended_subscriptions()
-            && !self.policy.sources.access.suspension.is_zero()
+        !self.policy.sources.access.suspension.is_zero()
             && self.connections.session_at(key.slot).is_some_and(|session| session.params.persistent)
     }
 
@@ -174,9 +160,6 @@ impl Core {
 
     /// Like [`Core::report_rights`], as soon as the cluster has room for it. Until then, this worker withholds what the client may not read.
     pub(super) fn report_rights_in_turn(&mut self, key: ConnectionKey) {
-        if !self.cluster_version.has_suspended_subscriptions() {
-            return self.report_rights(key);
-        }
         let restrictions = self.connections.get(key).and_then(Connection::restrictions);
         if restrictions.is_some_and(|restrictions| !std::mem::replace(&mut restrictions.is_queued, true)) {
             self.queue_report(key);
@@ -197,22 +180,16 @@ impl Core {
 
     /// Returns whether the cluster thread will answer.
     fn send_rights(&mut self, key: ConnectionKey) -> bool {
-        let (connection, version) = (self.id_of(key), self.cluster_version);
+        let connection = self.id_of(key);
         let Some(Connection { state: State::Open(session), extras, .. }) = self.connections.get(key) else {
             return false;
         };
-        let is_of_acl = extras.login.is_none() && extras.topic_checks.is_none();
         let Some(restrictions) = extras.if_any().and_then(|extras| extras.restrictions.as_mut()) else { return false };
-        if !version.has_suspended_subscriptions() {
-            restrictions.changed.clear();
-            let (client_id, epoch) = (session.params.client_id.clone(), session.params.epoch);
-            let rules = restrictions.as_read_rules(session, is_of_acl);
-            self.tell(ToCluster::SetReadRules { connection, client_id, epoch, rules });
-        } else if let Some(report) = restrictions.take_report(session, self.policy.sources.access.suspension) {
-            self.tell(ToCluster::ReportRights { connection, report: Box::new(report) });
-            return true;
-        }
-        false
+        let Some(report) = restrictions.take_report(session, self.policy.sources.access.suspension) else {
+            return false;
+        };
+        self.tell(ToCluster::ReportRights { connection, report: Box::new(report) });
+        true
     }
 
     /// Tells the shard all restrictions of a session, or that it has none. One that is being restored reports when that is done.
@@ -223,14 +200,6 @@ impl Core {
         if !is_restoring {
             self.report_rights(key);
         }
-    }
-
-    /// The cluster has been upgraded to a version whose shards keep rights in another way.
-    pub(crate) fn report_rights_of_all(&mut self) {
-        let restricted =
-            self.connections.slab.iter().filter(|(_, connection)| connection.extras.restrictions.is_some());
-        let keys = restricted.map(|(slot, one)| ConnectionKey { slot: slot as u32, generation: one.generation });
-        keys.collect::<Vec<_>>().into_iter().for_each(|key| self.report_all_rights(key));
     }
 
     /// Removes the first message that the client may not have now and all after it. They were sent before the leader knew, and stay in

@@ -30,7 +30,7 @@ impl Core {
     pub(crate) fn waits_for_fence(&mut self, key: ConnectionKey, publish: &Publish<'_>) -> bool {
         let Some(connection) = self.connections.get(key) else { return false };
         connection.qos_levels |= level_bit(publish.qos);
-        let mixes = connection.qos_levels.count_ones() > 1 && self.cluster_version.has_fences();
+        let mixes = connection.qos_levels.count_ones() > 1;
         let Some(session) = connection.session_mut().filter(|_| mixes) else { return false };
         if !session.awaits_fence() {
             let aliased = session.aliased_topic(publish);

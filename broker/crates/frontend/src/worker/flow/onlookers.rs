@@ -82,7 +82,7 @@ impl Core {
 
     /// The newest messages above QoS 0 of each slow subscriber; none if publishers wait for all anyway.
     fn sample_backlogs(&self) -> Vec<Message> {
-        if self.connections.limits.wait_for_slow_subscribers || !self.cluster_version.has_onlooker_marks() {
+        if self.connections.limits.wait_for_slow_subscribers {
             return Vec::new();
         }
         let sessions = self.connections.slow.congested().filter_map(|key| self.connections.session_at(key.slot));

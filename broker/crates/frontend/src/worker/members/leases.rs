@@ -73,8 +73,7 @@ impl Core {
         {
             let Some(content) = content_of(&message, now_ms) else {
                 counters.dropped_expired += 1;
-                let is_told_apart = self.cluster_version.has_expired_leases();
-                members.settle(lease, if is_told_apart { Verdict::Denied } else { Verdict::Done });
+                members.settle(lease, Verdict::Denied);
                 continue;
             };
             // A partition does not know the user of a member.

@@ -33,8 +33,7 @@ impl Core {
         let Some(session) = self.connections.session(key) else { return };
         let mut deliveries = session.admit_deliveries(deliveries);
         if let Some(retained_reads) = &mut session.retained_reads {
-            let version = self.cluster_version;
-            deliveries = retained_reads.postponed.sort(deliveries, bounds, session.params.receive_maximum, version);
+            deliveries = retained_reads.postponed.sort(deliveries, bounds, session.params.receive_maximum);
             // Other messages may have waited for these.
             self.connections.mark_dirty(key.slot);
         }

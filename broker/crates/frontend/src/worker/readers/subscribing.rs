@@ -2,7 +2,6 @@
 
 use std::sync::Arc;
 
-use mqtt_model::cluster_version::ClusterVersion;
 use mqtt_model::message::QoS;
 use mqtt_model::protocol::{
     PacketType, Properties, PropertiesBuilder, PropertyId, ReasonCode, SubAck, Subscribe, Version,
@@ -30,13 +29,9 @@ use crate::worker::availability::Outage;
 type Refused = (ReasonCode, String);
 
 impl Core {
-    /// Whether a SUBSCRIBE asks for pages, or comes from a reader. Before cluster version 5 a filter that begins with `$pages/` is an
-    /// ordinary one, unless a reader reveals itself by a property.
+    /// Whether a SUBSCRIBE asks for pages, or comes from a reader.
     pub(crate) fn concerns_pages(&mut self, key: ConnectionKey, subscribe: &Subscribe<'_>) -> bool {
-        let has = |name| user_properties(subscribe.properties, name).next().is_some();
-        let may_ask = self.cluster_version.has_pages() || has(Resume::PROPERTY) || has(PEEK_PROPERTY);
-        self.reader(key).is_some()
-            || (may_ask && subscribe.filters.iter().any(|(filter, _)| filter.starts_with(TOPIC_PREFIX)))
+        self.reader(key).is_some() || subscribe.filters.iter().any(|(filter, _)| filter.starts_with(TOPIC_PREFIX))
     }
 
     /// Handles such a SUBSCRIBE.
@@ -67,12 +62,6 @@ impl Core {
 
     fn check_reader(&mut self, key: ConnectionKey, subscribe: &Subscribe<'_>) -> Result<Reader, Refused> {
         let unfit = |words: &str| (ReasonCode::UNSPECIFIED_ERROR, words.to_owned());
-        if !self.cluster_version.has_pages() {
-            return Err(unfit(&format!(
-                "pages need {}",
-                self.cluster_version.upgrade_advice(ClusterVersion::has_pages)
-            )));
-        }
         let (mut filters, session) = (subscribe.filters.iter(), self.connections.session(key));
         let (Some((topic, options)), None, Some(session)) =
             (filters.next(), filters.next(), session.filter(|session| is_unused(session)))
@@ -94,9 +83,7 @@ impl Core {
         }
         let client = self.connections.get(key).and_then(|connection| connection.client());
         let has_bridge_id = client.is_some_and(|client| client.client_id.starts_with(BRIDGE_ID_PREFIX));
-        let has_terms = self.cluster_version.has_opening_terms();
-        let (terms, peeks) =
-            read_terms(subscribe.properties, has_bridge_id, has_terms).map_err(|words| unfit(&words))?;
+        let (terms, peeks) = read_terms(subscribe.properties, has_bridge_id).map_err(|words| unfit(&words))?;
         if (!peeks || terms.is_check) && !client.is_some_and(|client| may_commit_pages(&self.policy, client, topic)) {
             self.connections.counters.subscriptions_denied += 1;
             let words = "only a bridge may take the messages of a group; allow its user to publish on $bridges/NAME";
@@ -242,8 +229,8 @@ impl Core {
     }
 }
 
-/// What the user properties of a SUBSCRIBE ask for, and whether the reader peeks. Without `has_terms`, only those of version 5 count.
-fn read_terms(properties: Properties<'_>, has_bridge_id: bool, has_terms: bool) -> Result<(Terms, bool), String> {
+/// What the user properties of a SUBSCRIBE ask for, and whether the reader peeks.
+fn read_terms(properties: Properties<'_>, has_bridge_id: bool) -> Result<(Terms, bool), String> {
     let property = |name| user_properties(properties, name).next();
     let parse = |value: Option<&str>| {
         let form = || format!("SOUGHT_AT_MS and up to {HISTORIES_MAX} of HISTORY-NEXT, separated by spaces");
@@ -256,9 +243,6 @@ fn read_terms(properties: Properties<'_>, has_bridge_id: bool, has_terms: bool) 
         Some("true") if resume.is_none() => true,
         Some(_) => return Err("the user property \"peek\" must be \"true\", and come without \"resume\"".to_owned()),
     };
-    if !has_terms {
-        return Ok((Terms { resume, ..Terms::default() }, peeks));
-    }
     let (strict, check) = (parse(property(STRICT_PROPERTY))?, property(CHECK_PROPERTY).filter(|_| peeks));
     let terms = Terms {
         is_strict: strict.is_some(),

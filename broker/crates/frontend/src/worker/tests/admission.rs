@@ -5,7 +5,6 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use mqtt_auth::{Acl, Policy};
-use mqtt_model::cluster_version::ClusterVersion;
 use mqtt_model::message::QoS;
 use mqtt_model::protocol::Version;
 use mqtt_shard::bus::{ToCluster, ToWorker};
@@ -78,7 +77,6 @@ fn k17_a_client_that_leaves_while_it_waits_costs_no_command_and_no_slot() {
 fn k21_the_changed_rights_of_a_fleet_are_reported_as_fast_as_the_cluster_answers() {
     run_test(async {
         let node = Node::start(1);
-        node.command_all(|| ToWorker::ClusterVersion(ClusterVersion::NEWEST));
         let set_rule = |rule: &str| {
             let mut policy = Policy { acl: Some(Arc::new(Acl::parse(rule).unwrap())), ..Policy::default() };
             policy.sources.access.suspension = Duration::from_secs(60);

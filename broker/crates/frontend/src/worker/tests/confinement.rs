@@ -3,10 +3,9 @@
 use std::sync::Arc;
 
 use mqtt_auth::{Acl, Passwords, Policy, generate_password};
-use mqtt_model::cluster_version::ClusterVersion;
 use mqtt_model::message::QoS;
 use mqtt_model::protocol::{Connect, Packet, Properties, PropertyId, Version, WillView, decode};
-use mqtt_shard::bus::{ToCluster, ToWorker};
+use mqtt_shard::bus::ToCluster;
 
 use super::fixture::*;
 
@@ -25,7 +24,6 @@ impl Stage {
         let (password, lines) = generate_password(USER, false).unwrap();
         let passwords = Arc::new(Passwords::parse(&lines).unwrap());
         let stage = Stage { node: Node::start(1), password, passwords };
-        stage.node.command_all(|| ToWorker::ClusterVersion(ClusterVersion::NEWEST));
         stage.reload(confinement).await;
         stage
     }

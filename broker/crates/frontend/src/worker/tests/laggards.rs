@@ -7,12 +7,11 @@ use std::time::Duration;
 
 use mqtt_auth::limits::ClientLimits;
 use mqtt_auth::{Acl, Policy};
-use mqtt_model::cluster_version::ClusterVersion;
 use mqtt_model::identity::{NodeId, ShardId};
 use mqtt_model::message::{QoS, SubscriptionOptions};
 use mqtt_model::protocol::Version;
 use mqtt_model::shared_subscription::Strategy;
-use mqtt_shard::bus::{Interest, RouteOwner, ToCluster, ToWorker};
+use mqtt_shard::bus::{Interest, RouteOwner, ToCluster};
 use mqtt_shard::message_queue::{PartitionId, QueueId, QueueRoute};
 use tokio::task::spawn_local;
 use tokio::time::{Instant, sleep};
@@ -276,9 +275,7 @@ fn a_subscriber_is_named_while_it_slows_a_publisher() {
 
 /// Two workers that mark their onlookers.
 fn newest_node() -> Node {
-    let node = Node::with_limits(2, limits());
-    node.command_all(|| ToWorker::ClusterVersion(ClusterVersion::NEWEST));
-    node
+    Node::with_limits(2, limits())
 }
 
 async fn connect_as(node: &Node, worker: u16, name: &str, is_persistent: bool) -> Client {

@@ -1,6 +1,5 @@
 //! The packets of one connection take effect in order (K5, K6).
 
-use mqtt_model::cluster_version::ClusterVersion;
 use mqtt_model::fence::is_fence;
 use mqtt_model::identity::{NodeId, ShardId};
 use mqtt_model::message::{Message, MessageFields, QoS};
@@ -96,9 +95,8 @@ fn fences(node: &Node) -> usize {
 }
 
 /// A node that knows a persistent session on another node, which subscribes to everything.
-fn node_with_remote_session(version: ClusterVersion) -> Node {
+fn node_with_remote_session() -> Node {
     let node = Node::start(1);
-    node.command_all(|| ToWorker::ClusterVersion(version));
     node.route(RouteOwner::Shard(ShardId(0)), "#");
     node.route(RouteOwner::Node(NodeId(2)), &Interest::Qos0Only.route(&"#".into()));
     node
@@ -106,17 +104,16 @@ fn node_with_remote_session(version: ClusterVersion) -> Node {
 
 #[test]
 fn k5_only_a_change_of_way_needs_a_fence() {
-    for (version, messages, expected) in [
-        (ClusterVersion::NEWEST, [(Q0, "a"), (Q0, "a")], 0),
-        (ClusterVersion::NEWEST, [(Q1, "a"), (Q1, "a")], 0),
-        (ClusterVersion::NEWEST, [(Q2, "a"), (Q2, "a")], 0),
-        (ClusterVersion::NEWEST, [(Q0, "a"), (Q1, "b")], 1),
-        (ClusterVersion::NEWEST, [(Q0, "a"), (Q1, "a")], 19),
-        (ClusterVersion::NEWEST, [(Q0, "a"), (Q2, "b")], 10),
-        (ClusterVersion::V6, [(Q0, "a"), (Q1, "a")], 0),
+    for (messages, expected) in [
+        ([(Q0, "a"), (Q0, "a")], 0),
+        ([(Q1, "a"), (Q1, "a")], 0),
+        ([(Q2, "a"), (Q2, "a")], 0),
+        ([(Q0, "a"), (Q1, "b")], 1),
+        ([(Q0, "a"), (Q1, "a")], 19),
+        ([(Q0, "a"), (Q2, "b")], 10),
     ] {
         run_test(async move {
-            let node = node_with_remote_session(version);
+            let node = node_with_remote_session();
             let mut publisher = node.connect_persistent(0, Version::V5, "publisher").await;
             for (packet_id, (qos, topic)) in (1..).zip(messages.repeat(10)) {
                 publisher.publish(qos, packet_id, topic, "").await;
@@ -131,7 +128,7 @@ fn k5_only_a_change_of_way_needs_a_fence() {
 #[test]
 fn k5_a_publish_waits_for_its_fence_and_is_processed_although_its_client_has_gone() {
     run_test(async {
-        let node = node_with_remote_session(ClusterVersion::NEWEST);
+        let node = node_with_remote_session();
         node.cluster.borrow_mut().answers_publishes = false;
         let mut publisher = node.connect_persistent(0, Version::V5, "publisher").await;
         publisher.publish(Q0, 0, "a", "chunk").await;

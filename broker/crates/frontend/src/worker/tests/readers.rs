@@ -1,20 +1,13 @@
 //! The refusals of readers that need no shard.
 
-use mqtt_model::cluster_version::ClusterVersion;
 use mqtt_model::message::{QoS, SubscriptionOptions};
 use mqtt_model::protocol::{Packet, PropertiesBuilder, Subscribe, SubscribeFilters, Version};
-use mqtt_shard::bus::{ToCluster, ToWorker};
+use mqtt_shard::bus::ToCluster;
 
 use super::fixture::*;
 use crate::limits::READERS_MAX;
 
 const TOPIC: &str = "$pages/jobs/sql/0";
-
-fn node_at(workers: u16, version: ClusterVersion) -> Node {
-    let node = Node::start(workers);
-    node.command_all(|| ToWorker::ClusterVersion(version));
-    node
-}
 
 async fn send_subscribe(client: &mut Client, user_properties: &[(&str, &str)]) {
     let mut filters = Vec::new();
@@ -35,25 +28,9 @@ fn requests(cluster: &Cluster) -> usize {
 }
 
 #[test]
-fn below_version_5_a_reader_is_told_to_finish_the_upgrade_and_its_filter_is_an_ordinary_one() {
-    run_test(async {
-        let node = node_at(1, ClusterVersion::V4);
-        let mut client = node.connect(0, Version::V5, "bridge").await;
-        for property in [("resume", "empty"), ("peek", "true")] {
-            send_subscribe(&mut client, &[property]).await;
-            let words =
-                "pages need cluster version 5, and this cluster has 4; finish the upgrade with `mqtt-broker ctl";
-            expect_refusal(&mut client, 0x80, words).await;
-        }
-        client.subscribe(TOPIC, QoS::AtLeastOnce, 1).await;
-        assert_eq!(requests(&node.cluster.borrow()), 0);
-    });
-}
-
-#[test]
 fn a_wrong_property_is_named() {
     run_test(async {
-        let node = node_at(1, ClusterVersion::NEWEST);
+        let node = Node::start(1);
         let mut client = node.connect(0, Version::V5, "bridge").await;
         for (properties, words) in [
             (&[("resume", "5-9")][..], "HISTORY-NEXT"),
@@ -69,7 +46,7 @@ fn a_wrong_property_is_named() {
 #[test]
 fn k9_a_worker_takes_its_share_of_the_readers_and_another_when_one_has_left() {
     run_test(async {
-        let (node, share, mut readers) = (node_at(4, ClusterVersion::NEWEST), READERS_MAX / 4, Vec::new());
+        let (node, share, mut readers) = (Node::start(4), READERS_MAX / 4, Vec::new());
         for number in 0..=share {
             readers.push(node.connect(0, Version::V5, &format!("bridge-{number}")).await);
             send_subscribe(&mut readers[number], if number % 2 == 0 { &[("peek", "true")] } else { &[] }).await;

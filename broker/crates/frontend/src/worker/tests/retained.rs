@@ -295,10 +295,9 @@ fn k8_retained_messages_pass_the_live_ones_of_a_persistent_queue_while_the_windo
 }
 
 #[test]
-fn from_version_6_on_the_messages_of_a_persistent_queue_are_sent_in_the_order_of_their_numbers() {
+fn the_messages_of_a_persistent_queue_are_sent_in_the_order_of_their_numbers() {
     run_test(async {
         let node = Node::start(1);
-        node.command_all(|| ToWorker::ClusterVersion(mqtt_model::cluster_version::ClusterVersion::V6));
         let mut client = connect_persistent(&node, "client").await;
         offer(&node, [(vec![retained("a", Q1)], None)]);
         client.subscribe("#", Q1, 1).await;

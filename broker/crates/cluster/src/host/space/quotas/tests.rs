@@ -19,7 +19,7 @@ fn plans() -> QuotaPlans {
 
 impl QuotaPlans {
     fn has(&mut self, shard: u16, usage: QuotaUsage) {
-        self.reported(ShardId(shard), QuotaReport { usage, holders: None });
+        self.reported(ShardId(shard), QuotaReport { usage, holders: HolderUsage::default() });
         self.plan();
     }
 
@@ -125,7 +125,7 @@ fn retained_messages_are_a_holder_of_their_quota() {
     let (mut plans, mut retained) = (QuotaPlans::default(), sessions(&[]));
     (retained.usage.live_bytes, retained.retained_bytes) = (600 * MIB, 600 * MIB);
     for (shard, usage) in (0..).zip([retained, sessions(&[41]), sessions(&[1; 9])]) {
-        let holders = Some(HolderUsage { retained_bytes: usage.retained_bytes, ..HolderUsage::default() });
+        let holders = HolderUsage { retained_bytes: usage.retained_bytes, ..HolderUsage::default() };
         plans.reported(ShardId(shard), QuotaReport { usage, holders });
     }
     plans.plan();

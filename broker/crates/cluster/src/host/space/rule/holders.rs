@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use mqtt_shard::Overflow;
-use mqtt_shard::limits::{QUEUE_SHARE_BYTES_MIN, UNLIMITED};
+use mqtt_shard::limits::UNLIMITED;
 use mqtt_shard::space::Limits;
 use mqtt_shard::space::holders::{HolderLimits, HolderUsage};
 use mqtt_shard::space::reserve::READER_BYTES_MIN;
@@ -43,8 +43,7 @@ impl Rule<'_> {
         let holders = HolderLimits::new(full_users.collect(), retained_room, will_room);
 
         let reserves = self.reserves(free, is_short);
-        let reader_bytes = reserves.map_or(QUEUE_SHARE_BYTES_MIN as u64, |reserves| reserves.partition_bytes_max);
-        let queue_bytes_max = holder_bytes_max.max(reader_bytes).max(READER_BYTES_MIN);
+        let queue_bytes_max = holder_bytes_max.max(reserves.partition_bytes_max).max(READER_BYTES_MIN);
         let full_queues = self.queues.declared.iter().filter(|(_, queue)| queue.bytes >= queue_bytes_max);
         let limits = Limits {
             store_bytes: self.limit,
@@ -87,11 +86,8 @@ impl Rule<'_> {
         (free * held_to_free - bytes as i64) / (held_to_free + 1)
     }
 
-    fn holder_usages(&self) -> impl Iterator<Item = &HolderUsage> {
-        self.reports
-            .iter()
-            .filter(|(_, report)| report.follows_rule())
-            .filter_map(|(_, report)| report.holders.as_ref())
+    pub(super) fn holder_usages(&self) -> impl Iterator<Item = &HolderUsage> {
+        self.reports.iter().filter(|(_, report)| report.follows_rule()).map(|(_, report)| &report.holders)
     }
 
     pub(super) fn retained(&self) -> u64 {

@@ -15,7 +15,6 @@ const REPORTED_BYTES_MIN: u64 = 16 << 10;
 
 /// What the shards have to do for a quota.
 pub(in crate::host) struct QuotaPlan {
-    /// Empty while a report lacks what the rule needs.
     pub limits: BTreeMap<ShardId, ShardLimits>,
     pub orders: BTreeMap<ShardId, Vec<Command>>,
     /// Its limit, and how far that is used.
@@ -39,11 +38,11 @@ impl QuotaPlan {
         let reports: Vec<_> = of_shards.keys().copied().zip(&reports).collect();
         let rule = Rule::of(ScopeKind::Quota, (limit, limit as i64 - live as i64), &reports);
 
-        let (admission, is_complete) = (rule.admission(), !rule.lacks_holders());
-        let limits = reports.iter().zip(of_shards.values()).filter(|_| is_complete);
+        let admission = rule.admission();
+        let limits = reports.iter().zip(of_shards.values());
         let limits = limits
             .map(|((shard, report), of)| (*shard, rule.limits_of_shard(&admission, report, of.usage.retained_bytes)));
-        let orders = rule.reclaim().into_iter().filter(|_| is_complete);
+        let orders = rule.reclaim().into_iter();
         let unreported =
             (admission.outlook.left_bytes.min(rule.headroom.max(0) as u64) / 8).max(limit / UNREPORTED_PARTS);
         QuotaPlan {

@@ -6,7 +6,7 @@
 use mqtt_shard::limits::{QUEUE_SHARE_BYTES_MIN, UNLIMITED};
 use mqtt_shard::space::reserve::Reserves;
 
-use super::{Report, Rule, ScopeKind};
+use super::{Rule, ScopeKind};
 
 /// Holders leave one part in so many of the limit of a store.
 const SET_ASIDE_PARTS: u64 = 8;
@@ -24,10 +24,10 @@ impl Rule<'_> {
         if self.kind == ScopeKind::Store { self.limit / SET_ASIDE_PARTS } else { 0 }
     }
 
-    /// The reserves while so much is free for holders; `None` before cluster version 7. A reader may borrow as much as is left, so one
+    /// The reserves while so much is free for holders. A reader may borrow as much as is left, so one
     /// that never repays takes half.
-    pub(super) fn reserves(&self, free: i64, is_short: bool) -> Option<Reserves> {
-        let overdue_bytes = self.overdue_bytes()?;
+    pub(super) fn reserves(&self, free: i64, is_short: bool) -> Reserves {
+        let overdue_bytes = self.overdue_bytes();
         let (will_parts, reader_bytes) = match self.kind {
             ScopeKind::Store => (WILL_PARTS, self.limit / READER_PARTS),
             ScopeKind::Quota => (WILL_PARTS_OF_QUOTA, (self.limit / READER_PARTS).max(READER_BYTES_MIN_OF_QUOTA)),
@@ -43,22 +43,18 @@ impl Rule<'_> {
         let will_ceiling_bytes = (of_wills + overdue_bytes.min(reader_bytes)).saturating_add_signed(free);
         // When other files have pushed the limit below the live bytes, the headroom is all that is left.
         let will_ceiling_bytes = will_ceiling_bytes.max(self.headroom.max(0) as u64);
-        Some(Reserves {
+        Reserves {
             floor_bytes: 0,
             // Until space is short, a ceiling that follows the live bytes is not worth its entries.
             will_ceiling_bytes: if is_short { will_ceiling_bytes } else { UNLIMITED },
             loan_bytes_max,
             protected_loan_bytes_max: loan_bytes_max,
             partition_bytes_max: of_partition.max(loan_bytes_max.min(QUEUE_SHARE_BYTES_MIN as u64)),
-        })
+        }
     }
 
-    /// What clients have borrowed that are away or have stopped reading; `None` unless all leaders report that.
-    fn overdue_bytes(&self) -> Option<u64> {
-        let of_shard = |report: &Report| {
-            let payers = report.holders.as_ref()?.payers.as_ref()?;
-            Some(if report.follows_rule() { payers.overdue_bytes() } else { 0 })
-        };
-        self.reports.iter().map(|(_, report)| of_shard(report)).sum()
+    /// What clients have borrowed that are away or have stopped reading.
+    fn overdue_bytes(&self) -> u64 {
+        self.holder_usages().flat_map(|usage| &usage.payers).map(|payers| payers.overdue_bytes()).sum()
     }
 }

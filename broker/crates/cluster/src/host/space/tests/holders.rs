@@ -14,7 +14,7 @@ fn holding<const N: usize>(reports: [Report; N]) -> Stores {
 
 impl Stores {
     fn holder_limits(&self, shard: u16) -> HolderLimits {
-        self.limits(ShardId(shard)).unwrap().holders.unwrap()
+        self.limits(ShardId(shard)).unwrap().holders
     }
 
     fn percent(&self) -> u64 {
@@ -26,22 +26,22 @@ fn retained(messages: u64, offline_states: u64) -> Report {
     let holders = HolderUsage {
         retained_bytes: messages * MIB,
         offline_state_bytes: offline_states * MIB,
-        ..sessions(&[]).holders.unwrap()
+        ..sessions(&[]).holders
     };
     let usage = Usage { live_bytes: (messages + offline_states) * MIB, ..Usage::default() };
-    Report { usage, holders: Some(holders), ..sessions(&[]) }
+    Report { usage, holders, ..sessions(&[]) }
 }
 
 fn of_user(name: &str, sizes: &[u64]) -> Report {
     let users = vec![(name.into(), sizes.iter().sum::<u64>() * MIB)];
-    Report { holders: Some(HolderUsage { users, ..sessions(&[]).holders.unwrap() }), ..sessions(sizes) }
+    Report { holders: HolderUsage { users, ..sessions(&[]).holders }, ..sessions(sizes) }
 }
 
 #[test]
 fn k14_history_also_makes_room_for_the_second_copy_of_a_growing_snapshot() {
     let with_snapshot = |size: u64| {
         let mut report = retained(size, 0);
-        report.holders.iter_mut().for_each(|holders| holders.snapshot_bytes = size * MIB);
+        report.holders.snapshot_bytes = size * MIB;
         report
     };
     let mut stores = holding([message_queue(0, 600), with_snapshot(0)]);
@@ -102,7 +102,7 @@ fn k14_offline_states_go_before_messages_even_while_nobody_publishes() {
 #[test]
 fn k14_the_reserves_do_not_depend_on_the_number_of_holders() {
     for sizes in [vec![58; 10], vec![1; 580]] {
-        let reserves = holding([sessions(&[]), sessions(&sizes)]).limits(ShardId(0)).unwrap().reserves.unwrap();
+        let reserves = holding([sessions(&[]), sessions(&sizes)]).limits(ShardId(0)).unwrap().reserves;
         assert_eq!(reserves.will_ceiling_bytes, LIMIT * MIB / 6);
         assert_eq!(reserves.loan_bytes_max, LIMIT * MIB / 6 + LIMIT * MIB / 25);
     }
@@ -120,22 +120,13 @@ fn k7_wills_have_the_headroom_when_other_files_push_the_limit_below_the_live_byt
 #[test]
 fn k14_clients_that_have_gone_keep_their_loans_and_leave_room_for_readers_and_then_for_wills() {
     let reserves = |owed: u64| {
-        let holders =
-            Some(HolderUsage { payers: Some(PayerUsage::with_overdue(owed * MIB)), ..HolderUsage::default() });
+        let holders = HolderUsage { payers: Some(PayerUsage::with_overdue(owed * MIB)), ..HolderUsage::default() };
         let stores = holding([sessions(&[]), Report { holders, ..sessions(&vec![1; 580 + owed as usize]) }]);
         assert_eq!(stores.all_orders(), [], "{owed} MiB");
-        let reserves = stores.limits(ShardId(0)).unwrap().reserves.unwrap();
+        let reserves = stores.limits(ShardId(0)).unwrap().reserves;
         (reserves.loan_bytes_max / MIB, reserves.will_ceiling_bytes / MIB)
     };
     assert_eq!([0, 66, 99].map(reserves), [(132, 106), (32, 66), (0, 33)]);
-}
-
-#[test]
-fn k14_no_limit_changes_while_only_some_leaders_report_their_holders() {
-    let mut stores = stores();
-    stores.has(0, sessions(&[200]));
-    stores.has(1, Report { holders: None, ..retained(450, 0) });
-    assert_eq!((stores.all_orders(), stores.limits(ShardId(0))), (Vec::new(), None));
 }
 
 #[test]

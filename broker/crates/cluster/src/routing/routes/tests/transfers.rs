@@ -22,17 +22,17 @@ impl Cluster {
         self.run();
     }
 
-    fn link_node_3(&mut self, has_digests: bool) {
+    fn link_node_3(&mut self) {
         for other in [1, 2] {
-            self.on(other).link_up(NodeId(3), has_digests);
-            self.on(3).link_up(NodeId(other), has_digests);
+            self.on(other).link_up(NodeId(3));
+            self.on(3).link_up(NodeId(other));
         }
     }
 
-    fn restart_node_3(&mut self, has_digests: bool) {
+    fn restart_node_3(&mut self) {
         self.nodes.insert(NodeId(3), Routes::new(1));
         self.tables.retain(|(node, _), _| *node != NodeId(3));
-        self.link_node_3(has_digests);
+        self.link_node_3();
     }
 
     fn sync_node_3(&mut self) {
@@ -56,7 +56,7 @@ fn no_list_is_sent_after_a_pause_a_new_link_or_a_change_of_the_leader() {
     assert!(!cluster.on(3).knows_all_shards(1));
     cluster.sync_node_3();
     assert!(cluster.on(3).knows_all_shards(1) && cluster.synced.len() == 1);
-    cluster.link_node_3(true);
+    cluster.link_node_3();
     cluster.run();
     cluster.lead_with(2, 2, COUNT);
     // The last leader has committed a subscription, and never announced it.
@@ -67,22 +67,20 @@ fn no_list_is_sent_after_a_pause_a_new_link_or_a_change_of_the_leader() {
 
 #[test]
 fn a_list_is_sent_once_and_as_fast_as_the_workers_of_the_receiver_apply_it() {
-    for has_digests in [true, false] {
-        let mut cluster = Cluster::with_long_list();
-        cluster.restart_node_3(has_digests);
-        cluster.stuck.insert((NodeId(3), 0));
-        (0..3).for_each(|_| cluster.sync_node_3());
-        assert_eq!((cluster.listed, cluster.synced.len()), (ROUTE_PAGES_IN_FLIGHT_MAX * ROUTE_CHANGES_MAX, 0));
-        cluster.resume_node_3();
-        assert_eq!((cluster.listed, cluster.table(3, 0).len(), cluster.synced.len()), (COUNT, COUNT, 1));
-    }
+    let mut cluster = Cluster::with_long_list();
+    cluster.restart_node_3();
+    cluster.stuck.insert((NodeId(3), 0));
+    (0..3).for_each(|_| cluster.sync_node_3());
+    assert_eq!((cluster.listed, cluster.synced.len()), (ROUTE_PAGES_IN_FLIGHT_MAX * ROUTE_CHANGES_MAX, 0));
+    cluster.resume_node_3();
+    assert_eq!((cluster.listed, cluster.table(3, 0).len(), cluster.synced.len()), (COUNT, COUNT, 1));
 }
 
 #[test]
 fn a_starting_node_takes_more_pages_in_a_turn_than_one_that_serves() {
     for (is_starting, pages) in [(false, ROUTE_PAGES_PER_TURN), (true, STARTING_ROUTE_PAGES_PER_TURN)] {
         let mut cluster = Cluster::with_long_list();
-        cluster.restart_node_3(true);
+        cluster.restart_node_3();
         if is_starting {
             cluster.on(3).begin_exemption(NodeId(1));
         }
@@ -97,7 +95,7 @@ fn a_starting_node_takes_more_pages_in_a_turn_than_one_that_serves() {
 #[test]
 fn k6_requests_wait_for_a_starting_node_only_once_it_has_all_lists() {
     let mut cluster = Cluster::with_long_list();
-    cluster.restart_node_3(true);
+    cluster.restart_node_3();
     [1, 2].into_iter().for_each(|other| cluster.on(3).begin_exemption(NodeId(other)));
     for (filter, settled) in [("early", &["early"][..]), ("late", &["early"])] {
         cluster.stuck.insert((NodeId(3), 0));
@@ -121,7 +119,7 @@ fn k6_a_request_waits_for_its_own_list_and_for_no_other() {
     cluster.run();
     cluster.cut = false;
     cluster.on(1).set_members([NodeId(3)].into());
-    cluster.link_node_3(true);
+    cluster.link_node_3();
     cluster.on(1).worker_wants(0, "own".into(), true);
     cluster.on(1).settle(RouteSource::Node, "of the node");
     for node in [1, 3].repeat(5) {
