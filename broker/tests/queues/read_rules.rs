@@ -2,7 +2,7 @@
 
 use std::fs;
 
-use mqtt_test_support::cluster::{Cluster, Plan};
+use mqtt_test_support::cluster::Cluster;
 use mqtt_test_support::token::{TokenKey, at, key_set};
 use serde_json::json;
 
