@@ -114,7 +114,7 @@ fn k7_wills_have_the_headroom_when_other_files_push_the_limit_below_the_live_byt
     let capacity = Capacity { now_bytes: 128 * MIB, alone_bytes: LIMIT * MIB, state: StoreState::Open };
     NODES.into_iter().for_each(|node| stores.announced(node, capacity));
     stores.plan();
-    assert_eq!(stores.limits(ShardId(0)).unwrap().reserves.unwrap().will_ceiling_bytes, 2 * MIB);
+    assert_eq!(stores.limits(ShardId(0)).unwrap().reserves.will_ceiling_bytes, 2 * MIB);
 }
 
 #[test]
