@@ -1,6 +1,6 @@
 //! The upgrade from the previous release under load: operator and brokers forward, both back, forward again, and finalized.
 //!
-//! `e2e/releases/images` builds the images of that release, with its name as their tag.
+//! `UPGRADE_FROM` names another release than the last. `e2e/releases/images` builds its images, with its name as their tag.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -23,7 +23,7 @@ use super::TRAFFIC_DEADLINE;
 const ROLL_DEADLINE: Duration = Duration::from_secs(300);
 
 pub(crate) async fn the_previous_release_is_upgraded(cluster: &Cluster) -> Result<()> {
-    let release = Release::last();
+    let release = std::env::var("UPGRADE_FROM").map_or_else(|_| Release::last(), |name| Release::named(&name));
     let [previous_version, version] = [release.cluster_version, CLUSTER_VERSION].map(Value::from);
     let (repository, tag) = cluster.image("mqtt-broker");
     let (previous_image, image) = (format!("{repository}:{}", release.name), format!("{repository}:{tag}"));
@@ -56,10 +56,14 @@ pub(crate) async fn the_previous_release_is_upgraded(cluster: &Cluster) -> Resul
     roll_to(&image).await?;
     has_cluster_version(&broker, &previous_version).await?;
     roll_to(&previous_image).await?;
+    if !release.has_long_queues() {
+        allow_owner_changes(cluster).await?;
+    }
     let rollback = ["rollback", "mqtt-operator", "1", "--namespace", OPERATOR_NAMESPACE, "--wait"];
     cluster.helm(rollback).deadline(ROLL_DEADLINE).output().await?;
+    // The operator of 0.2 reports no cluster version, which shows once a change has made it write the status.
     broker.patch(&json!({ "upgrade": { "finalize": "Automatic" } })).await?;
-    has_cluster_version(&broker, &previous_version).await?;
+    has_cluster_version(&broker, if release.name == "0.2" { &Value::Null } else { &previous_version }).await?;
     broker.available(3, TRAFFIC_DEADLINE).await?;
 
     upgrade_operator(cluster, tag).await?;
@@ -69,6 +73,14 @@ pub(crate) async fn the_previous_release_is_upgraded(cluster: &Cluster) -> Resul
     if version != previous_version {
         let events = ["get", "events", "-n", NAMESPACE, "--field-selector=reason=Finalized", "-o", "name"];
         ensure!(!cluster.kubectl(events).output().await?.is_empty(), "no Event says that the upgrade is finalized");
+    }
+    if !release.has_long_queues() {
+        wait::until("an Event says that the stored limits of queues are lifted", TRAFFIC_DEADLINE, async || {
+            let events = ["get", "events", "-n", NAMESPACE, "--field-selector=reason=QueuesLimited"];
+            let events = cluster.kubectl(events).output().await?;
+            Ok(seen(events.contains("the defaults of release 0.2 in spec.queues.messagesMax"), || events.clone()))
+        })
+        .await?;
     }
 
     ledger.more(200, TRAFFIC_DEADLINE).await.context("after the finalization")?;
@@ -137,6 +149,15 @@ async fn install_previous(cluster: &Cluster, release: Release, image: &str) -> R
         .apply(&json!({ "image": image, "listeners": listeners, "persistence": persistence, "resources": resources }))
         .await?;
     broker.available(3, ROLL_DEADLINE).await
+}
+
+/// Before release 0.3, the operator gives `NAME-user` an owner again. Like OpenShift, this cluster demands the right to delete it for that.
+async fn allow_owner_changes(cluster: &Cluster) -> Result<()> {
+    let role = ["create", "role", "rollback", "-n", NAMESPACE, "--verb=delete", "--resource=secrets"];
+    cluster.kubectl(role).output().await?;
+    let operator = format!("--serviceaccount={OPERATOR_NAMESPACE}:mqtt-operator");
+    let binding = ["create", "rolebinding", "rollback", "-n", NAMESPACE, "--role=rollback", &operator];
+    cluster.kubectl(binding).output().await.map(drop)
 }
 
 /// Runs the commands of the manual.
