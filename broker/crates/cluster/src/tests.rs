@@ -96,7 +96,6 @@ struct Cluster {
     /// Replicas of each shard; `None`: automatic.
     factor: Option<u8>,
     initial_version: ClusterVersion,
-    pause_max: Duration,
     /// Where all nodes have their state, if others can reach it.
     database: Option<Rc<adoption::Database>>,
 }
@@ -114,7 +113,6 @@ fn simulate(test: impl AsyncFnOnce(Cluster)) {
         zones,
         factor: None,
         initial_version: ClusterVersion::NEWEST,
-        pause_max: crate::limits::PAUSE_MAX_DEFAULT,
         database: None,
     };
     LocalSet::new().block_on(&runtime.expect("a runtime"), test(cluster));
@@ -161,7 +159,7 @@ impl Cluster {
             queues: Default::default(),
             repair_after: Duration::from_secs(10),
             commit_delay: None,
-            pause_max: self.pause_max,
+            pause_max: crate::limits::PAUSE_MAX_DEFAULT,
             quotas: tokio::sync::watch::Sender::default().subscribe(),
             user_of_token: |_, _| None,
             take_over: self.database.as_ref().map(|database| database.take_over(name)),

@@ -73,7 +73,7 @@ async fn start(cluster: &mut Cluster, names: &[&str]) -> Rc<Database> {
     database
 }
 
-async fn until_spread(cluster: &Cluster, members: usize) {
+pub(super) async fn until_spread(cluster: &Cluster, members: usize) {
     let spread = |status: &Status| {
         let led: Vec<usize> = status.members.iter().map(|member| member.shards_led).collect();
         let (least, most) = (led.iter().min().copied(), led.iter().max().copied());

@@ -88,11 +88,11 @@ pub(super) fn found(node: &Node, token: u32) -> Option<Vec<String>> {
 
 const TOPICS: u64 = 8;
 
-/// Three nodes; `b` and `c` do not reach each other, but both keep their leases: long pauses are allowed, so neither withdraws yet.
+/// Three nodes; `b` and `c` do not reach each other, but both keep their leases: each has the only replica of a shard, so neither withdraws.
 async fn with_a_link_that_is_cut(cluster: &mut Cluster) {
-    cluster.pause_max = Duration::from_secs(30);
+    cluster.factor = Some(1);
     cluster.start(&["a", "b", "c"]).await;
-    cluster.until_whole().await;
+    adoption::until_spread(cluster, 3).await;
     // Neither leads the control group, because every member must reach its leader.
     cluster.net.cut("b", "c");
 }

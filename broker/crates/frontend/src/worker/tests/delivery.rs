@@ -123,7 +123,10 @@ fn acknowledgements_leave_in_the_order_of_the_publishes() {
         node.route(RouteOwner::Node(NodeId(2)), "stored");
         node.cluster.borrow_mut().answers_publishes = false;
         let mut publisher = node.connect(0, Version::V5, "publisher").await;
-        publisher.publish(Q0, 0, "stored", "first").await;
+        // From the same client, the next message would wait for a fence.
+        let mut other = node.connect(0, Version::V5, "other").await;
+        other.publish(Q0, 0, "stored", "first").await;
+        other.expect_nothing().await;
         publisher.publish(Q1, 1, "stored", "a").await;
         publisher.publish(Q1, 2, "nobody", "b").await;
         publisher.publish(Q1, 3, "stored", "c").await;

@@ -274,7 +274,7 @@ fn a_subscriber_is_named_while_it_slows_a_publisher() {
 }
 
 /// Two workers that mark their onlookers.
-fn newest_node() -> Node {
+fn two_workers() -> Node {
     Node::with_limits(2, limits())
 }
 
@@ -294,7 +294,7 @@ fn a_subscriber_at_qos_0_does_not_end_the_protection_of_a_laggard() {
         PLACES.into_iter().flat_map(|place| ["a", "#", GROUP].map(|one| (place, one)))
     {
         run_test(async move {
-            let node = newest_node();
+            let node = two_workers();
             subscriber(&node, 0, "phone", "a", CRAWLS).await;
             let mut dashboard = connect_as(&node, worker, "dashboard", is_persistent).await;
             dashboard.subscribe(filter, QoS::AtMostOnce, 0).await;
@@ -310,7 +310,7 @@ fn a_subscriber_at_qos_0_does_not_end_the_protection_of_a_laggard() {
 fn a_subscription_with_no_local_keeps_up_only_with_the_messages_of_others() {
     for ((worker, is_persistent), is_own) in PLACES.into_iter().flat_map(|place| [(place, true), (place, false)]) {
         run_test(async move {
-            let node = newest_node();
+            let node = two_workers();
             subscriber(&node, 0, "phone", "a", CRAWLS).await;
             let mut edge = connect_as(&node, worker, "edge", is_persistent).await;
             edge.subscribe_with("#", SubscriptionOptions { qos: Q1, no_local: true, ..Default::default() }, 1).await;
@@ -331,7 +331,7 @@ fn a_subscription_with_no_local_keeps_up_only_with_the_messages_of_others() {
 fn a_subscriber_that_may_not_read_a_topic_does_not_keep_up_with_it() {
     for (worker, is_persistent) in PLACES {
         run_test(async move {
-            let node = newest_node();
+            let node = two_workers();
             let acl = Acl::parse("pattern write #\npattern read %c/#\n").unwrap();
             node.policy.send_replace(Arc::new(Policy {
                 acl: Some(Arc::new(acl)),
@@ -352,7 +352,7 @@ fn a_subscriber_that_may_not_read_a_topic_does_not_keep_up_with_it() {
 fn k9_with_ever_new_topics_an_onlooker_is_marked_a_receiver_is_not_and_the_marks_end() {
     for is_onlooker in [true, false] {
         run_test(async move {
-            let node = newest_node();
+            let node = two_workers();
             let taken = subscriber(&node, 0, "phone", "#", CRAWLS).await;
             let mut dashboard = node.connect(1, Version::V5, "dashboard").await;
             dashboard.subscribe("+", QoS::AtMostOnce, 0).await;

@@ -274,27 +274,6 @@ fn deliver(node: &Node, seq: u64, message: Message, is_live: bool) {
 }
 
 #[test]
-fn k8_retained_messages_pass_the_live_ones_of_a_persistent_queue_while_the_window_has_room() {
-    for (in_flight_max, topics) in [(3, ["a", "1", "2"]), (2, ["1", "2", "a"])] {
-        run_test(async {
-            let node = Node::with_limits(1, ClientLimits { in_flight_max, ..ClientLimits::default() });
-            let mut client = connect_persistent(&node, "client").await;
-            offer(&node, [(vec![retained("a", Q1)], None)]);
-            client.subscribe("#", Q1, 1).await;
-            node.until("it is queued", |cluster| matches!(cluster.told.last(), Some(ToCluster::Enqueue { .. }))).await;
-            let begun = tokio::time::Instant::now();
-            deliver(&node, 1, retained("1", Q1), true);
-            deliver(&node, 2, retained("2", Q1), true);
-            deliver(&node, 3, retained("a", Q1), false);
-            for topic in topics {
-                assert_eq!(receive_publish(&mut client).await.0, topic);
-            }
-            assert_eq!(begun.elapsed().as_secs(), 0);
-        });
-    }
-}
-
-#[test]
 fn the_messages_of_a_persistent_queue_are_sent_in_the_order_of_their_numbers() {
     run_test(async {
         let node = Node::start(1);

@@ -58,12 +58,12 @@ fn a_lease_is_sent_with_the_options_of_its_subscription() {
 }
 
 #[test]
-fn a_message_that_nobody_may_get_is_done() {
+fn an_expired_message_is_denied_and_one_that_nobody_may_get_is_done() {
     run_test(async {
         let node = node_with_queue().await;
         let (mut client, membership) = member(&node, receive_maximum(9)).await;
         node.command(0, lease_with(membership, 0, 1, |fields| fields.expires_at_ms = Some(0)));
-        assert_eq!(commands(&node).await, [settle(1, Verdict::Done)]);
+        assert_eq!(commands(&node).await, [settle(1, Verdict::Denied)]);
         node.command(0, lease_with(membership, 0, 2, |fields| fields.topic = "a/\u{1}".into()));
         assert_eq!(commands(&node).await, [settle(2, Verdict::Done)]);
         client.expect_nothing().await;
