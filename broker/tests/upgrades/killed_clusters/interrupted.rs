@@ -4,7 +4,7 @@ use std::path::Path;
 use std::time::{Duration, Instant};
 
 use mqtt_model::identity::NodeId;
-use mqtt_storage::disk::{Durability, Extent};
+use mqtt_storage::disk::Durability;
 use mqtt_storage::{Place, PostgresPlace, RedisPlace, Store};
 use mqtt_test_support::broker::{Broker, PATIENCE};
 use mqtt_test_support::servers::{Postgres, Redis, Server};
@@ -119,9 +119,9 @@ fn move_to(place: &Place, number: usize, directory: &Path) {
         let new = Store::open(place, &name, old.origin.node).await.unwrap();
         new.raise_start(old.origin.incarnation.0).unwrap();
         let (from, to) = (old.disk().unwrap(), new.disk().unwrap());
-        for (file, length) in from.list().await.unwrap() {
-            let bytes = from.read(vec![Extent { file, offset: 0, length: length as usize }]).await.unwrap();
-            to.write(file, 0, bytes, Durability::DataAndName).await.unwrap();
+        for (file, _) in from.list().await.unwrap() {
+            let bytes = std::fs::read(directory.join(file.to_file_name())).unwrap();
+            to.write(file, 0, vec![bytes.into()], Durability::DataAndName).await.unwrap();
         }
     });
     std::fs::remove_dir_all(directory).unwrap();

@@ -71,7 +71,7 @@ impl Recording {
         until_whole(&brokers);
         assert_eq!(json(&brokers[kept], "GET /api/v1/cluster")["cluster_version"], self.founder().cluster_version);
 
-        for program in [program(), last] {
+        for program in [program(), last, program()] {
             brokers = self.spawn_all(&nodes, &program, brokers.into_iter().map(Broker::kill).collect());
             until_whole(&brokers);
         }
