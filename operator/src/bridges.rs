@@ -23,7 +23,6 @@ use futures_util::{StreamExt, stream};
 use http::StatusCode;
 use kube::ResourceExt;
 use mqtt_admin_api::bridges::{Bridge, BridgeList, get_bridge, list_bridges};
-use mqtt_model::cluster_version::ClusterVersion;
 
 pub(crate) use self::config::named_secrets;
 pub(crate) use self::names::is_of_bridge;
@@ -34,7 +33,7 @@ use self::{
 };
 use crate::{
     broker::{listeners::Listeners, names::Names, observe::Observed, status::Outcome},
-    broker_client::{BrokerError, cluster_version},
+    broker_client::BrokerError,
     controller::Context,
     kubernetes::{readiness::Verdict, watched::fingerprint},
     resources::{MqttBridge, MqttBroker},
@@ -64,21 +63,20 @@ pub(crate) async fn reconcile(
     fingerprints.sort_unstable();
     let cluster = observed.known_cluster().ok();
     let is_complete = context.caches.mqtt_bridges.is_complete();
-    let version = cluster.map(|cluster| cluster.cluster_version);
-    let inputs = (broker.metadata.generation, version, frozen.is_some(), is_complete, fingerprints);
+    let inputs = (broker.metadata.generation, cluster.is_some(), frozen.is_some(), is_complete, fingerprints);
     let uid = broker.uid().unwrap_or_default();
     if let Some(wait) = context.bridge_schedule.wait(&uid, &inputs) {
         return (!bridges.is_empty()).then_some(wait);
     }
     let judged = judge::judge(broker, &bridges, &context.settings);
-    let may_sweep = frozen.is_none() && version.is_some_and(|version| cluster_version(version).has_pages());
+    let may_sweep = frozen.is_none() && cluster.is_some();
     let is_swept = !may_sweep || sweep(&judged, is_complete, &names, observed, context).await;
     if bridges.is_empty() {
         // The broker's own reconciles are frequent enough.
         context.bridge_schedule.note(uid, &inputs, if is_swept { IDLE_INTERVAL } else { INTERVAL }, ());
         return None;
     }
-    let reports = list(&names, observed, context).await;
+    let reports = list(observed, context).await;
     let cluster_id = cluster.map(|cluster| cluster.cluster_id.as_str());
     let listeners = Listeners::find(&names, &broker.spec, observed);
     let round = &Round { broker, observed, listeners, cluster_id, frozen, context };
@@ -161,17 +159,9 @@ async fn sweep(
     swept.is_ok_and(|has_leftovers| !has_leftovers)
 }
 
-/// What the bridges have reported. Older brokers have no program for a bridge in their image, so nothing is made for them.
-async fn list(broker: &Names, observed: &Observed, context: &Context) -> Result<BridgeList, Verdict> {
-    let cluster = observed.known_cluster().map_err(Verdict::unknown)?;
-    if !cluster_version(cluster.cluster_version).has_pages() {
-        let (name, version) = (&broker.broker, cluster.cluster_version);
-        let needed = ClusterVersion::first_with(ClusterVersion::has_pages);
-        let message = format!(
-            "{name} has cluster version {version}, and bridges need {needed}: upgrade its brokers, and finalize the upgrade"
-        );
-        return Err(Verdict::no("ClusterVersionTooOld", message));
-    }
+/// What the bridges have reported.
+async fn list(observed: &Observed, context: &Context) -> Result<BridgeList, Verdict> {
+    observed.known_cluster().map_err(Verdict::unknown)?;
     let (address, token) = observed.serving_broker().ok_or_else(|| Verdict::unknown("no broker is ready"))?;
     let list = context.brokers.patient().ask(address, &token, &list_bridges()).await;
     list.map_err(|error| Verdict::unknown(&error.words()))

@@ -33,9 +33,9 @@ mod pod_ids;
 mod pod_life;
 mod resize;
 
-// Resources that need care: those of release 0.1, those of another operator, and those that are being restored.
-mod legacy;
+// Resources that need care: those that are too old, those of another operator, and those that are being restored.
 mod rival;
+pub(crate) mod too_old;
 pub(crate) mod velero;
 
 // Changes to running brokers that need no restart.

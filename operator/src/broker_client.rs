@@ -24,7 +24,6 @@ use mqtt_admin_api::{
     settings::{self, QueuesWanted},
     subscriptions,
 };
-use mqtt_model::cluster_version::ClusterVersion;
 use serde::de::DeserializeOwned;
 
 pub(crate) use self::{
@@ -180,7 +179,7 @@ impl BrokerClient {
         self.first_to_accept(brokers, token, &cluster::set_replication(&cluster::Replication { factor })).await
     }
 
-    /// Has the queues of the cluster hold this, and returns whether that is news. An older version knows no such request.
+    /// Has the queues of the cluster hold this, and returns whether that is news.
     pub async fn keep_queues(
         &self,
         brokers: &[IpAddr],
@@ -188,13 +187,7 @@ impl BrokerClient {
         wanted: &QueueLimits,
     ) -> Result<bool, BrokerError> {
         let read = &settings::get_queue_limits().answered_by::<QueueLimits>();
-        let differs = |broker| async move {
-            match self.ask(broker, token, read).await {
-                Err(BrokerError::Refused(_, StatusCode::NOT_FOUND, _)) => Ok(false),
-                held => held.map(|held| held != *wanted),
-            }
-        };
-        if !in_turn(brokers, differs).await? {
+        if in_turn(brokers, |broker| self.ask(broker, token, read)).await? == *wanted {
             return Ok(false);
         }
         let body = serde_json::to_vec(wanted).expect("limits have only text for keys");
@@ -319,12 +312,6 @@ impl BrokerClient {
     }
 }
 
-/// The cluster version with this number, to be asked for its capabilities. One that is newer than the operator has them all.
-pub(crate) fn cluster_version(number: u32) -> ClusterVersion {
-    let known = ClusterVersion::ALL.into_iter().rfind(|version| u32::from(version.number()) <= number);
-    known.unwrap_or(ClusterVersion::OLDEST)
-}
-
 /// The path at which the admin API serves the backlog of a queue.
 pub(crate) fn backlog_path(queue: &str) -> String {
     message_queues::get_message_queue_backlog(queue, &OfGroup::default()).target
@@ -350,15 +337,5 @@ fn tolerate(status: StatusCode, result: Result<(), BrokerError>) -> Result<(), B
     match result {
         Err(BrokerError::Refused(_, refused, _)) if refused == status => Ok(()),
         result => result,
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn an_unknown_cluster_version_counts_as_the_nearest() {
-        assert_eq!([0, u32::MAX].map(cluster_version), [ClusterVersion::OLDEST, ClusterVersion::NEWEST]);
     }
 }

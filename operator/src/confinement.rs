@@ -9,22 +9,16 @@ pub(crate) mod shares;
 use std::collections::BTreeSet;
 
 use mqtt_admin_api::bridges::STATUS_TOPIC_PREFIX;
-use mqtt_model::cluster_version::ClusterVersion;
 use serde_json::{Value, json};
 
-use crate::{
-    broker::{build::stores_confinements, observe::Observed},
-    broker_client::cluster_version,
-    resources::{Auth, ConfinedNamespace},
-    users::Refusal,
-};
+use crate::resources::{Auth, ConfinedNamespace};
 
 /// The reason of a resource that works, but only with the part of its spec that is inside.
 pub(crate) const NARROWED: &str = "Narrowed";
 /// The reason of a resource that is refused for what is outside.
 pub(crate) const OUTSIDE: &str = "OutsideConfinement";
 /// What the heading of a confinement begins with in an access control list.
-pub(crate) const HEADING: &str = "confinement ";
+const HEADING: &str = "confinement ";
 /// What the user, the group and the client ids of each bridge begin with.
 pub(crate) const BRIDGE_PREFIX: &str = "bridge-";
 /// So many bytes of a bridge's group stay when it is shortened.
@@ -133,25 +127,6 @@ impl<'a> Confinement<'a> {
             "client_id_prefixes": self.client_ids, "queue_prefixes": [self.own], "topic_prefixes": topics,
         }))
     }
-}
-
-/// Whether the brokers' files may have what needs this capability; older brokers would refuse them. While no broker tells the cluster
-/// version, the files stay as they are.
-pub(crate) fn brokers_have(capability: fn(ClusterVersion) -> bool, observed: &Observed) -> bool {
-    match observed.known_cluster() {
-        Ok(cluster) => capability(cluster_version(cluster.cluster_version)),
-        Err(_) => stores_confinements(&observed.users),
-    }
-}
-
-/// Why a confined namespace gets nothing from brokers that could not confine it.
-pub(crate) fn too_old(namespace: &str) -> Refusal {
-    let needed = ClusterVersion::first_with(ClusterVersion::has_confinements);
-    let message = format!(
-        "namespace {namespace} is confined, and waits until the brokers report cluster version {needed}: upgrade them, and finalize \
-         the upgrade"
-    );
-    Refusal { reason: "ClusterVersionTooOld", message }
 }
 
 /// The prefixes that begin with no other, in their order.

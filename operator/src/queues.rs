@@ -18,8 +18,7 @@ use std::{collections::BTreeMap, net::IpAddr, sync::Arc, time::Duration};
 
 use futures_util::{Stream, StreamExt, stream};
 use kube::{Resource, ResourceExt};
-use mqtt_admin_api::{cluster::Cluster, message_queues::MessageQueue};
-use mqtt_model::cluster_version::ClusterVersion;
+use mqtt_admin_api::message_queues::MessageQueue;
 use tokio::time::sleep;
 
 pub(crate) use self::orphans::condition;
@@ -37,7 +36,6 @@ use crate::{
         observe::Observed,
         status::Outcome,
     },
-    broker_client::cluster_version,
     controller::Context,
     kubernetes::{
         event::Event,
@@ -75,18 +73,15 @@ pub(crate) async fn reconcile(
     status: &MqttBrokerStatus,
     context: &Context,
 ) -> Option<Duration> {
-    let version = observed.known_cluster().ok().map(|cluster| cluster.cluster_version);
     let names = Names::of(broker);
-    let can_reserve =
-        ClusterVersion::ALL.into_iter().any(|one| one.has_opening_terms() && Some(one.number().into()) <= version);
-    let groups_of_bridges = if can_reserve { bridges::groups(&names, context) } else { Default::default() };
-    let host = Host { names, auth: &broker.spec.auth, version: version.map(cluster_version), groups_of_bridges };
+    let host = Host { groups_of_bridges: bridges::groups(&names, context), names, auth: &broker.spec.auth };
     let queues = resources(&host.names, context);
     let frozen = frozen(&host.names, outcome);
     let fingerprints: Vec<u64> = queues.iter().map(|queue| fingerprint(&**queue)).collect();
     let outage = outage(&host.names, observed, status);
     let recorded = observed.cluster_record.as_deref().map(|secret| deletions::of(secret).len());
-    let inputs = (broker.metadata.generation, version, frozen.is_some(), outage.is_some(), recorded, fingerprints);
+    let is_known = observed.known_cluster().is_ok();
+    let inputs = (broker.metadata.generation, is_known, frozen.is_some(), outage.is_some(), recorded, fingerprints);
     let uid = broker.uid().unwrap_or_default();
     if let Some(wait) = context.queue_schedule.wait(&uid, &inputs) {
         return (!queues.is_empty()).then_some(wait);
@@ -146,7 +141,7 @@ async fn round(
     findings: &mut Findings,
     context: &Context,
 ) -> Vec<QueueState> {
-    let (address, token, mut held) = match list(&host.names, observed, context).await {
+    let (address, token, mut held) = match list(observed, context).await {
         Ok(listed) => listed,
         Err(verdict) => return without_brokers(&host.names, queues, verdict, context).await,
     };
@@ -191,26 +186,12 @@ fn hanging_deletion(QueueState { queue, verdict, .. }: &QueueState) -> Option<Ev
         .then(|| Event::warning("QueueDeletionHangs", note()))
 }
 
-async fn list(broker: &Names, observed: &Observed, context: &Context) -> Result<(IpAddr, String, Held), Verdict> {
-    let cluster = observed.known_cluster().map_err(Verdict::unknown)?;
-    if !cluster_version(cluster.cluster_version).has_message_queues() {
-        return Err(too_old(broker, cluster));
-    }
+async fn list(observed: &Observed, context: &Context) -> Result<(IpAddr, String, Held), Verdict> {
+    observed.known_cluster().map_err(Verdict::unknown)?;
     let (address, token) = observed.serving_broker().ok_or_else(|| Verdict::unknown("no broker is ready"))?;
     let held = context.brokers.list_queues(address, &token).await;
     let held = held.map_err(|error| Verdict::unknown(&error.words()))?;
     Ok((address, token, held.into_iter().map(|queue| (queue.name.clone(), queue)).collect()))
-}
-
-fn too_old(broker: &Names, cluster: &Cluster) -> Verdict {
-    let remedy = match cluster_version(cluster.cluster_version_max).has_message_queues() {
-        true => "wait until its upgrade is finalized, or run `kubectl mqtt finalize`",
-        false => "upgrade its brokers",
-    };
-    let (name, version) = (&broker.broker, cluster.cluster_version);
-    let needed = ClusterVersion::first_with(ClusterVersion::has_message_queues);
-    let message = format!("{name} has cluster version {version}, and message queues need {needed}: {remedy}");
-    Verdict::no("ClusterVersionTooOld", message)
 }
 
 /// Why nothing may change in the brokers, if that is so.

@@ -26,7 +26,6 @@ use std::sync::{
 };
 
 use futures_util::{StreamExt, TryStreamExt, stream};
-use mqtt_model::cluster_version::ClusterVersion;
 use tokio::task::AbortHandle;
 
 use self::hashes::Login;
@@ -44,7 +43,6 @@ use crate::{
         auth_needs::AuthNeeds, build::stored_rules, listeners::Listeners, observe::Observed, reconcile::Error,
         validate::ValidBroker,
     },
-    confinement,
     controller::Context,
     resources::MqttUser,
     users::password_hash::SaltKey,
@@ -101,11 +99,8 @@ pub(crate) async fn reconcile(
     let budget = &WriteBudget::default();
     let listeners = &Listeners::find(&broker.names, &broker.spec, observed);
     let endpoints = Endpoints { broker, listeners, observed, cluster_domain: &context.settings.cluster_domain };
-    let can_confine = confinement::brokers_have(ClusterVersion::has_confinements, observed);
     let logins = stream::iter(judged).map(|(user, verdict)| async move {
-        let namespace = user.metadata.namespace.as_deref().unwrap_or_default();
         let login = match verdict {
-            Ok(_) if !can_confine && broker.spec.auth.confines(namespace) => Err(confinement::too_old(namespace)),
             Ok(account) => login(&user, &account, endpoints, budget, context).await?.map(|login| (account, login)),
             Err(refusal) => Err(refusal),
         };

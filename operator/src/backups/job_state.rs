@@ -13,10 +13,7 @@ use kube::{
     api::{DeleteParams, ListParams},
 };
 
-use super::{
-    beside, count_write,
-    pod::{CONTAINER, USAGE_EXIT_CODE},
-};
+use super::{beside, count_write, pod::CONTAINER};
 use crate::{broker::observe::last_warning, controller::Context};
 
 /// A pod that does not start for so long is hindered, although nobody says by what.
@@ -111,10 +108,7 @@ fn error(pod: &Pod) -> Option<String> {
 
 fn in_words(end: &ContainerStateTerminated) -> String {
     let said = end.message.as_deref().unwrap_or_default().trim();
-    let is_unknown = |flag: &str| said.contains(&format!("unexpected argument '{flag}"));
-    if end.exit_code == USAGE_EXIT_CODE && (is_unknown("--recipient") || is_unknown("--identity")) {
-        "the brokers' image knows no encryption, so nothing was written: upgrade them to release 0.4".to_owned()
-    } else if end.reason.as_deref() == Some("OOMKilled") {
+    if end.reason.as_deref() == Some("OOMKilled") {
         "it ran out of memory (OOMKilled): raise job.resources.limits.memory".to_owned()
     } else if said.is_empty() {
         format!("exit code {}", end.exit_code)

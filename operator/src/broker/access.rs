@@ -34,7 +34,7 @@ pub(crate) fn last_applied(
     written: Option<&MqttBrokerSpec>,
     record: &ClusterRecord,
 ) -> Option<ValidBroker> {
-    let part = record.access.clone().or_else(|| written.filter(|_| !record.stays_open).map(part_of))?;
+    let part = record.access.clone().or_else(|| written.map(part_of))?;
     let spec = serde_json::from_value(part).ok()?;
     let valid = validate(&Arc::new(MqttBroker { metadata: broker.metadata.clone(), spec, status: None })).ok()?;
     (valid.uid == record.resource).then_some(valid)

@@ -42,7 +42,7 @@ pub(crate) use self::{
     spread::ZONES_MIN,
     user_files::{
         BYTES_MAX as USERS_BYTES_MAX, PREVIOUS_SEPARATOR, StoredUser, UsersInput, stored_rules, stored_users,
-        stores_confinements, users_sha256,
+        users_sha256,
     },
     users::{BINDING_TYPE, binding_data, binding_text},
 };

@@ -10,7 +10,7 @@ use serde_json::{Value, json};
 
 use crate::{
     backups::restore::Stage,
-    broker::{history::History, legacy::LegacyPods, listeners::Listeners, plan::trial::Trial, pod_ids::PodIds},
+    broker::{history::History, listeners::Listeners, plan::trial::Trial, pod_ids::PodIds},
     resources::{DisruptionBudget, Storage},
 };
 
@@ -56,10 +56,6 @@ pub(crate) struct ClusterRecord {
     pub default_resources: bool,
     /// The fields of `queue_limits::stored_defaults`; `None` in the record of an earlier operator.
     pub stored_defaults: Option<Vec<String>>,
-    /// It admits anonymous clients although its resource does not ask for that; see `legacy::stays_open`.
-    pub stays_open: bool,
-    /// Its pods of release 0.1, for as long as its volumes may have data of that release.
-    pub legacy_pods: Option<LegacyPods>,
     /// How far its restore is, if it was founded for one.
     pub restore: Option<Stage>,
 }
@@ -85,8 +81,6 @@ const DEFAULT_RESOURCES: &str = "default-resources";
 const STORED_DEFAULTS: &str = "stored-defaults";
 /// Without this key, an operator of 0.7 gives unset limits of queues the defaults of release 0.2.
 const UNLIMITED_QUEUES: &str = "unlimited-queues";
-const STAYS_OPEN: &str = "stays-open";
-const LEGACY_PODS: &str = "legacy-pods";
 const RESTORE: &str = "restore";
 
 impl ClusterRecord {
@@ -124,8 +118,6 @@ impl ClusterRecord {
             pod_ids: reader.json(POD_IDS).unwrap_or_default(),
             default_resources: reader.text(DEFAULT_RESOURCES).is_some(),
             stored_defaults: reader.json(STORED_DEFAULTS),
-            stays_open: reader.text(STAYS_OPEN).is_some(),
-            legacy_pods: reader.json(LEGACY_PODS),
             restore: reader.json(RESTORE),
         })
     }
@@ -169,8 +161,6 @@ impl ClusterRecord {
             pod_ids,
             default_resources,
             stored_defaults,
-            stays_open,
-            legacy_pods,
             restore,
         } = self;
         let ordinals: Vec<String> = in_database.iter().map(i32::to_string).collect();
@@ -198,8 +188,6 @@ impl ClusterRecord {
             (DEFAULT_RESOURCES, default_resources.then(|| "true".to_owned())),
             (STORED_DEFAULTS, stored_defaults.as_ref().map(|fields| json!(fields).to_string())),
             (UNLIMITED_QUEUES, Some("true".to_owned())),
-            (STAYS_OPEN, stays_open.then(|| "true".to_owned())),
-            (LEGACY_PODS, legacy_pods.as_ref().map(|pods| json!(pods).to_string())),
             (RESTORE, restore.map(|stage| json!(stage).to_string())),
         ]
         .into_iter()
@@ -245,7 +233,6 @@ mod tests {
         let with_defaults = ClusterRecord {
             default_resources: true,
             stored_defaults: Some(Vec::new()),
-            stays_open: true,
             inherited: true,
             salt_key: Some("k".to_owned()),
             ..told.clone()

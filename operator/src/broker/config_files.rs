@@ -49,7 +49,7 @@ pub(crate) fn all(wanted: String, plan: &Plan, observed: &Observed) -> BTreeMap<
 pub(crate) fn outdated_keys(plan: &Plan, observed: &Observed) -> Vec<String> {
     let template = observed.stateful_set.as_ref().and_then(|set| Some(&set.spec.as_ref()?.template));
     let fallback = plan.record.trial.as_ref().map(|trial| &trial.fallback);
-    let templates = template.into_iter().chain(fallback).chain(plan.legacy_pods().map(|pods| &pods.template));
+    let templates = template.into_iter().chain(fallback);
     let templates = templates.filter_map(|template| Some((template.metadata.as_ref()?, template.spec.as_ref())));
     let mut is_outdated = BTreeMap::new();
     for (metadata, spec) in observed.pods.iter().map(|(_, pod)| (&pod.metadata, pod.spec.as_ref())).chain(templates) {

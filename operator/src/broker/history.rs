@@ -18,7 +18,7 @@ pub(crate) struct History {
     images: Vec<KnownImage>,
     /// The last image while the resource named none.
     pub unnamed_image: Option<String>,
-    /// The cluster version when the brokers last told it.
+    /// The cluster version when the brokers last told it, or the one to which they are raising it; 0 if it is unknown.
     pub cluster_version: u32,
 }
 

@@ -142,9 +142,9 @@ pub(crate) struct Observed {
     pub knows_certificates: bool,
     /// Problems with Secrets that the resource names; see [`look_for_named_secrets`].
     pub missing_secrets: Vec<String>,
-    /// The result of the last reload of each ready broker, by pod name. Old versions do not report it.
+    /// The result of the last reload of each ready broker, by pod name.
     pub reloads: BTreeMap<String, Report>,
-    /// The state of each running broker, by pod name. Old versions do not report it.
+    /// The state of each running broker, by pod name.
     pub nodes: BTreeMap<String, Node>,
     /// Why each of the other running brokers could not be asked for it, by pod name.
     pub unanswered: BTreeMap<String, String>,
@@ -527,8 +527,6 @@ where
     for (name, answer) in names.into_iter().zip(join_all(questions).await) {
         match answer {
             Ok(answer) => drop(answers.insert(name, answer)),
-            // An older version does not know the question.
-            Err(BrokerError::Refused(_, http::StatusCode::NOT_FOUND, _)) => {}
             Err(error) => drop(errors.insert(name, error.to_string())),
         }
     }

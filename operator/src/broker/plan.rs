@@ -46,10 +46,10 @@ use crate::{
     broker::{
         access,
         cluster_record::ClusterRecord,
-        legacy::LegacyPods,
         names::{RESTART_HASH_ANNOTATION, RESTORE_ANNOTATION},
         observe::{Observed, is_ready},
         pod_life::{Life, has_been_ready, has_template, ready_since},
+        too_old,
         validate::ValidBroker,
     },
     kubernetes::content_hash,
@@ -111,11 +111,6 @@ impl Plan {
             self.step = Step::None;
             self.waiting = Some(Waiting { reason: "Rolling", message: format!("no pod is replaced while {why}") });
         }
-    }
-
-    /// The pods of release 0.1, if the brokers are to have their image.
-    pub(crate) fn legacy_pods(&self) -> Option<&LegacyPods> {
-        self.record.legacy_pods.as_ref().filter(|pods| pods.have_image(&self.image))
     }
 }
 
@@ -186,9 +181,10 @@ pub(crate) fn plan(
 ) -> Plan {
     let names = &broker.names;
     let stateful_set = observed.stateful_set.as_deref();
-    if let Ok(cluster) = observed.known_cluster() {
-        record.history.cluster_version = cluster.cluster_version;
-    }
+    record.history.cluster_version = match observed.known_cluster() {
+        Ok(cluster) => cluster.cluster_version,
+        Err(_) => too_old::presumed_version(&record, status),
+    };
     let (image, refused_downgrade) = version::decide(&broker.spec, observed, &record, &settings.broker_image);
     record.image = Some(image.clone());
     record.restarted_at = stateful_set.and_then(asked_to_restart).map(str::to_owned).or(record.restarted_at.take());
@@ -244,8 +240,6 @@ pub(crate) fn plan(
         && replicas > 0
         && record.trial.as_ref().is_none_or(|trial| trial.failure.is_none())
     {
-        // Newer brokers that are ready have no data of that release.
-        record.legacy_pods.take_if(|pods| !pods.have_image(&image));
         if let Ok(cluster) = observed.known_cluster() {
             record.history.note(&restart_hash, (&image, broker.spec.image.is_some()), cluster.cluster_version_max);
         }
@@ -264,8 +258,8 @@ pub(crate) fn plan(
     let step = restart_founder(observed, &record, template_seen, step);
     let waiting = waiting.map(|waiting| with_moves(broker, &places, record.arriving, replicas, waiting));
     let step = begin_anew(broker, observed, &mut record, step);
-    // The next StatefulSet would not know how far a scale-in has come. The operator of 0.1 could not take it back.
-    let may_replace = present.is_none_or(|present| present <= desired) && record.legacy_pods.is_none();
+    // The next StatefulSet would not know how far a scale-in has come.
+    let may_replace = present.is_none_or(|present| present <= desired);
     Plan {
         replicas,
         image,
@@ -416,10 +410,6 @@ fn restart_hash(
     moving: bool,
     settings: &Settings,
 ) -> String {
-    let legacy_pods = record.legacy_pods.as_ref().filter(|pods| pods.have_image(image));
-    if let Some(hash) = legacy_pods.and_then(LegacyPods::restart_hash) {
-        return hash.clone();
-    }
     let stateful_set = observed.stateful_set.as_deref();
     let asked_at = record.restarted_at.as_deref();
     let hash = |database: Option<String>| restart::hash(&broker.spec, image, peer_keys, asked_at, database.as_deref());
@@ -496,8 +486,6 @@ fn restart_founder(observed: &Observed, record: &ClusterRecord, template_seen: b
 
 fn claim_patches(broker: &ValidBroker, observed: &Observed, record: &ClusterRecord) -> Vec<ClaimPatch> {
     let cluster = observed.cluster.as_ref().ok().filter(|cluster| cluster.initialised && cluster.by_majority);
-    // A claim without the id of the cluster is never deleted.
-    let cluster = cluster.filter(|_| record.legacy_pods.is_none());
     let cluster_of = |ordinal: i32| {
         let pod = broker.names.pod(ordinal);
         let is_member = cluster?.members.iter().any(|member| member.name == pod);

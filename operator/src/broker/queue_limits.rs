@@ -6,7 +6,7 @@ use serde_json::Value;
 
 use crate::{
     broker::{cluster_record::ClusterRecord, observe::Observed},
-    broker_client::{self, QueueLimits},
+    broker_client::QueueLimits,
     controller::Context,
     kubernetes::event::Event,
     resources::{MqttBroker, UNLIMITED},
@@ -35,7 +35,7 @@ pub(crate) fn stored_defaults(broker: &MqttBroker, observed: &Observed) -> Vec<S
     fields.into_iter().map(str::to_owned).collect()
 }
 
-/// Has the brokers hold the limits of the resource, as far as their cluster version can.
+/// Has the brokers hold the limits of the resource.
 pub(crate) async fn keep(
     broker: &MqttBroker,
     record: &ClusterRecord,
@@ -43,14 +43,14 @@ pub(crate) async fn keep(
     token: &str,
     context: &Context,
 ) -> Result<(), String> {
-    let Ok(cluster) = observed.known_cluster() else { return Ok(()) };
+    if observed.known_cluster().is_err() {
+        return Ok(());
+    }
     let stored_defaults = record.stored_defaults.as_deref().unwrap_or_default();
-    let asked = QueueLimits::new(&broker.spec.queues, stored_defaults);
-    let wanted = asked.clone().for_version(cluster.cluster_version);
+    let wanted = QueueLimits::new(&broker.spec.queues, stored_defaults);
     let told = context.brokers.keep_queues(&observed.brokers(), token, &wanted).await;
     let is_news = told.map_err(|error| format!("the brokers can't be told what queues may hold: {error}"))?;
-    let advice = advice(&asked, cluster.cluster_version, stored_defaults);
-    for event in is_news.then(|| change(&wanted)).into_iter().chain(advice) {
+    for event in is_news.then(|| change(&wanted)).into_iter().chain(advice(stored_defaults)) {
         context.recorder.tell(&broker.object_ref(&()), event, &context.metrics, (context.now)()).await;
     }
     Ok(())
@@ -70,14 +70,7 @@ fn change(limits: &QueueLimits) -> Event {
 }
 
 /// Why the cluster has other limits than its resource.
-fn advice(asked: &QueueLimits, cluster_version: u32, stored_defaults: &[String]) -> Option<Event> {
-    if !broker_client::cluster_version(cluster_version).has_long_queues() {
-        let note = format!(
-            "spec.queues has limits above those of cluster version {cluster_version}, whose greatest apply: upgrade the brokers, and \
-             finalize the upgrade"
-        );
-        return asked.needs_long_queues().then(|| Event::warning("QueuesLimited", note));
-    }
+fn advice(stored_defaults: &[String]) -> Option<Event> {
     let note = format!(
         "the defaults of release 0.2 in {} are lifted: remove these fields, and set them again only if you want a limit",
         stored_defaults.join(", ")
@@ -91,18 +84,8 @@ mod tests {
 
     #[test]
     fn who_has_other_limits_than_the_resource_is_told_why() {
-        let stored = ["spec.queues.messagesMax".to_owned()];
-        let rows: [(_, _, &[String], _); _] = [
-            ("{}", 4, &[], ""),
-            ("{messagesMax: 100000}", 4, &[], ""),
-            ("{messagesMax: 100000}", 4, &stored, "in spec.queues.messagesMax are lifted"),
-            ("{messagesMax: 100000}", 3, &stored, ""),
-            ("{classes: [{name: a, user: u, bytesMax: 200000000}]}", 3, &[], "above those of cluster version 3"),
-        ];
-        for (queues, version, stored, words) in rows {
-            let asked = QueueLimits::new(&serde_yaml::from_str(queues).unwrap(), stored);
-            let note = advice(&asked, version, stored).map(|event| event.note).unwrap_or_default();
-            assert!(note.contains(words) && note.is_empty() == words.is_empty(), "{queues} at {version}: {note}");
-        }
+        assert!(advice(&[]).is_none());
+        let note = advice(&["spec.queues.messagesMax".to_owned()]).unwrap().note;
+        assert!(note.contains("in spec.queues.messagesMax are lifted"), "{note}");
     }
 }

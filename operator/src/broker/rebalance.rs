@@ -2,7 +2,6 @@
 //!
 //! Deliberately absent: the moving itself, and any memory. The brokers run a rebalance and remember the last one.
 
-use http::StatusCode;
 use jiff::{SignedDuration, Timestamp};
 use k8s_openapi::api::core::v1::Pod;
 use kube::Resource;
@@ -160,11 +159,5 @@ fn result(run: &RebalanceRun) -> Option<Event> {
 }
 
 fn failure(error: &BrokerError) -> Event {
-    let note = match error {
-        BrokerError::Refused(_, StatusCode::NOT_FOUND, _) => {
-            "spec.rebalance needs brokers of release 0.4 or later: upgrade them".to_owned()
-        }
-        error => format!("the brokers can't be told to rebalance: {}", error.words()),
-    };
-    Event::warning("RebalanceFailed", note)
+    Event::warning("RebalanceFailed", format!("the brokers can't be told to rebalance: {}", error.words()))
 }

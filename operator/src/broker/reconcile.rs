@@ -6,6 +6,7 @@ mod budget;
 mod inherited;
 mod inputs;
 mod objects;
+mod old_cluster;
 mod outdated_config;
 mod revocations;
 mod rollback;
@@ -32,14 +33,15 @@ use crate::{
     broker::{
         access,
         build::{BuildInput, build, users_sha256},
-        config_files, legacy,
+        config_files,
         names::Names,
         observe::{Observed, observe},
         plan::{Step, plan},
         rebalance,
         rival::{self, Rival},
         status::{self, Outcome},
-        validate::{ValidBroker, broker_version, is_paused, permit, validate},
+        too_old::TooOld,
+        validate::{ValidBroker, is_paused, permit, validate},
     },
     controller::Context,
     kubernetes::event::Event,
@@ -80,24 +82,30 @@ async fn take_steps(broker: Arc<MqttBroker>, context: Arc<Context>) -> Result<Ac
     observed.since = context.memory.compare(&broker.uid().unwrap_or_default(), &observed, (context.now)());
 
     let valid = validate(&broker).and_then(|valid| permit(&valid, &context.settings).map(|()| valid));
-    let (mut outcome, failure) = match valid {
-        Err(invalid) => (Outcome::Invalid(invalid), None),
-        Ok(valid) if valid.paused => (Outcome::Paused, None),
-        Ok(valid) => match carry_out(valid, &broker, Steps::All, &mut observed, &context).await {
-            Ok(outcome) => (outcome, None),
-            Err(Abort::Invalid(invalid)) => (Outcome::Invalid(invalid), None),
-            // Someone else has changed an object: not worth an Event, only another reconcile.
-            Err(Abort::Failed(error)) if error.is_conflict() => return Err(error),
-            Err(Abort::Failed(error)) => {
-                (Outcome::Failed { reason: error.reason(), message: error.to_string() }, Some(error))
-            }
-        },
+    let old = TooOld::find(&broker, &observed).filter(|_| !is_paused(&broker));
+    let left_alone = old.filter(|old| valid.is_err() || !old.can_be_raised(&broker, &observed, &context.settings));
+    let result = match (left_alone, valid) {
+        (Some(old), valid) => {
+            old_cluster::leave_or_stop(old, &broker, valid.err(), &observed, &context).await.map_err(Abort::from)
+        }
+        (None, Err(invalid)) => Err(invalid.into()),
+        (None, Ok(valid)) if valid.paused => Ok(Outcome::Paused),
+        (None, Ok(valid)) => carry_out(valid, &broker, Steps::All, &mut observed, &context).await,
+    };
+    let (mut outcome, failure) = match result {
+        Ok(outcome) => (outcome, None),
+        Err(Abort::Invalid(invalid)) => (Outcome::Invalid(invalid), None),
+        // Someone else has changed an object: not worth an Event, only another reconcile.
+        Err(Abort::Failed(error)) if error.is_conflict() => return Err(error),
+        Err(Abort::Failed(error)) => {
+            (Outcome::Failed { reason: error.reason(), message: error.to_string() }, Some(error))
+        }
     };
 
     if is_paused(&broker) {
         users::tell_frozen(&Names::of(&*broker), users::Frozen::Paused, &context).await;
     } else if !matches!(outcome, Outcome::Applied { .. })
-        && !Box::pin(rollback::follow_trial(&broker, &outcome, &mut observed, &context)).await
+        && (old.is_some() || !Box::pin(rollback::follow_trial(&broker, &outcome, &mut observed, &context)).await)
     {
         Box::pin(budget::follow_health(&broker, &observed, &context)).await;
         // The other failures are about the very Secrets that the files are made from.
@@ -105,12 +113,10 @@ async fn take_steps(broker: Arc<MqttBroker>, context: Arc<Context>) -> Result<Ac
             Box::pin(revocations::follow_users(&broker, Some(&broker.spec), &mut observed, &context)).await;
         }
     }
-    volumes::reconcile(&broker, &mut observed, &mut outcome, &context).await;
-
-    let mut broker = broker;
-    if legacy::stays_open(&broker.spec, &broker.uid().unwrap_or_default(), &observed) {
-        Arc::make_mut(&mut broker).spec.auth.allow_anonymous = Some(true);
+    if left_alone.is_none() {
+        volumes::reconcile(&broker, &mut observed, &mut outcome, &context).await;
     }
+
     let now = (context.now)();
     let mut status = status::status_of(&broker, &observed, &outcome, &context.settings, now);
     status.conditions.extend(queues::condition(&broker, &context));
@@ -152,10 +158,6 @@ async fn carry_out(
     if let Some(trial) = &mut plan.record.trial {
         trial.spec = serde_json::to_value(&broker.spec).ok();
     }
-    if let Some(pods) = plan.legacy_pods() {
-        pods.check(&valid.spec)?;
-    }
-    broker_version::check(&valid.spec, &plan.image, &plan.record.history)?;
     let accounts: Vec<Account> = users.iter().filter_map(|(_, verdict)| verdict.clone().ok()).collect();
     let input = BuildInput { broker: valid, plan: &plan, credentials, observed, settings, accounts: &accounts };
     let mut prepared = build(&input);

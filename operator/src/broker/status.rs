@@ -32,6 +32,7 @@ use crate::{
         observe::{Observed, is_ready},
         plan::{Plan, storage},
         stored::Stored,
+        too_old::{BROKERS_TOO_OLD, is_first_release},
         validate::Invalid,
     },
     broker_client::Engine,
@@ -55,6 +56,8 @@ pub(crate) enum Outcome {
     Invalid(Invalid),
     /// The resource is paused, and nothing was changed.
     Paused,
+    /// The cluster is too old, and nothing was made for it. The text says what a person can do.
+    TooOld(String),
     /// Credentials or objects could not be created.
     Failed {
         /// A short reason in CamelCase.
@@ -83,6 +86,7 @@ impl Outcome {
         match self {
             Self::Paused => Some(("BrokerPaused", "paused: resume it")),
             Self::Invalid(_) => Some(("BrokerInvalid", "invalid: correct what its status names")),
+            Self::TooOld(_) => Some((BROKERS_TOO_OLD, "too old for this operator: upgrade it as its status says")),
             Self::Failed { .. } | Self::Applied { .. } => None,
         }
     }
@@ -132,7 +136,7 @@ pub(crate) fn status_of(
         connections: cluster.map(|cluster| cluster.connections.cast_signed()),
         sessions: cluster.map(|cluster| cluster.sessions.cast_signed()),
         version: versions(observed).or_else(|| before.and_then(|status| status.version.clone())),
-        cluster_version: cluster_version(observed, outcome).or_else(|| before?.cluster_version),
+        cluster_version: cluster_version(observed).or_else(|| before?.cluster_version),
         volume_size: storage::largest(observed.claims.iter().map(|(_, claim)| claim.as_ref())).map(str::to_owned),
         storage: storage_words(broker, observed),
         stores: space::stores(broker, observed, &names),
@@ -169,12 +173,8 @@ pub(crate) fn course(broker: &MqttBroker, observed: &Observed, now: Timestamp) -
 }
 
 /// Brokers of release 0.1 have none.
-fn cluster_version(observed: &Observed, outcome: &Outcome) -> Option<i64> {
-    let is_legacy = match outcome {
-        Outcome::Applied { plan, .. } => plan.record.legacy_pods.is_some(),
-        _ => observed.cluster_record.as_deref().and_then(ClusterRecord::read)?.legacy_pods.is_some(),
-    };
-    observed.known_cluster().ok().filter(|_| !is_legacy).map(|cluster| cluster.cluster_version.into())
+fn cluster_version(observed: &Observed) -> Option<i64> {
+    observed.known_cluster().ok().filter(|_| !is_first_release(observed)).map(|cluster| cluster.cluster_version.into())
 }
 
 /// The versions of the members that answer; a single one unless an update is in progress.

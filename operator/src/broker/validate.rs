@@ -5,7 +5,6 @@
 
 mod auth_sources;
 mod bounds;
-pub(crate) mod broker_version;
 mod config;
 mod confinement;
 mod devices;

@@ -4,22 +4,12 @@ use serde::{Deserialize, Serialize};
 
 use crate::resources::{self, UNLIMITED};
 
-/// `messages_max` before long queues.
-const FORMER_MESSAGES: Former = Former { default: 100_000, max: 10_000_000 };
-/// `bytes_max` before them.
-const FORMER_BYTES: Former = Former { default: 64 << 20, max: 128 << 20 };
-/// `per_shard.queue_bytes_max` before them.
-const FORMER_SHARD_BYTES: Former = Former { default: 256 << 20, max: 2 << 30 };
-
-/// The fields of these three limits.
-const FIELDS: [&str; 3] = ["spec.queues.messagesMax", "spec.queues.bytesMax", "spec.queues.perShard.queueBytesMax"];
-
-/// A limit before long queues.
-#[derive(Clone, Copy)]
-struct Former {
-    default: i64,
-    max: i64,
-}
+/// The fields of the limits for all sessions, each with its default in release 0.2.
+const FORMER_DEFAULTS: [(&str, i64); 3] = [
+    ("spec.queues.messagesMax", 100_000),
+    ("spec.queues.bytesMax", 64 << 20),
+    ("spec.queues.perShard.queueBytesMax", 256 << 20),
+];
 
 /// The limits of queues and shards in the whole cluster.
 #[derive(Clone, Debug, Deserialize, Serialize, PartialEq, Eq)]
@@ -66,54 +56,25 @@ pub struct ShardLimits {
 }
 
 impl QueueLimits {
-    /// The limits of a resource, without the fields that have a default which nobody has chosen.
+    /// The limits of a resource, without the fields that have a default which nobody has chosen. An unset limit is as the brokers report
+    /// it: asking for anything else would be repeated without end.
     pub(crate) fn new(queues: &resources::Queues, stored_defaults: &[String]) -> Self {
         let mut limits = Self::from(queues);
-        for (field, (limit, _)) in FIELDS.iter().zip(limits.of_all_sessions()) {
+        for ((field, _), limit) in FORMER_DEFAULTS.iter().zip(limits.of_all_sessions()) {
             limit.take_if(|_| stored_defaults.iter().any(|stored| stored == field));
+            limit.get_or_insert(UNLIMITED);
         }
         limits
     }
 
-    /// What a cluster of this version can hold, as it reports it: asking for anything else would be repeated without end.
-    pub fn for_version(mut self, cluster_version: u32) -> Self {
-        let has_long_queues = super::cluster_version(cluster_version).has_long_queues();
-        for (limit, former) in self.of_all_sessions() {
-            limit.get_or_insert(if has_long_queues { UNLIMITED } else { former.default });
-        }
-        if !has_long_queues {
-            self.for_each(|limit, former| *limit = limit.map(|limit| limit.min(former.max)));
-        }
-        self
-    }
-
-    /// Whether a limit is above the greatest that a cluster without long queues can have.
-    pub fn needs_long_queues(&self) -> bool {
-        let mut within = self.clone();
-        within.for_each(|limit, former| *limit = limit.filter(|limit| *limit <= former.max));
-        within != *self
-    }
-
     /// The fields whose limit is its former default.
     pub fn former_defaults(mut self) -> Vec<&'static str> {
-        let limits = FIELDS.into_iter().zip(self.of_all_sessions());
-        limits.filter(|(_, (limit, former))| **limit == Some(former.default)).map(|(field, _)| field).collect()
+        let limits = FORMER_DEFAULTS.into_iter().zip(self.of_all_sessions());
+        limits.filter(|((_, default), limit)| **limit == Some(*default)).map(|((field, _), _)| field).collect()
     }
 
-    fn of_all_sessions(&mut self) -> [(&mut Option<i64>, Former); 3] {
-        [
-            (&mut self.messages_max, FORMER_MESSAGES),
-            (&mut self.bytes_max, FORMER_BYTES),
-            (&mut self.per_shard.queue_bytes_max, FORMER_SHARD_BYTES),
-        ]
-    }
-
-    fn for_each(&mut self, change: impl Fn(&mut Option<i64>, Former)) {
-        self.of_all_sessions().into_iter().for_each(|(limit, former)| change(limit, former));
-        for class in &mut self.classes {
-            change(&mut class.messages_max, FORMER_MESSAGES);
-            change(&mut class.bytes_max, FORMER_BYTES);
-        }
+    fn of_all_sessions(&mut self) -> [&mut Option<i64>; 3] {
+        [&mut self.messages_max, &mut self.bytes_max, &mut self.per_shard.queue_bytes_max]
     }
 }
 

@@ -8,14 +8,13 @@ use mqtt_admin_api::{
     monitoring::{BRIDGE_DOWN, CONSUMER_STALLED},
     settings::OverflowPolicy,
 };
-use mqtt_model::cluster_version::ClusterVersion;
 use serde::{Deserialize, Serialize};
 
 use super::{Held, confined};
 use crate::{
     broker::names::Names,
     confinement::{
-        self, Confinement,
+        Confinement,
         shares::{Shares, Shortage, used_up},
     },
     kubernetes::readiness::Verdict,
@@ -41,8 +40,7 @@ pub(super) const FULL: &str = "Full";
 pub(super) struct Host<'a> {
     pub names: Names,
     pub auth: &'a Auth,
-    pub version: Option<ClusterVersion>,
-    /// The namespace, the queue and the group of each bridge. Empty while the brokers cannot reserve a group.
+    /// The namespace, the queue and the group of each bridge.
     pub groups_of_bridges: BTreeSet<[String; 3]>,
 }
 
@@ -149,11 +147,7 @@ impl Host<'_> {
         if namespace == self.names.namespace {
             return Ok(());
         }
-        users::admit(&self.names, self.auth, namespace)?;
-        match self.auth.confines(namespace) && !self.version.is_some_and(ClusterVersion::has_confinements) {
-            true => Err(confinement::too_old(namespace)),
-            false => Ok(()),
-        }
+        users::admit(&self.names, self.auth, namespace)
     }
 
     /// The confinement of a queue's author, which holds also while a resource beside the broker manages the queue.
@@ -274,7 +268,6 @@ impl Host<'_> {
         } = queue.spec.clone();
         // The schema bounds all numbers, and the brokers refuse the greatest.
         let narrow = |number: i32| Some(u16::try_from(number).unwrap_or(u16::MAX));
-        let is_adaptive = self.version.is_some_and(ClusterVersion::has_adaptive_prefetch);
         // A bridge that names a group which is in use must not lock its workers out.
         let is_reserved = |name: &String| {
             let own = self
@@ -287,7 +280,7 @@ impl Host<'_> {
             |Group { name, order, ack_timeout_seconds, prefetch, deliveries_max, dead_letter_queue, metadata }| {
                 let (prefetch, is_adaptive) = match prefetch {
                     _ if is_reserved(&name) => (0, false),
-                    0 => (UNSET_PREFETCH, is_adaptive),
+                    0 => (UNSET_PREFETCH, true),
                     _ => (prefetch, false),
                 };
                 GroupDeclaration {

@@ -108,7 +108,6 @@ impl Run {
     fn new(seed: u64) -> Self {
         let world = World::new(seed);
         world.server.clear();
-        world.brokers.lock().unwrap().has_message_queues = true;
         Self { world, operator: None, may_discard: BTreeSet::new(), released: BTreeMap::new() }
     }
 

@@ -10,7 +10,6 @@ use std::{
 
 use futures_util::Stream;
 use kube::runtime::reflector::ObjectRef;
-use mqtt_model::cluster_version::ClusterVersion;
 
 use super::{
     Account, Refusal, Verdicts,
@@ -28,11 +27,10 @@ use crate::{
         observe::Observed,
         stored::Stored,
     },
-    broker_client::cluster_version,
     controller::Context,
     mutex::lock,
     resources::{MqttUser, PasswordSecret},
-    users::password_hash::{Password, Salt, SaltKey, is_imported},
+    users::password_hash::{Password, Salt, SaltKey},
 };
 
 /// The most hashes that are remembered for a broker, before those are forgotten that its files do not have.
@@ -96,25 +94,15 @@ impl Hashes {
             _ => None,
         });
         hashes.secrets.follow(chosen, &context.client, &wakeup);
-        let version = observed.known_cluster().ok().map(|cluster| cluster_version(cluster.cluster_version));
         let stored = stored_users(&observed.users);
-        let mut verdicts = hashes.complete(logins, &stored, key, version);
-        // A rotation while no broker answers must not lose the previous password.
-        if version.is_none_or(ClusterVersion::has_password_fields) {
-            rotation::keep_previous(&mut verdicts, &stored, (context.now)());
-        }
+        let mut verdicts = hashes.complete(logins, &stored, key);
+        rotation::keep_previous(&mut verdicts, &stored, (context.now)());
         verdicts
     }
 }
 
 impl BrokerHashes {
-    fn complete(
-        &mut self,
-        logins: Logins,
-        stored: &BTreeMap<&str, StoredUser<'_>>,
-        key: &SaltKey,
-        version: Option<ClusterVersion>,
-    ) -> Verdicts {
+    fn complete(&mut self, logins: Logins, stored: &BTreeMap<&str, StoredUser<'_>>, key: &SaltKey) -> Verdicts {
         self.remember(stored);
         let mut jobs = BTreeMap::new();
         let mut complete = |user: &MqttUser, (account, login): (Account, Login)| match login {
@@ -133,13 +121,7 @@ impl BrokerHashes {
                     };
                     meanwhile(user, account, stored).ok_or(why)
                 }
-                Reading::Hashed(Some(hash)) => {
-                    let is_stored = stored.get(account.name.as_str()).is_some_and(|stored| stored.hash == hash);
-                    if is_stored || !is_imported(&hash) || version.is_some_and(ClusterVersion::has_imported_hashes) {
-                        return Ok(Account { hash, ..account });
-                    }
-                    meanwhile(user, account, stored).ok_or_else(Refusal::hash_too_new)
-                }
+                Reading::Hashed(Some(hash)) => Ok(Account { hash, ..account }),
                 Reading::Hashed(None) => Err(Refusal::hash_invalid(&secret.secret_name, &secret.key)),
                 Reading::Found(password) => {
                     let salt = key.salt(&account.name, &password);

@@ -6,7 +6,6 @@ use std::{
 };
 
 use kube::ResourceExt;
-use mqtt_model::cluster_version::ClusterVersion;
 
 use crate::{
     broker::{apply::ApplyError, auth_needs::AuthNeeds, names::Names, validate::ValidBroker},
@@ -78,15 +77,6 @@ impl Refusal {
              without the user name, or remove password.hashed"
         );
         Self::new("HashInvalid", message)
-    }
-
-    /// Some brokers might refuse all users for the hash of this one.
-    pub(super) fn hash_too_new() -> Self {
-        let needed = ClusterVersion::first_with(ClusterVersion::has_imported_hashes);
-        let message = format!(
-            "bcrypt and the hashes of EMQX wait until the brokers report cluster version {needed}: upgrade them, and finalize the upgrade"
-        );
-        Self::new("ClusterVersionTooOld", message)
     }
 
     /// The Secret that the user names cannot be read.

@@ -130,11 +130,6 @@ pub(crate) fn given_hash(bytes: &[u8]) -> Option<String> {
     is_valid.then(|| hash.to_owned())
 }
 
-/// Whether a given hash is bcrypt or one of EMQX, which older brokers do not read.
-pub(crate) fn is_imported(hash: &str) -> bool {
-    !["$6$", "$7$", "$argon2id$"].iter().any(|head| hash.starts_with(head))
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;

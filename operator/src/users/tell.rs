@@ -10,7 +10,7 @@ use mqtt_admin_api::settings::Report;
 
 use super::{Account, CONCURRENCY, Refusal, Verdicts, WRITES_MAX, certificates, room::TOO_MANY_USERS};
 use crate::{
-    broker::{names::Names, observe::Observed, status::whole_seconds},
+    broker::{names::Names, observe::Observed, status::whole_seconds, too_old::BROKERS_TOO_OLD},
     confinement::NARROWED,
     controller::Context,
     references,
@@ -29,6 +29,8 @@ pub(crate) enum Frozen {
     Paused,
     /// It is invalid, and no earlier spec is known.
     Invalid,
+    /// Its brokers may refuse the files of this operator.
+    TooOld,
 }
 
 /// Says what became of each user; returns whether some are still to be told to a broker.
@@ -119,6 +121,7 @@ pub(crate) async fn tell_frozen(broker: &Names, frozen: Frozen, context: &Contex
     let (reason, state) = match frozen {
         Frozen::Paused => (BROKER_PAUSED, "paused: resume it"),
         Frozen::Invalid => (BROKER_INVALID, "invalid: correct what its status names"),
+        Frozen::TooOld => (BROKERS_TOO_OLD, "too old for this operator: upgrade it as its status says"),
     };
     let refusal = Refusal { reason, message: format!("no user changes while MqttBroker {} is {state}", broker.broker) };
     let edited = context.caches.mqtt_users.of_broker(broker).into_iter().filter(|user| !is_unedited(user));
@@ -146,7 +149,6 @@ fn waiting(observed: &Observed, users_sha256: &str) -> Option<Refusal> {
     if let Some((pod, _)) = observed.silent_brokers().next() {
         return Some(Refusal { reason: "Spreading", message: format!("{pod} does not say whether it knows the user") });
     }
-    // Brokers of an older version don't say what they have read.
     let behind = |reload: &&Report| reload.users_sha256.as_ref().is_some_and(|read| read != users_sha256);
     let behind = observed.reloads.values().filter(behind).count();
     (behind > 0).then(|| Refusal {

@@ -96,9 +96,8 @@ fn the_first_release_is_upgraded_and_its_cluster_keeps_running() {
     server.apply("--server-side", &manifest).unwrap();
     still_applies_and_scales(&server, &manifest);
     the_corrected_fields_take_effect(&server);
-    removed_names::a_cluster_is_left_alone_until_its_listeners_are_a_list(&server, &before);
-    the_cluster_is_kept(&server, &before);
-    a_roll_can_be_taken_back(&server, &before);
+    removed_names::a_cluster_is_told_that_its_listeners_must_be_a_list(&server, &before);
+    the_cluster_is_only_stopped(&server, &before);
     a_new_resource_is_closed_and_takes_the_former_numbers(&server);
 }
 
@@ -255,49 +254,16 @@ fn leave_cluster(server: &Server, release: &Path) -> Pods {
     pods(server)
 }
 
-fn the_cluster_is_kept(server: &Server, before: &Pods) {
-    server.run("kubectl scale mqb/mqtt -n ns --replicas=5");
-    let status = has_status(server, "ns");
-    assert_eq!((&status["replicas"], &status["binding"]), (&json!(1), &Value::Null));
-    assert_eq!(server.get("statefulset/mqtt -n ns")["spec"]["replicas"], 5);
-    assert_eq!(pods(server), *before);
-    let selector = server.get("service/mqtt -n ns")["spec"]["selector"].clone();
-    let selector =
-        selector.as_object().unwrap().iter().map(|(key, value)| format!("{key}={}", value.as_str().unwrap()));
-    let selected =
-        server.run(&format!("kubectl get pod,pvc -n ns -o name -l {}", selector.collect::<Vec<_>>().join(",")));
-    assert_eq!(selected, "pod/mqtt-0\npersistentvolumeclaim/data-mqtt-0\n");
-    has_events(server, "ns", &["StaysOpen", "LegacyBrokers", "MetricsBlocked"]);
-
-    server.run(r#"kubectl patch mqb/mqtt -n ns --type=merge -p '{"spec":{"limits":{"lingerMs":100}}}'"#);
-    let status = current_status(server, "ns").to_string();
-    assert!(status.contains("which this operator only scales"), "{status}");
-    server.run(r#"kubectl patch mqb/mqtt -n ns --type=merge -p '{"spec":{"limits":null}}'"#);
-}
-
-fn a_roll_can_be_taken_back(server: &Server, before: &Pods) {
-    let roll_to = |image: &Value| {
-        server.run(&format!("kubectl patch mqb/mqtt -n ns --type=merge -p '{}'", json!({"spec": {"image": image}})));
-        has_status(server, "ns");
-        pods(server)
-    };
-    let rolled = roll_to(&json!("newer"));
-    assert_eq!((&rolled.spec["containers"][0]["image"], &rolled.key), (&json!("newer"), &before.key));
-    assert!(
-        rolled.config.contains("probe_listen") && rolled.config.contains("allow_anonymous: true"),
-        "{}",
-        rolled.config
-    );
-    assert_eq!(server.get("configmap/mqtt-config -n ns")["data"]["config.yaml"], before.config, "the old pod reads it");
-    assert_eq!(roll_to(&before.spec["containers"][0]["image"]), *before);
-    assert!(server.get("pvc/data-mqtt-0 -n ns")["metadata"]["deletionTimestamp"].is_null());
-
-    roll_to(&json!("newer"));
-    for auth in [r#"{"allowAnonymous":true}"#, "null"] {
-        server.run(&format!(r#"kubectl patch mqb/mqtt -n ns --type=merge -p '{{"spec":{{"auth":{auth}}}}}'"#));
-        has_status(server, "ns");
+fn the_cluster_is_only_stopped(server: &Server, before: &Pods) {
+    let replicas = || server.get("statefulset/mqtt -n ns")["spec"]["replicas"].take();
+    for (wanted, expected) in [(5, replicas()), (0, json!(0))] {
+        let edit = json!({"spec": {"replicas": wanted, "image": "newer"}});
+        server.run(&format!("kubectl patch mqb/mqtt -n ns --type=merge -p '{edit}'"));
+        let status = current_status(server, "ns").to_string();
+        assert!(status.contains("BrokersTooOld") && status.contains("export-0.1"), "{status}");
+        assert_eq!((&pods(server), replicas()), (before, expected));
     }
-    assert!(config(server, "ns").contains("allow_anonymous: false"), "the user has removed allowAnonymous");
+    assert!(server.get("pvc/data-mqtt-0 -n ns")["metadata"]["deletionTimestamp"].is_null());
 }
 
 fn a_new_resource_is_closed_and_takes_the_former_numbers(server: &Server) {

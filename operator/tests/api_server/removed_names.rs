@@ -47,7 +47,7 @@ pub(crate) fn corrected(mut manifest: Value) -> Value {
 }
 
 /// The definition of release 0.1 has stored `listeners` as an object also where the manifest had none.
-pub(crate) fn a_cluster_is_left_alone_until_its_listeners_are_a_list(server: &Server, before: &Pods) {
+pub(crate) fn a_cluster_is_told_that_its_listeners_must_be_a_list(server: &Server, before: &Pods) {
     let status = current_status(server, "ns").to_string();
     assert!(status.contains("spec.listeners must be a list"), "{status}");
     assert_eq!(pods(server), *before);

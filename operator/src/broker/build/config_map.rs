@@ -7,7 +7,6 @@
 use std::collections::BTreeMap;
 
 use k8s_openapi::api::core::v1::ConfigMap;
-use mqtt_model::cluster_version::ClusterVersion;
 use serde_json::{Map, Value, json};
 
 use super::{
@@ -22,7 +21,7 @@ use crate::broker::listeners::{Listeners, Served};
 use crate::broker::names::{ADMIN_PORT, ADMIN_TLS_PORT, Names, PEER_PORT, PROBE_PORT, READ_TOKEN_KEY};
 use crate::broker::peer_pki::CERTIFICATE_SUFFIX;
 use crate::broker::plan::storage;
-use crate::confinement::{self, Confinement};
+use crate::confinement::Confinement;
 use crate::kubernetes::quantity;
 use crate::resources::{
     CA_KEY, ClientCertificates, Database, ListenerTls, LogFormat, MqttBrokerSpec, Presence, Sessions, TlsVersion,
@@ -64,10 +63,7 @@ const QUEUES_SHARE_OF_MEMORY: i128 = 4;
 const QUEUE_MEMORY_BYTES_MAX: i128 = 1 << 40;
 
 pub(super) fn build(input: &BuildInput<'_>) -> ConfigMap {
-    let file = match input.plan.legacy_pods().and_then(|pods| pods.config.clone()) {
-        Some(file) => file,
-        None => serde_yaml::to_string(&content(input)).expect("JSON can always be written as YAML"),
-    };
+    let file = serde_yaml::to_string(&content(input)).expect("JSON can always be written as YAML");
     let record = &input.plan.record;
     let nodes = record.database.as_ref().map(|_| names_in_database(record, &input.broker.names));
     let nodes = nodes.map(|names| (NODES_FILE.to_owned(), names));
@@ -188,7 +184,7 @@ fn content(input: &BuildInput<'_>) -> BTreeMap<String, Value> {
 fn quotas(input: &BuildInput<'_>) -> Vec<Value> {
     let spec = &input.broker.spec;
     let mut quotas = spec.config.get("quotas").and_then(Value::as_array).cloned().unwrap_or_default();
-    if spec.auth.makes_users() && confinement::brokers_have(ClusterVersion::has_quotas, input.observed) {
+    if spec.auth.makes_users() {
         quotas.extend(Confinement::all(&spec.auth).iter().filter_map(Confinement::quota));
     }
     quotas

@@ -33,22 +33,15 @@ pub(super) fn peer_tls(input: &BuildInput<'_>) -> Secret {
     let files = files(&peers.by_pod, CERTIFICATE_SUFFIX).chain([("ca.crt".to_owned(), trusted)]);
     let mut secret = secret(input, input.broker.names.peer_tls_secret(), files);
     secret.metadata.annotations = annotation(NOT_AFTER_ANNOTATION, peers.not_after.to_string());
-    if let Some(present) =
-        input.observed.peer_tls.as_deref().filter(|present| present.type_.as_deref() == Some(TLS_TYPE))
-    {
-        keep_tls_type(&mut secret, present, input.plan.record.legacy_pods.is_some());
+    // Release 0.1 made the Secret with this type, which can't be changed and requires two keys.
+    if input.observed.peer_tls.as_ref().is_some_and(|present| present.type_.as_deref() == Some(TLS_TYPE)) {
+        secret.type_ = Some(TLS_TYPE.to_owned());
+        secret
+            .data
+            .get_or_insert_default()
+            .extend(["tls.crt", "tls.key"].map(|key| (key.to_owned(), ByteString::default())));
     }
     secret
-}
-
-/// Release 0.1 made the Secret with this type, which can't be changed and requires two keys. They hold the certificate that its
-/// brokers share, and are emptied when those are gone.
-fn keep_tls_type(secret: &mut Secret, present: &Secret, is_used: bool) {
-    secret.type_ = Some(TLS_TYPE.to_owned());
-    for key in ["tls.crt", "tls.key"] {
-        let value = present.data.as_ref().and_then(|data| data.get(key)).filter(|_| is_used);
-        secret.data.get_or_insert_default().insert(key.to_owned(), value.cloned().unwrap_or_default());
-    }
 }
 
 pub(super) fn admin_token(input: &BuildInput<'_>) -> Secret {

@@ -97,19 +97,13 @@ pub(super) fn pod_address(input: &BuildInput<'_>, pod: &str) -> String {
 
 /// The pod template with the resource's patch. The labels by which the operator finds the pods cannot be changed.
 fn template(input: &BuildInput<'_>) -> PodTemplateSpec {
-    let mut template = match input.plan.legacy_pods() {
-        Some(pods) => pods.template.clone(),
-        None => {
-            let template = PodTemplateSpec { metadata: None, spec: Some(pod(input)) };
-            let mut template = pod_patch::patched(template, &input.broker.spec.pod_template);
-            if let Some(pod) = &mut template.spec {
-                delay_drain(pod, input.broker.spec.seconds_before_drain().into());
-                let image = image::of_spec(pod).map(|image| (IMAGE_ANNOTATION.to_owned(), image.clone()));
-                template.metadata.get_or_insert_default().annotations.get_or_insert_default().extend(image);
-            }
-            template
-        }
-    };
+    let template = PodTemplateSpec { metadata: None, spec: Some(pod(input)) };
+    let mut template = pod_patch::patched(template, &input.broker.spec.pod_template);
+    if let Some(pod) = &mut template.spec {
+        delay_drain(pod, input.broker.spec.seconds_before_drain().into());
+        let image = image::of_spec(pod).map(|image| (IMAGE_ANNOTATION.to_owned(), image.clone()));
+        template.metadata.get_or_insert_default().annotations.get_or_insert_default().extend(image);
+    }
     let metadata = template.metadata.get_or_insert_default();
     metadata.labels.get_or_insert_default().extend(input.broker.names.labels());
     let restart_hash = annotation(RESTART_HASH_ANNOTATION, input.plan.restart_hash.clone());

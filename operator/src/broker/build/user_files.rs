@@ -11,14 +11,13 @@ use std::{
 
 use aws_lc_rs::digest::{SHA256, digest};
 use k8s_openapi::{ByteString, api::core::v1::Secret};
-use mqtt_model::cluster_version::ClusterVersion;
 
 use super::secrets::with_the_volumes;
 use crate::{
     broker::{
         auth_needs::AuthNeeds, listeners::Listeners, names::USER_FILES_MAX, observe::Observed, validate::ValidBroker,
     },
-    confinement::{self, Confinement},
+    confinement::Confinement,
     users::{
         Account, ISSUER_KEY, KEYS_KEY, TokenIssuer,
         password_hash::{Password, Salt},
@@ -78,7 +77,7 @@ pub(crate) fn build(input: &UsersInput<'_>) -> Vec<Secret> {
 
 fn part(input: &UsersInput<'_>, index: usize, accounts: &[&Account]) -> Secret {
     let (mut acls, mut lines) = if index == 0 { first_user(input) } else { Default::default() };
-    if index == 0 && confinement::brokers_have(ClusterVersion::has_confinements, input.observed) {
+    if index == 0 {
         acls.extend(Confinement::all(&input.broker.spec.auth).iter().map(Confinement::lines));
     }
     for account in accounts {
@@ -168,13 +167,6 @@ pub(crate) fn stored_rules(secrets: &[Option<Arc<Secret>>]) -> BTreeMap<&str, &s
         }
     }
     rules
-}
-
-/// Whether the access control list in these Secrets has a confinement.
-pub(crate) fn stores_confinements(secrets: &[Option<Arc<Secret>>]) -> bool {
-    file(secrets.first().and_then(Option::as_deref), ACLS_KEY)
-        .lines()
-        .any(|line| line.starts_with(confinement::HEADING))
 }
 
 fn file<'a>(secret: Option<&'a Secret>, key: &str) -> &'a str {

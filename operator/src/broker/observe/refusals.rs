@@ -2,7 +2,6 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use http::StatusCode;
 use kube::ResourceExt;
 use mqtt_admin_api::clients::{ClientRefusal, RefusalQuery, list_refusals};
 
@@ -33,11 +32,7 @@ pub(super) async fn during_a_roll(observed: &Observed, client: &BrokerClient) ->
         return Ok(Vec::new());
     };
     let latest = list_refusals(&RefusalQuery { limit: Some(REFUSALS_MAX), ..RefusalQuery::default() });
-    let mut refusals = match client.ask(address, &token, &latest).await {
-        // An older version does not know the question.
-        Err(BrokerError::Refused(_, StatusCode::NOT_FOUND, _)) => Vec::new(),
-        page => page?.refusals,
-    };
+    let mut refusals = client.ask(address, &token, &latest).await?.refusals;
     refusals.retain(|refusal| refusal.event == "refused");
     if refusals.is_empty() {
         return Ok(Vec::new());

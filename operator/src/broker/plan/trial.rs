@@ -131,7 +131,6 @@ impl Trial {
         self.restart_hash() != view.restart_hash
             && history.has_worked(self.restart_hash())
             && supported.is_none_or(|supported| supported >= history.cluster_version)
-            && view.record.legacy_pods.is_none()
             && !view.has_moved
             && mounts.any(|mount| mount.name == DATA_VOLUME) == view.volumes
             && variables.all(|variable| variable.name != STORAGE_NODES_VARIABLE)

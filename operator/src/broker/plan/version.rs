@@ -10,7 +10,7 @@ use crate::{
 };
 
 /// The image of the brokers, and why it is not the one that the resource leads to.
-pub(super) fn decide(
+pub(crate) fn decide(
     spec: &MqttBrokerSpec,
     observed: &Observed,
     record: &ClusterRecord,
@@ -56,7 +56,7 @@ fn unnamed<'a>(observed: &'a Observed, record: &'a ClusterRecord) -> Option<&'a 
 }
 
 fn may_have_data(observed: &Observed, record: &ClusterRecord) -> bool {
-    record.cluster_id.is_some() || record.legacy_pods.is_some() || observed.cluster_record.is_none()
+    record.cluster_id.is_some() || observed.cluster_record.is_none()
 }
 
 /// An image without its tag or digest. A colon before the last slash belongs to the port of the registry.

@@ -8,7 +8,6 @@ use crate::{
     backups::{self, advice::Advice},
     broker::{
         cluster_record::ClusterRecord,
-        legacy::{self, LegacyPods},
         observe::{
             Observed, look_for_ending_pods, look_for_named_secrets, look_for_secrets, look_for_warnings, present_claims,
         },
@@ -30,7 +29,7 @@ use crate::{
 
 /// What the plan and the objects are made from, beside the observed state.
 pub(super) struct Inputs {
-    /// The resource, with what its cluster keeps from the past: anonymous access, or the database that brokers are leaving.
+    /// The resource, with the database that brokers are leaving.
     pub valid: ValidBroker,
     /// The brokers' certificates, keys and tokens.
     pub credentials: Credentials,
@@ -44,12 +43,11 @@ pub(super) struct Inputs {
 
 /// Completes `observed`, and derives the inputs from it.
 pub(super) async fn gather(
-    mut valid: ValidBroker,
+    valid: ValidBroker,
     broker: &MqttBroker,
     observed: &mut Observed,
     context: &Context,
 ) -> Result<Inputs, Abort> {
-    legacy::label(observed, &valid.names, context).await.map_err(Error::from)?;
     look_for_secrets(observed, &valid, &context.client).await.map_err(Error::observe)?;
     let keys = observed.cluster_record.as_deref().map(ClusterRecord::unreadable_keys).unwrap_or_default();
     if !keys.is_empty() {
@@ -58,10 +56,6 @@ pub(super) async fn gather(
     if let Some(object) = velero::awaited(broker, &valid, observed, (context.now)()) {
         return Err(Error::Restoring(object).into());
     }
-    let stays_open = legacy::stays_open(&valid.spec, &valid.uid, observed);
-    if stays_open {
-        valid.spec.auth.allow_anonymous = Some(true);
-    }
     read_uncached(&valid, observed, context).await?;
 
     let stored = observed.cluster_record.as_deref().and_then(ClusterRecord::read);
@@ -69,7 +63,7 @@ pub(super) async fn gather(
     look_for_named_secrets(observed, &valid, &context.client).await.map_err(Error::observe)?;
     let (credentials, renews_certificates) = complete_credentials(&valid, observed, context)?;
     let salt_key = stored.and_then(|record| record.salt_key).map_or_else(new_token, Ok).map_err(Error::Pki)?;
-    let foundation = complete_record(&valid, broker, stays_open, &salt_key, observed, context).await?;
+    let foundation = complete_record(&valid, broker, &salt_key, observed, context).await?;
     let users = users::reconcile(&valid, observed, &salt_key, context).await?;
     Ok(Inputs { valid, credentials, renews_certificates, foundation, users })
 }
@@ -103,7 +97,6 @@ fn complete_credentials(
 async fn complete_record(
     valid: &ValidBroker,
     broker: &MqttBroker,
-    stays_open: bool,
     salt_key: &str,
     observed: &mut Observed,
     context: &Context,
@@ -111,14 +104,11 @@ async fn complete_record(
     let (record, founding) = decide_founding(valid, observed, context).await?;
     let stored_defaults = Some(queue_limits::stored_defaults(broker, observed));
     let restore = backups::restore::stage(valid.spec.restore_from.is_some(), &record, &founding, observed);
-    let legacy_pods = record.legacy_pods.or_else(|| LegacyPods::find(valid, observed));
     let pod_ids = pod_ids::find(valid, observed, &context.client).await.map_err(Error::observe)?;
     let record = ClusterRecord {
         disruption_budget: valid.spec.pod_disruption_budget.clone(),
         pod_ids,
         stored_defaults,
-        stays_open,
-        legacy_pods,
         salt_key: Some(salt_key.to_owned()),
         restore,
         ..record

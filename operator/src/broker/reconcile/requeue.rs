@@ -63,7 +63,9 @@ fn interval(outcome: &Outcome, status: &MqttBrokerStatus) -> Duration {
             RECOVERING_INTERVAL
         }
         // No watch reports that a broker has caught up, which opens the disruption budget.
-        Outcome::Invalid(_) if status.ready_replicas > 1 && !status.is_true(condition::FAILOVER_READY) => {
+        Outcome::Invalid(_) | Outcome::TooOld(_)
+            if status.ready_replicas > 1 && !status.is_true(condition::FAILOVER_READY) =>
+        {
             RECOVERING_INTERVAL
         }
         _ => REST_INTERVAL,

@@ -11,6 +11,7 @@ use crate::{
         mounted::{self, Files},
         names::Names,
         observe::{Observed, look_for_named_secrets, look_for_secrets},
+        too_old::TooOld,
         validate::ValidBroker,
     },
     controller::Context,
@@ -26,6 +27,9 @@ pub(super) async fn follow_users(
     observed: &mut Observed,
     context: &Context,
 ) {
+    if TooOld::find(broker, observed).is_some() {
+        return users::tell_frozen(&Names::of(broker), users::Frozen::TooOld, context).await;
+    }
     let secret = observed.cluster_record.as_deref().filter(|secret| ClusterRecord::unreadable_keys(secret).is_empty());
     let inputs = secret
         .and_then(ClusterRecord::read)

@@ -75,8 +75,7 @@ impl Stage {
         let reload = Arc::new(Mutex::new(Value::Null));
         let connected = Arc::new(Mutex::new(Value::Null));
         let catalog = Arc::<Mutex<message_queues::Catalog>>::default();
-        let limits =
-            Arc::new(Mutex::new(json!(QueueLimits::new(&crate::resources::Queues::default(), &[]).for_version(2))));
+        let limits = Arc::new(Mutex::new(json!(QueueLimits::new(&crate::resources::Queues::default(), &[]))));
         let admin_api = admin_api(cluster.clone(), node.clone(), reload.clone(), connected.clone(), limits.clone());
         let balance = Arc::<Mutex<rebalance::Balance>>::default();
         let admin_api = admin_api.merge(rebalance::admin_api(balance.clone()));
@@ -154,7 +153,7 @@ fn cluster(members: i32) -> Value {
         .collect();
     json!({
         "cluster_id": "c1", "initialised": members > 0, "version": "0.1.0", "failover_ready": members > 2, "failover_reason": "",
-        "replication_factor": 3, "members": list, "connections": 1, "sessions": 1,
+        "cluster_version": 8, "cluster_version_max": 8, "replication_factor": 3, "members": list, "connections": 1, "sessions": 1,
         "shards": {"total": 16, "under_replicated": 0, "without_leader": 0},
     })
 }
@@ -191,8 +190,8 @@ fn admin_api(
     let finalize = {
         let cluster = cluster.clone();
         move || {
-            cluster.lock().unwrap()["cluster_version"] = json!(4);
-            async { Json(json!({"cluster_version": 4})) }
+            cluster.lock().unwrap()["cluster_version"] = json!(9);
+            async { Json(json!({"cluster_version": 9})) }
         }
     };
     let bootstrap = {
@@ -462,11 +461,11 @@ async fn the_queues_of_a_running_cluster_follow_the_resource() {
     stage.reconcile().await.unwrap();
     let wanted = |messages_max: i64| -> QueueLimits {
         let answer = json!({
-            "overflow": "refuse", "messages_max": messages_max, "bytes_max": 64 << 20,
+            "overflow": "refuse", "messages_max": messages_max, "bytes_max": crate::resources::UNLIMITED,
             "classes": [{"name": "meters", "user": null, "client_id": "meter-*", "overflow": "drop_newest"}],
             "per_shard": {
                 "sessions_max": 500, "sessions_bytes_max": 4_i64 << 30, "retained_messages_max": 500_000,
-                "retained_bytes_max": 128 << 20, "queue_bytes_max": 256 << 20,
+                "retained_bytes_max": 128 << 20, "queue_bytes_max": crate::resources::UNLIMITED,
             },
         });
         serde_json::from_value(answer).unwrap()

@@ -22,6 +22,7 @@ use crate::{
         plan::{VOLUMES_LOST, places::has_volume, serving::Service, version::names_image},
         pod_life::has_template,
         resize::{self, Resize},
+        too_old::BROKERS_TOO_OLD,
         validate::is_paused,
     },
     broker_client::Node,
@@ -214,7 +215,9 @@ fn for_kstatus(states: &[(&str, ConditionState)]) -> Option<(&'static str, Condi
     };
     let rolled_back = states.iter().find(|(_, state)| state.reason == ROLLED_BACK);
     let rolled_back = rolled_back.map(|(_, state)| ConditionState::yes(ROLLED_BACK, state.message.clone()));
-    match if_true(condition::DEGRADED).filter(|state| ["Invalid", VOLUMES_LOST].contains(&state.reason)).or(rolled_back)
+    match if_true(condition::DEGRADED)
+        .filter(|state| ["Invalid", BROKERS_TOO_OLD, VOLUMES_LOST].contains(&state.reason))
+        .or(rolled_back)
     {
         Some(state) => Some((condition::STALLED, state)),
         None => if_true(condition::PROGRESSING).map(|state| (condition::RECONCILING, state)),
@@ -270,6 +273,7 @@ fn progressing(
     match outcome {
         Outcome::Invalid(_) => ConditionState::no("Invalid", "the resource is wrong, nothing is being done"),
         Outcome::Paused => ConditionState::no("Paused", "the resource is paused, nothing is being done"),
+        Outcome::TooOld(_) => ConditionState::no(BROKERS_TOO_OLD, "the cluster is too old, nothing is being done"),
         Outcome::Failed { reason, message } => ConditionState::yes(reason, message.clone()),
         Outcome::Applied { step_failure: Some(failure), .. } => ConditionState::yes("Retrying", failure.clone()),
         Outcome::Applied { plan, .. } => match (&observed.restore, &plan.waiting) {
@@ -309,6 +313,7 @@ fn degraded(broker: &MqttBroker, observed: &Observed, outcome: &Outcome, now: Ti
             let earlier = earlier_edit(broker, observed, now).map(|words| format!("; of the last valid edit: {words}"));
             return ConditionState::yes("Invalid", format!("{invalid}{}", earlier.unwrap_or_default()));
         }
+        Outcome::TooOld(advice) => return ConditionState::yes(BROKERS_TOO_OLD, advice),
         Outcome::Failed { reason, message } => return ConditionState::yes(reason, message.clone()),
         Outcome::Applied { step_failure: Some(failure), .. } => {
             return ConditionState::yes("StepFailed", failure.clone());
@@ -540,6 +545,7 @@ fn config_applied(
         Outcome::Invalid(_) => {
             return ConditionState::no("Invalid", "the resource is wrong and was not applied");
         }
+        Outcome::TooOld(advice) => return ConditionState::no(BROKERS_TOO_OLD, advice),
         Outcome::Failed { reason, message } => return ConditionState::no(reason, message.clone()),
     };
     let current = observed

@@ -237,8 +237,8 @@ pub(super) fn with_access_remedy(error: &str) -> String {
     format!("{error} (NetworkPolicies and a service mesh must let the operator reach port {ADMIN_PORT} in plain HTTP)")
 }
 
-/// Why a broker is not ready, in its own words, but without its advice to begin anew. It can't know of volumes whose pods do not run,
-/// and brokers of release 0.2 give that advice at every first start. The operator gives it when all volumes are empty.
+/// Why a broker is not ready, in its own words, but without its advice to begin anew. It can't know of volumes whose pods do not run.
+/// The operator gives it when all volumes are empty.
 pub(super) fn why_not_ready(node: &Node) -> Option<String> {
     let clauses: Vec<&str> = node.not_ready.split("; ").filter(|clause| !clause.contains("--begin-anew")).collect();
     Some(one_line(&clauses.join("; "))).filter(|said| !said.is_empty())

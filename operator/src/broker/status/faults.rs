@@ -78,7 +78,7 @@ pub(super) fn unknown(observed: &Observed) -> Option<String> {
     (!words.is_empty()).then(|| words.join("; "))
 }
 
-/// Brokers of an older version do not report their certificates, and none knows the name of the Secret.
+/// No broker knows the name of the Secret.
 fn expired_secrets(observed: &Observed, now: Timestamp) -> Option<Diagnosis> {
     let expired = observed.certificates.iter().filter(|(_, end)| **end <= now);
     let words: Vec<String> = expired

@@ -1,7 +1,7 @@
 //! Warning Events about a resource that is accepted and applied, but has an effect that the user may not expect.
 
 use crate::{
-    broker::{legacy::is_legacy, observe::Observed, plan::Plan},
+    broker::{observe::Observed, plan::Plan},
     kubernetes::event::Event,
     resources::{MqttBroker, REPLICAS_MAX},
     settings::Settings,
@@ -30,10 +30,8 @@ pub(crate) fn warnings(broker: &MqttBroker, observed: &Observed, plan: &Plan, se
              or set replication.factor to 1 if you want that",
         );
     }
-    let uid = broker.metadata.uid.as_deref().unwrap_or_default();
-    let was_open = observed.network_policy.as_deref().is_some_and(|policy| is_legacy(policy, uid));
     let is_closed = spec.network_policy.enabled && settings.namespace.is_some() && settings.metrics_from.is_empty();
-    if (was_open || observed.pod_monitor.is_some()) && is_closed {
+    if observed.pod_monitor.is_some() && is_closed {
         warn(
             "MetricsBlocked",
             "the NetworkPolicy lets no Prometheus read the brokers' metrics: name its namespace, or * for all, in the chart's \
@@ -54,20 +52,6 @@ pub(crate) fn warnings(broker: &MqttBroker, observed: &Observed, plan: &Plan, se
             "NoMemoryLimit",
             "resources replaces all defaults and names no memory, so a broker takes that of its whole node for its own: set \
              resources.limits.memory",
-        );
-    }
-    if plan.record.stays_open {
-        warn(
-            "StaysOpen",
-            "anonymous clients are admitted, as before the operator's upgrade: set auth.allowAnonymous to true to keep that, or to \
-             false to require a password",
-        );
-    }
-    if plan.record.legacy_pods.is_some() {
-        warn(
-            "LegacyBrokers",
-            "the volumes have data of release 0.1, which newer brokers can't open: keep the image, or set it back; no claim is \
-             deleted, and e2e/releases/export-0.1 turns the data into a backup",
         );
     }
     events

@@ -55,7 +55,6 @@ impl Stage {
     /// Brokers that have bridges, and a Secret `db` in both of their namespaces.
     pub(super) async fn for_bridges() -> Self {
         let stage = Self::with_catalog().await;
-        stage.cluster.lock().unwrap()["cluster_version"] = json!(5);
         // They don't say which users they have read, so they know all.
         *stage.reload.lock().unwrap() = json!({"failed": []});
         for namespace in ["ns", "team"] {
@@ -284,7 +283,6 @@ async fn a_new_image_reaches_a_bridge_when_all_brokers_have_it() {
     stage.rounds().await;
     assert_eq!(stage.template()["spec"]["containers"][0]["image"], "i");
     stage.start_brokers(3);
-    stage.cluster.lock().unwrap()["cluster_version"] = json!(5);
     stage.round().await;
     assert_eq!(stage.template()["spec"]["containers"][0]["image"], "new");
 }
@@ -339,18 +337,14 @@ async fn the_uninstall_hook_records_the_queues_of_a_bridge_that_helm_deletes() {
 
 #[tokio::test]
 async fn a_group_that_is_declared_for_a_bridge_is_reserved_and_one_in_use_is_not() {
-    for (version, reserved) in [(5, 32), (6, 0)] {
-        let mut stage = Stage::for_bridges().await;
-        stage.cluster.lock().unwrap()["cluster_version"] = json!(version);
-        stage.queue("ns/jobs", "{filters: [jobs/#], groups: [{name: sql}]}");
-        stage.round().await;
-        stage.bridge("ns/readings", READINGS).await;
-        stage.bridge("ns/late", OF_QUEUE).await;
-        let prefetch = |queue| stage.declared(queue)["groups"][0]["prefetch"].take();
-        assert_eq!([prefetch("readings"), prefetch("jobs")], [reserved, 32]);
-        assert!(stage.round().await.is_empty());
-        tokio::time::resume();
-    }
+    let mut stage = Stage::for_bridges().await;
+    stage.queue("ns/jobs", "{filters: [jobs/#], groups: [{name: sql}]}");
+    stage.round().await;
+    stage.bridge("ns/readings", READINGS).await;
+    stage.bridge("ns/late", OF_QUEUE).await;
+    let prefetch = |queue| stage.declared(queue)["groups"][0]["prefetch"].take();
+    assert_eq!([prefetch("readings"), prefetch("jobs")], [0, 32]);
+    assert!(stage.round().await.is_empty());
 }
 
 #[tokio::test]
@@ -430,18 +424,14 @@ async fn an_open_broker_gets_no_user_and_one_with_tls_lends_its_authority() {
 }
 
 #[tokio::test]
-async fn nothing_is_made_for_a_stranger_for_older_brokers_or_while_they_are_paused() {
+async fn nothing_is_made_for_a_stranger_or_while_the_broker_is_paused() {
     let mut stage = Stage::for_bridges().await;
     stage.bridge("stranger/readings", READINGS).await;
     stage.bridge_says("stranger/readings", "False", "NamespaceNotAllowed", "auth.allowedNamespaces");
-    stage.cluster.lock().unwrap()["cluster_version"] = json!(4);
-    stage.bridge("ns/readings", READINGS).await;
-    stage.bridge_says("ns/readings", "False", "ClusterVersionTooOld", "bridges need 5");
-    stage.cluster.lock().unwrap()["cluster_version"] = json!(5);
     Arc::make_mut(&mut stage.broker)
         .annotations_mut()
         .insert(crate::resources::PAUSED_ANNOTATION.to_owned(), "true".to_owned());
-    stage.rounds().await;
+    stage.bridge("ns/readings", READINGS).await;
     stage.bridge_says("ns/readings", "False", "BrokerPaused", "resume it");
     assert!(stage.server.paths().iter().all(|path| !path.contains("/mqttqueues/")));
 

@@ -206,18 +206,12 @@ async fn a_bridge_of_a_namespace_with_a_long_name_has_its_group() {
 }
 
 #[tokio::test]
-async fn older_brokers_get_no_confinement_and_no_resource_of_its_namespace() {
+async fn a_confinement_and_its_quota_reach_the_files_also_without_a_majority() {
     let mut stage = Stage::for_bridges().await;
-    stage.cluster.lock().unwrap()["cluster_version"] = json!(4);
     stage.user_of("team/worker", "username: team.worker").await;
     stage.queue("team/jobs", "{filters: [t/#]}");
     stage.round().await;
     stage.confine(CONFINED).await;
-    for object in ["team/mqttusers/worker", "team/mqttqueues/jobs"] {
-        stage.is(object, "False", "ClusterVersionTooOld", "namespace team is confined");
-    }
-    assert_eq!(stage.declared("team.jobs")["filters"], json!(["$suspended"]));
-    assert!(!stage.acl_text().contains("team") && stage.quotas().is_null());
 
     let quotas = json!([{
         "name": "team", "bytes_max": 1 << 30, "client_id_prefixes": ["team.", "till-", "bridge-team."],
@@ -225,8 +219,6 @@ async fn older_brokers_get_no_confinement_and_no_resource_of_its_namespace() {
             "t/", "sites/t/", "$bridges/team.", "$dead/team.", "$SYS/broker/connection/team.", "$SYS/broker/connection/till-",
         ],
     }]);
-    stage.cluster.lock().unwrap()["cluster_version"] = json!(5);
-    // The files stay as they are while nobody knows the version.
     for by_majority in [true, false] {
         stage.cluster.lock().unwrap()["by_majority"] = json!(by_majority);
         stage.round().await;

@@ -89,7 +89,6 @@ impl Stage {
     pub(super) async fn with_catalog() -> Self {
         let mut stage = Self::settled().await;
         tokio::time::pause();
-        stage.cluster.lock().unwrap()["cluster_version"] = json!(4);
         stage.catalog.lock().unwrap().backlog = Some(0);
         stage.spec().auth.allowed_namespaces = vec!["team".to_owned()];
         stage.round().await;
@@ -433,30 +432,14 @@ async fn a_queue_is_not_ready_while_its_messages_are_refused() {
 }
 
 #[tokio::test]
-async fn older_brokers_are_not_asked_and_the_queue_says_why() {
-    let mut stage = Stage::settled().await;
-    tokio::time::pause();
-    stage.queue("ns/jobs", JOBS);
-    for (supported, remedy) in [(2, "upgrade its brokers"), (4, "finalize")] {
-        stage.cluster.lock().unwrap()["cluster_version_max"] = json!(supported);
-        assert_eq!(stage.round().await, [""; 0]);
-        stage.says("ns/jobs", "False", "ClusterVersionTooOld", remedy);
-        assert_eq!(stage.condition("Ready").0, "True");
-    }
-}
-
-#[tokio::test]
-async fn a_prefetch_that_is_left_out_becomes_adaptive_with_cluster_version_5() {
+async fn a_prefetch_that_is_left_out_is_adaptive() {
     let mut stage = Stage::with_catalog().await;
     stage.queue("team/jobs", "{filters: [a], groups: [{name: unset}, {name: set, prefetch: 32, metadata: true}]}");
-    for (version, adaptive) in [(4, Value::Null), (5, json!(true))] {
-        stage.cluster.lock().unwrap()["cluster_version"] = json!(version);
-        assert_eq!(stage.round().await, ["put team.jobs"]);
-        assert!(stage.round().await.is_empty());
-        let groups = stage.declared("team.jobs")["groups"].take();
-        assert_eq!((&groups[0]["adaptive_prefetch"], groups[0].get("metadata")), (&adaptive, None));
-        assert_eq!((groups[1].get("adaptive_prefetch"), &groups[1]["metadata"]), (None, &json!(true)));
-    }
+    assert_eq!(stage.round().await, ["put team.jobs"]);
+    assert!(stage.round().await.is_empty());
+    let groups = stage.declared("team.jobs")["groups"].take();
+    assert_eq!((&groups[0]["adaptive_prefetch"], groups[0].get("metadata")), (&json!(true), None));
+    assert_eq!((groups[1].get("adaptive_prefetch"), &groups[1]["metadata"]), (None, &json!(true)));
 }
 
 #[tokio::test]

@@ -139,17 +139,12 @@ async fn a_given_hash_reaches_the_brokers_as_it_is_and_nothing_else_does() {
 }
 
 #[tokio::test]
-async fn bcrypt_waits_until_all_brokers_read_it() {
+async fn a_bcrypt_hash_reaches_the_brokers_as_it_is() {
     const HASH: &str = "$2b$04$abcdefghijklmnopqrstuu2r9OfJnfCsdneAXAGHnS4UpFFP8WIrW";
     let mut stage = Stage::settled().await;
-    stage.cluster.lock().unwrap()["cluster_version"] = json!(4);
     stage.choose(&[("ann", HASH)]);
     stage.add_user("ann", "{password: {secretName: chosen, key: ann, hashed: true}}");
-    stage.follow(|stage| stage.reason("ann") == "ClusterVersionTooOld").await;
-    assert_eq!(stage.hash("ann"), None);
-
-    stage.cluster.lock().unwrap()["cluster_version"] = json!(5);
-    stage.reconcile().await.unwrap();
+    stage.follow(|stage| stage.hash("ann").is_some()).await;
     assert_eq!(stage.hash("ann").unwrap(), HASH);
 }
 
@@ -396,7 +391,6 @@ impl Stage {
     async fn for_rotations() -> Self {
         let stage = Stage::settled().await;
         *stage.reload.lock().unwrap() = json!({"failed": []});
-        stage.cluster.lock().unwrap()["cluster_version"] = json!(5);
         stage
     }
 
@@ -479,7 +473,7 @@ async fn a_chosen_password_stays_valid_through_a_restart_of_the_operator() {
 }
 
 #[tokio::test]
-async fn no_previous_password_is_kept_for_a_new_user_or_for_brokers_that_would_refuse_it() {
+async fn no_previous_password_is_kept_for_a_new_user() {
     let mut stage = Stage::for_rotations().await;
     stage.add_user("ann", "{previousPasswordSeconds: 600}");
     stage.reconcile().await.unwrap();
@@ -489,11 +483,8 @@ async fn no_previous_password_is_kept_for_a_new_user_or_for_brokers_that_would_r
     stage.reconcile().await.unwrap();
     assert!(stage.hash("ann") != deleted && stage.hashes("ann").1.is_none());
 
-    for (version, is_kept) in [(2, false), (4, true)] {
-        stage.cluster.lock().unwrap()["cluster_version"] = json!(version);
-        stage.replace_generated("other").await;
-        assert_eq!(stage.hashes("ann").1.is_some(), is_kept, "{version}");
-    }
+    stage.replace_generated("other").await;
+    assert!(stage.hashes("ann").1.is_some());
 }
 
 #[tokio::test]

@@ -7,7 +7,7 @@ use super::*;
 /// What the brokers say of their connections, and the changes that they were asked for.
 #[derive(Default)]
 pub(super) struct Balance {
-    /// `None` for brokers of release 0.3.
+    /// `None` for brokers that refuse.
     answer: Option<Value>,
     requests: Vec<String>,
 }
@@ -118,7 +118,7 @@ async fn nothing_moves_in_a_cluster_that_changes_or_is_degraded() {
 }
 
 #[tokio::test]
-async fn brokers_of_the_last_release_cause_one_event_and_stay_healthy() {
+async fn brokers_that_refuse_cause_one_event_and_stay_healthy() {
     let mut stage = edited(ON, UNEVEN, Value::Null).await;
     stage.balance.lock().unwrap().answer = None;
     for _ in 0..2 {

@@ -1,17 +1,12 @@
-//! Finalization of an upgrade, and the claims of a cluster of release 0.1.
+//! Finalization of an upgrade.
 
 use jiff::SignedDuration;
 
 use super::*;
 use crate::{
-    broker::{
-        cluster_record::ClusterRecord,
-        legacy::LegacyPods,
-        names::CLUSTER_ID_ANNOTATION,
-        plan::{Plan, Step, claims::ClaimPatch, finalization, founding::FoundingStep},
-    },
+    broker::plan::{Plan, Step, finalization},
     broker_client::Node,
-    fixtures::{Draft, healthy_cluster, record},
+    fixtures::{Draft, healthy_cluster},
 };
 
 /// Three brokers of this release that have just been rolled to, with the cluster version of the previous one.
@@ -19,7 +14,7 @@ async fn rolled(upgrade: &str) -> Stage {
     let mut stage = Stage::new(&format!("{{image: i, replicas: 3, upgrade: {upgrade}}}")).await;
     stage.reconcile().await.unwrap();
     stage.start_brokers(3);
-    stage.cluster.lock().unwrap()["cluster_version_max"] = json!(4);
+    stage.cluster.lock().unwrap()["cluster_version_max"] = json!(9);
     stage
 }
 
@@ -33,7 +28,7 @@ async fn cluster_version(stage: &mut Stage) -> Option<i64> {
 
 #[tokio::test]
 async fn a_settled_roll_is_finalized_unless_the_user_does_that() {
-    for (upgrade, version) in [("{settleSeconds: 0}", 4), ("{}", 2), ("{settleSeconds: 0, finalize: Manual}", 2)] {
+    for (upgrade, version) in [("{settleSeconds: 0}", 9), ("{}", 8), ("{settleSeconds: 0, finalize: Manual}", 8)] {
         let mut stage = rolled(upgrade).await;
         assert_eq!(cluster_version(&mut stage).await, Some(version), "{upgrade}");
         assert_eq!(stage.reconcile().await.unwrap(), Action::requeue(REST_INTERVAL), "{upgrade}");
@@ -50,13 +45,13 @@ async fn a_roll_that_is_incomplete_or_unhealthy_is_not_finalized() {
             stage.cluster.lock().unwrap()["members"][2]["state"] = json!("unreachable")
         }),
         ("a volume is full", |stage| *stage.node.lock().unwrap() = storage("full")),
-        ("brokers of 0.2", |stage| *stage.cluster.lock().unwrap() = cluster(3)),
+        ("brokers of 0.7", |stage| *stage.cluster.lock().unwrap() = cluster(3)),
         ("the user goes back", |stage| Arc::make_mut(&mut stage.broker).spec.image = Some("previous".to_owned())),
     ];
     for (fault, cause) in faults {
         let mut stage = rolled("{settleSeconds: 0}").await;
         cause(&mut stage);
-        assert_eq!(cluster_version(&mut stage).await, Some(2), "{fault}");
+        assert_eq!(cluster_version(&mut stage).await, Some(8), "{fault}");
     }
 }
 
@@ -77,7 +72,7 @@ fn running() -> Draft {
 #[test]
 fn the_settling_time_begins_again_after_a_fault() {
     let mut draft = running();
-    draft.observed.cluster.as_mut().unwrap().cluster_version = 2;
+    draft.observed.cluster.as_mut().unwrap().cluster_version_max = 9;
     let settled = Plan { step: Step::None, waiting: None, ..draft.plan.clone() };
     let memory = Memory::default();
     for (second, ready, is_due) in [
@@ -97,22 +92,4 @@ fn the_settling_time_begins_again_after_a_fault() {
             "{second}"
         );
     }
-}
-
-#[test]
-fn claims_can_be_deleted_only_after_newer_brokers_have_run_on_them() {
-    let draft = running();
-    let planned = |legacy_image: &str| {
-        let mut observed = draft.observed.clone();
-        let set = Arc::make_mut(observed.stateful_set.as_mut().unwrap());
-        set.metadata.labels = None;
-        set.spec.as_mut().unwrap().template.spec.as_mut().unwrap().containers[0].image = Some(legacy_image.to_owned());
-        let legacy_pods = LegacyPods::find(&draft.broker, &observed);
-        let record = ClusterRecord { cluster_id: Some("c1".to_owned()), legacy_pods, ..record() };
-        let plan = plan(&draft.broker, &observed, None, (record, FoundingStep::None), "keys", &settings());
-        let marks = |claim: &&ClaimPatch| claim.patch["metadata"]["annotations"][CLUSTER_ID_ANNOTATION] == "c1";
-        (plan.record.legacy_pods.is_some(), plan.claim_patches.iter().filter(marks).count())
-    };
-    assert_eq!(planned("i"), (true, 0));
-    assert_eq!(planned("older"), (false, 3));
 }

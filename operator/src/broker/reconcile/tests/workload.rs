@@ -5,6 +5,7 @@ mod displaced;
 mod removed_fields;
 mod rollback;
 mod stopped_roll;
+mod too_old;
 mod volumes;
 
 use jiff::SignedDuration;
@@ -170,7 +171,7 @@ async fn an_image_that_is_too_old_for_the_cluster_version_reaches_no_pod() {
     let template = set(&stage)["template"].take();
     change_pods(&stage, |pod| pod["metadata"]["annotations"] = template["metadata"]["annotations"].clone());
     for key in ["cluster_version", "cluster_version_max"] {
-        stage.cluster.lock().unwrap()[key] = json!(7);
+        stage.cluster.lock().unwrap()[key] = json!(9);
     }
     settle(&mut stage).await;
     stage.server.take_requests();
@@ -245,29 +246,10 @@ async fn a_record_that_cannot_be_read_is_named_and_neither_used_nor_overwritten(
 }
 
 #[tokio::test]
-async fn sources_wait_for_brokers_that_know_them_and_for_their_secret() {
+async fn sources_wait_for_their_secret() {
     let auth = "auth: {sources: [{name: a, jwt: {issuer: a, audience: [b], secret: {secretName: hmac, key: k}}}]}";
     let mut stage = running("{image: old}").await;
-    change(&mut stage, &format!("{{image: old, {auth}}}")).await;
-    assert_eq!(written(&stage), [""; 0]);
-    assert!(
-        message(&stage, "Degraded").contains("spec.auth.sources: needs brokers of 0.6.0 or later, and old is older")
-    );
-
     change(&mut stage, &format!("{{image: new, {auth}}}")).await;
     assert!(message(&stage, "Degraded").contains("Secret hmac is missing"), "{}", message(&stage, "Degraded"));
     assert!(!written(&stage).iter().any(|path| path.starts_with("pods/")));
-}
-
-#[tokio::test]
-async fn the_fields_of_0_7_reach_no_broker_of_0_6() {
-    let source = "{name: a, http: {format: Emqx, topics: {url: 'https://a/'}, errorPagesDeny: true}}";
-    let mut stage = running("{image: old}").await;
-    stage.cluster.lock().unwrap()["cluster_version_max"] = json!(7);
-    settle(&mut stage).await;
-    change(&mut stage, &format!("{{image: old, auth: {{suspensionSeconds: 0, sources: [{source}]}}}}")).await;
-    let said = message(&stage, "Degraded");
-    for field in ["suspensionSeconds", "sources[0].http.errorPagesDeny"] {
-        assert!(said.contains(&format!("spec.auth.{field}: needs brokers of 0.7.0")), "{said}");
-    }
 }

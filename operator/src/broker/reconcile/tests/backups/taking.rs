@@ -171,7 +171,7 @@ async fn a_job_that_is_lost_is_made_again_a_few_times() {
 }
 
 #[tokio::test]
-async fn encryption_is_asked_for_with_flags_that_an_old_image_refuses() {
+async fn encryption_is_asked_for_with_flags() {
     let encryption = json!({"recipients": ["age1a", "age1b"], "identity": {"name": "x"}});
     let stage = Stage::with_backup_that_has("encryption", encryption).await;
     assert!(said(&stage.backup("once").await).contains("Secret x is missing or has no key identity"));
@@ -180,9 +180,6 @@ async fn encryption_is_asked_for_with_flags_that_an_old_image_refuses() {
     let flags = "--verify --recipient=age1a --recipient=age1b --identity=/etc/mqtt-broker/age/identity";
     assert!(stage.command().contains(flags), "{}", stage.command());
     assert_eq!(stage.pod_of_job()["volumes"][2]["secret"]["secretName"], "x");
-    let refusal = json!({"exitCode": 2, "message": "error: unexpected argument '--recipient' found"});
-    stage.give_job_a_pod(in_state(json!({"terminated": refusal})));
-    assert!(said(&stage.backup("once").await).contains("knows no encryption"));
 
     let stage = Stage::with_backup_that_has("encryption", json!({})).await;
     assert!(said(&stage.backup("once").await).contains("names no key") && stage.all(JOBS).is_empty());

@@ -150,10 +150,6 @@ async fn anonymous_clients_keep_their_rules_while_a_pod_relies_on_them_and_nobod
         (restricted, &*format!("listeners: [{web}]"), [false, true]),
     ] {
         let mut stage = with_whole_pods("{image: h}").await;
-        // Sources are refused for older brokers.
-        for key in ["cluster_version", "cluster_version_max"] {
-            stage.cluster.lock().unwrap()[key] = json!(7);
-        }
         change(&mut stage, &format!("{{image: i, {before}}}")).await;
         (0..3).for_each(|ordinal| make_pod(&stage, ordinal, true));
         let is_open = during_and_after(stage, edit, |acls| acls.starts_with("topic readwrite #")).await;
