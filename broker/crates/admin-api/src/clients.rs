@@ -122,8 +122,7 @@ page! {
     ClientPage { clients: ConnectedClient }
 }
 
-/// A connected client. Counts are of this connection, and rates of its last five to ten seconds. "Received" is by the broker. The
-/// properties from `connected_at_ms` on are null for a client of a node with an older release.
+/// A connected client. Counts are of this connection, and rates of its last five to ten seconds. "Received" is by the broker.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(default)]
 #[schemars(rename = "Client")]

@@ -3,6 +3,9 @@
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
+/// The oldest cluster version at which brokers serve. They raise that of older data to it, once all members have started.
+pub const CLUSTER_VERSION_MIN: u32 = 8;
+
 operations! {
     /// The cluster as this node knows it.
     ///
@@ -273,7 +276,7 @@ pub struct Replication {
     pub factor: Option<u8>,
 }
 
-/// That of release 0.2, whose brokers report none.
+/// That of release 0.2, whose brokers report none. The operator reads their answer to say that they are too old.
 fn first_cluster_version() -> u32 {
     2
 }

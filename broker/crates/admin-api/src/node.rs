@@ -229,7 +229,7 @@ pub struct Outlook {
     pub seconds_until_full: Option<u64>,
     /// Up to five, the largest first. Sessions are among them once the store is a quarter full.
     pub largest_queues: Vec<LargeQueue>,
-    /// Left out until an upgrade from 0.4 is finalized.
+    /// Left out until the node has counted them.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(with = "Contents")]
     pub contents: Option<Contents>,
@@ -304,7 +304,7 @@ impl Outlook {
         }
     }
 
-    /// The largest holders. A node of an older cluster version knows only queues.
+    /// The largest holders. Only queues are known until the contents are counted.
     pub fn largest_holders(&self) -> Vec<LargeHolder> {
         let holder = |queue: &LargeQueue| {
             let kind = if queue.kind == QueueKind::Session { HolderKind::Session } else { HolderKind::MessageQueue };

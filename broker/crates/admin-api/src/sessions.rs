@@ -102,7 +102,7 @@ pub struct Session {
     pub connected: bool,
     /// How long it outlives its connection; 4294967295 is forever.
     pub session_expiry_seconds: u32,
-    /// When it expires; null while its client is connected, if it never does, or if its leader has an older release.
+    /// When it expires; null while its client is connected, or if it never does.
     pub expires_at_ms: Option<u64>,
     /// The number of its subscriptions.
     pub subscriptions: usize,

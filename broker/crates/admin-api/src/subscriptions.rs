@@ -101,11 +101,11 @@ pub struct Subscription {
     pub qos: u8,
     /// The client is connected.
     pub connected: bool,
-    /// For a topic, up to 16 subscriptions of the client that match it; otherwise this one. Empty from a node of an older release.
+    /// For a topic, up to 16 subscriptions of the client that match it; otherwise this one. Empty if its rights were not found in time.
     pub filters: Vec<ClientSubscription>,
     /// Whether the client may read the topic that was asked for, or else the topics of the filter.
     pub access: ReadAccess,
-    /// The reason in words, unless that is `allowed` or the node runs an older release.
+    /// The reason in words, unless that is `allowed`.
     pub why: Option<String>,
 }
 
@@ -119,7 +119,7 @@ enumeration! {
         /// It gets none of the messages.
         Denied = "denied",
     } else
-    /// The client is away and its rights come from a token or a source, or its node runs an older release.
+    /// The client is away and its rights come from a token or a source, or they were not found in time.
 }
 
 /// All subscriptions of a connected client.

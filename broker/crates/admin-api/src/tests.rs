@@ -1,4 +1,4 @@
-//! Reads answers as older and newer brokers give them, and writes requests that older brokers accept.
+//! Reads answers as older and newer brokers give them, and writes requests.
 
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
@@ -29,7 +29,7 @@ fn cluster_of_release_0_2() -> Value {
     })
 }
 
-fn queue_of_release_0_3() -> Value {
+fn queue() -> Value {
     json!({
         "name": "orders",
         "declaration": {
@@ -50,7 +50,7 @@ fn queue_of_release_0_3() -> Value {
 }
 
 #[test]
-fn what_an_older_broker_does_not_say_is_unknown_or_as_it_was_then() {
+fn the_operator_can_read_a_broker_that_is_too_old() {
     let cluster: Cluster = read(&cluster_of_release_0_2());
     assert_eq!((cluster.cluster_version, cluster.cluster_version_max, cluster.restoring), (2, 2, false));
 
@@ -58,9 +58,6 @@ fn what_an_older_broker_does_not_say_is_unknown_or_as_it_was_then() {
     let node: Node =
         read(&json!({ "name": "mqtt-0", "version": "0.1.0", "ready": true, "not_ready": "", "storage": storage }));
     assert_eq!((node.empty, node.shortages.space, node.engine.as_str()), (None, None, ""));
-
-    let queue: MessageQueue = read(&queue_of_release_0_3());
-    assert_eq!((queue.full, queue.backlog), (None, Some(7)));
 }
 
 #[test]
@@ -88,7 +85,7 @@ fn the_keys_and_values_of_a_newer_broker_do_not_fail_an_answer() {
     });
     assert_eq!(read::<EventPage>(&json!({ "events": [event] })).events[0].kind, "too_hot");
 
-    let mut queue = queue_of_release_0_3();
+    let mut queue = queue();
     let group = &mut queue["declaration"]["groups"][0];
     (group["order"], group["weight"]) = (json!("key"), json!(2));
     assert_eq!(read::<MessageQueue>(&queue).declaration.groups.unwrap()[0].order, Some(Order::Unknown));
@@ -106,9 +103,9 @@ fn the_answer_of_another_server_is_not_taken_for_good_news() {
 }
 
 #[test]
-fn a_request_has_no_key_that_release_0_3_refuses_unless_it_is_set() {
+fn a_request_has_no_optional_key_unless_it_is_set() {
     let body = |body: &[u8]| serde_json::from_slice::<Value>(body).unwrap();
-    let answer = queue_of_release_0_3()["declaration"].take();
+    let answer = queue()["declaration"].take();
     let request = message_queues::declare_message_queue("orders", &Discard::default(), &read(&answer));
     assert_eq!((request.target.as_str(), body(&request.body)), ("/api/v1/message-queues/orders", answer));
     assert_eq!(json!(GroupDeclaration { metadata: Some(true), ..GroupDeclaration::default() })["metadata"], true);

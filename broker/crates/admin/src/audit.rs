@@ -9,16 +9,9 @@ use axum::response::Response;
 use mqtt_runtime::mutex::lock;
 use tokio::time::Instant;
 
+use super::audit_notes::{Audited, Unproven};
 use super::server::RequestAddress;
 use super::{Shared, backup, console, monitoring, restore};
-
-/// An extension of a response: what the request was to do, where its path and query do not say it.
-#[derive(Clone)]
-pub(super) struct Audited(pub String);
-
-/// An extension of a response: the request has failed before its caller had proven who it is.
-#[derive(Clone, Copy)]
-pub(super) struct Unproven;
 
 /// Logs each request that was to change something, and each that was not allowed, with the address that sent it. Anybody can send
 /// the latter, and those that end [`Unproven`], so they are limited.

@@ -30,7 +30,7 @@ pub(super) enum MemberQuestion {
 
 pub(super) async fn list(State(shared): State<Arc<Shared>>) -> Result<Json<AuthSources>, Response> {
     let order = List::by(|source: &AuthSource| format!("{:04} {}", source.position, source.node));
-    let found = gather(&shared, Question::Auth(MemberQuestion::Sources), usize::MAX, order).await?;
+    let found = gather(&shared, MemberQuestion::Sources, usize::MAX, order).await?;
     Ok(Json(AuthSources { sources: found.items, missing: found.missing }))
 }
 
@@ -40,7 +40,7 @@ pub(super) async fn clear_cache(
 ) -> Result<Json<ClearedCache>, Response> {
     let Query(query) =
         query.map_err(|_| refuse(StatusCode::BAD_REQUEST, "write ?user=NAME, or nothing for all users"))?;
-    let question = Question::Auth(MemberQuestion::ClearCache(query));
+    let question = MemberQuestion::ClearCache(query);
     let cleared = gather::<Answered<usize>>(&shared, question, usize::MAX, List::unordered()).await?;
     if !cleared.missing.is_empty() {
         let what =
@@ -66,30 +66,36 @@ pub(super) async fn decisions(
         return Ok(Json(AuthDecisions::default()));
     }
     let order = List::by(|decision: &AuthDecision| decision.client_id.clone());
-    let found = gather(&shared, Question::Auth(MemberQuestion::Decisions(query)), AUTH_DECISIONS_MAX, order).await?;
+    let found = gather(&shared, MemberQuestion::Decisions(query), AUTH_DECISIONS_MAX, order).await?;
     Ok(Json(AuthDecisions { decisions: found.items, more: found.next.is_some(), missing: found.missing }))
 }
 
-pub(super) async fn answer(shared: &Shared, question: MemberQuestion) -> Result<Part, Response> {
-    let auth = &shared.node.auth;
-    Ok(match question {
-        MemberQuestion::Sources => Part::of((1..).zip(auth.sources().entries.iter()).map(shown).collect(), usize::MAX),
-        MemberQuestion::ClearCache(CacheQuery { user }) => Answered::part(auth.clear_caches(user.as_deref())),
-        MemberQuestion::Decisions(DecisionQuery { client_id, topic }) => {
-            let count = AUTH_DECISIONS_MAX + 1;
-            let ask = |answer| {
-                AdminRequest::Decisions(DecisionsRequest {
-                    client_id: client_id.clone(),
-                    topic: topic.clone(),
-                    count,
-                    answer,
-                })
-            };
-            let mut all = ask_workers(shared, ask).await?.concat();
-            all.sort_by(|left, right| left.client_id.cmp(&right.client_id));
-            Part::of(all, AUTH_DECISIONS_MAX)
-        }
-    })
+impl Question for MemberQuestion {
+    const NAME: &str = "auth";
+
+    async fn answer(self, shared: &Arc<Shared>) -> Result<Part, Response> {
+        let auth = &shared.node.auth;
+        Ok(match self {
+            MemberQuestion::Sources => {
+                Part::of((1..).zip(auth.sources().entries.iter()).map(shown).collect(), usize::MAX)
+            }
+            MemberQuestion::ClearCache(CacheQuery { user }) => Answered::part(auth.clear_caches(user.as_deref())),
+            MemberQuestion::Decisions(DecisionQuery { client_id, topic }) => {
+                let count = AUTH_DECISIONS_MAX + 1;
+                let ask = |answer| {
+                    AdminRequest::Decisions(DecisionsRequest {
+                        client_id: client_id.clone(),
+                        topic: topic.clone(),
+                        count,
+                        answer,
+                    })
+                };
+                let mut all = ask_workers(shared, ask).await?.concat();
+                all.sort_by(|left, right| left.client_id.cmp(&right.client_id));
+                Part::of(all, AUTH_DECISIONS_MAX)
+            }
+        })
+    }
 }
 
 fn shown((position, entry): (usize, &Arc<Entry>)) -> AuthSource {

@@ -23,7 +23,7 @@ use super::members::ask_cluster;
 use super::message_queues::position::Times;
 use super::pages::{PagingQuery, bounded};
 use super::{Shared, refuse};
-use crate::audit::Audited;
+use crate::audit_notes::Audited;
 use crate::limits::ADMIN_PAGE_MAX;
 
 pub(super) fn routes() -> Router<Arc<Shared>> {

@@ -16,9 +16,9 @@ use mqtt_model::identity::ShardId;
 use serde::{Deserialize, Serialize};
 use tokio::time::timeout;
 
-pub(super) use self::listing::own_by_id;
 use super::members::{Gathered, List, Part, Question, ask_workers, gather, gather_within};
-use super::{Shared, refusals, refuse};
+use super::sessions::StoredSessionOf;
+use super::{Shared, not_utf8, refusals, refuse};
 use crate::limits::WILL_CHECK_WAIT;
 
 pub(super) fn routes() -> Router<Arc<Shared>> {
@@ -59,10 +59,10 @@ async fn describe_by_query(State(shared): State<Arc<Shared>>, named: NamedQuery)
 async fn describe(shared: &Arc<Shared>, client_id: String) -> Result<Json<KnownClient>, Response> {
     let wanted = ClientsWanted { client_id: Some(client_id.clone()), limit: 1, ..ClientsWanted::default() };
     let refused = refusals::Wanted { client_id: Some(client_id.clone()), ..Default::default() };
-    let ended = Question::Traffic(MemberQuestion::LastDisconnect(client_id.clone()));
+    let ended = MemberQuestion::LastDisconnect(client_id.clone());
     let (mut clients, mut sessions, refusals, mut ends) = tokio::try_join!(
-        gather(shared, Question::Clients(wanted), 1, BY_CLIENT),
-        gather(shared, Question::Session(client_id.clone()), 1, List::unordered()),
+        gather(shared, wanted, 1, BY_CLIENT),
+        gather(shared, StoredSessionOf(client_id.clone()), 1, List::unordered()),
         refusals::find(shared, refused, REFUSALS_SHOWN),
         gather(shared, ended, 1, List::by(|end: &LastDisconnect| refusals::newest_first(end.at_ms))),
     )?;
@@ -108,7 +108,7 @@ async fn disconnect_by_query(
 
 async fn disconnect(shared: &Arc<Shared>, ScopedClient { client_id, scope }: ScopedClient) -> Response {
     let scope = scope.unwrap_or_default();
-    match gather_within::<OfClient>(scope, shared, Question::Disconnect(client_id), 1, List::unordered()).await {
+    match gather_within::<OfClient>(scope, shared, Disconnect(client_id), 1, List::unordered()).await {
         Ok(Gathered { items, .. }) if !items.is_empty() => StatusCode::NO_CONTENT.into_response(),
         Ok(Gathered { missing, .. }) if !missing.is_empty() => {
             let what = format!(
@@ -122,20 +122,29 @@ async fn disconnect(shared: &Arc<Shared>, ScopedClient { client_id, scope }: Sco
     }
 }
 
-/// Disconnects a client of this node; false if there is none. Its will is published unless a source of rights now denies that.
-pub(super) async fn disconnect_here(shared: &Shared, client_id: &str) -> Result<bool, Response> {
-    let ask = |answer| AdminRequest::AskAboutWill { client_id: client_id.to_owned(), answer };
-    let mut is_will_denied = false;
-    if let Some(asked) = ask_workers(shared, ask).await?.into_iter().flatten().next()
-        && let Ok(Ok(Ok(decisions))) = timeout(WILL_CHECK_WAIT, asked).await
-    {
-        is_will_denied = decisions.values().any(|decision| !decision.allows());
+/// Disconnects a client, whose node answers with its id. Its will is published unless a source of rights now denies that.
+#[derive(Serialize, Deserialize)]
+pub(super) struct Disconnect(String);
+
+impl Question for Disconnect {
+    const NAME: &str = "disconnect";
+
+    async fn answer(self, shared: &Arc<Shared>) -> Result<Part, Response> {
+        let Disconnect(client_id) = self;
+        let ask = |answer| AdminRequest::AskAboutWill { client_id: client_id.clone(), answer };
+        let mut is_will_denied = false;
+        if let Some(asked) = ask_workers(shared, ask).await?.into_iter().flatten().next()
+            && let Ok(Ok(Ok(decisions))) = timeout(WILL_CHECK_WAIT, asked).await
+        {
+            is_will_denied = decisions.values().any(|decision| !decision.allows());
+        }
+        let ask = |answer| match is_will_denied {
+            true => AdminRequest::DisconnectWithoutWill { client_id: client_id.clone(), answer },
+            false => AdminRequest::Disconnect { client_id: client_id.clone(), answer },
+        };
+        let done = ask_workers(shared, ask).await?.contains(&true);
+        Ok(Part::of(done.then_some(OfClient { client_id }).into_iter().collect(), 1))
     }
-    let ask = |answer| match is_will_denied {
-        true => AdminRequest::DisconnectWithoutWill { client_id: client_id.to_owned(), answer },
-        false => AdminRequest::Disconnect { client_id: client_id.to_owned(), answer },
-    };
-    Ok(ask_workers(shared, ask).await?.contains(&true))
 }
 
 /// The answer about a client that none of the nodes of `scope` has, as far as they are not `missing`.
@@ -148,10 +157,6 @@ pub(super) fn not_connected(scope: Scope, missing: &[String]) -> Response {
     refuse(StatusCode::NOT_FOUND, &format!("no such client is connected{place}; GET /api/v1/clients lists them"))
 }
 
-pub(super) fn not_utf8() -> Response {
-    refuse(StatusCode::BAD_REQUEST, "the client id is not UTF-8; GET /api/v1/clients lists them")
-}
-
 /// A question that every node answers about itself.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
@@ -160,27 +165,17 @@ pub(super) enum MemberQuestion {
     Sorted { wanted: ClientsWanted, order: ClientOrder, after: Option<(u64, String)> },
     /// How its last connection with this client id has ended.
     LastDisconnect(String),
-    /// What it has refused to clients.
-    Refusals { wanted: refusals::Wanted, limit: usize },
 }
 
-/// What this node knows.
-pub(super) async fn answer(shared: &Arc<Shared>, question: MemberQuestion) -> Result<Part, Response> {
-    match question {
-        MemberQuestion::Sorted { wanted, order, after } => listing::own_sorted(shared, wanted, order, after).await,
-        MemberQuestion::LastDisconnect(client_id) => {
-            Ok(Part::of(shared.node.client_log.last_disconnect(&client_id).into_iter().collect(), 1))
+impl Question for MemberQuestion {
+    const NAME: &str = "traffic";
+
+    async fn answer(self, shared: &Arc<Shared>) -> Result<Part, Response> {
+        match self {
+            MemberQuestion::Sorted { wanted, order, after } => listing::own_sorted(shared, wanted, order, after).await,
+            MemberQuestion::LastDisconnect(client_id) => {
+                Ok(Part::of(shared.node.client_log.last_disconnect(&client_id).into_iter().collect(), 1))
+            }
         }
-        MemberQuestion::Refusals { wanted, limit } => Ok(refusals::own(shared, &wanted, limit)),
     }
-}
-
-/// An item with the text by which its list is ordered and paged. Only members see that text in the item.
-#[derive(Serialize, Deserialize)]
-pub(super) struct Placed<T> {
-    /// Empty from a member of an older release.
-    #[serde(default)]
-    pub place: String,
-    #[serde(flatten)]
-    pub item: T,
 }

@@ -4,6 +4,7 @@
 //! heartbeat, and sends a few requests to the other threads.
 
 mod audit;
+mod audit_notes;
 mod auth_sources;
 mod authorization;
 mod backup;
@@ -12,7 +13,9 @@ mod clients;
 mod cluster;
 mod console;
 mod dynamic_security;
+mod figures;
 mod health;
+mod inquiries;
 mod large_bodies;
 pub mod limits;
 mod members;
@@ -217,7 +220,7 @@ async fn run(listeners: Option<AdminListeners>, node: AdminState) {
     tokio::spawn(sessions::end_abandoned(shared.clone()));
     tokio::spawn(proofs::exchange(shared.clone()));
     tokio::spawn(dynamic_security::serve(shared.clone()));
-    let members = members::answer_members(shared.clone());
+    let members = inquiries::answer_members(shared.clone());
     let Some(listeners) = listeners else { return members.await };
     let probes = async {
         match listeners.probes {
@@ -257,6 +260,10 @@ async fn command<T>(
         wait.await.map_err(|_| ending())
     };
     timeout(limits::ADMIN_REQUEST_WAIT, answered).await.map_err(|_| no_answer())?
+}
+
+fn not_utf8() -> Response {
+    refuse(StatusCode::BAD_REQUEST, "the client id is not UTF-8; GET /api/v1/clients lists them")
 }
 
 fn ending() -> Response {

@@ -1,78 +1,34 @@
 //! What each node knows of itself alone, asked from all nodes: every member gets the same question, and the answers become one
 //! list. A member that does not answer in time is named in the list as missing.
 //!
-//! Questions and answers travel as JSON on the links between nodes, so that neighbouring versions understand each other.
+//! Questions and answers travel as JSON on the links between nodes, so that neighbouring versions understand each other. Deliberately absent:
+//! any particular question. Each is defined beside its answer, and `inquiries` hands those of other members to them.
 
-use std::collections::btree_map::Entry;
-use std::collections::{BTreeMap, BTreeSet};
-use std::net::IpAddr;
 use std::sync::Arc;
 
 use axum::Json;
-use axum::http::StatusCode;
 use axum::response::Response;
 use bytes::Bytes;
 use mqtt_admin_api::Page;
-use mqtt_admin_api::bans::Banned;
-use mqtt_admin_api::clients::{OfClient, Scope};
-use mqtt_cluster::node::api::{ClusterRequest, Inquiry};
-use mqtt_frontend::client_log::TraceWanted;
-use mqtt_frontend::worker::{AdminRequest, ClientsWanted, UserConnections};
-use mqtt_shard::{SharedGroup, SharedGroups, Subscriptions};
+use mqtt_admin_api::clients::Scope;
+use mqtt_cluster::node::api::ClusterRequest;
+use mqtt_frontend::worker::AdminRequest;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
-use serde_json::Value;
-use tokio::sync::{mpsc, oneshot};
+use serde_json::{Value, json};
+use tokio::sync::oneshot;
 use tokio::time::timeout;
 
-use super::{
-    Shared, ask, auth_sources, bans, clients, ending, monitoring, no_answer, node, presence, proofs, rebalance,
-    refusals, refuse, sessions, stored_users, subscriptions, topics,
-};
-use crate::limits::{ADMIN_REQUEST_WAIT, MEMBER_ANSWER_BYTES_MAX, MEMBER_QUESTIONS_MAX, TRACE_EVENTS_MAX, TRACES_MAX};
+use super::{Shared, ask, ending, no_answer};
+use crate::limits::{ADMIN_REQUEST_WAIT, MEMBER_ANSWER_BYTES_MAX};
 
-/// A question that every node answers about itself, with a list.
-#[derive(Clone, Debug, Serialize, Deserialize)]
-#[serde(rename_all = "snake_case")]
-pub(super) enum Question {
-    /// Its state and figures.
-    Node,
-    /// The clients that are connected to it.
-    Clients(ClientsWanted),
-    /// Users with connections to it, and the number of these.
-    Users { after: String, limit: usize },
-    /// The same for just these users.
-    ConnectionsOf(BTreeSet<Arc<str>>),
-    /// The stored session of this client id, if the node leads its shard.
-    Session(String),
-    /// Disconnect this client; answered by its client id if it was connected.
-    Disconnect(String),
-    /// Subscriptions of its clients, and of absent clients whose shard it leads.
-    Subscriptions(Subscriptions),
-    /// Shared subscriptions of the same clients.
-    SharedGroups { after: String, limit: usize },
-    /// What has happened to traced packets since these numbers, by node. The trace goes on while it is asked for.
-    Trace { wanted: TraceWanted, after: BTreeMap<String, u64> },
-    /// What it has refused to clients last.
-    Refusals { client_id: Option<String>, address: Option<IpAddr>, limit: usize },
-    /// See [`clients::MemberQuestion`].
-    Traffic(clients::MemberQuestion),
-    /// See [`monitoring::MemberQuestion`].
-    Monitoring(monitoring::MemberQuestion),
-    /// See [`sessions::MemberQuestion`].
-    Sessions(sessions::MemberQuestion),
-    /// See [`topics::MemberQuestion`].
-    Topics(topics::MemberQuestion),
-    /// See [`rebalance::MemberQuestion`].
-    Rebalance(rebalance::MemberQuestion),
-    /// See [`auth_sources::MemberQuestion`].
-    Auth(auth_sources::MemberQuestion),
-    /// See [`proofs::MemberQuestion`].
-    Proofs(proofs::MemberQuestion),
-    /// How many of its clients this ban would disconnect.
-    BanCount(Banned),
-    /// The states of clients in the shards that it leads.
-    Presence(mqtt_shard::presence::Wanted),
+/// A question that every node answers about itself, with a list. It reaches other members only if `inquiries` lists it.
+pub(super) trait Question: Serialize + DeserializeOwned + Send {
+    /// Members of other releases know it by this name, so that never changes.
+    const NAME: &str;
+
+    /// What this node knows.
+    fn answer(self, shared: &Arc<Shared>) -> impl Future<Output = Result<Part, Response>> + Send;
 }
 
 /// The answer of one node. Its items are JSON until whoever has asked reads them.
@@ -125,6 +81,14 @@ impl<T: Serialize> Answered<T> {
     }
 }
 
+/// An item with the text by which its list is ordered and paged. Only members see that text in the item.
+#[derive(Serialize, Deserialize)]
+pub(super) struct Placed<T> {
+    pub place: String,
+    #[serde(flatten)]
+    pub item: T,
+}
+
 /// What all nodes know together.
 pub(super) struct Gathered<T> {
     /// Ordered.
@@ -171,7 +135,7 @@ impl<T> List<T> {
 /// Asks all nodes; gives the first `limit` items.
 pub(super) async fn gather<T: DeserializeOwned>(
     shared: &Arc<Shared>,
-    question: Question,
+    question: impl Question,
     limit: usize,
     list: List<T>,
 ) -> Result<Gathered<T>, Response> {
@@ -182,13 +146,13 @@ pub(super) async fn gather<T: DeserializeOwned>(
 pub(super) async fn gather_within<T: DeserializeOwned>(
     scope: Scope,
     shared: &Arc<Shared>,
-    question: Question,
+    question: impl Question,
     limit: usize,
     list: List<T>,
 ) -> Result<Gathered<T>, Response> {
-    let encoded = serde_json::to_vec(&question).unwrap_or_default();
+    let encoded = encode(&question);
     let others = async { if scope == Scope::Cluster { ask_others(shared, encoded).await } else { Vec::new() } };
-    let (own, others) = tokio::join!(answer(shared, question), others);
+    let (own, others) = tokio::join!(question.answer(shared), others);
     let own_name = shared.node.cluster.status.borrow().name.clone();
     let (mut parts, mut missing) = (Vec::new(), Vec::new());
     for (name, part) in [(own_name, Some(own?))].into_iter().chain(others) {
@@ -202,17 +166,28 @@ pub(super) async fn gather_within<T: DeserializeOwned>(
 }
 
 /// The only item of one other member, if it answers.
-pub(super) async fn ask_member<T: DeserializeOwned>(shared: &Shared, member: &str, question: &Question) -> Option<T> {
-    let (name, question) = (member.to_owned(), Bytes::from(serde_json::to_vec(question).ok()?));
+pub(super) async fn ask_member<T: DeserializeOwned>(
+    shared: &Shared,
+    member: &str,
+    question: &impl Question,
+) -> Option<T> {
+    let (name, question) = (member.to_owned(), encode(question));
     let answer = ask_cluster(shared, |answer| ClusterRequest::AskMember { name, question, answer }).await.ok()??;
     serde_json::from_slice::<Part>(&answer).ok()?.read(member)?.items.pop()
 }
 
+/// A question as members send it: `{"NAME": CONTENT}`, or only its name if it has no content.
+pub(super) fn encode<Q: Question>(question: &Q) -> Bytes {
+    let content = serde_json::to_value(question).unwrap_or_default();
+    let whole = if content.is_null() { json!(Q::NAME) } else { json!({ Q::NAME: content }) };
+    whole.to_string().into()
+}
+
 /// Every other member, with its answer if there is one.
-async fn ask_others(shared: &Shared, question: Vec<u8>) -> Vec<(String, Option<Part>)> {
+async fn ask_others(shared: &Shared, question: Bytes) -> Vec<(String, Option<Part>)> {
     let (answer, wait) = oneshot::channel();
     let answered = async {
-        ask(shared, ClusterRequest::AskMembers { question: question.into(), answer }).await.ok()?;
+        ask(shared, ClusterRequest::AskMembers { question, answer }).await.ok()?;
         wait.await.ok()
     };
     if let Ok(Some(answers)) = timeout(ADMIN_REQUEST_WAIT, answered).await {
@@ -245,94 +220,6 @@ fn merge<T>(parts: Vec<Part<T>>, limit: usize, List { key, join }: List<T>) -> (
     items.truncate(kept);
     let next = items.last().filter(|_| more).map(|(key, _)| key.clone());
     (items.into_iter().map(|(_, item)| item).collect(), next)
-}
-
-/// Answers the questions of other members until the node ends.
-pub(super) async fn answer_members(shared: Arc<Shared>) {
-    let (questions, mut asked) = mpsc::channel(MEMBER_QUESTIONS_MAX);
-    if shared.node.cluster.requests.send(ClusterRequest::AnswerMembers(questions)).await.is_err() {
-        return;
-    }
-    while let Some(Inquiry { question, answer: mut to }) = asked.recv().await {
-        // A newer version may ask what this one does not know.
-        let Ok(question) = serde_json::from_slice::<Question>(&question) else { continue };
-        let shared = shared.clone();
-        tokio::spawn(async move {
-            // Whoever asked waits for a moment only.
-            let part = tokio::select! {
-                part = answer(&shared, question) => part,
-                () = to.closed() => return,
-            };
-            let encoded = part.ok().and_then(|part| serde_json::to_vec(&part).ok());
-            let _ = encoded.map(|encoded| to.send(encoded.into()));
-        });
-    }
-}
-
-/// What this node knows.
-async fn answer(shared: &Arc<Shared>, question: Question) -> Result<Part, Response> {
-    match question {
-        Question::Traffic(question) => clients::answer(shared, question).await,
-        Question::Monitoring(question) => monitoring::answer(shared, question).await,
-        Question::Sessions(question) => sessions::answer(shared, question).await,
-        Question::Topics(question) => topics::answer(shared, question).await,
-        Question::Auth(question) => auth_sources::answer(shared, question).await,
-        Question::Proofs(question) => Ok(proofs::answer(shared, question).await),
-        Question::Rebalance(question) => rebalance::answer(shared, question).await,
-        Question::BanCount(ban) => bans::count::of_node(shared, ban).await,
-        Question::Presence(wanted) => presence::answer(shared, wanted).await,
-        Question::Node => Ok(Part::of(vec![node::figures(shared)], 1)),
-        Question::Clients(wanted) => clients::own_by_id(shared, wanted).await,
-        Question::Users { after, limit } => {
-            let ask = |answer| AdminRequest::Users { after: after.clone(), count: limit + 1, answer };
-            let mut users = BTreeMap::<Arc<str>, u64>::new();
-            for of_worker in ask_workers(shared, ask).await?.into_iter().flatten() {
-                *users.entry(of_worker.user).or_default() += of_worker.connections;
-            }
-            let users = users.into_iter().take(limit + 1);
-            Ok(Part::of(users.map(|(user, connections)| UserConnections { user, connections }).collect(), limit))
-        }
-        Question::ConnectionsOf(names) => stored_users::listing::connections_here(shared, names).await,
-        Question::Session(client_id) => {
-            let session = sessions::stored_session(shared, client_id).await?;
-            Ok(Part::of(session.into_iter().collect(), 1))
-        }
-        Question::Disconnect(client_id) => {
-            let done = clients::disconnect_here(shared, &client_id).await?;
-            Ok(Part::of(done.then_some(OfClient { client_id }).into_iter().collect(), 1))
-        }
-        Question::Subscriptions(wanted) => subscriptions::of_node::answer(shared, wanted).await,
-        Question::SharedGroups { after, limit } => {
-            let count = limit + 1;
-            let ask = |answer| AdminRequest::SharedGroups { after: after.clone(), count, answer };
-            let mut lists = ask_workers(shared, ask).await?;
-            let ask = |answer| ClusterRequest::SharedGroups { after: after.clone(), count, answer };
-            lists.push(ask_cluster(shared, ask).await?);
-            let mut groups = BTreeMap::<Arc<str>, SharedGroup>::new();
-            for group in lists.into_iter().flat_map(SharedGroups::into_list) {
-                match groups.entry(group.group.clone()) {
-                    Entry::Vacant(place) => drop(place.insert(group)),
-                    Entry::Occupied(mut known) => known.get_mut().merge(group),
-                }
-            }
-            Ok(Part::of(groups.into_values().collect(), limit))
-        }
-        Question::Trace { wanted, after } => {
-            let Some(trace) = shared.node.client_log.trace(&wanted) else {
-                let what =
-                    format!("this node follows {TRACES_MAX} traces; one ends when nobody has read it for a while");
-                return Err(refuse(StatusCode::CONFLICT, &what));
-            };
-            for worker in &shared.node.workers {
-                worker.admin_requests.send(AdminRequest::Trace(trace.clone())).await.map_err(|_| ending())?;
-            }
-            let name = shared.node.cluster.status.borrow().name.clone();
-            Ok(Part::of(trace.read(after.get(&name).copied().unwrap_or_default()), TRACE_EVENTS_MAX))
-        }
-        Question::Refusals { client_id, address, limit } => {
-            Ok(refusals::own(shared, &refusals::Wanted { client_id, address, ..Default::default() }, limit))
-        }
-    }
 }
 
 /// Sends a request to every worker, and waits for all answers.

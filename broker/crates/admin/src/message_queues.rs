@@ -25,8 +25,7 @@ use futures_util::future::join_all;
 use mqtt_admin_api::message_queues::{Backlog, Discard, MessageQueue, MessageQueueList, OfGroup};
 use mqtt_admin_api::strict;
 use mqtt_cluster::node::api::{QueueError, QueueRequest};
-use mqtt_model::cluster_version::ClusterVersion;
-use mqtt_shard::message_queue::{CatalogError, Declaration, DeclaredQueue, is_for_bridge};
+use mqtt_shard::message_queue::{CatalogError, Declaration, DeclaredQueue};
 use tokio::time::sleep;
 
 use self::access::Access;
@@ -81,9 +80,6 @@ pub(super) async fn declare(
     let declaration =
         declaration::with_defaults(body, &name, known.map(|known| &known.declaration)).map_err(Failure::wrong)?;
     declaration.check().map_err(CatalogError::Invalid)?;
-    if let Some(index) = declaration.groups.iter().position(is_for_bridge) {
-        access.require(ClusterVersion::has_opening_terms, &format!("groups[{index}].prefetch: 0"))?;
-    }
     if let Some(known) = known.filter(|_| !discard) {
         check_losses(&access, known, &declaration).await?;
     }

@@ -164,19 +164,22 @@ pub(super) enum MemberQuestion {
     Samples(Held),
 }
 
-/// What this node knows, as one item.
-pub(super) async fn answer(shared: &Arc<Shared>, question: MemberQuestion) -> Result<Part, Response> {
-    let monitor = &shared.node.monitor;
-    Ok(match question {
-        MemberQuestion::Facts => Answered::part(NodeFacts::of(shared)),
-        MemberQuestion::History(period) => Answered::part(monitor.memory().samples.shares(period)),
-        MemberQuestion::Samples(held) => Answered::part(monitor.memory().samples.beyond(&held)),
-        MemberQuestion::Events { since_ms, kind } => Answered::part(monitor.memory().journal.since(since_ms, kind)),
-        MemberQuestion::Keep(events) => {
-            monitor.memory().journal.keep(journal::readable(events));
-            Answered::part(())
-        }
-    })
+impl Question for MemberQuestion {
+    const NAME: &str = "monitoring";
+
+    async fn answer(self, shared: &Arc<Shared>) -> Result<Part, Response> {
+        let monitor = &shared.node.monitor;
+        Ok(match self {
+            MemberQuestion::Facts => Answered::part(NodeFacts::of(shared)),
+            MemberQuestion::History(period) => Answered::part(monitor.memory().samples.shares(period)),
+            MemberQuestion::Samples(held) => Answered::part(monitor.memory().samples.beyond(&held)),
+            MemberQuestion::Events { since_ms, kind } => Answered::part(monitor.memory().journal.since(since_ms, kind)),
+            MemberQuestion::Keep(events) => {
+                monitor.memory().journal.keep(journal::readable(events));
+                Answered::part(())
+            }
+        })
+    }
 }
 
 /// What the nodes have answered, by name, and the names of the others.
@@ -188,7 +191,7 @@ struct Answers<T> {
 async fn ask_all<T: DeserializeOwned>(shared: &Arc<Shared>, question: MemberQuestion) -> Answers<T> {
     let by_node = List::by(|item: &Answered<T>| item.node.clone());
     // Only this node's own answer could be an error, and `answer` has none.
-    let mut gathered = gather(shared, Question::Monitoring(question), usize::MAX, by_node).await.unwrap_or_default();
+    let mut gathered = gather(shared, question, usize::MAX, by_node).await.unwrap_or_default();
     gathered.missing.sort();
     Answers {
         given: gathered.items.into_iter().map(|item| (item.node, item.answer)).collect(),

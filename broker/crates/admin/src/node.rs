@@ -1,101 +1,13 @@
-//! `GET /api/v1/node`: the state of this node, even if it cannot reach any other; and `GET /api/v1/nodes`: the figures of each.
+//! `GET /api/v1/node`: the state of this node, even if it cannot reach any other.
 
-use std::convert::identity;
 use std::sync::Arc;
 
 use axum::Json;
 use axum::extract::State;
-use axum::response::Response;
-use mqtt_admin_api::node::{Figures, FiguresPage, Node, Overflow, Shortages, Space, Storage, StorageState};
-use mqtt_cluster::control::status::{Overflowed, Status};
-use mqtt_storage::{Fill, Health};
+use mqtt_admin_api::node::Node;
 
-use super::members::{List, Question, gather};
+use super::figures::{shortages, storage};
 use super::{Shared, health, monitoring};
-use crate::limits::ADMIN_PAGE_MAX;
-
-/// For how long a session is named that has lost a message.
-const OVERFLOW_SHOWN_MS: u64 = 15 * 60 * 1_000;
-
-fn shortages(shared: &Shared, status: &Status) -> Shortages {
-    let Fill { size_bytes, used_bytes, free_bytes, live_bytes, percent: fill_percent, .. } = status.fill;
-    let space = Space { size_bytes, used_bytes, free_bytes, live_bytes, fill_percent };
-    let last =
-        status.overflows.last.clone().filter(|last| shared.node.clock.wall_ms() < last.at_ms + OVERFLOW_SHOWN_MS);
-    Shortages {
-        space: (status.fill != Fill::default()).then_some(space),
-        outlook: (status.fill != Fill::default())
-            .then(|| shared.node.monitor.outlook(status, shared.node.cluster.contents.borrow().as_ref())),
-        waiting: shared.node.monitor.waiting(status),
-        memory_scarce: shared.node.memory.was_scarce_lately(),
-        last_overflow: last.map(|Overflowed { client_id, dropped_messages, at_ms }| Overflow {
-            client_id: client_id.to_string(),
-            dropped_messages,
-            at_ms,
-        }),
-    }
-}
-
-fn storage(health: &Health) -> Storage {
-    let (state, reason) = match health {
-        Health::Healthy => (StorageState::Healthy, ""),
-        Health::Full => (StorageState::Full, ""),
-        Health::Short(reason) => (StorageState::Short, reason.as_str()),
-        Health::Failed(reason) => (StorageState::Failed, reason.as_str()),
-    };
-    Storage { state, reason: reason.to_owned() }
-}
-
-/// What this node counts.
-pub(super) fn figures(shared: &Shared) -> Figures {
-    let node = &shared.node;
-    let not_ready = health::why_not_ready(shared);
-    let status = node.cluster.status.borrow();
-    let totals = &status.totals;
-    let mut figures = Figures {
-        node: status.name.clone(),
-        at_ms: node.clock.wall_ms(),
-        version: env!("CARGO_PKG_VERSION").to_owned(),
-        ready: not_ready.is_none(),
-        not_ready: not_ready.unwrap_or_default(),
-        draining: status.draining,
-        storage: storage(&status.storage),
-        shortages: shortages(shared, &status),
-        listeners: node.listener_states.iter().map(|listener| listener.url.clone()).collect(),
-        clients: 0,
-        messages_received: 0,
-        messages_sent: 0,
-        messages_dropped: status.forwards_dropped
-            + totals.dropped_queue_full
-            + totals.dropped_queue_expired
-            + totals.dropped_without_member,
-        bytes_received: 0,
-        bytes_sent: 0,
-        connects_refused: 0,
-        queued_messages: totals.queued_items as u64,
-        retained_messages: totals.retained_items as u64,
-        memory_bytes: node.memory.used_bytes(),
-        memory_limit_bytes: node.memory.limit_bytes(),
-    };
-    for worker in &node.workers {
-        let counted = worker.counters.read();
-        let dropped = worker.counters.named().into_iter().filter(|(name, ..)| name.starts_with("dropped_"));
-        figures.messages_dropped += dropped.map(|(.., count)| count).sum::<u64>();
-        figures.clients += counted.sessions;
-        figures.messages_received += counted.messages_received;
-        figures.messages_sent += counted.messages_sent;
-        figures.bytes_received += counted.bytes_received;
-        figures.bytes_sent += counted.bytes_sent;
-        figures.connects_refused += counted.connects_refused;
-    }
-    figures
-}
-
-/// The figures of all nodes.
-pub(super) async fn all(State(shared): State<Arc<Shared>>) -> Result<Json<FiguresPage>, Response> {
-    let by_name = List::by(|figures: &Figures| figures.node.clone());
-    Ok(gather(&shared, Question::Node, ADMIN_PAGE_MAX, by_name).await?.page(identity))
-}
 
 pub(super) async fn describe(State(shared): State<Arc<Shared>>) -> Json<Node> {
     let (not_ready, faults) = (health::why_not_ready(&shared), monitoring::faults(&shared));

@@ -68,21 +68,25 @@ async fn count(State(shared): State<Arc<Shared>>) -> Result<Json<PresenceCount>,
 }
 
 /// Searches the shards that this node leads.
-pub(super) async fn answer(shared: &Shared, wanted: Wanted) -> Result<Part, Response> {
-    let (limit, shards) = (wanted.limit, shared.node.cluster.status.borrow().shards);
-    let ask = |answer| ClusterRequest::LedRetained(RetainedRequest::Presence { wanted, shards, answer });
-    let mut found = Found::default();
-    for (shard, listing) in ask_cluster(shared, ask).await? {
-        found.shards.push(shard);
-        found.listing.merge(listing, limit);
+impl Question for Wanted {
+    const NAME: &str = "presence";
+
+    async fn answer(self, shared: &Arc<Shared>) -> Result<Part, Response> {
+        let (limit, shards) = (self.limit, shared.node.cluster.status.borrow().shards);
+        let ask = |answer| ClusterRequest::LedRetained(RetainedRequest::Presence { wanted: self, shards, answer });
+        let mut found = Found::default();
+        for (shard, listing) in ask_cluster(shared, ask).await? {
+            found.shards.push(shard);
+            found.listing.merge(listing, limit);
+        }
+        Ok(Part::of(vec![found], 1))
     }
-    Ok(Part::of(vec![found], 1))
 }
 
 /// Asks all nodes, and fails if no shard has answered.
 async fn find(shared: &Arc<Shared>, wanted: Wanted) -> Result<Found, Response> {
     let (limit, mut all) = (wanted.limit, Found::default());
-    for part in gather::<Found>(shared, Question::Presence(wanted), usize::MAX, List::unordered()).await?.items {
+    for part in gather::<Found>(shared, wanted, usize::MAX, List::unordered()).await?.items {
         all.shards.extend(part.shards);
         all.listing.merge(part.listing, limit);
     }

@@ -8,6 +8,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use axum::response::Response;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use mqtt_auth::Passwords;
@@ -27,7 +28,7 @@ const HOLD: Duration = Duration::from_secs(1);
 const BATCH_DELAY: Duration = Duration::from_millis(10);
 /// How often a silent member is asked again, and the list of members and the password file are looked at.
 const POLL_INTERVAL: Duration = Duration::from_millis(250);
-/// How often a starting node asks around if nobody answers, as nodes of a release without proofs never do.
+/// How often a starting node asks around if nobody answers.
 const CATCH_UP_ROUNDS: usize = 3;
 
 const _: () = assert!(HOLD.as_millis() < MEMBER_ANSWER_WAIT.as_millis(), "the answer must arrive in time");
@@ -75,18 +76,21 @@ pub(super) async fn exchange(shared: Arc<Shared>) {
     }
 }
 
-/// One page of this node's proofs, as the only item.
-pub(super) async fn answer(shared: &Shared, question: MemberQuestion) -> Part {
-    let verified = verified(shared);
-    if question.follows {
-        // The other nodes would get back all that they are sending.
-        if *verified.catching_up().borrow() {
-            return Part::default();
+impl Question for MemberQuestion {
+    const NAME: &str = "proofs";
+
+    async fn answer(self, shared: &Arc<Shared>) -> Result<Part, Response> {
+        let verified = verified(shared);
+        if self.follows {
+            // The other nodes would get back all that they are sending.
+            if *verified.catching_up().borrow() {
+                return Ok(Part::default());
+            }
+            let _ = timeout(HOLD, verified.wait_for_more(self.after)).await;
         }
-        let _ = timeout(HOLD, verified.wait_for_more(question.after)).await;
+        let page = postcard::to_stdvec(&verified.page(self.after, &self.checksums));
+        Ok(Part::of(page.iter().map(|bytes| STANDARD.encode(bytes)).collect(), 1))
     }
-    let page = postcard::to_stdvec(&verified.page(question.after, &question.checksums));
-    Part::of(page.iter().map(|bytes| STANDARD.encode(bytes)).collect(), 1)
 }
 
 /// Reads one member after the other, so that each sends only what is still missing.
@@ -126,7 +130,7 @@ impl Reader {
     /// Learns the next page; `None` if the member sends none.
     async fn read(&mut self, shared: &Shared, name: &str, follows: bool) -> Option<()> {
         let checksums = if self.is_at_end { Vec::new() } else { verified(shared).checksums() };
-        let question = Question::Proofs(MemberQuestion { after: self.position, checksums, follows });
+        let question = MemberQuestion { after: self.position, checksums, follows };
         let encoded: String = ask_member(shared, name, &question).await?;
         let page: Page = postcard::from_bytes(&STANDARD.decode(encoded).ok()?).ok()?;
         *self = Reader { position: page.next, is_at_end: !page.has_more };

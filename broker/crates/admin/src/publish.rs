@@ -30,7 +30,7 @@ use self::rates::Rates;
 use super::authorization::{BASIC_CHALLENGE, Caller};
 use super::server::RequestAddress;
 use super::{Shared, refuse};
-use crate::audit::{Audited, Unproven};
+use crate::audit_notes::{Audited, Unproven};
 use crate::limits::{ADMIN_BODY_BYTES_MAX, ADMIN_EXCHANGE, CLIENT_LOG_TEXT_BYTES_MAX, LARGEST_PACKET_BYTES};
 
 /// The path below `/api/v1`.

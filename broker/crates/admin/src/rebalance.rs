@@ -20,8 +20,8 @@ use mqtt_admin_api::rebalance::{Balance, NodeShare, RebalanceSettings};
 use mqtt_admin_api::strict;
 use serde_json::{Map, Value};
 
+pub(super) use self::nodes::MemberQuestion;
 use self::nodes::Nodes;
-pub(super) use self::nodes::{MemberQuestion, answer};
 pub(super) use self::run::OwnRun;
 use super::{Shared, refuse};
 use crate::limits::{REBALANCE_RATE_MAX, REBALANCE_RETURN_SECONDS_MAX};

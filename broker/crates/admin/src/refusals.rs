@@ -14,8 +14,7 @@ use mqtt_admin_api::clients::{ClientRefusal, RefusalPage, RefusalQuery};
 use mqtt_frontend::client_log::Refusal;
 use serde::{Deserialize, Serialize};
 
-use super::clients::{MemberQuestion, Placed};
-use super::members::{Gathered, List, Part, Question, gather};
+use super::members::{Gathered, List, Part, Placed, Question, gather};
 use super::pages::{PagingQuery, bounded};
 use super::{Shared, refuse};
 
@@ -32,13 +31,46 @@ pub(super) struct Wanted {
     pub digests: Option<BTreeSet<u64>>,
 }
 
+/// Asks what a node has refused. It shares its name with the questions about clients.
+#[derive(Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(super) enum MemberQuestion {
+    Refusals { wanted: Wanted, limit: usize },
+}
+
+impl Question for MemberQuestion {
+    const NAME: &str = "traffic";
+
+    async fn answer(self, shared: &Arc<Shared>) -> Result<Part, Response> {
+        let MemberQuestion::Refusals { wanted, limit } = self;
+        Ok(own(shared, &wanted, limit))
+    }
+}
+
+/// How a member of release 0.7 asks for a first page.
+#[derive(Serialize, Deserialize)]
+pub(super) struct FirstPage {
+    client_id: Option<String>,
+    address: Option<IpAddr>,
+    limit: usize,
+}
+
+impl Question for FirstPage {
+    const NAME: &str = "refusals";
+
+    async fn answer(self, shared: &Arc<Shared>) -> Result<Part, Response> {
+        let FirstPage { client_id, address, limit } = self;
+        Ok(own(shared, &Wanted { client_id, address, ..Wanted::default() }, limit))
+    }
+}
+
 /// The place of a time in a list that begins with the newest.
 pub(super) fn newest_first(at_ms: u64) -> String {
     format!("{:020}", u64::MAX - at_ms)
 }
 
 fn place(refusal: &Placed<ClientRefusal>) -> String {
-    if refusal.place.is_empty() { newest_first(refusal.item.at_ms) } else { refusal.place.clone() }
+    refusal.place.clone()
 }
 
 pub(super) async fn list(
@@ -64,13 +96,7 @@ pub(super) async fn find(
     // Each node may have each of them.
     let count = limit * shared.node.cluster.status.borrow().members.len().max(1);
     let after = wanted.after.clone();
-    let question = match wanted {
-        // Members of an older release answer this, too.
-        Wanted { client_id, address, ref search, .. } if search.is_empty() && after.is_empty() => {
-            Question::Refusals { client_id, address, limit: count }
-        }
-        wanted => Question::Traffic(MemberQuestion::Refusals { wanted, limit: count }),
-    };
+    let question = MemberQuestion::Refusals { wanted, limit: count };
     let Gathered { mut items, next, mut missing } = gather(shared, question, count, List::by(place)).await?;
     if !items.is_empty() && (next.is_some() || !after.is_empty()) {
         // Other nodes may have the same refusals beyond this page, or before it.
@@ -78,7 +104,7 @@ pub(super) async fn find(
             digests: Some(items.iter().map(|placed| digest(texts(&placed.item))).collect()),
             ..Wanted::default()
         };
-        let question = Question::Traffic(MemberQuestion::Refusals { wanted, limit: count });
+        let question = MemberQuestion::Refusals { wanted, limit: count };
         let alike = gather(shared, question, usize::MAX, List::by(place)).await?;
         items.extend(alike.items);
         missing.extend(alike.missing);
@@ -125,7 +151,7 @@ fn digest(texts: [&str; 5]) -> u64 {
 }
 
 /// What this node has refused, newest first.
-pub(super) fn own(shared: &Shared, wanted: &Wanted, limit: usize) -> Part {
+fn own(shared: &Shared, wanted: &Wanted, limit: usize) -> Part {
     let node = shared.node.cluster.status.borrow().name.clone();
     let all = shared.node.client_log.refusals(wanted.client_id.as_deref(), wanted.address, usize::MAX);
     let placed = all.iter().filter(|refusal| wanted.takes(refusal)).map(|refusal| Placed {

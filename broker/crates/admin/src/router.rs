@@ -14,9 +14,9 @@ use serde_json::Value;
 use super::audit::audit;
 use super::authorization::{authorize, authorize_console, authorize_metrics};
 use super::{
-    Shared, auth_sources, backup, bans, clients, cluster, console, health, large_bodies, limits, message_queues,
-    metrics, monitoring, node, presence, publish, queue_limits, quotas, rebalance, recovery, refuse, restore, retained,
-    sessions, settings, stored_users, subscriptions, topics, traces, users,
+    Shared, auth_sources, backup, bans, clients, cluster, console, figures, health, large_bodies, limits,
+    message_queues, metrics, monitoring, node, presence, publish, queue_limits, quotas, rebalance, recovery, refuse,
+    restore, retained, sessions, settings, stored_users, subscriptions, topics, traces, users,
 };
 
 pub(super) fn for_probes(shared: Arc<Shared>) -> Router {
@@ -34,7 +34,7 @@ pub(super) fn for_all(shared: Arc<Shared>) -> Router {
         .route("/cluster", get(cluster::describe))
         .route("/shards", get(cluster::shards))
         .route("/node", get(node::describe))
-        .route("/nodes", get(node::all))
+        .route("/nodes", get(figures::all))
         .route("/limits", get(settings::client_limits))
         .route("/openapi.json", get(describe_api))
         .route("/cluster/bootstrap", post(cluster::bootstrap))

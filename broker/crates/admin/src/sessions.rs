@@ -22,12 +22,11 @@ use tokio::sync::oneshot;
 use tokio::time::timeout;
 
 pub(super) use self::absent::end_abandoned;
-pub(super) use self::listing::stored_session;
+pub(super) use self::listing::StoredSessionOf;
 pub(super) use self::suspensions::ask_about_suspensions;
-use super::clients::not_utf8;
 use super::cluster::has_contact;
 use super::members::{List, Part, Question, ask_cluster, gather};
-use super::{Shared, refuse};
+use super::{Shared, not_utf8, refuse};
 use crate::limits::MEMBER_ANSWER_WAIT;
 
 pub(super) fn routes() -> Router<Arc<Shared>> {
@@ -56,21 +55,25 @@ pub(super) enum MemberQuestion {
     Suspensions(SuspensionsWanted),
 }
 
-/// What this node knows.
-pub(super) async fn answer(shared: &Arc<Shared>, question: MemberQuestion) -> Result<Part, Response> {
-    Ok(match question {
-        MemberQuestion::List(wanted) => Part::of(vec![listing::of_node(shared, wanted).await?], 1),
-        MemberQuestion::Suspensions(wanted) => {
-            Part::of(vec![ask_about_suspensions(shared, |answer| SuspensionRequest::List(wanted, answer)).await?], 1)
-        }
-        MemberQuestion::Absent(wanted) => Part::of(vec![absent::find(shared, wanted).await?], 1),
-        MemberQuestion::Peek(wanted) => Part::of(Vec::from_iter(queue::read(shared, wanted).await?), 1),
-    })
+impl Question for MemberQuestion {
+    const NAME: &str = "sessions";
+
+    async fn answer(self, shared: &Arc<Shared>) -> Result<Part, Response> {
+        Ok(match self {
+            MemberQuestion::List(wanted) => Part::of(vec![listing::of_node(shared, wanted).await?], 1),
+            MemberQuestion::Suspensions(wanted) => Part::of(
+                vec![ask_about_suspensions(shared, |answer| SuspensionRequest::List(wanted, answer)).await?],
+                1,
+            ),
+            MemberQuestion::Absent(wanted) => Part::of(vec![absent::find(shared, wanted).await?], 1),
+            MemberQuestion::Peek(wanted) => Part::of(Vec::from_iter(queue::read(shared, wanted).await?), 1),
+        })
+    }
 }
 
 /// The answers of all nodes that have one.
 async fn ask_leaders<T: DeserializeOwned>(shared: &Arc<Shared>, question: MemberQuestion) -> Result<Vec<T>, Response> {
-    Ok(gather(shared, Question::Sessions(question), usize::MAX, List::unordered()).await?.items)
+    Ok(gather(shared, question, usize::MAX, List::unordered()).await?.items)
 }
 
 async fn ask_host<T>(

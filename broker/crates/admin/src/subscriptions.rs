@@ -1,8 +1,10 @@
 //! `GET /api/v1/subscriptions`, `/clients/ID/subscriptions` and `/groups`: who gets what, and what waits for the members of shared
 //! subscriptions.
 
-pub(super) mod of_node;
+mod of_node;
 
+use std::collections::BTreeMap;
+use std::collections::btree_map::Entry;
 use std::convert::identity;
 use std::sync::Arc;
 
@@ -15,14 +17,16 @@ use mqtt_admin_api::clients::{Scope, Scoped};
 use mqtt_admin_api::subscriptions::{
     ClientSubscription, ClientSubscriptions, Group, GroupPage, Subscription, SubscriptionPage, SubscriptionQuery,
 };
-use mqtt_frontend::worker::ClientsWanted;
+use mqtt_cluster::node::api::ClusterRequest;
+use mqtt_frontend::worker::{AdminRequest, ClientsWanted};
 use mqtt_model::protocol::{parse_filter, valid_topic_name};
-use mqtt_shard::{SharedGroup, Subscriptions, SubscriptionsOf};
+use mqtt_shard::{SharedGroup, SharedGroups, Subscriptions, SubscriptionsOf};
+use serde::{Deserialize, Serialize};
 
-use super::clients::{BY_CLIENT, ClientId, ScopeQuery, not_connected, not_utf8, unknown_scope};
-use super::members::{List, Question, gather, gather_within};
+use super::clients::{BY_CLIENT, ClientId, ScopeQuery, not_connected, unknown_scope};
+use super::members::{List, Part, Question, ask_cluster, ask_workers, gather, gather_within};
 use super::pages::{PagingQuery, bounded, size};
-use super::{Shared, refuse};
+use super::{Shared, not_utf8, refuse};
 use crate::limits::ADMIN_PAGE_MAX;
 
 const BY_FILTER: List<Subscription> = List::by(|subscription| subscription.filter.clone().unwrap_or_default());
@@ -55,7 +59,7 @@ pub(super) async fn list(
         return Err(refuse(StatusCode::BAD_REQUEST, &what));
     };
     let limit = wanted.count;
-    Ok(gather(&shared, Question::Subscriptions(wanted), limit, list).await?.page(identity))
+    Ok(gather(&shared, wanted, limit, list).await?.page(identity))
 }
 
 /// All subscriptions of a connected client, without pages.
@@ -75,7 +79,7 @@ async fn all_of_client(
 ) -> Result<Vec<ClientSubscription>, Response> {
     let find = |scope| {
         let wanted = ClientsWanted { client_id: Some(client_id.to_owned()), limit: 1, ..ClientsWanted::default() };
-        gather_within(scope, shared, Question::Clients(wanted), 1, BY_CLIENT)
+        gather_within(scope, shared, wanted, 1, BY_CLIENT)
     };
     // This node first, so that the answer about its own clients never waits for a member that is down.
     let (mut asked, mut found) = (Scope::Node, find(Scope::Node).await?);
@@ -86,7 +90,7 @@ async fn all_of_client(
     let (mut all, mut next) = (Vec::new(), Some(String::new()));
     while let Some(after) = next {
         let of = SubscriptionsOf::Client(client_id.into());
-        let question = Question::Subscriptions(Subscriptions { of, after, count: ADMIN_PAGE_MAX });
+        let question = Subscriptions { of, after, count: ADMIN_PAGE_MAX };
         let page = gather_within(asked, shared, question, ADMIN_PAGE_MAX, BY_FILTER).await?;
         if page.missing.contains(&node) {
             let what = format!("the client is connected to {node}, which did not answer; try again");
@@ -111,7 +115,35 @@ pub(super) async fn groups(
         key: |shared| shared.group.to_string(),
         join: Some(|known, other| known.merge(other.clone())),
     };
-    Ok(gather(&shared, Question::SharedGroups { after, limit }, limit, list).await?.page(shown))
+    Ok(gather(&shared, GroupsWanted { after, limit }, limit, list).await?.page(shown))
+}
+
+/// Asks for the shared subscriptions of a node's clients, and of absent clients whose shard it leads.
+#[derive(Serialize, Deserialize)]
+pub(super) struct GroupsWanted {
+    after: String,
+    limit: usize,
+}
+
+impl Question for GroupsWanted {
+    const NAME: &str = "shared_groups";
+
+    async fn answer(self, shared: &Arc<Shared>) -> Result<Part, Response> {
+        let GroupsWanted { after, limit } = self;
+        let count = limit + 1;
+        let ask = |answer| AdminRequest::SharedGroups { after: after.clone(), count, answer };
+        let mut lists = ask_workers(shared, ask).await?;
+        let ask = |answer| ClusterRequest::SharedGroups { after: after.clone(), count, answer };
+        lists.push(ask_cluster(shared, ask).await?);
+        let mut groups = BTreeMap::<Arc<str>, SharedGroup>::new();
+        for group in lists.into_iter().flat_map(SharedGroups::into_list) {
+            match groups.entry(group.group.clone()) {
+                Entry::Vacant(place) => drop(place.insert(group)),
+                Entry::Occupied(mut known) => known.get_mut().merge(group),
+            }
+        }
+        Ok(Part::of(groups.into_values().collect(), limit))
+    }
 }
 
 fn shown(SharedGroup { group, connected, away, queued_messages, members }: SharedGroup) -> Group {

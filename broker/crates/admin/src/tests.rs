@@ -26,7 +26,7 @@ use mqtt_frontend::worker::{AdminRequest, ConnectedClient, Counters, FoundClient
 use mqtt_model::identity::{GroupId, ShardId};
 use mqtt_model::message::{Message, MessageFields, QoS};
 use mqtt_shard::message_queue::CatalogError;
-use mqtt_shard::{Page, SessionList, SharedGroups, StoredSession, Subscribed, Totals};
+use mqtt_shard::{Page, SharedGroups, StoredSession, Subscribed, Totals};
 use mqtt_storage::Health;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpStream;

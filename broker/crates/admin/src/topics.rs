@@ -52,20 +52,23 @@ pub(super) enum MemberQuestion {
     Names { prefix: String, after: BTreeMap<String, String> },
 }
 
-/// What this node knows.
-pub(super) async fn answer(shared: &Arc<Shared>, question: MemberQuestion) -> Result<Part, Response> {
-    Ok(match question {
-        MemberQuestion::Levels { prefix, after, count } => {
-            Answered::part(tree::of_node(shared, prefix, after, count).await?)
-        }
-        MemberQuestion::Topic(topic) => Answered::part(value::of_node(shared, &topic).await?),
-        MemberQuestion::Busiest(order) => Answered::part(busiest::of_node(shared, order).await?),
-        MemberQuestion::Names { prefix, after } => Answered::part(scan::of_node(shared, prefix, after).await?),
-        MemberQuestion::Retained(search) => {
-            let ask = |answer| ClusterRequest::LedRetained(RetainedRequest::Search(search, answer));
-            Answered::part(ask_cluster(shared, ask).await?)
-        }
-    })
+impl Question for MemberQuestion {
+    const NAME: &str = "topics";
+
+    async fn answer(self, shared: &Arc<Shared>) -> Result<Part, Response> {
+        Ok(match self {
+            MemberQuestion::Levels { prefix, after, count } => {
+                Answered::part(tree::of_node(shared, prefix, after, count).await?)
+            }
+            MemberQuestion::Topic(topic) => Answered::part(value::of_node(shared, &topic).await?),
+            MemberQuestion::Busiest(order) => Answered::part(busiest::of_node(shared, order).await?),
+            MemberQuestion::Names { prefix, after } => Answered::part(scan::of_node(shared, prefix, after).await?),
+            MemberQuestion::Retained(search) => {
+                let ask = |answer| ClusterRequest::LedRetained(RetainedRequest::Search(search, answer));
+                Answered::part(ask_cluster(shared, ask).await?)
+            }
+        })
+    }
 }
 
 /// The answers of all nodes, and the names of the members that gave none. Without a majority, most would be unknown.
@@ -79,7 +82,7 @@ pub(super) async fn ask_nodes<T: DeserializeOwned>(
         return Err(refuse(StatusCode::SERVICE_UNAVAILABLE, what));
     }
     let by_node = List::by(|item: &Answered<T>| item.node.clone());
-    let Gathered { items, missing, .. } = gather(shared, Question::Topics(question), usize::MAX, by_node).await?;
+    let Gathered { items, missing, .. } = gather(shared, question, usize::MAX, by_node).await?;
     Ok((items.into_iter().map(|item| item.answer).collect(), missing))
 }
 

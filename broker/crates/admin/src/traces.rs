@@ -12,12 +12,38 @@ use axum::http::StatusCode;
 use axum::response::{IntoResponse as _, Response};
 use mqtt_admin_api::subscriptions::{Trace, TraceQuery, Traced};
 use mqtt_frontend::client_log::TraceWanted;
+use mqtt_frontend::worker::AdminRequest;
 use mqtt_model::protocol::parse_filter;
+use serde::{Deserialize, Serialize};
 use serde_json::json;
 
-use super::members::{List, Question, gather};
+use super::members::{List, Part, Question, gather};
 use super::message_queues::traced::{self, Selection};
-use super::{Shared, refuse};
+use super::{Shared, ending, refuse};
+use crate::limits::{TRACE_EVENTS_MAX, TRACES_MAX};
+
+/// Asks what has happened to traced packets since these numbers, by node. The trace goes on while it is asked for.
+#[derive(Serialize, Deserialize)]
+pub(super) struct NewEvents {
+    wanted: TraceWanted,
+    after: BTreeMap<String, u64>,
+}
+
+impl Question for NewEvents {
+    const NAME: &str = "trace";
+
+    async fn answer(self, shared: &Arc<Shared>) -> Result<Part, Response> {
+        let Some(trace) = shared.node.client_log.trace(&self.wanted) else {
+            let what = format!("this node follows {TRACES_MAX} traces; one ends when nobody has read it for a while");
+            return Err(refuse(StatusCode::CONFLICT, &what));
+        };
+        for worker in &shared.node.workers {
+            worker.admin_requests.send(AdminRequest::Trace(trace.clone())).await.map_err(|_| ending())?;
+        }
+        let name = shared.node.cluster.status.borrow().name.clone();
+        Ok(Part::of(trace.read(self.after.get(&name).copied().unwrap_or_default()), TRACE_EVENTS_MAX))
+    }
+}
 
 pub(super) async fn read(
     State(shared): State<Arc<Shared>>,
@@ -36,7 +62,7 @@ pub(super) async fn read(
     };
     let by_time = List::by(|event: &Traced| format!("{:020}", event.at_ms));
     let selection = Selection::new(wanted.filter.clone(), wanted.client_id.clone());
-    let question = Question::Trace { wanted, after: after.clone() };
+    let question = NewEvents { wanted, after: after.clone() };
     let found = match gather(&shared, question, usize::MAX, by_time).await {
         Ok(found) => found,
         Err(refusal) => return refusal,

@@ -1,5 +1,6 @@
 //! `GET /api/v1/users`: how many connections each user has to all nodes together.
 
+use std::collections::BTreeMap;
 use std::convert::identity;
 use std::sync::Arc;
 
@@ -7,16 +8,40 @@ use axum::Json;
 use axum::extract::State;
 use axum::response::Response;
 use mqtt_admin_api::subscriptions::{User, UserPage};
+use mqtt_frontend::worker::{AdminRequest, UserConnections};
+use serde::{Deserialize, Serialize};
 
 use super::Shared;
-use super::members::{List, Question, gather};
+use super::members::{List, Part, Question, ask_workers, gather};
 use super::pages::{PagingQuery, bounded};
 
 pub(super) const LIST: List<User> = List { key: |user| user.user.clone(), join: Some(add) };
 
+/// Asks for the users with connections to a node, and the number of these.
+#[derive(Serialize, Deserialize)]
+pub(super) struct ConnectedUsers {
+    pub after: String,
+    pub limit: usize,
+}
+
+impl Question for ConnectedUsers {
+    const NAME: &str = "users";
+
+    async fn answer(self, shared: &Arc<Shared>) -> Result<Part, Response> {
+        let ConnectedUsers { after, limit } = self;
+        let ask = |answer| AdminRequest::Users { after: after.clone(), count: limit + 1, answer };
+        let mut users = BTreeMap::<Arc<str>, u64>::new();
+        for of_worker in ask_workers(shared, ask).await?.into_iter().flatten() {
+            *users.entry(of_worker.user).or_default() += of_worker.connections;
+        }
+        let users = users.into_iter().take(limit + 1);
+        Ok(Part::of(users.map(|(user, connections)| UserConnections { user, connections }).collect(), limit))
+    }
+}
+
 pub(super) async fn list(State(shared): State<Arc<Shared>>, paging: PagingQuery) -> Result<Json<UserPage>, Response> {
     let (after, limit) = bounded(paging)?;
-    Ok(gather(&shared, Question::Users { after, limit }, limit, LIST).await?.page(identity))
+    Ok(gather(&shared, ConnectedUsers { after, limit }, limit, LIST).await?.page(identity))
 }
 
 /// The clients of a user are connected to several nodes.

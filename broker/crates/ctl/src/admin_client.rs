@@ -168,7 +168,7 @@ impl AdminClient {
     }
 }
 
-/// Whether a broker has refused a request for good, as an older release does with an operation that it lacks.
+/// Whether a broker has refused a request for good.
 pub(crate) fn is_final(error: &anyhow::Error) -> bool {
     error.downcast_ref::<Refusal>().is_some_and(|refusal| !refusal.is_temporary)
 }

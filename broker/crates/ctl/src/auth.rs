@@ -5,7 +5,7 @@ use mqtt_admin_api::auth::{
     AuthDecisions, CacheQuery, DecisionQuery, clear_auth_cache, list_auth_decisions, list_auth_sources,
 };
 
-use crate::admin_client::{AdminClient, is_final};
+use crate::admin_client::AdminClient;
 use crate::flags::{AuthAction, CtlArguments};
 use crate::output::{answer, counted, tell_missing};
 
@@ -21,10 +21,10 @@ pub(crate) fn run(asked: &CtlArguments, broker: &AdminClient, action: &AuthActio
     }
 }
 
-/// `None` if they are unknown. An older release has none.
+/// `None` if they are unknown.
 pub(crate) fn decisions(broker: &AdminClient, client_id: Option<&str>, topic: Option<&str>) -> Option<AuthDecisions> {
     let query = DecisionQuery { client_id: client_id.map(Into::into), topic: topic.map(Into::into) };
-    broker.ask(list_auth_decisions(&query)).map_or_else(|error| is_final(&error).then(AuthDecisions::default), Some)
+    broker.ask(list_auth_decisions(&query)).ok()
 }
 
 /// Empty if there are none.

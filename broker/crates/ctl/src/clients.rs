@@ -7,8 +7,7 @@ use std::time::Duration;
 use anyhow::{Result, bail};
 use mqtt_admin_api::Verbatim;
 use mqtt_admin_api::clients::{
-    ClientQuery, ClientRefusal, ClientSort, RefusalQuery, Scoped, disconnect_client_by_path, list_clients,
-    list_refusals,
+    ClientQuery, ClientSort, RefusalQuery, Scoped, disconnect_client_by_path, list_clients, list_refusals,
 };
 use mqtt_admin_api::topics::{BusiestQuery, TopicSort, list_busiest_topics};
 use mqtt_runtime::terminal::printable;
@@ -49,14 +48,8 @@ pub(crate) fn list(asked: &CtlArguments, broker: &AdminClient, search: Option<&s
 }
 
 pub(crate) fn disconnect(broker: &AdminClient, client_id: &str) -> Result<String> {
-    // In the path, where brokers of older releases expect it.
     broker.ask(disconnect_client_by_path(client_id, &Scoped::default()))?;
     Ok(format!("{} is disconnected; its session continues\n", printable(client_id)))
-}
-
-/// All nodes that have refused it in this way.
-pub(crate) fn nodes_of(refusal: &ClientRefusal) -> String {
-    if refusal.nodes.is_empty() { refusal.node.clone() } else { refusal.nodes.join(",") }
 }
 
 /// The busiest clients or topics as a table, and the members that are missing in it.
@@ -137,7 +130,7 @@ fn refusals(asked: &CtlArguments, broker: &AdminClient, wanted: &RefusalsArgumen
             ("CLIENT", refusal.client_id),
             ("USER", refusal.user),
             ("ADDRESS", refusal.address),
-            ("NODE", nodes_of(refusal)),
+            ("NODE", refusal.nodes.join(",")),
             ("EVENT", refusal.event),
             ("TOPIC", refusal.topic),
             ("WHY", refusal.why),

@@ -36,7 +36,7 @@ pub(super) fn ask_first(question: &Question, broker: &AdminClient) -> Result<()>
         }
         Question::User(UserAction::Delete { name, yes: false }) => format!("delete the user {name} with its sessions"),
         Question::Role(RoleAction::Delete { name, yes: false }) => {
-            // A broker of release 0.6 cannot count, and all users have the default role.
+            // All users have the default role.
             let count = broker
                 .ask(count_stored_users(&CountQuery { role: Some(name.clone()).filter(|name| name != DEFAULT_ROLE) }));
             let users = match count {

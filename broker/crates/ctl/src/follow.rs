@@ -90,8 +90,8 @@ fn describe_subscribers(subscribers: &[Subscriber]) -> String {
     }
     let rows = subscribers.iter().flat_map(|one| {
         let Subscription { filters, filter, qos, .. } = &one.subscription;
-        let of_older_node = filters.is_empty().then_some((one, filter.as_ref(), *qos));
-        filters.iter().map(move |each| (one, Some(&each.filter), each.qos)).chain(of_older_node)
+        let not_judged = filters.is_empty().then_some((one, filter.as_ref(), *qos));
+        filters.iter().map(move |each| (one, Some(&each.filter), each.qos)).chain(not_judged)
     });
     let table = table!(rows, |(one, filter, qos)| [
         ("SUBSCRIBER", one.subscription.client_id),
@@ -101,11 +101,8 @@ fn describe_subscribers(subscribers: &[Subscriber]) -> String {
         ("CONNECTED", one.subscription.connected),
         ("BACKLOG", one.backlog),
     ]);
-    let others = subscribers.iter().map(|one| &one.subscription).filter(|one| one.access != ReadAccess::Allowed);
-    let reasons = others.map(|one| {
-        let why = one.why.as_deref().unwrap_or("a node of an older release does not tell its rights");
-        printable(&format!("{}: {why}", one.client_id)) + "\n"
-    });
+    let reason = |one: &Subscription| Some(printable(&format!("{}: {}", one.client_id, one.why.as_ref()?)) + "\n");
+    let reasons = subscribers.iter().filter_map(|one| reason(&one.subscription));
     format!("\n{table}{}", String::from_iter(reasons))
 }
 
@@ -165,16 +162,13 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_subscriber_on_a_node_of_an_older_release_is_not_said_to_be_reached() {
-        let flow = json!({ "topic": "a", "subscribers": [{ "client_id": "old", "filter": null, "qos": 1, "connected": true }] });
+    fn a_subscriber_whose_rights_are_unknown_is_not_said_to_be_reached() {
+        let flow = json!({ "topic": "a", "subscribers": [{ "client_id": "old", "filter": null, "qos": 1, "connected": true, "why": "late" }] });
         let said = describe(&serde_json::from_value(flow).unwrap());
         assert!(
             said.starts_with("a reaches at least 0 subscribers and 0 queues. The rights of 1 subscriber are"),
             "{said}"
         );
-        assert!(
-            said.contains("old         -       1    unknown") && said.contains("old: a node of an older"),
-            "{said}"
-        );
+        assert!(said.contains("old         -       1    unknown") && said.contains("old: late"), "{said}");
     }
 }

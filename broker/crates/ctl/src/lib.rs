@@ -164,7 +164,7 @@ fn ask_admin_api(asked: &CtlArguments, broker: &AdminClient) -> Result<()> {
             let raised = broker.verbatim(finalize_cluster())?;
             let version = raised.cluster_version;
             answer(asked, &raised.json, || {
-                format!("the cluster version is {version}\n{}", queue_limits::describe(broker, version))
+                format!("the cluster version is {version}\n{}", queue_limits::describe(broker))
             })
         }
         Question::Drain => {

@@ -21,7 +21,7 @@ pub(crate) fn ask(asked: &CtlArguments, broker: &AdminClient, wanted: &PresenceA
     if found.clients.is_empty() && broker.ask(count_presence()).is_ok_and(|count| count.online + count.offline == 0) {
         note!(
             "no client has a state; if clients are connected, check that the brokers have \
-             `presence: {{ enabled: true }}` and cluster version 5 or later"
+             `presence: {{ enabled: true }}`"
         );
     }
     Ok(answer(asked, &found.json, || {

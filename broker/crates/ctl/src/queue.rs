@@ -187,7 +187,7 @@ mod tests {
         assert_eq!((&declared["filters"], &declared["keep"]["seconds"]), (&json!(["a/#", "b"]), &json!(9)));
         let group = GroupDeclaration { name: "g".into(), dead_letter_queue: Some("d".into()), ..Default::default() };
         assert_eq!(declared["groups"], json!([group]));
-        assert_eq!(declared["groups"][0].get("metadata"), None, "an older broker refuses the key");
+        assert_eq!(declared["groups"][0].get("metadata"), None);
         for (line, is_valid) in [
             ("queue declare q --file f --discard", true),
             ("queue declare q --dead-letters", true),

@@ -1,16 +1,12 @@
 //! What `ctl status` and `ctl finalize` say about the limits of session queues.
 
 use mqtt_admin_api::settings::get_queue_limits;
-use mqtt_model::cluster_version::ClusterVersion;
 use mqtt_shard::limits::UNLIMITED;
 
 use crate::admin_client::AdminClient;
 
-/// A line for a cluster of this version; none if it cannot have long queues, or does not answer.
-pub(super) fn describe(broker: &AdminClient, cluster_version: u32) -> String {
-    if cluster_version < ClusterVersion::first_with(ClusterVersion::has_long_queues).number().into() {
-        return String::new();
-    }
+/// A line; none if the cluster does not answer.
+pub(super) fn describe(broker: &AdminClient) -> String {
     let Ok(queues) = broker.ask(get_queue_limits()) else { return String::new() };
     line([queues.messages_max, queues.bytes_max, queues.per_shard.queue_bytes_max])
 }

@@ -2,14 +2,14 @@
 
 use anyhow::{Result, bail};
 use mqtt_admin_api::Verbatim;
-use mqtt_admin_api::cluster::{Cluster, Member, get_cluster};
+use mqtt_admin_api::cluster::{CLUSTER_VERSION_MIN, Cluster, Member, get_cluster};
 use mqtt_admin_api::monitoring::{Finding, Health, HealthStatus, NodeState, get_health};
 use mqtt_admin_api::node::{Figures, Space, list_nodes};
 use mqtt_runtime::progress::size;
 use mqtt_runtime::terminal::printable;
 use serde_json::{Value, json};
 
-use crate::admin_client::{AdminClient, is_final};
+use crate::admin_client::AdminClient;
 use crate::flags::CtlArguments;
 use crate::output::{answer, say};
 use crate::queue_limits;
@@ -18,8 +18,7 @@ use crate::queue_limits;
 #[derive(Default)]
 struct Status {
     cluster: Cluster,
-    /// An older release has none.
-    health: Option<Health>,
+    health: Health,
     /// Those that have answered.
     nodes: Vec<Figures>,
 }
@@ -31,15 +30,10 @@ pub(super) fn show(asked: &CtlArguments, broker: &AdminClient) -> Result<()> {
         let nodes = scope.spawn(|| broker.ask(list_nodes()).map(|page| page.nodes).unwrap_or_default());
         (broker.verbatim(get_health()), nodes.join().unwrap_or_default())
     });
-    let (health, health_json) = match health {
-        Ok(Verbatim { answer, json }) => (Some(answer), json),
-        Err(error) if is_final(&error) => (None, Value::Null),
-        Err(error) => return Err(error),
-    };
+    let Verbatim { answer: health, json: health_json } = health?;
     let status = Status { cluster, health, nodes };
     let said = say(&answer(asked, &status.added_to(json, health_json), || {
-        let Cluster { by_majority, cluster_version, .. } = status.cluster;
-        let limits = by_majority.then(|| queue_limits::describe(broker, cluster_version));
+        let limits = status.cluster.by_majority.then(|| queue_limits::describe(broker));
         status.findings() + &status.describe(&limits.unwrap_or_default())
     }));
     status.judge().and(said)
@@ -56,13 +50,7 @@ pub(crate) fn findings<'f>(findings: impl IntoIterator<Item = &'f Finding>) -> S
 impl Status {
     /// Fails without a majority, or if something is critical.
     fn judge(&self) -> Result<()> {
-        let Some(health) = &self.health else {
-            return match &self.cluster {
-                cluster if !cluster.by_majority => bail!("the state of the cluster is unknown: this node is not ready"),
-                cluster if cluster.shards.without_leader > 0 => bail!("some shards have no leader"),
-                _ => Ok(()),
-            };
-        };
+        let health = &self.health;
         match health.status {
             HealthStatus::Ok | HealthStatus::Warning => Ok(()),
             HealthStatus::Critical => bail!("the cluster is in a critical state"),
@@ -89,12 +77,11 @@ impl Status {
         cluster
     }
 
-    /// The verdict, or each finding with its next step; empty without a health.
+    /// The verdict, or each finding with its next step.
     fn findings(&self) -> String {
-        match &self.health {
-            None => String::new(),
-            Some(health) if health.findings.is_empty() => format!("{}\n\n", printable(&health.summary)),
-            Some(health) => findings(&health.findings) + "\n",
+        match self.health.findings.is_empty() {
+            true => format!("{}\n\n", printable(&self.health.summary)),
+            false => findings(&self.health.findings) + "\n",
         }
     }
 
@@ -113,7 +100,7 @@ impl Status {
             _ if cluster.restoring => format!(
                 "the cluster awaits or receives a restore, and serves nobody until it is complete: `GET /readyz` says more\n{version}\n{last_known}{stores}"
             ),
-            Some(health) if !cluster.by_majority && health.by_majority => {
+            health if !cluster.by_majority && health.by_majority => {
                 let nodes = table!(&health.nodes, |node| [("NODE", node.name), ("STATE", node.state.name())]);
                 format!("this node is not ready; another one says more\n\n{nodes}{stores}")
             }
@@ -166,6 +153,10 @@ impl Status {
     fn cluster_version(&self) -> String {
         match self.cluster {
             Cluster { initialised: false, .. } => String::new(),
+            Cluster { cluster_version: version @ ..CLUSTER_VERSION_MIN, .. } => format!(
+                "cluster version: {version}; it rises to {CLUSTER_VERSION_MIN} by itself when all members run this release, and nobody is \
+                 served until then\n"
+            ),
             Cluster { cluster_version: version, cluster_version_max: max, .. } if version < max => format!(
                 "cluster version: {version}; once all nodes are upgraded, `mqtt-broker ctl finalize` raises it to {max}\n"
             ),
@@ -189,8 +180,7 @@ impl Status {
     }
 
     fn nodes_in(&self, state: NodeState) -> Vec<&str> {
-        let nodes = self.health.iter().flat_map(|health| &health.nodes);
-        nodes.filter(|node| node.state == state).map(|node| node.name.as_str()).collect()
+        self.health.nodes.iter().filter(|node| node.state == state).map(|node| node.name.as_str()).collect()
     }
 
     fn space(&self, member: &Member) -> Option<&Space> {
@@ -204,28 +194,34 @@ mod tests {
 
     use super::*;
 
-    fn status(by_majority: bool, health: Option<HealthStatus>) -> Status {
+    fn status(by_majority: bool, status: HealthStatus) -> Status {
         let member = Member { name: "mqtt-2".into(), state: MemberState::Active, shards_led: 8, ..Member::default() };
         let cluster = Cluster { by_majority, members: vec![member], ..Cluster::default() };
-        Status { cluster, health: health.map(|status| Health { status, ..Health::default() }), ..Status::default() }
+        Status { cluster, health: Health { status, ..Health::default() }, ..Status::default() }
     }
 
     #[test]
     fn a_node_without_a_majority_calls_no_member_active() {
-        let [connected, cut_off] = [true, false].map(|by_majority| status(by_majority, None).describe(""));
+        let [connected, cut_off] = [true, false].map(|by_majority| status(by_majority, HealthStatus::Ok).describe(""));
         assert!(connected.contains("active") && connected.contains('8'), "{connected}");
         assert!(cut_off.contains("unknown") && cut_off.contains("mqtt-2"), "{cut_off}");
         assert!(!cut_off.contains("active") && !cut_off.contains('8'), "{cut_off}");
     }
 
     #[test]
-    fn it_fails_without_a_majority_or_if_something_is_critical_also_with_an_older_broker() {
-        assert_eq!([true, false].map(|by_majority| status(by_majority, None).judge().is_ok()), [true, false]);
+    fn it_fails_without_a_majority_or_if_something_is_critical() {
         let verdicts = [HealthStatus::Ok, HealthStatus::Warning, HealthStatus::Critical, HealthStatus::Unknown];
-        assert_eq!(verdicts.map(|health| status(true, Some(health)).judge().is_ok()), [true, true, false, false]);
-        let mut leaderless = status(true, None);
-        leaderless.cluster.shards.without_leader = 1;
-        assert!(leaderless.judge().is_err());
-        assert_eq!(leaderless.findings(), "");
+        assert_eq!(verdicts.map(|health| status(true, health).judge().is_ok()), [true, true, false, false]);
+    }
+
+    #[test]
+    fn a_cluster_that_is_being_raised_is_not_told_to_finalize() {
+        for (version, words) in [(5, "rises to 8 by itself"), (8, "ctl finalize")] {
+            let mut status = status(false, HealthStatus::Unknown);
+            status.cluster =
+                Cluster { initialised: true, cluster_version: version, cluster_version_max: 9, ..status.cluster };
+            let said = status.describe("");
+            assert!(said.contains(words) && said.contains("finalize") == (version == 8), "{said}");
+        }
     }
 }

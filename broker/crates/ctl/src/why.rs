@@ -10,10 +10,9 @@ use mqtt_admin_api::{Paging, Verbatim};
 use mqtt_runtime::terminal::printable;
 use serde_json::json;
 
-use crate::admin_client::{AdminClient, is_final};
+use crate::admin_client::AdminClient;
 use crate::auth;
 use crate::bans::is_within;
-use crate::clients::nodes_of;
 use crate::flags::CtlArguments;
 use crate::follow::extent;
 use crate::output::{answer, tell_missing};
@@ -26,14 +25,10 @@ const RESTRICTIONS_SHOWN: usize = 10;
 
 /// Returns what is to be printed.
 pub(super) fn ask(asked: &CtlArguments, broker: &AdminClient, client_id: &str) -> Result<String> {
-    // In the path, where brokers of older releases expect it.
     let Verbatim { answer: known, mut json } = broker.verbatim(describe_client_by_path(client_id))?;
     tell_missing(&known.missing);
-    let bans = match broker.list(usize::MAX, |after, limit| list_bans(&Paging { after, limit })) {
-        Ok(all) => Some(all.answer.bans.into_iter().filter(|ban| is_named(&known, ban)).collect()),
-        // An older release has no bans.
-        Err(error) => is_final(&error).then(Vec::new),
-    };
+    let bans = broker.list(usize::MAX, |after, limit| list_bans(&Paging { after, limit })).ok();
+    let bans = bans.map(|all| Vec::from_iter(all.answer.bans.into_iter().filter(|ban| is_named(&known, ban))));
     let dead = broker.for_messages().ask(find_dead_letters(&DeadLetterQuery { publisher: client_id.to_owned() }));
     let decisions = auth::decisions(broker, Some(client_id), None);
     let restricted = restricted_subscriptions(broker, &known);
@@ -56,13 +51,9 @@ fn restricted_subscriptions(broker: &AdminClient, known: &KnownClient) -> Option
         return Some(Vec::new());
     }
     let query = SubscriptionQuery { client_id: Some(known.client_id.clone()), ..SubscriptionQuery::default() };
-    match broker
-        .list(usize::MAX, |after, limit| list_subscriptions(&SubscriptionQuery { after, limit, ..query.clone() }))
-    {
-        // An older release gives no reasons.
-        Ok(all) => Some(all.answer.subscriptions.into_iter().filter(|one| one.why.is_some()).collect()),
-        Err(error) => is_final(&error).then(Vec::new),
-    }
+    let all = broker
+        .list(usize::MAX, |after, limit| list_subscriptions(&SubscriptionQuery { after, limit, ..query.clone() }));
+    Some(all.ok()?.answer.subscriptions.into_iter().filter(|one| one.why.is_some()).collect())
 }
 
 /// The rules withhold single messages without a refusal that a node would remember.
@@ -79,11 +70,10 @@ fn restrictions(restricted: Option<&[Subscription]>) -> Vec<String> {
     lines
 }
 
-/// Empty where no queue has a dead letter, and for an older release.
+/// Empty where no queue has a dead letter.
 fn dead_letters(found: Result<DeadLetters>) -> String {
     let found = match found {
         Ok(found) if found.missing.is_empty() || !found.messages.is_empty() => found,
-        Err(error) if is_final(&error) => return String::new(),
         _ => return "Whether it has dead letters is unknown.\n".to_owned(),
     };
     let (table, extent) = (messages(&found.messages), extent(&found.searched));
@@ -200,7 +190,7 @@ fn refusals(refusals: &[ClientRefusal]) -> String {
         ("TOPIC", refusal.topic),
         ("USER", refusal.user),
         ("ADDRESS", refusal.address),
-        ("NODE", nodes_of(refusal)),
+        ("NODE", refusal.nodes.join(",")),
         ("LISTENER", refusal.listener),
     ])
 }

@@ -101,7 +101,6 @@ pub struct GroupDeclaration {
     pub deliveries_max: Option<u16>,
     /// A queue with `dead_letters`.
     pub dead_letter_queue: Option<String>,
-    // Older brokers refuse the next two keys, so set them only to true, in requests and in answers.
     /// MQTT 5.0 members get the user properties `queue-message-id`, `queue-stored-at-ms`, `queue-publisher` and `queue-attempt`.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(extend("default" = false))]

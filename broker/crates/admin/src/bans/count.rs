@@ -32,35 +32,40 @@ pub(super) async fn of_cluster(
     let (kind, banned) = read_query(banned).ok_or_else(unnamed)?;
     // What cannot be banned names nobody.
     let invalid = kind.canonical(&banned.value).err().map(|error| error.to_string());
-    let nodes = gather::<Counted>(&shared, Question::BanCount(banned), usize::MAX, List::unordered()).await?;
+    let nodes = gather::<Counted>(&shared, banned, usize::MAX, List::unordered()).await?;
     let sum = |figure: fn(&Counted) -> u64| nodes.items.iter().map(figure).sum();
     let (count, connected) = (sum(|node| node.count), sum(|node| node.connected));
     Ok(Json(BanCount { count, connected, invalid, missing: nodes.missing }))
 }
 
-pub(crate) async fn of_node(shared: &Shared, Banned { kind, value }: Banned) -> Result<Part, Response> {
-    let kind = BanKind::named(kind.name()).ok_or_else(unnamed)?;
-    let network = Network::parse(&value);
-    let is_named = |client: &ConnectedClient| match kind {
-        BanKind::ClientId => client.client_id == value,
-        BanKind::User => client.user.as_ref() == Some(&value),
-        BanKind::Address => {
-            let address = client.address.as_deref().and_then(|address| address.parse::<SocketAddr>().ok());
-            network.zip(address).is_some_and(|(network, address)| network.has_in_family(address.ip()))
+impl Question for Banned {
+    const NAME: &str = "ban_count";
+
+    async fn answer(self, shared: &Arc<Shared>) -> Result<Part, Response> {
+        let Banned { kind, value } = self;
+        let kind = BanKind::named(kind.name()).ok_or_else(unnamed)?;
+        let network = Network::parse(&value);
+        let is_named = |client: &ConnectedClient| match kind {
+            BanKind::ClientId => client.client_id == value,
+            BanKind::User => client.user.as_ref() == Some(&value),
+            BanKind::Address => {
+                let address = client.address.as_deref().and_then(|address| address.parse::<SocketAddr>().ok());
+                network.zip(address).is_some_and(|(network, address)| network.has_in_family(address.ip()))
+            }
+        };
+        let wanted = ClientsWanted { limit: STEP_CLIENTS, ..ClientsWanted::default() };
+        let mut search = ClientSearch { wanted, order: ClientOrder::ClientId, after: None, slots: 0..STEP_CLIENTS };
+        let (mut count, mut connected) = (0, 0_u64);
+        loop {
+            let parts = ask_workers(shared, |answer| AdminRequest::Traffic { search: search.clone(), answer }).await?;
+            for (_, found) in parts.iter().flat_map(|part| &part.clients) {
+                count += u64::from(is_named(&found.client));
+                connected += 1;
+            }
+            if !parts.iter().any(|part| part.has_more_slots) {
+                return Ok(Part::of(vec![Counted { count, connected }], 1));
+            }
+            search.slots = search.slots.end..search.slots.end + STEP_CLIENTS;
         }
-    };
-    let wanted = ClientsWanted { limit: STEP_CLIENTS, ..ClientsWanted::default() };
-    let mut search = ClientSearch { wanted, order: ClientOrder::ClientId, after: None, slots: 0..STEP_CLIENTS };
-    let (mut count, mut connected) = (0, 0_u64);
-    loop {
-        let parts = ask_workers(shared, |answer| AdminRequest::Traffic { search: search.clone(), answer }).await?;
-        for (_, found) in parts.iter().flat_map(|part| &part.clients) {
-            count += u64::from(is_named(&found.client));
-            connected += 1;
-        }
-        if !parts.iter().any(|part| part.has_more_slots) {
-            return Ok(Part::of(vec![Counted { count, connected }], 1));
-        }
-        search.slots = search.slots.end..search.slots.end + STEP_CLIENTS;
     }
 }

@@ -12,8 +12,8 @@ use mqtt_admin_api::clients::{ClientPage, ClientQuery, ClientSort, ConnectedClie
 use mqtt_frontend::limits::SEARCH_SLOTS_MAX;
 use mqtt_frontend::worker::{AdminRequest, ClientOrder, ClientSearch, ClientsWanted, MeteredClient};
 
-use super::{BY_CLIENT, MemberQuestion, Placed, ScopeQuery, unknown_scope};
-use crate::members::{List, Part, Question, ask_workers, gather_within};
+use super::{BY_CLIENT, MemberQuestion, ScopeQuery, unknown_scope};
+use crate::members::{List, Part, Placed, Question, ask_workers, gather_within};
 use crate::pages::{PagingQuery, bounded};
 use crate::{Shared, refuse};
 
@@ -34,8 +34,7 @@ pub(super) async fn list(
     let wanted = ClientsWanted { search, limit, ..ClientsWanted::default() };
     let order = match sort {
         None | Some(ClientSort::ClientId) => {
-            // Members of an older release answer this, too.
-            let question = Question::Clients(ClientsWanted { after, ..wanted });
+            let question = ClientsWanted { after, ..wanted };
             return Ok(gather_within(scope, &shared, question, limit, BY_CLIENT).await?.page(identity));
         }
         Some(ClientSort::ReceivedPerSecond) => ClientOrder::ReceivedPerSecond,
@@ -47,16 +46,20 @@ pub(super) async fn list(
         Some(ClientSort::ConnectedAtMs) => ClientOrder::ConnectedAtMs,
     };
     let after = after.split_once(':').and_then(|(rank, id)| Some((rank.parse().ok()?, id.to_owned())));
-    let question = Question::Traffic(MemberQuestion::Sorted { wanted, order, after });
+    let question = MemberQuestion::Sorted { wanted, order, after };
     let by_place = List::by(|client: &Placed<ConnectedClient>| client.place.clone());
     Ok(gather_within(scope, &shared, question, limit, by_place).await?.page(|client| client.item))
 }
 
-/// This node's clients, ordered by client id.
-pub(crate) async fn own_by_id(shared: &Shared, wanted: ClientsWanted) -> Result<Part, Response> {
-    let limit = wanted.limit;
-    let found = search(shared, wanted, ClientOrder::ClientId, None).await?;
-    Ok(Part::of(found.into_iter().map(|(_, client)| client).collect(), limit))
+/// Asks for a node's clients, ordered by client id.
+impl Question for ClientsWanted {
+    const NAME: &str = "clients";
+
+    async fn answer(self, shared: &Arc<Shared>) -> Result<Part, Response> {
+        let limit = self.limit;
+        let found = search(shared, self, ClientOrder::ClientId, None).await?;
+        Ok(Part::of(found.into_iter().map(|(_, client)| client).collect(), limit))
+    }
 }
 
 /// This node's clients in another order.

@@ -6,7 +6,6 @@ use axum::http::StatusCode;
 use futures_util::future::join_all;
 use mqtt_admin_api::message_queues::MessageQueue;
 use mqtt_cluster::node::api::{ClusterRequest, QueueError, QueueRequest};
-use mqtt_model::cluster_version::ClusterVersion;
 use mqtt_shard::message_queue::{
     Catalog, Change, DeclaredQueue, MessagePage, PartitionId, PartitionStatus, Query, QueryAnswer,
 };
@@ -38,12 +37,8 @@ pub(crate) struct Unanswered(pub String);
 impl<'s> Access<'s> {
     pub(crate) async fn open(shared: &'s Shared) -> Result<Access<'s>, Failure> {
         let mut access = Access { shared, begun: Instant::now(), catalog: Catalog::default() };
-        match access.ask(ADMIN_REQUEST_WAIT, QueueRequest::Catalog).await.unwrap_or(Err(QueueError::Unavailable)) {
-            Ok(catalog) => access.catalog = catalog,
-            // Such a cluster has no queues, which is an error only for who declares one.
-            Err(QueueError::Version(_)) => {}
-            Err(error) => return Err(error.into()),
-        }
+        access.catalog =
+            access.ask(ADMIN_REQUEST_WAIT, QueueRequest::Catalog).await.unwrap_or(Err(QueueError::Unavailable))?;
         Ok(access)
     }
 
@@ -53,13 +48,6 @@ impl<'s> Access<'s> {
 
     pub(crate) fn times(&self) -> Times {
         Times::of(&self.shared.node.clock)
-    }
-
-    /// Fails unless the cluster has a capability, which `what` needs.
-    pub(super) fn require(&self, capability: fn(ClusterVersion) -> bool, what: &str) -> Result<(), Failure> {
-        let version = self.shared.node.cluster.status.borrow().cluster_version;
-        let what = format!("{what} needs {}", version.upgrade_advice(capability));
-        if capability(version) { Ok(()) } else { Err(Failure(StatusCode::CONFLICT, what)) }
     }
 
     /// The number of the cluster's last recovery.

@@ -10,7 +10,6 @@ use axum::http::StatusCode;
 use futures_util::future::join_all;
 use mqtt_admin_api::bridges::State as BridgeState;
 use mqtt_admin_api::message_queues::{MessageQueue, OfGroup, Purged, Redriven, Reject, Seek, Until};
-use mqtt_model::cluster_version::ClusterVersion;
 use mqtt_shard::message_queue::{
     Change, DeclaredQueue, MessageId, PartitionId, PartitionStatus, Query as PartitionQuery, Start,
 };
@@ -94,7 +93,6 @@ pub(crate) async fn reject(
     let (id, access) = (MessageId::parse(&id).ok_or_else(wrong)?, Access::open(&shared).await?);
     let queue = access.queue(&name)?;
     let group = group_of(queue, &group)?;
-    access.require(ClusterVersion::has_rejection_marks, "rejecting a message")?;
     if queue.declaration.group(&group).is_none_or(|group| group.dead_letter_queue.is_none()) {
         let what = format!("group {group} has no dead-letter queue, so the message would be lost; give it one");
         return Err(Failure(StatusCode::CONFLICT, what));

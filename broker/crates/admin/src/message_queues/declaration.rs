@@ -77,7 +77,6 @@ fn shown_group(group: &GroupDeclaration) -> api::GroupDeclaration {
         prefetch: Some(group.prefetch),
         deliveries_max: Some(group.deliveries_max),
         dead_letter_queue: group.dead_letter_queue.as_deref().map(str::to_owned),
-        // These two are shown only if true, so that during an upgrade a node of the older release accepts what a newer one shows.
         metadata: group.metadata.then_some(true),
         adaptive_prefetch: group.adaptive_prefetch.then_some(true),
     }

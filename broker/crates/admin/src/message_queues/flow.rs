@@ -25,7 +25,8 @@ use crate::limits::{
     FLOW_CANDIDATES_MAX, FLOW_MESSAGES_DEFAULT, FLOW_MESSAGES_MAX, FLOW_SUBSCRIBERS_MAX, SEARCH_BYTES_MAX,
     TREE_PAYLOAD_BYTES_MAX,
 };
-use crate::members::{List, Question, gather};
+use crate::members::{List, gather};
+use crate::sessions::StoredSessionOf;
 
 pub(crate) async fn of_topic(
     State(shared): State<Arc<Shared>>,
@@ -87,7 +88,7 @@ async fn to_subscribers(shared: &Arc<Shared>, topic: &str, storing: &[&DeclaredQ
     let count = FLOW_CANDIDATES_MAX;
     let wanted = Subscriptions { of: SubscriptionsOf::Topic(topic.into()), after: String::new(), count };
     let by_client = List::by(|subscription: &Subscription| subscription.client_id.clone());
-    let Ok(mut found) = gather(shared, Question::Subscriptions(wanted), count, by_client).await else {
+    let Ok(mut found) = gather(shared, wanted, count, by_client).await else {
         return Flow { topic: topic.to_owned(), missing: vec!["subscribers".to_owned()], ..Flow::default() };
     };
     let is_of_queue = |filter: &str| {
@@ -103,7 +104,7 @@ async fn to_subscribers(shared: &Arc<Shared>, topic: &str, storing: &[&DeclaredQ
     });
     let more_subscribers = found.next.is_some() || found.items.len() > FLOW_SUBSCRIBERS_MAX;
     let with_backlog = async |subscription: Subscription| {
-        let question = Question::Session(subscription.client_id.clone());
+        let question = StoredSessionOf(subscription.client_id.clone());
         let session = gather::<Session>(shared, question, 1, List::unordered()).await.ok();
         let backlog = session.and_then(|mut session| Some(session.items.pop()?.queued_messages as u64));
         Subscriber { subscription, backlog }

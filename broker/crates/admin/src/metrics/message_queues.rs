@@ -60,16 +60,9 @@ struct Led {
 
 /// Without samples if the cluster thread does not answer: the other metrics are needed most then.
 pub(super) async fn registry(shared: &Shared) -> Registry {
-    let (may_have_queues, shows_inbound) = {
-        let status = shared.node.cluster.status.borrow();
-        let version = status.cluster_version;
-        (version.has_message_queues(), version.has_pages() && leads_first_shard(&status))
-    };
-    let mut partitions = Vec::new();
-    if may_have_queues {
-        let led = ask_cluster(shared, |answer| ClusterRequest::MessageQueues(QueueRequest::Led(answer)));
-        partitions = timeout(QUEUE_METRICS_WAIT, led).await.ok().and_then(Result::ok).unwrap_or_default();
-    }
+    let shows_inbound = leads_first_shard(&shared.node.cluster.status.borrow());
+    let led = ask_cluster(shared, |answer| ClusterRequest::MessageQueues(QueueRequest::Led(answer)));
+    let partitions = timeout(QUEUE_METRICS_WAIT, led).await.ok().and_then(Result::ok).unwrap_or_default();
     let leads = |queue: &str| partitions.iter().any(|led| led.partition.index == 0 && *led.queue == *queue);
     let mut bridges = Vec::new();
     if shows_inbound || !partitions.is_empty() {

@@ -108,17 +108,13 @@ fn changes<'f>(
 
 /// `None` if this node does not know the cluster.
 async fn look(shared: &Shared, judge: &Judge) -> Option<Look> {
-    let (is_serving, version) = {
-        let status = shared.node.cluster.status.borrow();
-        (status.serving, status.cluster_version)
-    };
-    let mut look = Look { steady_ms: shared.node.clock.steady_ms(), ..Look::default() };
-    if !is_serving || !version.has_message_queues() {
-        return is_serving.then_some(Look { backlog: Some(0), ..look });
+    if !shared.node.cluster.status.borrow().serving {
+        return None;
     }
+    let mut look = Look { steady_ms: shared.node.clock.steady_ms(), ..Look::default() };
     let access = Access::open(shared).await.ok()?;
     let queues = join_all(access.catalog.queues.values().map(|queue| look_at_queue(&access, queue, judge)));
-    let bridges = async { if version.has_pages() { reported(shared).await.ok() } else { None } };
+    let bridges = async { reported(shared).await.ok() };
     let (queues, mut bridges) = tokio::join!(queues, bridges);
     bridges.iter_mut().for_each(|list| list.bridges.retain(|bridge| is_listed(bridge, &access.catalog)));
     (look.bridges, look.backlog) = (bridges, queues.iter().map(|(backlog, _)| *backlog).sum());

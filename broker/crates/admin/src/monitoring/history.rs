@@ -118,11 +118,11 @@ impl Samples {
         self.rings.get(&self.name).map(|ring| period.shares(ring)).unwrap_or_default()
     }
 
-    /// The time since the last copy of a node's samples, if it should have taken another by now.
-    pub(super) fn due(&self, name: &str, now_ms: u64) -> Option<Period> {
+    /// Whether a node should have taken another sample since the last one that was copied.
+    pub(super) fn is_due(&self, name: &str, now_ms: u64) -> bool {
         let to_ms = now_ms / SAMPLE_MS * SAMPLE_MS;
         let from_ms = self.rings.get(name).and_then(VecDeque::back).map_or(day_before(to_ms), |last| last.at_ms);
-        (from_ms < to_ms && self.has_room_for(name)).then_some(Period { from_ms, to_ms, step_ms: SAMPLE_MS })
+        from_ms < to_ms && self.has_room_for(name)
     }
 
     pub(super) fn held(&self, now_ms: u64) -> Held {
@@ -313,7 +313,7 @@ mod tests {
         copy(&a, &mut new_b, 5_004);
         copy(&new_b, &mut new_a, 5_004);
         assert_eq!(new_a.points(period, Vec::new()), before);
-        assert_eq!(["a", "b"].map(|name| new_a.due(name, 5_004 * SAMPLE_MS).is_some()), [true, false]);
+        assert_eq!(["a", "b"].map(|name| new_a.is_due(name, 5_004 * SAMPLE_MS)), [true, false]);
     }
 
     #[test]

@@ -201,9 +201,7 @@ fn of_member(cluster: &ClusterFacts, member: &MemberFacts, state: NodeState, not
         NodeState::Unknown => (
             "node_silent",
             format!("{name} has not answered, so its health is unknown."),
-            format!(
-                "Ask again in a few seconds: it may just have failed, or run an older release. Else read the log of {name}."
-            ),
+            format!("Ask again in a few seconds: it may just have failed. Else read the log of {name}."),
         ),
         NodeState::Draining => (
             "node_draining",

@@ -20,7 +20,8 @@ use super::trends::Takeovers;
 use super::{MemberQuestion, ask_all, consumers, events, suspensions};
 use crate::Shared;
 use crate::cluster::has_contact;
-use crate::members::{List, Question, ask_cluster, gather};
+use crate::figures::OwnFigures;
+use crate::members::{List, ask_cluster, gather};
 
 /// Runs until the process ends. Each part may wait for a silent member without delaying the others.
 pub(crate) async fn watch(shared: Arc<Shared>) {
@@ -52,7 +53,7 @@ async fn look_for_events(shared: &Arc<Shared>) {
         }
         if changes.needs_answers(&look.status) {
             let by_node = List::by(|figures: &Figures| figures.node.clone());
-            let answers = gather(shared, Question::Node, usize::MAX, by_node).await.unwrap_or_default();
+            let answers = gather(shared, OwnFigures, usize::MAX, by_node).await.unwrap_or_default();
             let draining = answers.items.into_iter().filter(|figures| figures.draining);
             (look.draining, look.silent) = (draining.map(|figures| figures.node).collect(), answers.missing);
         }
@@ -125,11 +126,8 @@ async fn take_samples(shared: &Shared) {
 async fn follow_trends(shared: &Shared) {
     loop {
         next_sample_ms(shared).await;
-        let mut led = Vec::new();
-        if shared.node.cluster.status.borrow().cluster_version.has_message_queues() {
-            let asked = ask_cluster(shared, |answer| ClusterRequest::MessageQueues(QueueRequest::Led(answer)));
-            led = asked.await.unwrap_or_default();
-        }
+        let asked = ask_cluster(shared, |answer| ClusterRequest::MessageQueues(QueueRequest::Led(answer)));
+        let led = asked.await.unwrap_or_default();
         let takeovers = takeovers(shared);
         shared.node.monitor.memory().trends.sample(shared.node.clock.steady_ms(), &led, takeovers);
     }

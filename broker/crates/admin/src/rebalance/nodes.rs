@@ -53,8 +53,7 @@ pub(super) struct Nodes {
 impl Nodes {
     pub(super) async fn ask(shared: &Arc<Shared>, question: MemberQuestion) -> Result<Nodes, Response> {
         let by_name = List::by(|report: &Report| report.node.clone());
-        let Gathered { items: mut reports, mut missing, .. } =
-            gather(shared, Question::Rebalance(question), usize::MAX, by_name).await?;
+        let Gathered { items: mut reports, mut missing, .. } = gather(shared, question, usize::MAX, by_name).await?;
         // A rebalance in a state of a newer release may still be moving clients.
         let is_unclear = |report: &mut Report| report.run.as_ref().is_some_and(|run| run.state == RunState::Unknown);
         missing.extend(reports.extract_if(.., is_unclear).map(|report| report.node));
@@ -77,23 +76,28 @@ fn obstacle(shared: &Shared, reports: &[Report], missing: &[String]) -> Option<S
         return Some(format!("{} is {}", member.name, member.state.name()));
     }
     if let Some(name) = missing.first() {
-        return Some(format!("{name} does not answer, or runs a release before 0.4"));
+        return Some(format!("{name} does not answer"));
     }
     reports.iter().find_map(|report| Some(format!("{} is not ready ({})", report.node, report.not_ready.as_ref()?)))
 }
 
-/// The report of this node.
-pub(crate) async fn answer(shared: &Shared, question: MemberQuestion) -> Result<Part, Response> {
-    let own = shared.node.cluster.status.borrow().name.clone();
-    let mut disconnected = 0;
-    match question {
-        MemberQuestion::Disconnect { node, wanted } if node == own => disconnected = disconnect(shared, wanted).await?,
-        MemberQuestion::Stop => shared.rebalance.stop(shared.node.clock.wall_ms()),
-        MemberQuestion::Disconnect { .. } | MemberQuestion::Count => {}
+impl Question for MemberQuestion {
+    const NAME: &str = "rebalance";
+
+    async fn answer(self, shared: &Arc<Shared>) -> Result<Part, Response> {
+        let own = shared.node.cluster.status.borrow().name.clone();
+        let mut disconnected = 0;
+        match self {
+            MemberQuestion::Disconnect { node, wanted } if node == own => {
+                disconnected = disconnect(shared, wanted).await?
+            }
+            MemberQuestion::Stop => shared.rebalance.stop(shared.node.clock.wall_ms()),
+            MemberQuestion::Disconnect { .. } | MemberQuestion::Count => {}
+        }
+        let counts = ask_workers(shared, |answer| AdminRequest::Rebalance(RebalanceRequest::Count(answer))).await?;
+        let (not_ready, run) = (health::why_not_ready(shared), shared.rebalance.last());
+        Ok(Part::of(vec![Report { node: own, connections: counts.iter().sum(), disconnected, not_ready, run }], 1))
     }
-    let counts = ask_workers(shared, |answer| AdminRequest::Rebalance(RebalanceRequest::Count(answer))).await?;
-    let (not_ready, run) = (health::why_not_ready(shared), shared.rebalance.last());
-    Ok(Part::of(vec![Report { node: own, connections: counts.iter().sum(), disconnected, not_ready, run }], 1))
 }
 
 /// Disconnects the best candidates of all workers, and counts them.

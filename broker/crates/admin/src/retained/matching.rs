@@ -21,7 +21,7 @@ use mqtt_shard::RetainedPosition;
 use tokio::time::{Instant, sleep, timeout};
 
 use super::{everything, plain};
-use crate::audit::Audited;
+use crate::audit_notes::Audited;
 use crate::limits::{RETAINED_DELETE_TIME, RETAINED_DELETES_MAX, RETAINED_REQUEST_WAIT, RETAINED_SEARCH_WAIT};
 use crate::members::ask_cluster;
 use crate::topics::{MemberQuestion, ask_nodes};

@@ -12,14 +12,13 @@ use axum::http::StatusCode;
 use axum::response::{IntoResponse as _, Response};
 use mqtt_admin_api::sessions::{self, AbsentQuery, Deleted};
 use mqtt_cluster::node::api::SessionRequest;
-use mqtt_model::cluster_version::ClusterVersion;
 use mqtt_model::identity::ShardId;
 use mqtt_shard::{AbsentSessions, AbsentWanted};
 use serde::{Deserialize, Serialize};
 use tokio::time::{Instant, sleep};
 
 use super::{MemberQuestion, ask_host, ask_leaders};
-use crate::audit::Audited;
+use crate::audit_notes::Audited;
 use crate::limits::PATTERN_LENGTH_MAX;
 use crate::{Shared, refuse};
 
@@ -95,7 +94,7 @@ pub(crate) async fn end_abandoned(shared: Arc<Shared>) {
 fn absence_max(shared: &Shared) -> Option<Duration> {
     let (seconds, status) =
         (shared.node.absence_seconds_max.load(Ordering::Relaxed), shared.node.cluster.status.borrow());
-    let can_enforce = status.serving && !status.restoring && status.cluster_version.has_absences();
+    let can_enforce = status.serving && !status.restoring;
     (seconds > 0 && can_enforce).then(|| Duration::from_secs(seconds.into()))
 }
 
@@ -114,15 +113,7 @@ pub(super) async fn find(shared: &Shared, wanted: AbsentWanted) -> Result<Found,
 
 /// Fails unless each shard was searched once: a count that is too low would mislead whoever confirms it.
 async fn find_everywhere(shared: &Arc<Shared>, wanted: AbsentWanted) -> Result<Vec<AbsentSessions>, Response> {
-    let (shards, version) = {
-        let status = shared.node.cluster.status.borrow();
-        (status.shards, status.cluster_version)
-    };
-    if !version.has_absences() {
-        let needed = version.upgrade_advice(ClusterVersion::has_absences);
-        let what = format!("finding sessions by their absence needs {needed}");
-        return Err(refuse(StatusCode::CONFLICT, &what));
-    }
+    let shards = shared.node.cluster.status.borrow().shards;
     let parts: Vec<Found> = ask_leaders(shared, MemberQuestion::Absent(wanted)).await?;
     let mut searched: Vec<u16> = parts.iter().flat_map(|part| &part.shards).map(|shard| shard.0).collect();
     searched.sort_unstable();

@@ -10,15 +10,15 @@ use axum::http::StatusCode;
 use axum::response::Response;
 use mqtt_admin_api::sessions::{Session, SessionPage, SessionQuery, SessionSort};
 use mqtt_admin_api::suspensions::Suspension;
-use mqtt_cluster::node::api::{ClusterRequest, LedSessions, SessionRequest};
+use mqtt_cluster::node::api::{LedSessions, SessionRequest};
 use mqtt_model::identity::ShardId;
-use mqtt_shard::{ListedSession, SessionList, SessionOrder, SessionsWanted, StoredSession};
+use mqtt_shard::{ListedSession, SessionOrder, SessionsWanted, StoredSession};
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 
 use super::{MemberQuestion, ask_host, ask_leaders, suspensions};
 use crate::limits::ADMIN_PAGE_MAX;
-use crate::members::ask_cluster;
+use crate::members::{Part, Question};
 use crate::pages::size;
 use crate::{Shared, refuse};
 
@@ -35,8 +35,7 @@ struct Found {
 pub(super) struct OfNode {
     #[serde(flatten)]
     led: LedSessions,
-    /// For each of its sessions with suspended subscriptions, their number and the oldest. An older release has none.
-    #[serde(default)]
+    /// For each of its sessions with suspended subscriptions, their number and the oldest.
     suspensions: Vec<(usize, Suspension)>,
 }
 
@@ -82,12 +81,19 @@ pub(super) async fn list(
     Ok(Json(SessionPage { sessions, next, missing }))
 }
 
-/// The stored session of a client id, if this node leads its shard.
-pub(crate) async fn stored_session(shared: &Shared, client_id: String) -> Result<Option<Session>, Response> {
-    let session = ask_host(shared, |answer| SessionRequest::Describe(client_id.into(), answer)).await?;
-    let Some(session) = session else { return Ok(None) };
-    let suspended = suspensions::of_sessions(shared, vec![session.stored.client_id.clone()]).await?.pop();
-    Ok(Some(shown(shared, session, suspended)))
+/// Asks for the stored session of a client id, which the leader of its shard knows.
+#[derive(Serialize, Deserialize)]
+pub(crate) struct StoredSessionOf(pub String);
+
+impl Question for StoredSessionOf {
+    const NAME: &str = "session";
+
+    async fn answer(self, shared: &Arc<Shared>) -> Result<Part, Response> {
+        let session = ask_host(shared, |answer| SessionRequest::Describe(self.0.into(), answer)).await?;
+        let Some(session) = session else { return Ok(Part::default()) };
+        let suspended = suspensions::of_sessions(shared, vec![session.stored.client_id.clone()]).await?.pop();
+        Ok(Part::of(vec![shown(shared, session, suspended)], 1))
+    }
 }
 
 /// Searches the shards that this node leads.
@@ -98,25 +104,13 @@ pub(super) async fn of_node(shared: &Shared, wanted: SessionsWanted) -> Result<O
 }
 
 async fn find(shared: &Arc<Shared>, wanted: SessionsWanted) -> Result<Found, Response> {
-    let answers: Vec<OfNode> = ask_leaders(shared, MemberQuestion::List(wanted.clone())).await?;
+    let answers: Vec<OfNode> = ask_leaders(shared, MemberQuestion::List(wanted)).await?;
     let (parts, suspensions): (Vec<_>, Vec<_>) = answers.into_iter().map(|one| (one.led, one.suspensions)).unzip();
     let suspensions = suspensions.into_iter().flatten().map(|one| (one.1.client_id.clone(), one)).collect();
-    let (shards, version) = {
-        let status = shared.node.cluster.status.borrow();
-        (status.shards, status.cluster_version)
-    };
+    let shards = shared.node.cluster.status.borrow().shards;
     let searched: BTreeSet<ShardId> = parts.iter().flat_map(|part| &part.shards).copied().collect();
     let missing = (0..shards).map(ShardId).filter(|shard| !searched.contains(shard)).collect();
-    let mut found =
-        Found { sessions: parts.into_iter().flat_map(|part| part.sessions).collect(), missing, suspensions };
-    // Members of an older release can only list all their sessions by client id.
-    let is_plain = wanted.order == SessionOrder::ClientId && wanted.search.is_empty();
-    if !version.has_session_ranking() && is_plain && !found.missing.is_empty() {
-        let ask = |answer| ClusterRequest::Sessions { after: wanted.after.1, count: wanted.count, answer };
-        let SessionList { sessions, missing } = ask_cluster(shared, ask).await?;
-        let sessions = sessions.into_iter().map(|stored| (0, ListedSession { stored, expires_at_ms: None }));
-        (found.sessions, found.missing) = (sessions.collect(), missing);
-    }
+    let found = Found { sessions: parts.into_iter().flat_map(|part| part.sessions).collect(), missing, suspensions };
     if found.missing.len() >= usize::from(shards) {
         let what = "the sessions are unknown, because no shard has a leader that a majority confirms; `mqtt-broker ctl status` \
                     shows which nodes to start";

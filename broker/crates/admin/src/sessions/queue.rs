@@ -12,12 +12,11 @@ use mqtt_admin_api::sessions::{
     DropQuery, Dropped, SessionMessage, SessionMessagePage, SessionMessageQuery, SessionPurged,
 };
 use mqtt_cluster::node::api::{Peek, SessionRequest};
-use mqtt_model::cluster_version::ClusterVersion;
 use mqtt_shard::{Outcome, PeekedMessage, QueuePlace, QueuedId, Removal};
 use serde::{Deserialize, Serialize};
 
 use super::{MemberQuestion, ask_host, ask_leaders, no_session, unnamed};
-use crate::audit::Audited;
+use crate::audit_notes::Audited;
 use crate::limits::{ADMIN_PAGE_MAX, MEMBER_ANSWER_BYTES_MAX};
 use crate::message::show;
 use crate::pages::size;
@@ -118,7 +117,7 @@ pub(super) async fn read(shared: &Shared, wanted: MessagesWanted) -> Result<Opti
 async fn ask_leader(shared: &Arc<Shared>, wanted: MessagesWanted) -> Result<SessionMessagePage, Response> {
     let Some(Peeked { page }) = ask_leaders(shared, MemberQuestion::Peek(wanted)).await?.pop() else {
         let what = "no leader of the session's shard has answered, and nothing is changed; try again, or see in `mqtt-broker ctl \
-                    status` which nodes to start or upgrade";
+                    status` which nodes to start";
         return Err(refuse(StatusCode::SERVICE_UNAVAILABLE, what));
     };
     page.ok_or_else(no_session)
@@ -127,20 +126,14 @@ async fn ask_leader(shared: &Arc<Shared>, wanted: MessagesWanted) -> Result<Sess
 /// Returns the number of dropped messages; `None` if it was lost with a leader.
 async fn remove(shared: &Arc<Shared>, client_id: String, removal: Removal) -> Result<Option<u64>, Response> {
     // A command would wait for a leader however long it takes, and then drop messages that nobody has seen.
-    if shared.node.cluster.status.borrow().cluster_version.has_queue_removal() {
-        let client_id = client_id.clone();
-        ask_leader(shared, MessagesWanted { client_id, from: QueuePlace::FRONT, count: 0, payload_bytes_max: 0 })
-            .await?;
-    }
+    let nothing =
+        MessagesWanted { client_id: client_id.clone(), from: QueuePlace::FRONT, count: 0, payload_bytes_max: 0 };
+    ask_leader(shared, nothing).await?;
     match ask_host(shared, |answer| SessionRequest::Remove(client_id.into(), removal, answer)).await? {
         Ok(Outcome::Dropped(count)) => Ok(Some(count)),
         Ok(Outcome::NotFound) => Err(no_session()),
         Ok(_) => Ok(None),
-        Err(version) => {
-            let needed = version.upgrade_advice(ClusterVersion::has_queue_removal);
-            let what = format!("dropping messages from a queue needs {needed}");
-            Err(refuse(StatusCode::CONFLICT, &what))
-        }
+        Err(_) => Err(refuse(StatusCode::SERVICE_UNAVAILABLE, "the cluster does not serve yet; try again")),
     }
 }
 

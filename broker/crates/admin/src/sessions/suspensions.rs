@@ -15,7 +15,7 @@ use mqtt_shard::SuspendedSubscription;
 use tokio::sync::oneshot;
 
 use super::{MemberQuestion, ask_host, ask_leaders};
-use crate::audit::Audited;
+use crate::audit_notes::Audited;
 use crate::limits::ADMIN_PAGE_MAX;
 use crate::pages::size;
 use crate::{Shared, refuse};
@@ -81,14 +81,7 @@ pub(super) async fn of_sessions(
 }
 
 async fn find(shared: &Arc<Shared>, wanted: SuspensionsWanted) -> Result<SuspensionPage, Response> {
-    let (shards, version) = {
-        let status = shared.node.cluster.status.borrow();
-        (status.shards, status.cluster_version)
-    };
-    // An older cluster has no suspensions, and its members may not know the question.
-    if shards > 0 && !version.has_suspended_subscriptions() {
-        return Ok(SuspensionPage { suspensions: Vec::new(), next: None, missing: Vec::new() });
-    }
+    let shards = shared.node.cluster.status.borrow().shards;
     let limit = wanted.count;
     let question = MemberQuestion::Suspensions(SuspensionsWanted { count: limit + 1, ..wanted });
     let parts: Vec<LedSuspensions> = ask_leaders(shared, question).await?;

@@ -10,7 +10,6 @@ use mqtt_admin_api::stored_users::{ChangeOutcome, Changed};
 use mqtt_auth::{Policy, generated};
 use mqtt_cluster::node::users::{UserFailure, UserStore};
 use mqtt_frontend::listener::settings::UserFrom;
-use mqtt_model::cluster_version::ClusterVersion;
 use mqtt_model::users::DEFAULT_ROLE;
 use mqtt_shard::users::{CHANGES_MAX, Change, Condition, Entry, Key, Kind, Outcome, Page, Record, Search, User};
 use tokio::task::spawn_blocking;
@@ -196,7 +195,7 @@ impl Editor {
         let new = self.rewrite(edit, &old).await?;
         if let Some(new) = &new {
             self.check_author(&edit.key.name, new)?;
-            old.as_ref().map_or_else(|| self.check_creation(&edit.key), |_| Ok(()))?;
+            old.as_ref().map_or_else(|| self.check_creation(), |_| Ok(()))?;
         }
         // A request that is repeated finds its own result.
         match edit.revision.filter(|wanted| *wanted != revision.unwrap_or(0) && new != old) {
@@ -250,14 +249,9 @@ impl Editor {
         Ok(())
     }
 
-    fn check_creation(&self, key: &Key) -> Result<(), Failure> {
-        let version = self.shared.node.cluster.status.borrow().cluster_version;
+    fn check_creation(&self) -> Result<(), Failure> {
         match &self.author {
             Author::Provisioner(provisioner) => provisioner.check_creation(&self.shared.node, &self.policy),
-            _ if key.is_default_role() && !version.has_default_role() => {
-                let advice = version.upgrade_advice(ClusterVersion::has_default_role);
-                Err(Failure::Conflict(format!("the default access, the role {DEFAULT_ROLE}, needs {advice}")))
-            }
             _ => Ok(()),
         }
     }

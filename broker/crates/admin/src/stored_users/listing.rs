@@ -11,6 +11,7 @@ use mqtt_admin_api::stored_users::{CountQuery, StoredUser, StoredUserPage, UserC
 use mqtt_admin_api::subscriptions::User as Connected;
 use mqtt_frontend::worker::{AdminRequest, UserConnections};
 use mqtt_shard::users::{CHANGES_MAX, Entry, Key, Kind, Search};
+use serde::{Deserialize, Serialize};
 use tokio::time::Instant;
 
 use super::Answer;
@@ -75,7 +76,8 @@ async fn step(editor: &Editor, query: &UserQuery, limit: usize) -> Result<Stored
     let (entries, next, connected) = if query.online == Some(true) {
         // Of a sleeping fleet, few are connected.
         let connected =
-            gather(&editor.shared, Question::Users { after: query.after.clone(), limit }, limit, users::LIST).await?;
+            gather(&editor.shared, users::ConnectedUsers { after: query.after.clone(), limit }, limit, users::LIST)
+                .await?;
         let entries =
             editor.get_all(connected.items.iter().map(|user| Key::user(user.user.as_str())).collect()).await?;
         (entries.into_iter().flatten().collect(), connected.next.clone(), connected)
@@ -125,28 +127,39 @@ async fn connections(shared: &Arc<Shared>, entries: &[Entry]) -> Result<Gathered
         return Ok(Gathered::default());
     }
     let names = entries.iter().map(|entry| entry.name.clone()).collect();
-    gather(shared, Question::ConnectionsOf(names), usize::MAX, users::LIST).await
+    gather(shared, ConnectionsOf(names), usize::MAX, users::LIST).await
 }
 
-/// The connections of these users to this node. Workers list their users in order, so this skips from name to name.
-pub(crate) async fn connections_here(shared: &Shared, names: BTreeSet<Arc<str>>) -> Result<Part, Response> {
-    let (mut counts, mut seen_to) = (BTreeMap::<Arc<str>, u64>::new(), Some(Arc::<str>::from("")));
-    while let Some(seen) = seen_to
-        && let Some(name) = names.iter().find(|name| **name > seen)
-    {
-        let after = Ord::max(&name[..name.floor_char_boundary(name.len() - 1)], &*seen);
-        let lists =
-            ask_workers(shared, |answer| AdminRequest::Users { after: after.to_owned(), count: STEP_USERS, answer })
-                .await?;
-        seen_to = lists.iter().filter_map(|list| list.get(STEP_USERS - 1)).map(|last| last.user.clone()).min();
-        for UserConnections { user, connections } in lists.into_iter().flatten() {
-            if names.contains(&user) && seen_to.as_ref().is_none_or(|end| user <= *end) {
-                *counts.entry(user).or_default() += connections;
+/// Asks for the connections of these users to a node. Workers list their users in order, so the answer skips from name to name.
+#[derive(Serialize, Deserialize)]
+pub(crate) struct ConnectionsOf(BTreeSet<Arc<str>>);
+
+impl Question for ConnectionsOf {
+    const NAME: &str = "connections_of";
+
+    async fn answer(self, shared: &Arc<Shared>) -> Result<Part, Response> {
+        let ConnectionsOf(names) = self;
+        let (mut counts, mut seen_to) = (BTreeMap::<Arc<str>, u64>::new(), Some(Arc::<str>::from("")));
+        while let Some(seen) = seen_to
+            && let Some(name) = names.iter().find(|name| **name > seen)
+        {
+            let after = Ord::max(&name[..name.floor_char_boundary(name.len() - 1)], &*seen);
+            let lists = ask_workers(shared, |answer| AdminRequest::Users {
+                after: after.to_owned(),
+                count: STEP_USERS,
+                answer,
+            })
+            .await?;
+            seen_to = lists.iter().filter_map(|list| list.get(STEP_USERS - 1)).map(|last| last.user.clone()).min();
+            for UserConnections { user, connections } in lists.into_iter().flatten() {
+                if names.contains(&user) && seen_to.as_ref().is_none_or(|end| user <= *end) {
+                    *counts.entry(user).or_default() += connections;
+                }
             }
         }
+        Ok(Part::of(
+            counts.into_iter().map(|(user, connections)| UserConnections { user, connections }).collect(),
+            usize::MAX,
+        ))
     }
-    Ok(Part::of(
-        counts.into_iter().map(|(user, connections)| UserConnections { user, connections }).collect(),
-        usize::MAX,
-    ))
 }

@@ -16,37 +16,41 @@ use tokio::time::{sleep, timeout};
 
 use crate::Shared;
 use crate::limits::{READING_CONCURRENCY, READING_WAIT};
-use crate::members::{Part, ask_cluster, ask_workers};
+use crate::members::{Part, Question, ask_cluster, ask_workers};
 
 type Choices = BTreeMap<ClientId, SubscriptionChoice>;
 
-pub(crate) async fn answer(shared: &Shared, wanted: Subscriptions) -> Result<Part, Response> {
-    let limit = wanted.count;
-    let wanted = Subscriptions { count: limit + 1, ..wanted };
-    let mut found = Subscribers::new(&wanted);
-    let ask = |answer| AdminRequest::Subscriptions { wanted: wanted.clone(), answer };
-    ask_workers(shared, ask).await?.into_iter().flatten().for_each(|subscribed| found.add(subscribed));
-    let ask = |answer| ClusterRequest::AbsentSubscribers { wanted: wanted.clone(), answer };
-    ask_cluster(shared, ask).await?.into_iter().for_each(|subscribed| found.add(subscribed));
+impl Question for Subscriptions {
+    const NAME: &str = "subscriptions";
 
-    let found = found.into_list();
-    let topic = if let SubscriptionsOf::Topic(topic) = &wanted.of { Some(topic) } else { None };
-    let (connected, absent) = tokio::join!(
-        judge_connected(shared, choices(&found, true, topic), topic),
-        judge_absent(shared, choices(&found, false, topic), topic),
-    );
-    // One item of the list stands for all subscriptions of a client that match the topic.
-    let key = |client_id: &ClientId, filter: Option<&Arc<str>>| {
-        (client_id.clone(), filter.filter(|_| topic.is_none()).cloned())
-    };
-    let mut judged = BTreeMap::<_, Vec<_>>::new();
-    for one in connected.into_iter().chain(absent) {
-        judged.entry(key(&one.client_id, Some(&one.filter))).or_default().push(one);
+    async fn answer(self, shared: &Arc<Shared>) -> Result<Part, Response> {
+        let limit = self.count;
+        let wanted = Subscriptions { count: limit + 1, ..self };
+        let mut found = Subscribers::new(&wanted);
+        let ask = |answer| AdminRequest::Subscriptions { wanted: wanted.clone(), answer };
+        ask_workers(shared, ask).await?.into_iter().flatten().for_each(|subscribed| found.add(subscribed));
+        let ask = |answer| ClusterRequest::AbsentSubscribers { wanted: wanted.clone(), answer };
+        ask_cluster(shared, ask).await?.into_iter().for_each(|subscribed| found.add(subscribed));
+
+        let found = found.into_list();
+        let topic = if let SubscriptionsOf::Topic(topic) = &wanted.of { Some(topic) } else { None };
+        let (connected, absent) = tokio::join!(
+            judge_connected(shared, choices(&found, true, topic), topic),
+            judge_absent(shared, choices(&found, false, topic), topic),
+        );
+        // One item of the list stands for all subscriptions of a client that match the topic.
+        let key = |client_id: &ClientId, filter: Option<&Arc<str>>| {
+            (client_id.clone(), filter.filter(|_| topic.is_none()).cloned())
+        };
+        let mut judged = BTreeMap::<_, Vec<_>>::new();
+        for one in connected.into_iter().chain(absent) {
+            judged.entry(key(&one.client_id, Some(&one.filter))).or_default().push(one);
+        }
+        let items = found
+            .iter()
+            .map(|one| shown(one, judged.remove(&key(&one.client_id, one.filter.as_ref())).unwrap_or_default()));
+        Ok(Part::of(items.collect(), limit))
     }
-    let items = found
-        .iter()
-        .map(|one| shown(one, judged.remove(&key(&one.client_id, one.filter.as_ref())).unwrap_or_default()));
-    Ok(Part::of(items.collect(), limit))
 }
 
 fn choices(found: &[Subscribed], connected: bool, topic: Option<&Arc<str>>) -> Choices {
@@ -99,7 +103,7 @@ async fn judge_session(
 
 /// `judged` is empty if the client has come or gone meanwhile, or if the time was too short.
 fn shown(found: &Subscribed, mut judged: Vec<JudgedSubscription>) -> Subscription {
-    // A node of release 0.5 takes a client whose `filter` is a shared one for nothing but a member.
+    // A plain filter comes first, since it says more: a shared one may give the message to another member.
     judged.sort_by_key(|one| shared_filter(&one.filter).is_some());
     let widest = judged.iter().map(|one| &one.reading).min_by_key(|reading| match reading {
         Reading::Allowed => 0,

@@ -89,15 +89,6 @@ async fn a_wrong_declaration_names_the_field_and_changes_nothing() {
 }
 
 #[tokio::test]
-async fn a_cluster_before_version_4_has_no_queues_and_says_how_to_get_them() {
-    let cluster = QueueCluster::start(None).await;
-    cluster.queues().is_before_version_4 = true;
-    assert_eq!(cluster.ok("GET", "", "").await, json!({ "queues": [] }));
-    cluster.refuses("PUT /orders", ORDERS, 409, "ctl finalize").await;
-    cluster.refuses("DELETE /orders", "", 404, "no message queue").await;
-}
-
-#[tokio::test]
 async fn figures_are_merged_and_never_of_some_partitions_only() {
     let cluster = with_orders().await;
     for (index, members, seconds_until_full) in [(0, 2, Some(90)), (1, 3, None), (2, 1, Some(40))] {

@@ -1,7 +1,8 @@
-//! What members of older and newer releases answer.
+//! What members of other releases answer.
 
 use mqtt_admin_api::clients;
 use mqtt_admin_api::subscriptions::{Subscription, User};
+use mqtt_cluster::node::retained::RetainedRequest;
 use mqtt_frontend::client_log::{self, Happened, LastDisconnect};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
@@ -24,7 +25,7 @@ async fn beside(answers: Value) -> std::net::SocketAddr {
                         answers.get(name).map(|items| json!({ "items": items, "cut": false }).to_string().into());
                     let _ = answer.send(vec![MemberAnswer { name: "other".to_owned(), answer: part }]);
                 }
-                ClusterRequest::SessionQueues(request) => sessions::answer(request, Default::default()),
+                ClusterRequest::SessionQueues(request) => sessions::answer(request),
                 _ => {}
             }
         }
@@ -45,30 +46,6 @@ async fn get(address: std::net::SocketAddr, path: &str) -> Value {
 }
 
 #[tokio::test]
-async fn what_a_member_of_release_0_2_does_not_count_is_null() {
-    let address = beside(json!({
-        "clients": [{
-            "client_id": "pump", "user": null, "address": "192.0.2.7:4000", "listener": "mqtt://0.0.0.0:1883", "protocol": 4,
-            "persistent": true, "session_expiry_seconds": 60, "subscriptions": 1, "waiting": 0,
-        }],
-        "session": [{
-            "client_id": "pump", "connected": true, "session_expiry_seconds": 60, "subscriptions": 1, "queued_messages": 2,
-            "queued_bytes": 3, "oldest_message_at_ms": 5, "dropped_messages": 0, "waits_for": "delivery", "queue_class": null,
-        }],
-        "refusals": [{
-            "at_ms": 7, "event": "refused", "client_id": "pump", "user": "", "address": "192.0.2.7", "listener": "mqtt://0.0.0.0:1883",
-            "version": "3.1.1", "reason_code": 134, "why": "wrong password", "topic": "", "times": 2,
-        }],
-    }))
-    .await;
-    let known = get(address, "client?client_id=pump").await;
-    let (client, session, refusal) = (&known["client"], &known["session"], &known["refusals"][0]);
-    assert_eq!((&client["node"], client.get("messages_received")), (&"other".into(), Some(&Value::Null)), "{known}");
-    assert_eq!((&session["node"], &session["queued_messages"]), (&"other".into(), &2.into()), "{known}");
-    assert_eq!((&refusal["nodes"], &refusal["times"]), (&json!(["other"]), &2.into()), "{known}");
-}
-
-#[tokio::test]
 async fn an_unknown_key_of_a_member_is_ignored_and_an_unreadable_answer_is_missing() {
     let address = beside(json!({
         "users": [{ "user": "ann", "connections": 2, "zone": "a" }],
@@ -78,6 +55,71 @@ async fn an_unknown_key_of_a_member_is_ignored_and_an_unreadable_answer_is_missi
     let users = json!({ "users": [{ "user": "ann", "connections": 2 }], "next": null, "missing": [] });
     assert_eq!(get(address, "users").await, users);
     assert_eq!(get(address, "clients").await, json!({ "clients": [], "next": null, "missing": ["other"] }));
+}
+
+/// Questions as release 0.7 sends them, and whether this node has an item for them.
+const QUESTIONS: [(&str, bool); 21] = [
+    (r#""node""#, true),
+    (r#"{"auth":"sources"}"#, false),
+    (r#"{"ban_count":{"kind":"user","value":"ann"}}"#, true),
+    (r#"{"clients":{"after":"","search":"","client_id":null,"limit":1}}"#, false),
+    (r#"{"connections_of":["ann"]}"#, false),
+    (r#"{"disconnect":"a"}"#, false),
+    (r#"{"monitoring":"facts"}"#, true),
+    (r#"{"monitoring":{"keep":[]}}"#, true),
+    (r#"{"presence":{"state":null,"search":"","after":null,"limit":1}}"#, true),
+    (r#"{"proofs":{"after":{"process":0,"number":0},"checksums":[],"follows":false}}"#, true),
+    (r#"{"rebalance":"count"}"#, true),
+    (r#"{"refusals":{"client_id":null,"address":"192.0.2.7","limit":1}}"#, false),
+    (r#"{"session":"a"}"#, true),
+    (r#"{"sessions":{"absent":{"left_before_ms":1,"client_id":"*","counts_all":true}}}"#, true),
+    (r#"{"shared_groups":{"after":"","limit":1}}"#, false),
+    (r#"{"subscriptions":{"of":{"client":"a"},"after":"","count":1}}"#, false),
+    (r#"{"topics":{"topic":"a"}}"#, true),
+    (r#"{"trace":{"wanted":{"client_id":"a","filter":null},"after":{}}}"#, false),
+    (r#"{"traffic":{"last_disconnect":"a"}}"#, false),
+    (r#"{"traffic":{"refusals":{"wanted":{"search":"a"},"limit":1}}}"#, false),
+    (r#"{"users":{"after":"","limit":1}}"#, false),
+];
+
+#[tokio::test]
+async fn each_question_of_the_previous_release_is_answered_and_an_unknown_one_is_not() {
+    let (channels, cluster) = api::channels();
+    let mut channels = channels.for_test(named());
+    let (found, mut inquiries) = mpsc::channel(1);
+    tokio::spawn(async move {
+        while let Some(request) = channels.next_request().await {
+            match request {
+                ClusterRequest::AnswerMembers(to) => found.send(to).await.unwrap(),
+                ClusterRequest::SessionQueues(request) => sessions::answer(request),
+                ClusterRequest::SharedGroups { count, answer, .. } => drop(answer.send(SharedGroups::new("", count))),
+                ClusterRequest::AbsentSubscribers { answer, .. } => drop(answer.send(Vec::new())),
+                ClusterRequest::LedRetained(RetainedRequest::Presence { answer, .. }) => drop(answer.send(Vec::new())),
+                _ => {}
+            }
+        }
+    });
+    tokio::spawn(serve(None, state(cluster, Vec::new(), None)));
+    let inquiries = inquiries.recv().await.unwrap();
+    let has_items = async |question: &'static str| {
+        let (answer, wait) = oneshot::channel();
+        inquiries.send(api::Inquiry { question: question.into(), answer }).await.unwrap();
+        let part: Value = serde_json::from_slice(&wait.await.ok()?).unwrap();
+        Some(!part["items"].as_array().unwrap().is_empty())
+    };
+    for unknown in [r#""weather""#, r#"{"traffic":"weather"}"#, "{"] {
+        assert_eq!(has_items(unknown).await, None, "{unknown}");
+    }
+    for (question, expected) in QUESTIONS {
+        assert_eq!(has_items(question).await, Some(expected), "{question}");
+    }
+}
+
+#[test]
+fn a_question_is_sent_under_its_name_and_one_without_content_as_only_that() {
+    assert_eq!(members::encode(&figures::OwnFigures), r#""node""#);
+    assert_eq!(members::encode(&monitoring::MemberQuestion::Facts), r#"{"monitoring":"facts"}"#);
+    assert_eq!(members::encode(&crate::sessions::StoredSessionOf("a".to_owned())), r#"{"session":"a"}"#);
 }
 
 /// Members send these types as they are, and the node that asks reads them as those of the API, which would drop a new field.

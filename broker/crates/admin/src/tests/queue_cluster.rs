@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
 use std::sync::MutexGuard;
 
-use mqtt_cluster::node::api::{QueueError, QueueRequest};
+use mqtt_cluster::node::api::QueueRequest;
 use mqtt_model::cluster_version::ClusterVersion;
 use mqtt_runtime::mutex::lock;
 use mqtt_shard::Outcome;
@@ -31,7 +31,6 @@ pub(super) struct Queues {
     /// So many further answers say that the routes are missing.
     pub unrouted: usize,
     pub outboxes_are_full: bool,
-    pub is_before_version_4: bool,
     pub changes: Vec<(u16, Change)>,
     reads: usize,
 }
@@ -47,7 +46,7 @@ impl QueueCluster {
     pub(super) async fn start(token: Option<&str>) -> QueueCluster {
         let (channels, cluster) = api::channels();
         let recoveries = serde_json::from_str(r#"[{"number": 1, "at_ms": 0, "given_up": [], "shards": []}]"#).unwrap();
-        let mut channels = channels.for_test(Status { cluster_version: ClusterVersion::V4, recoveries, ..healthy() });
+        let mut channels = channels.for_test(Status { recoveries, ..healthy() });
         let queues = Arc::<Mutex<Queues>>::default();
         let asked = queues.clone();
         tokio::spawn(async move {
@@ -108,14 +107,11 @@ impl Queues {
     }
 
     fn answer(&mut self, request: QueueRequest) {
-        let too_old = QueueError::Version(ClusterVersion::V3);
         match request {
-            QueueRequest::Catalog(answer) if self.is_before_version_4 => answer.send(Err(too_old)).unwrap(),
-            QueueRequest::Declare(_, answer) if self.is_before_version_4 => answer.send(Err(too_old)).unwrap(),
             QueueRequest::Catalog(answer) => answer.send(Ok(self.catalog.clone())).unwrap(),
             QueueRequest::Declare(declaration, answer) => {
                 let name = declaration.name.clone();
-                let declaration = declaration.for_version(ClusterVersion::V4).unwrap();
+                let declaration = declaration.for_version(ClusterVersion::V8).unwrap();
                 let declared = self.catalog.declare(declaration, 0xab, 0).map(|_| self.catalog.queues[&name].clone());
                 self.follow_catalog();
                 answer.send(declared.map_err(Into::into)).unwrap();

@@ -1,7 +1,6 @@
 //! The answers about sessions' queues, compared with their schemas.
 
 use mqtt_cluster::node::api::{LedSessions, LedSuspensions, Peek, SessionRequest, SuspensionRequest};
-use mqtt_model::cluster_version::ClusterVersion;
 use mqtt_shard::{AbsentSessions, ListedSession, Outcome, PeekedMessage, QueuedId, Removal, SuspendedSubscription};
 use serde_json::{Value, json};
 
@@ -10,7 +9,7 @@ use super::*;
 const ID: &str = "h7-00000000000000ab";
 
 /// A node that leads all shards but the fourth. The session `a` has two messages.
-pub(super) fn answer(request: SessionRequest, version: ClusterVersion) {
+pub(super) fn answer(request: SessionRequest) {
     let listed = |client_id: &str| ListedSession { stored: stored_session(client_id), expires_at_ms: Some(9_000) };
     let id = QueuedId::parse(ID).unwrap();
     match request {
@@ -40,7 +39,6 @@ pub(super) fn answer(request: SessionRequest, version: ClusterVersion) {
         SessionRequest::Suspensions(request) => answer_about_suspensions(request),
         SessionRequest::Rights(_, _, answer) => answer.send(None).unwrap(),
         SessionRequest::DeleteAbsent(sessions, answer) => answer.send(sessions.len()).unwrap(),
-        SessionRequest::Remove(_, _, answer) if version < ClusterVersion::V4 => answer.send(Err(version)).unwrap(),
         SessionRequest::Remove(_, Removal::All, answer) => answer.send(Ok(Outcome::Done)).unwrap(),
         SessionRequest::Remove(_, Removal::First(wanted), answer) => {
             answer.send(Ok(Outcome::Dropped(wanted.is_none_or(|wanted| wanted == id).into()))).unwrap();
@@ -75,7 +73,7 @@ fn answer_about_suspensions(request: SuspensionRequest) {
 
 #[tokio::test]
 async fn suspensions_end_only_for_a_named_session_or_user_whose_shards_have_all_answered() {
-    let address = start(Status { cluster_version: ClusterVersion::V8, ..healthy() }, None).await;
+    let address = start(healthy(), None).await;
     let (_, page) = ask(address, "GET /api/v1/suspensions?limit=1&user=without-leader", "").await;
     let page: Value = serde_json::from_str(&page).unwrap();
     assert_eq!((&page["next"], &page["missing"]), (&json!("a\0x"), &json!(["shard 3"])));
@@ -87,7 +85,7 @@ async fn suspensions_end_only_for_a_named_session_or_user_whose_shards_have_all_
 
 #[tokio::test]
 async fn the_answers_about_the_queues_of_sessions_are_as_described() {
-    let address = start(Status { cluster_version: ClusterVersion::V4, ..healthy() }, None).await;
+    let address = start(healthy(), None).await;
     let call = async |request: &str| {
         let (code, body) = ask(address, &request.replacen(" /", " /api/v1/", 1), "").await;
         (code, serde_json::from_str::<Value>(&body).unwrap_or_default())
@@ -118,14 +116,11 @@ async fn the_answers_about_the_queues_of_sessions_are_as_described() {
     ] {
         assert_eq!(call(request).await.0, code, "{request}");
     }
-
-    let (code, body) = ask(start(healthy(), None).await, "POST /api/v1/session/purge?client_id=a", "").await;
-    assert!(code == 409 && body.contains("ctl finalize"), "{body}");
 }
 
 #[tokio::test]
 async fn absent_sessions_are_deleted_only_by_a_clear_request_that_all_shards_answer() {
-    let address = start(Status { cluster_version: ClusterVersion::V5, ..healthy() }, None).await;
+    let address = start(healthy(), None).await;
     for method in ["GET", "DELETE"] {
         for (query, code) in [
             ("absent_seconds=0&client_id=a*&as_of=7", 200),
@@ -139,8 +134,6 @@ async fn absent_sessions_are_deleted_only_by_a_clear_request_that_all_shards_ans
             assert_eq!(answered, code, "{method} {query}: {body}");
         }
     }
-    let older = start(Status { cluster_version: ClusterVersion::V4, ..healthy() }, None).await;
-    assert_eq!(ask(older, "DELETE /api/v1/absent-sessions?absent_seconds=1", "").await.0, 409);
 }
 
 #[tokio::test]

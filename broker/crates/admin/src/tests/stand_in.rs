@@ -107,17 +107,9 @@ pub(super) async fn start_beating(
                         _ => Err(LeaveError::Unknown),
                     });
                 }
-                ClusterRequest::Sessions { after, count, answer } => {
-                    let stored = ["a", "b", "c"].into_iter().filter(|client_id| **client_id > *after);
-                    let sessions = stored.take(count).map(stored_session).collect();
-                    let _ = answer.send(SessionList { sessions, missing: vec![ShardId(3)] });
-                }
                 ClusterRequest::AskMembers { question, answer } => {
                     let _ = answer.send(other_members(&question));
                 }
-                ClusterRequest::AnswerMembers(_) | ClusterRequest::MessageQueues(_) => {}
-                ClusterRequest::Bans(_) | ClusterRequest::Users(_) | ClusterRequest::AskMember { .. } => {}
-                ClusterRequest::Backup(..) | ClusterRequest::Restore(..) | ClusterRequest::SentRestore(..) => {}
                 ClusterRequest::Finalize(answer) => {
                     let _ = answer.send(Err(api::FinalizeError::Unreachable { name: "mqtt-2".into() }));
                 }
@@ -133,7 +125,7 @@ pub(super) async fn start_beating(
                     groups.add("$share/g/a", &"away".into(), false, 7);
                     let _ = answer.send(groups);
                 }
-                ClusterRequest::SessionQueues(request) => sessions::answer(request, version),
+                ClusterRequest::SessionQueues(request) => sessions::answer(request),
                 ClusterRequest::EndSession { client_id, answer } => {
                     let _ = answer.send(client_id == "a");
                 }
@@ -170,6 +162,7 @@ pub(super) async fn start_beating(
                 }
                 ClusterRequest::BeginAnew(answer) => answer.send(Err("a peer belongs to a cluster".into())).unwrap(),
                 ClusterRequest::Drain { .. } | ClusterRequest::Stop(_) => {}
+                _ => {}
             }
         }
     });

@@ -31,9 +31,6 @@ pub(crate) fn run(asked: &CtlArguments, brokers: &[AdminClient], wanted: &UserIm
     let text = read_input(&wanted.file, FILE_BYTES_MAX)?;
     let mut contents = user_file::read(&text, &options(wanted)).with_context(|| file.to_string())?;
     let sender = Sender::open(brokers, wanted.replace)?;
-    if contents.has_default_access() {
-        sender.require_default_role()?;
-    }
     contents.notes.iter().for_each(|words| note!("{}", printable(words)));
     let roles = contents.take_results_of_roles(sender.roles(&contents.roles)?);
     let generated =

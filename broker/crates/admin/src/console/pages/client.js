@@ -108,7 +108,6 @@ function connection(client, user) {
     ["Protocol", PROTOCOLS.get(client.protocol)],
     ["Waiting", count(client.waiting, "message")],
   ];
-  if (client.connected_at_ms === null) return [...basics, ["Traffic", "Unknown: its node runs an older release."]];
   return [
     ...basics,
     ["Keep alive", client.keep_alive_seconds ? duration(client.keep_alive_seconds) : "Off"],

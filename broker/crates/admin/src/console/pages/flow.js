@@ -103,11 +103,11 @@ function drawing({ topic, subscribers, more_subscribers, queues, missing: silent
 
 /** @param {Subscriber} subscriber */
 function toSubscriber(subscriber) {
-  const { client_id, connected, filter, filters, qos, backlog, access, why } = subscriber;
+  const { client_id, connected, filter, filters, qos, backlog, why } = subscriber;
   const remarks = [
     ...(filters.length ? filters : [{ filter, qos }]).map((one) => [one.filter && [text(one.filter), ", "], `QoS ${one.qos}`]),
     backlog !== null && `Backlog ${number(backlog)}`,
-    access !== "allowed" && text(why ?? "its node runs an older release", 300),
+    why && text(why, 300),
   ];
   return step("Subscriber", [clientLink(client_id), !connected && quiet(" (offline)"), " ", accessBadge(subscriber)],
     remarks.map((remark) => remark && h("div", {}, remark)), [], access === "allowed");

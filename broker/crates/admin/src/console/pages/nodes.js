@@ -97,7 +97,7 @@ function holdings({ nodes }) {
     ["Other", (of) => of.other_bytes],
   ];
   const rows = nodes.flatMap(({ node, outlook }) => (outlook?.contents ? [{ node, contents: outlook.contents }] : []));
-  if (!rows.length) return quiet("No node tells this. It needs a store, and cluster version 6.");
+  if (!rows.length) return quiet("No node tells this. It needs a store.");
   const largest = (/** @type {Contents} */ { largest_holders: holders }) =>
     holders.map(({ kind, name, bytes }) => h("small", {}, `${kind.replace("_", " ")} ${name} (${size(bytes)})`));
   const names = ["Node", ...kinds.map(([name]) => name), "Largest holders"];

@@ -172,11 +172,11 @@ function deleteAbandoned(selection, found) {
   });
 }
 
-/** @returns {Promise<Policy | null>} Null unless the cluster can have long queues and answers. */
+/** @returns {Promise<Policy | null>} Null unless the cluster answers. */
 async function readPolicy() {
   /** @type {Cluster | null} */
   const cluster = await read("cluster").catch(() => null);
-  return cluster && cluster.cluster_version >= 4 && cluster.by_majority ? read("queues") : null;
+  return cluster?.by_majority ? read("queues") : null;
 }
 
 /**

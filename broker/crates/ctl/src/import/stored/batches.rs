@@ -8,12 +8,10 @@ use std::time::Duration;
 
 use anyhow::{Result, ensure};
 use mqtt_admin_api::Request;
-use mqtt_admin_api::cluster::get_cluster;
 use mqtt_admin_api::roles::{RoleBatch, RoleSettings, import_roles};
 use mqtt_admin_api::stored_users::{
     BatchResults, Changed, UserBatch, UserQuery, UserSettings, import_stored_users, list_stored_users,
 };
-use mqtt_model::cluster_version::ClusterVersion;
 use mqtt_shard::users::CHANGES_MAX;
 use serde::Serialize;
 use tokio::time::Instant;
@@ -45,15 +43,6 @@ impl Sender<'_> {
     pub(super) fn open(brokers: &[AdminClient], replace: bool) -> Result<Sender<'_>> {
         brokers[0].ask(list_stored_users(&UserQuery { limit: Some(1), ..UserQuery::default() }))?;
         Ok(Sender { brokers, replace, current: AtomicUsize::new(0) })
-    }
-
-    /// A broker of release 0.6 would store the default role and never ask it.
-    pub(super) fn require_default_role(&self) -> Result<()> {
-        let number = self.brokers[0].ask(get_cluster())?.cluster_version;
-        let version = u8::try_from(number).ok().and_then(ClusterVersion::from_number).unwrap_or(ClusterVersion::NEWEST);
-        let advice = version.upgrade_advice(ClusterVersion::has_default_role);
-        ensure!(version.has_default_role(), "nothing is imported, because the file's defaultACLAccess needs {advice}");
-        Ok(())
     }
 
     pub(super) fn roles(&self, roles: &[(usize, RoleSettings)]) -> Result<Results> {
