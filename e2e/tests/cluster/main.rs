@@ -282,6 +282,9 @@ static TESTS: &[Test] = &[
     Test("the_previous_release_is_upgraded", ROLL, 1800, Local, |on| {
         Box::pin(upgrade::the_previous_release_is_upgraded(&on.cluster))
     }),
+    Test("an_older_release_is_stopped_and_migrated", ROLL, 1800, Local, |on| {
+        Box::pin(upgrade::an_older_release_is_stopped_and_migrated(&on.cluster))
+    }),
 ];
 
 fn main() -> ExitCode {

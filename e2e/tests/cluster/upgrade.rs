@@ -1,6 +1,7 @@
-//! The upgrade from the previous release under load: operator and brokers forward, both back, forward again, and finalized.
+//! The upgrade from the previous release under load: operator and brokers forward, both back, forward again, and finalized. And that
+//! from an older release, which needs a stop.
 //!
-//! `UPGRADE_FROM` names another release than the last. `e2e/releases/images` builds its images, with its name as their tag.
+//! `UPGRADE_FROM` names another older release than 0.6. `e2e/releases/images` builds the images of a release, with its name as their tag.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -13,6 +14,7 @@ use mqtt_e2e::demo;
 use mqtt_e2e::documents::blocks;
 use mqtt_e2e::installation::{Installation, NAMESPACE, OPERATOR_NAMESPACE, root};
 use mqtt_e2e::resource::Resource;
+use mqtt_e2e::service::Endpoint;
 use mqtt_e2e::wait::{self, seen};
 use mqtt_test_support::releases::{CLUSTER_VERSION, Release};
 use serde_json::{Value, json};
@@ -23,7 +25,7 @@ use super::TRAFFIC_DEADLINE;
 const ROLL_DEADLINE: Duration = Duration::from_secs(300);
 
 pub(crate) async fn the_previous_release_is_upgraded(cluster: &Cluster) -> Result<()> {
-    let release = std::env::var("UPGRADE_FROM").map_or_else(|_| Release::last(), |name| Release::named(&name));
+    let release = Release::last();
     let [previous_version, version] = [release.cluster_version, CLUSTER_VERSION].map(Value::from);
     let (repository, tag) = cluster.image("mqtt-broker");
     let (previous_image, image) = (format!("{repository}:{}", release.name), format!("{repository}:{tag}"));
@@ -56,14 +58,10 @@ pub(crate) async fn the_previous_release_is_upgraded(cluster: &Cluster) -> Resul
     roll_to(&image).await?;
     has_cluster_version(&broker, &previous_version).await?;
     roll_to(&previous_image).await?;
-    if !release.has_long_queues() {
-        allow_owner_changes(cluster).await?;
-    }
     let rollback = ["rollback", "mqtt-operator", "1", "--namespace", OPERATOR_NAMESPACE, "--wait"];
     cluster.helm(rollback).deadline(ROLL_DEADLINE).output().await?;
-    // The operator of 0.2 reports no cluster version, which shows once a change has made it write the status.
     broker.patch(&json!({ "upgrade": { "finalize": "Automatic" } })).await?;
-    has_cluster_version(&broker, if release.name == "0.2" { &Value::Null } else { &previous_version }).await?;
+    has_cluster_version(&broker, &previous_version).await?;
     broker.available(3, TRAFFIC_DEADLINE).await?;
 
     upgrade_operator(cluster, tag).await?;
@@ -74,6 +72,35 @@ pub(crate) async fn the_previous_release_is_upgraded(cluster: &Cluster) -> Resul
         let events = ["get", "events", "-n", NAMESPACE, "--field-selector=reason=Finalized", "-o", "name"];
         ensure!(!cluster.kubectl(events).output().await?.is_empty(), "no Event says that the upgrade is finalized");
     }
+
+    ledger.more(200, TRAFFIC_DEADLINE).await.context("after the finalization")?;
+    balances(ledger).await
+}
+
+pub(crate) async fn an_older_release_is_stopped_and_migrated(cluster: &Cluster) -> Result<()> {
+    let release = Release::named(std::env::var("UPGRADE_FROM").as_deref().unwrap_or("0.6"));
+    let (repository, tag) = cluster.image("mqtt-broker");
+    let installation = Installation::on(cluster);
+    let broker = installation.resource();
+    install_previous(cluster, release, &format!("{repository}:{}", release.name)).await?;
+    let ledger = Ledger::start(installation.endpoint().await?, demo::light_load("migration"), TRAFFIC_DEADLINE).await?;
+    ledger.more(200, TRAFFIC_DEADLINE).await?;
+    let template = async || anyhow::Ok(broker.owned("statefulset").await?[0]["spec"]["template"].take());
+    let before = (broker.pod_identities().await?, template().await?);
+
+    upgrade_operator(cluster, tag).await?;
+    broker.says("Degraded", "True", "BrokersTooOld", ROLL_DEADLINE).await?;
+    broker.patch(&json!({ "image": format!("{repository}:{tag}"), "upgrade": { "finalize": "Manual" } })).await?;
+    broker.says("Degraded", "True", "BrokersTooOld", TRAFFIC_DEADLINE).await?;
+    ledger.more(200, TRAFFIC_DEADLINE).await.context("while the cluster is left alone")?;
+    ensure!((broker.pod_identities().await?, template().await?) == before, "the new image has reached the old cluster");
+
+    broker.patch(&json!({ "replicas": 0 })).await?;
+    broker.says("Progressing", "False", "Stopped", ROLL_DEADLINE).await?;
+    broker.patch(&json!({ "replicas": 3 })).await?;
+    broker.available(3, ROLL_DEADLINE).await?;
+    has_cluster_version(&broker, &json!(8)).await?;
+    ledger.more(200, TRAFFIC_DEADLINE).await.context("after the migration")?;
     if !release.has_long_queues() {
         wait::until("an Event says that the stored limits of queues are lifted", TRAFFIC_DEADLINE, async || {
             let events = ["get", "events", "-n", NAMESPACE, "--field-selector=reason=QueuesLimited"];
@@ -83,7 +110,12 @@ pub(crate) async fn the_previous_release_is_upgraded(cluster: &Cluster) -> Resul
         .await?;
     }
 
-    ledger.more(200, TRAFFIC_DEADLINE).await.context("after the finalization")?;
+    broker.patch(&json!({ "upgrade": { "finalize": "Automatic", "settleSeconds": 5 } })).await?;
+    has_cluster_version(&broker, &CLUSTER_VERSION.into()).await?;
+    balances(ledger).await
+}
+
+async fn balances(ledger: Ledger<Endpoint>) -> Result<()> {
     let balance = ledger.settle(TRAFFIC_DEADLINE).await?;
     println!("{balance}");
     ensure!(balance.kept(), "the ledger does not balance: {balance}");
@@ -108,7 +140,7 @@ async fn ports(broker: &Resource<'_>) -> Result<BTreeSet<String>> {
     Ok(ports)
 }
 
-/// Replaces what the demo has installed with the previous release's definitions, operator and three brokers.
+/// Replaces what the demo has installed with an earlier release's definitions, operator and three brokers.
 async fn install_previous(cluster: &Cluster, release: Release, image: &str) -> Result<()> {
     let installation = Installation::on(cluster);
     installation.delete().await?;
@@ -149,15 +181,6 @@ async fn install_previous(cluster: &Cluster, release: Release, image: &str) -> R
         .apply(&json!({ "image": image, "listeners": listeners, "persistence": persistence, "resources": resources }))
         .await?;
     broker.available(3, ROLL_DEADLINE).await
-}
-
-/// Before release 0.3, the operator gives `NAME-user` an owner again. Like OpenShift, this cluster demands the right to delete it for that.
-async fn allow_owner_changes(cluster: &Cluster) -> Result<()> {
-    let role = ["create", "role", "rollback", "-n", NAMESPACE, "--verb=delete", "--resource=secrets"];
-    cluster.kubectl(role).output().await?;
-    let operator = format!("--serviceaccount={OPERATOR_NAMESPACE}:mqtt-operator");
-    let binding = ["create", "rolebinding", "rollback", "-n", NAMESPACE, "--role=rollback", &operator];
-    cluster.kubectl(binding).output().await.map(drop)
 }
 
 /// Runs the commands of the manual.
