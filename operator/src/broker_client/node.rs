@@ -6,7 +6,7 @@ use mqtt_admin_api::node::{self, StorageState};
 #[derive(Clone, Debug, PartialEq)]
 #[cfg_attr(test, derive(Default))]
 pub struct Node {
-    /// Whether its volume holds nothing of any cluster; an older version can't say.
+    /// Whether its volume holds nothing of any cluster.
     pub empty: Option<bool>,
     /// Whether it has left its cluster for good: it serves nobody any more.
     pub left: bool,
@@ -14,13 +14,13 @@ pub struct Node {
     pub not_ready: String,
     /// Whether its cluster awaits or receives a backup, and serves nobody until it has it.
     pub restoring: bool,
-    /// Where it has its state; an older version doesn't say.
+    /// Where it has its state.
     pub engine: Engine,
     /// Whether its volume accepts writes.
     pub storage: Storage,
-    /// How full its store is; an older version doesn't say.
+    /// How full its store is.
     pub space: Option<Space>,
-    /// What happens when its store is full; an older version doesn't say.
+    /// What happens when its store is full.
     pub outlook: Option<node::Outlook>,
     /// Its publishers that wait for room, if there are any.
     pub waiting: Option<node::Waiting>,
@@ -28,7 +28,7 @@ pub struct Node {
     pub memory_scarce: bool,
     /// The session that has last lost a message to its full queue, if that was lately.
     pub last_overflow: Option<node::Overflow>,
-    /// What it has found about its certificates, refused connections and its probe; an older version doesn't say.
+    /// What it has found about its certificates, refused connections and its probe.
     pub faults: Vec<node::Fault>,
 }
 

@@ -102,7 +102,7 @@ pub(crate) async fn count(verdicts: &Verdicts, broker: &ValidBroker, observed: &
     let ready = observed.ready_brokers();
     let addresses: Vec<IpAddr> = ready.values().copied().collect();
     let counted = match context.brokers.connections_by_user(&addresses, &token).await {
-        // One that serves clients has yet to answer, or is of an older version: the numbers would be too small.
+        // One that serves clients has yet to answer: the numbers would be too small.
         Ok(UserConnections { missing, .. }) if missing.iter().any(|name| ready.contains_key(name)) => return,
         Ok(counted) => Some(counted.by_user),
         Err(error) => {

@@ -153,10 +153,14 @@ impl Status {
     fn cluster_version(&self) -> String {
         match self.cluster {
             Cluster { initialised: false, .. } => String::new(),
-            Cluster { cluster_version: version @ ..CLUSTER_VERSION_MIN, .. } => format!(
-                "cluster version: {version}; it rises to {CLUSTER_VERSION_MIN} by itself when all members run this release, and nobody is \
-                 served until then\n"
-            ),
+            Cluster { cluster_version: version @ ..CLUSTER_VERSION_MIN, cluster_version_max: max, .. }
+                if max > CLUSTER_VERSION_MIN =>
+            {
+                format!(
+                    "cluster version: {version}; it rises to {CLUSTER_VERSION_MIN} by itself when all members run this release, and this node \
+                 serves nobody until then\n"
+                )
+            }
             Cluster { cluster_version: version, cluster_version_max: max, .. } if version < max => format!(
                 "cluster version: {version}; once all nodes are upgraded, `mqtt-broker ctl finalize` raises it to {max}\n"
             ),

@@ -34,7 +34,7 @@ pub(crate) const CONFIG_FILE: &str = "config.yaml";
 /// Name of the file with the names of the brokers whose state is in the database. Pods read it that are made while brokers move.
 pub(super) const NODES_FILE: &str = "in-database";
 /// Name of the file with the size of a store, which a directory or PostgreSQL can't tell. Brokers look for it beside their
-/// configuration and follow it while they run; older ones ignore it.
+/// configuration and follow it while they run.
 pub(crate) const SIZE_FILE: &str = "storage-size";
 /// Mount path of the ConfigMap.
 pub(crate) const CONFIG_DIR: &str = "/etc/mqtt-broker/config";

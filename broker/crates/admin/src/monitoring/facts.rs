@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use axum::Json;
 use axum::extract::State;
+use mqtt_admin_api::cluster::CLUSTER_VERSION_MIN;
 use mqtt_admin_api::monitoring::{self, Finding};
 use mqtt_admin_api::node::{Fault, Outlook, Waiting};
 use mqtt_cluster::control::status::{Stage, Status};
@@ -39,6 +40,8 @@ pub(super) struct Facts {
     pub backlogs: Vec<u64>,
     /// The time by the cluster's clock.
     pub cluster_ms: u64,
+    /// The node that was asked has older data, which is raised once all members run this release.
+    pub awaits_migration: bool,
 }
 
 /// What a node knows of itself.
@@ -138,7 +141,9 @@ pub(super) async fn health(State(shared): State<Arc<Shared>>) -> Json<monitoring
     let named = |(name, facts): (String, NodeFacts)| (if name.is_empty() { node.clone() } else { name }, facts);
     let nodes = answers.given.into_iter().map(named).collect();
     let backlogs = points.iter().filter_map(|point| point.queued_messages).collect();
-    Json(judge(&Facts { node, nodes, missing: answers.missing, backlogs, cluster_ms: shared.node.clock.cluster_ms() }))
+    let (status, cluster_ms) = (shared.node.cluster.status.borrow().clone(), shared.node.clock.cluster_ms());
+    let awaits_migration = status.cluster != 0 && u32::from(status.cluster_version.number()) < CLUSTER_VERSION_MIN;
+    Json(judge(&Facts { node, nodes, missing: answers.missing, backlogs, cluster_ms, awaits_migration }))
 }
 
 impl NodeFacts {

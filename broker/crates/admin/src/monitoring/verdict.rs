@@ -103,7 +103,13 @@ fn without_majority(facts: &Facts) -> (Vec<NodeHealth>, Vec<Finding>) {
     let mut nodes: Vec<NodeHealth> = all.map(|(name, state)| NodeHealth { name: name.clone(), state }).collect();
     nodes.sort_by(|left, right| left.name.cmp(&right.name));
     let (name, own) = (&facts.node, facts.nodes.get(&facts.node));
-    let finding = if facts.missing.len() * 2 >= nodes.len() {
+    let finding = if facts.awaits_migration {
+        // The silent members may be serving under their release, and a recovery is refused.
+        let what = format!("{name} is not ready: {}.", own.map_or("", |own| &own.not_ready));
+        let next_step =
+            "Start all members with this release. To take a roll back, start the earlier release on this node again.";
+        Finding::new("not_ready", Critical, what, next_step).on(name)
+    } else if facts.missing.len() * 2 >= nodes.len() {
         let silent = facts.missing.join(", ");
         let what = format!(
             "No majority: {name} gets no answer from {silent}. It refuses clients; sessions, queues and retained messages are unknown."

@@ -47,6 +47,7 @@ async fn a_declaration_gets_its_defaults_waits_for_ready_and_can_be_sent_again()
         "bytes_max": null, "overflow": "refuse", "keep": {"seconds": null, "bytes": null},
         "groups": [{
             "name": "g", "order": "topic", "ack_timeout_seconds": 30, "prefetch": 32, "deliveries_max": 5, "dead_letter_queue": null,
+            "adaptive_prefetch": true,
         }],
     });
     assert_eq!((&queue["declaration"], &queue["ready"], &queue["reason"]), (&declaration, &json!(true), &Value::Null));

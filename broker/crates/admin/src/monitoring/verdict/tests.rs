@@ -68,6 +68,15 @@ fn without_a_majority_nothing_is_known_and_the_silent_are_named() {
 }
 
 #[test]
+fn a_node_with_older_data_says_what_it_waits_for_and_advises_no_recovery() {
+    let mut facts = Facts { awaits_migration: true, ..silence(healthy("abc", |_| ()), "bc") };
+    facts.nodes.insert("a".into(), NodeFacts { not_ready: "missing: b, c".into(), ..NodeFacts::default() });
+    let verdict = judge(&facts);
+    assert_eq!((kinds(&verdict).1, &*verdict.summary), (vec!["not_ready"], "a is not ready: missing: b, c."));
+    assert!(verdict.findings[0].next_step.starts_with("Start all members with this release"));
+}
+
+#[test]
 fn one_lost_node_is_a_warning_and_its_shards_count_only_once_others_lead_them() {
     let just_now = judge(&silence(healthy("abc", |_| ()), "c"));
     assert_eq!(

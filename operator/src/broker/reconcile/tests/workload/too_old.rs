@@ -75,7 +75,7 @@ async fn no_edit_reaches_a_running_cluster_and_its_status_names_both_ways() {
 
     stage.server.insert(USER, json!(*user("ann", "{}")));
     settle(&mut stage).await;
-    assert_eq!(written(&stage), ["mqttusers/ann/status"]);
+    assert_eq!(written(&stage), [""; 0]);
     assert_eq!(stage.server.get(USER).unwrap()["status"]["conditions"][0]["reason"], "BrokersTooOld");
 }
 
