@@ -209,6 +209,7 @@ fn admin_api(
         .route("/api/v1/node", get(told(node)))
         .route("/api/v1/reload", get(told(reload)))
         .route("/api/v1/users", get(told(connected)))
+        .route("/api/v1/refusals", get(async || Json(json!({"refusals": [], "next": null, "missing": []}))))
         .route("/api/v1/config/check", post(check))
 }
 
