@@ -15,7 +15,7 @@ use std::sync::Arc;
 
 use mqtt_model::cluster_version::ClusterVersion;
 use mqtt_model::flow::Amount;
-use mqtt_model::message::{Message, MessageView};
+use mqtt_model::message::{Message, MessageView, QoS, WILL_SERIAL};
 use mqtt_model::presence;
 use mqtt_model::trie::{self, LevelMap, Topic};
 
@@ -259,7 +259,9 @@ impl Shard {
                     Full::Everything => &mut self.refused_retained_full,
                     Full::Share => &mut self.refused_retained_share,
                 };
-                *count += 1;
+                let comes_again =
+                    exceeded == Some(Limit::Store) && message.qos > QoS::AtMostOnce && message.serial != WILL_SERIAL;
+                *count += u64::from(!(comes_again && self.step.version.has_lossless_space()));
                 Outcome::Refused(exceeded.unwrap_or(Limit::Own).refusal(RETAINED, self.step.version))
             }
         }

@@ -26,7 +26,10 @@ impl Outlook {
         let are_many = largest_bytes < session_bytes / FEW_SESSIONS_MAX as u64
             || holders.iter().filter(|holder| holder.kind == HolderKind::Session).count() > FEW_SESSIONS_MAX;
         match (kind, argument(name)) {
-            _ if are_many => ("delete the sessions that nobody uses", "session prune --absent-for 1d".to_owned()),
+            _ if are_many => (
+                "delete the sessions that have been away for a time of your choice",
+                "session prune --absent-for 1d".to_owned(),
+            ),
             (HolderKind::Session, Some(id)) => ("delete a session that nobody needs", format!("session end {id}")),
             (HolderKind::MessageQueue, Some(name)) => ("give up a queue's messages", format!("queue purge {name}")),
             (HolderKind::RetainedMessages, _) => ("find retained messages to delete", "retained".to_owned()),

@@ -138,7 +138,8 @@ impl Shard {
             return Outcome::Refused(Refusal::Quota);
         }
         let has_room = self.has_room_for(message.size());
-        if is_lossless && !(has_room && self.may_lease(node, &message)) {
+        let has_space = || has_room && self.has_room_for_lease(Some(&fallback), message.size());
+        if is_lossless && !(has_space() && self.may_lease(node, &message)) {
             let encoded = EncodedMessage::from(message.clone().with_recipient(fallback.clone()));
             let outcome = self.store_for(&fallback, &encoded, &encoded.view(), Assurance::None, effects);
             self.refusals.note_outcome(requester, &outcome, &self.step, || Flow::of_copy(&message));

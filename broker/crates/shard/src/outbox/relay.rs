@@ -48,6 +48,9 @@ impl Shard {
             (&message.publisher, &message.topic, QoS::ExactlyOnce),
             Target::Exchanges,
         );
+        let lacks_room_for_lease = self.step.version.has_lossless_space()
+            && fanout.recipients.iter().any(|(to, _)| matches!(to, Some(Destination::LeaseHolder(_))))
+            && !self.has_room_for_lease(None, message.size());
         let Some(session) = held(&mut self.sessions, &client_id, epoch) else { return Some(Outcome::Stale) };
         if session.durable.exchanges.get(&packet_id).is_some_and(|exchange| !exchange.is_repeated_by(&message)) {
             abandon(&session.durable.exchanges.remove(&packet_id), effects);
@@ -72,6 +75,7 @@ impl Shard {
         if (is_new && session.durable.exchanges.len() >= limits::SESSION_EXCHANGES_MAX)
             || self.traffic.bytes() + bytes > limits::SHARD_OUTBOX_BYTES_MAX
             || follows_refusal
+            || lacks_room_for_lease
         {
             let flow = Flow::of_exchange(&message.publisher, &message.topic).filter(|_| !follows_refusal);
             self.refusals.remember(Path::FromNode(requester.0), flow, requester.1, &self.step);

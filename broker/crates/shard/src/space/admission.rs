@@ -125,7 +125,7 @@ impl Shard {
         let limits = self.space.holder_limits.as_ref().filter(|_| self.space.applies);
         limits.is_some_and(|limits| self.retained.lasting_bytes() as u64 >= limits.retained_bytes_max)
             && !message.topic.starts_with("$SYS/")
-            && !self.may_replace_from_reserve(message, None)
+            && !self.may_retain_from_reserve(message, None)
             && (self.retained.grows_by(message) || faults::has(Bug::RefuseReplacements))
     }
 }

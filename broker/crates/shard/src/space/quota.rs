@@ -191,7 +191,7 @@ impl Shard {
         let is_full = |limits: &QuotaLimits| self.retained.quotas.bytes(number) >= limits.retained_bytes_max;
         let exceeds = self.space.quotas.limits(number).is_some_and(is_full)
             && self.retained.grows_by(message)
-            && !self.may_replace_from_reserve(message, Some(number));
+            && !self.may_retain_from_reserve(message, Some(number));
         exceeds.then_some(number)
     }
 

@@ -10,8 +10,10 @@ use mqtt_model::cluster_version::ClusterVersion;
 use mqtt_model::identity::ClientId;
 use mqtt_model::message::{Message, MessageView, WILL_SERIAL};
 use mqtt_model::presence;
+use mqtt_model::shared_subscription::Member;
 use serde::{Deserialize, Serialize};
 
+use super::Admitted;
 use super::holders::{HolderLimits, Scope};
 use crate::limits;
 use crate::message_queue::PartitionId;
@@ -21,9 +23,6 @@ use crate::state_machine::Shard;
 
 /// What a connected reader may have from the reserve, however full the store is.
 pub const READER_BYTES_MIN: u64 = 1 << 10;
-
-/// A reader borrows from a store while its queue has less than one part in so many of what is left of the reserve.
-const READER_PARTS: u64 = 8;
 
 /// Deletions of retained messages leave one part in so many of the limit to wills and presence events.
 const WILLS_ONLY_PARTS: u64 = 64;
@@ -141,16 +140,38 @@ impl Shard {
             return self.space.holder_limits(quota).is_some_and(|holders| holders.keeps_up(session, bytes));
         };
         if self.step.version.has_lossless_space() && quota.is_none() {
-            // The whole queue counts, so that clients which connect and acknowledge nothing leave most of the reserve to others.
-            let bytes_max = reserves.loan_bytes_max.div_ceil(READER_PARTS);
             return self.restrictions.is_reading(session)
-                && is_within(session.durable.queue.bytes() as u64, bytes, bytes_max);
+                && self.is_reader_share(None, session.durable.queue.bytes(), bytes);
         }
         let bytes_max = match self.queues.policy().limits(session.class).overflow {
             Overflow::DropOldest => reserves.loan_bytes_max,
             Overflow::DropNewest | Overflow::Refuse => reserves.protected_loan_bytes_max,
         };
         self.restrictions.is_reading(session) && is_within(self.space.reserves.owed_bytes(session), bytes, bytes_max)
+    }
+
+    /// Whether a reader that has so many bytes may get more from the reserve. Its share of a store's falls with the square of what is
+    /// left, so that clients which acknowledge nothing leave some to others, however many come.
+    fn is_reader_share(&self, quota: Option<usize>, held_bytes: usize, bytes: usize) -> bool {
+        let Some(left_bytes) = self.reserves(quota).map(|reserves| u128::from(reserves.loan_bytes_max)) else {
+            return true;
+        };
+        let store = self.space_limits().filter(|_| quota.is_none());
+        let share_bytes = store.map_or(left_bytes, |of| left_bytes.pow(2).div_ceil(of.store_bytes.max(1).into()));
+        is_within(held_bytes as u64, bytes, share_bytes.min(left_bytes) as u64)
+    }
+
+    /// Whether there is room for a further lease to a member of a shared subscription. It may end in the queue of its fallback, so the
+    /// two count as one reader.
+    pub(crate) fn has_room_for_lease(&self, fallback: Option<&str>, bytes: usize) -> bool {
+        let fallback = fallback.and_then(Member::parse).and_then(|member| self.sessions.get(member.client_id));
+        let Some(session) = fallback else { return self.is_reader_share(None, self.leases.bytes(), bytes) };
+        let held_bytes = self.leases.bytes() + session.durable.queue.bytes();
+        match self.find_room(&session.client_id, bytes) {
+            Ok(Admitted::WithinLimits) => true,
+            Ok(Admitted::OnLoan) => self.is_reader_share(None, held_bytes, bytes),
+            Err((_, quota)) => self.is_reader_share(quota, held_bytes, bytes),
+        }
     }
 
     /// Whether the groups of a partition all have readers, and the reserve of a quota or of the store has room for so many bytes.
@@ -183,7 +204,7 @@ impl Shard {
     pub(crate) fn overdue_loan(&self, session: &Session) -> Option<(u64, u64)> {
         let Loan { since_ms, .. } = *self.space.reserves.loans.get(&session.client_id)?;
         let is_overdue = (session.holder.is_none() || self.step.now_ms > since_ms + limits::LOAN_TIMEOUT_MS)
-            && self.find_room(&session.client_id, 0) != Ok(super::Admitted::WithinLimits);
+            && self.find_room(&session.client_id, 0) != Ok(Admitted::WithinLimits);
         is_overdue.then(|| (since_ms, self.space.reserves.owed_bytes(session)))
     }
 
@@ -215,14 +236,15 @@ impl Shard {
         })
     }
 
-    /// Whether a small will may replace a retained message although those of a quota or of the store are full. A device would otherwise
-    /// stay "online", because "offline" is longer.
-    pub(super) fn may_replace_from_reserve(&self, message: &Message, quota: Option<usize>) -> bool {
+    /// Whether a will is retained although the retained messages of a quota or of the store are full. A device would otherwise stay
+    /// "online". Before cluster version 9, only a small one is, and only in place of another.
+    pub(super) fn may_retain_from_reserve(&self, message: &Message, quota: Option<usize>) -> bool {
+        let is_small_replacement =
+            || message.size() <= limits::SMALL_WILL_BYTES_MAX && self.retained.contains(&message.topic);
         let by_version_6 = || self.space.holder_limits(quota).is_some_and(|holders| !holders.is_limit_exceeded());
         message.serial == WILL_SERIAL
-            && message.size() <= limits::SMALL_WILL_BYTES_MAX
+            && (self.step.version.has_lossless_space() || is_small_replacement())
             && self.is_below_will_ceiling(quota, Claim::Will).unwrap_or_else(by_version_6)
-            && self.retained.contains(&message.topic)
     }
 
     /// The holder's size with the message and `is_exhausted` decide for the quota or the store while that has no reserves.

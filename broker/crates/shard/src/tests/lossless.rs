@@ -2,6 +2,7 @@
 
 use mqtt_model::cluster_version::ClusterVersion;
 use mqtt_model::message::EncodedMessage;
+use mqtt_model::shared_subscription::{Kind, Member};
 
 use super::holders::{as_will, limit, roomy, short};
 use super::replicas::{Replicas, numbered};
@@ -9,7 +10,7 @@ use super::*;
 use crate::message_queue::{Catalog, Declaration, GroupDeclaration, PartitionAddress, PartitionId, QueueCommand};
 use crate::refusal_cause::{Refuser, find_full_holder};
 use crate::space::SpaceCommand;
-use crate::space::holders::Scope;
+use crate::space::holders::{HolderLimits, Scope};
 use crate::space::reserve::Reserves;
 
 const MIB: u64 = 1 << 20;
@@ -212,14 +213,50 @@ fn k14_a_client_that_acknowledges_nothing_leaves_most_of_the_reserve_to_other_re
     let mut replicas = replicas(QueuePolicy::unlimited());
     ["backlog", "empty"].into_iter().for_each(|client_id| replicas.leave_subscribed(client_id, client_id));
     fill_to(&mut replicas, "backlog", 3);
-    limit(&mut replicas, short(1));
-    let reserves = Reserves { loan_bytes_max: 8 * MIB, protected_loan_bytes_max: 8 * MIB, ..Reserves::default() };
-    replicas.say(NODE_A, Command::SetReserves(Scope::Store, reserves.into()));
+    leave_to_readers(&mut replicas, 8 * MIB);
     for client_id in ["backlog", "empty"] {
         replicas.connect(client_id);
         fill_to(&mut replicas, client_id, 30);
         assert_eq!(length(&replicas, client_id), 3, "{client_id}");
     }
+}
+
+#[test]
+fn k14_leases_that_a_member_returns_do_not_grow_a_full_queue_without_end() {
+    let mut replicas = replicas(QueuePolicy::unlimited());
+    replicas.leave_subscribed("away", "$share/g/t");
+    leave_to_readers(&mut replicas, 8 * MIB);
+    let member = |kind, client_id| Member { subscription: "$share/g/t", kind, client_id }.text();
+    let message = message("t", &"x".repeat(400_000)).with_recipient(member(Kind::Ephemeral, "visitor"));
+    for number in 1..=10 {
+        let lease = Command::LeaseOut { message: message.clone(), to: NODE_B, fallback: member(Kind::Offline, "away") };
+        let outcome = replicas.say(NODE_B, lease.clone());
+        assert_eq!(outcome, if number <= 3 { Outcome::Stored(1) } else { full("away", Limit::Store) }, "{number}");
+        replicas.say(NODE_B, Command::HeardRefusal(Flow::of_command(&lease).unwrap(), u64::MAX));
+        replicas.say(NODE_B, Command::EndLoans { done: Vec::new(), returned: vec![number] });
+    }
+}
+
+#[test]
+fn k7_a_will_is_retained_on_a_full_store_and_a_message_that_waits_is_no_drop() {
+    let mut replicas = replicas(QueuePolicy::unlimited());
+    let (limits, holders) = short(1);
+    limit(&mut replicas, (limits, HolderLimits { retained_bytes_max: 0, ..holders }));
+    let reserves = Reserves { will_ceiling_bytes: MIB, ..Reserves::default() };
+    replicas.say(NODE_A, Command::SetReserves(Scope::Store, reserves.into()));
+    let message = Message::new(MessageFields { retain: true, ..message("t", &"x".repeat(3_000)).into_fields() });
+    let mut retain = |origin, message| replicas.say(origin, Command::Retain { message, publisher_epoch: 0 });
+    assert!(matches!(retain(NODE_A, message.clone()), Outcome::Refused(Refusal::Full(_))));
+    assert_eq!(retain(NODE_B, as_will(message)), Outcome::Stored(0));
+    assert_eq!(replicas.leader.refused_retained_full, 0);
+}
+
+/// Makes a store of 64 MiB full for all queues, with so much left of the reserve of readers.
+fn leave_to_readers(replicas: &mut Replicas, bytes: u64) {
+    let (limits, holders) = short(0);
+    limit(replicas, (crate::space::Limits { store_bytes: 64 * MIB, ..limits }, holders));
+    let reserves = Reserves { loan_bytes_max: bytes, protected_loan_bytes_max: bytes, ..Reserves::default() };
+    replicas.say(NODE_A, Command::SetReserves(Scope::Store, reserves.into()));
 }
 
 /// Offers so many messages of 400 kB.

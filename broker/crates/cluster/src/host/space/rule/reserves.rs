@@ -1,7 +1,7 @@
 //! What lies beyond the share of every holder. Pure.
 //!
 //! When nothing is free, small holders share one more step. The reserve of wills and presence events follows, and then that of connected
-//! readers, who may also use what is left of the first. A store ends about a step later, so it sets a part of its limit aside for all that.
+//! readers, who may also use half of the first. A store ends about a step later, so it sets a part of its limit aside for all that.
 
 use mqtt_shard::limits::{QUEUE_SHARE_BYTES_MIN, UNLIMITED};
 use mqtt_shard::space::reserve::Reserves;
@@ -24,8 +24,7 @@ impl Rule<'_> {
         if self.kind == ScopeKind::Store { self.limit / SET_ASIDE_PARTS } else { 0 }
     }
 
-    /// The reserves while so much is free for holders. A reader may borrow as much as is left, so one
-    /// that never repays takes half.
+    /// The reserves while so much is free for holders.
     pub(super) fn reserves(&self, free: i64, is_short: bool) -> Reserves {
         let overdue_bytes = self.overdue_bytes();
         let (will_parts, reader_bytes) = match self.kind {
@@ -34,10 +33,9 @@ impl Rule<'_> {
         };
         let will_bytes = self.limit / will_parts;
         let of_wills = self.step() + will_bytes;
-        // Clients that leave keep what they have borrowed. So that they cannot use up the reserve of wills, their loans close up to half of it.
-        let closed_bytes = overdue_bytes + overdue_bytes.min(will_bytes / 2);
-        let loan_bytes_max =
-            (of_wills + reader_bytes).saturating_add_signed(free.min(free.max(0) - closed_bytes as i64));
+        // Readers may never repay, so half of the reserve of wills is closed to them.
+        let of_readers = of_wills - will_bytes / 2 + reader_bytes;
+        let loan_bytes_max = of_readers.saturating_add_signed(free.min(free.max(0) - overdue_bytes as i64));
         // A message queue borrows a step at most, and leaves most of the reserve of readers to sessions.
         let of_partition = loan_bytes_max.saturating_sub(reader_bytes).min(self.step());
         let will_ceiling_bytes = (of_wills + overdue_bytes.min(reader_bytes)).saturating_add_signed(free);
