@@ -28,20 +28,20 @@ fn golden_bytes_of_shard_snapshots() {
         fill(&mut shard);
         let snapshot = shard.snapshot().to_bytes().to_vec();
         let mut samples = vec![("Shard".to_owned(), snapshot.clone())];
-        if version.has_long_queues() {
+        if version >= ClusterVersion::V4 {
             samples.push(("Backlogs".to_owned(), with_backlogs(version).snapshot().to_bytes().to_vec()));
         }
-        if version.has_presence() {
+        if version >= ClusterVersion::V5 {
             samples.push(("Presence".to_owned(), with_presence(version).snapshot().to_bytes().to_vec()));
         }
-        if version.has_read_rules() {
+        if version >= ClusterVersion::V6 {
             samples.push(("ReadRules".to_owned(), with_read_rules(version).snapshot().to_bytes().to_vec()));
             samples.push(("Rejections".to_owned(), with_rejections(version).snapshot().to_bytes().to_vec()));
         }
-        if version.has_stored_users() {
+        if version >= ClusterVersion::V7 {
             samples.push(("Users".to_owned(), with_users(version).snapshot().to_bytes().to_vec()));
         }
-        if version.has_suspended_subscriptions() {
+        if version >= ClusterVersion::V8 {
             samples.push(("Suspension".to_owned(), with_suspension(version).snapshot().to_bytes().to_vec()));
         }
         golden::check_lines(&format!("shard-snapshot-{}", snapshot[0]), samples.clone(), |bytes| {
@@ -165,7 +165,7 @@ fn with_backlogs(version: ClusterVersion) -> Shard {
 /// Clients that are online, within their delay and waiting for their CONNACK, and the events that are due.
 fn with_presence(version: ClusterVersion) -> Shard {
     // The sample of version 5 was recorded without `SetVersion`.
-    let mut shard = if version.has_presence_shares() { at_version(version) } else { Shard::default() };
+    let mut shard = if version >= ClusterVersion::V6 { at_version(version) } else { Shard::default() };
     let (user, address) = (Some("ann".into()), Some("192.0.2.7:4711".into()));
     let peer = Peer { user, address, offline_delay_seconds: 30, offline_expiry_seconds: 60 };
     for (slot, client_id) in (0..).zip(["online", "taken", "taken"]) {
@@ -180,7 +180,7 @@ fn with_presence(version: ClusterVersion) -> Shard {
             user: None,
         };
         let command = PresenceCommand::Open(open, peer.clone());
-        let command = if version.has_client_events() {
+        let command = if version >= ClusterVersion::V7 {
             let details = Details { node: "a".into(), port: 1883, protocol_level: 5, ..Details::default() };
             Command::PresenceWithEvents(Box::new(WithEvents { command, details }))
         } else {

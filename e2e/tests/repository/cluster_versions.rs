@@ -19,9 +19,7 @@ fn sources() -> Vec<PathBuf> {
             files.push(path);
         }
     }
-    files.retain(|file| {
-        !file.ends_with("cluster_version/capabilities.rs") && !file.ends_with("released/cluster_version.rs")
-    });
+    files.retain(|file| !file.ends_with("capabilities.rs"));
     files
 }
 

@@ -120,7 +120,7 @@ fn refusal(failure: BanFailure) -> Response {
     let status = match failure {
         BanFailure::Refused(BanError::Invalid(_)) => StatusCode::BAD_REQUEST,
         BanFailure::Refused(BanError::Unknown) => StatusCode::NOT_FOUND,
-        BanFailure::Refused(BanError::Full) | BanFailure::Version(_) => StatusCode::CONFLICT,
+        BanFailure::Refused(BanError::Full) => StatusCode::CONFLICT,
         BanFailure::Unavailable => StatusCode::SERVICE_UNAVAILABLE,
     };
     refuse(status, &failure.to_string())

@@ -189,7 +189,7 @@ impl From<QueueError> for Failure {
     fn from(error: QueueError) -> Failure {
         let status = match error {
             QueueError::Refused(CatalogError::Invalid(_)) => StatusCode::BAD_REQUEST,
-            QueueError::Refused(CatalogError::Conflict(_)) | QueueError::Version(_) => StatusCode::CONFLICT,
+            QueueError::Refused(CatalogError::Conflict(_)) => StatusCode::CONFLICT,
             QueueError::Unavailable => StatusCode::SERVICE_UNAVAILABLE,
         };
         Failure(status, error.to_string())

@@ -3,6 +3,7 @@
 //! Deliberately absent: links, clocks, and the thread that carries out the decisions.
 
 pub(super) mod bootstrap;
+mod capabilities;
 pub mod fitness;
 pub(super) mod leases;
 pub(super) mod placement;

@@ -10,6 +10,7 @@ use mqtt_model::queue_segment::{Segment, SegmentRead};
 use mqtt_model::state_machine::{Image, StateMachine};
 
 use crate::command::*;
+use crate::legacy::Capabilities;
 use crate::limits;
 use crate::message_queue::QueueCommand;
 use crate::presence::Reason;

@@ -12,6 +12,7 @@ use mqtt_model::message::MessageView;
 use serde::{Deserialize, Serialize};
 
 use crate::command::{Command, Effect};
+use crate::legacy::Capabilities;
 use crate::limits::{BROADCAST_BATCH, BROADCASTS_PENDING_MAX};
 use crate::queue::stored::Stored;
 use crate::receivers::{Match, Receivers};

@@ -1,7 +1,8 @@
 //! Rules that only older cluster versions use; `message_queue/legacy.rs` has those of message queues.
 //!
-//! They must not change: a replica applies the log of such a cluster beside replicas of an earlier release, and has to reach their state.
+//! They must not change: a replica that applies the log of such a cluster has to reach the state that others have in their snapshots.
 
+mod capabilities;
 pub(crate) mod disk_budget;
 mod equal_share;
 pub(crate) mod forgotten;
@@ -14,3 +15,5 @@ pub(crate) mod scaled_reserves;
 mod shares;
 pub(crate) mod short_queues;
 pub(crate) mod sweep;
+
+pub(crate) use self::capabilities::Capabilities;

@@ -49,6 +49,7 @@ pub(crate) use self::record::{PartitionRecord, QueuesRecord, SweepRecord};
 use crate::backlog::sealing::Candidates;
 use crate::backup::StoredRecord;
 use crate::command::{Effect, Outcome, Refusal};
+use crate::legacy::Capabilities;
 use crate::outbox::Requester;
 use crate::queue::stored::{Outline, Stored};
 use crate::queue::{Cause, QueueTotals, Queued};

@@ -26,6 +26,7 @@ pub use self::payload::{Payload, State};
 pub use self::publishing::Routed;
 
 use crate::command::{Close, Command, Effect, Holder, Open, Outcome, Refusal};
+use crate::legacy::Capabilities;
 use crate::limits;
 use crate::outbox::Requester;
 use crate::snapshot::Reader;

@@ -8,6 +8,7 @@ use mqtt_model::message::{EncodedMessage, MessageView, QoS};
 use mqtt_model::shared_subscription::Member;
 
 use crate::command::{Effect, Outcome, Refusal};
+use crate::legacy::Capabilities;
 use crate::legacy::other_receivers::{OtherReceiver, ReceiverSearch};
 use crate::limits::QUEUE_ENTRY_BYTES;
 use crate::message_queue::PartitionAddress;

@@ -4,6 +4,7 @@
 //! that it sent to other shards or accepted from them. So all its numbers resume above all earlier ones, and a destination accepts the
 //! first new number as the next. A message in flight may arrive twice, but no new message is mistaken for a duplicate.
 
+use crate::legacy::Capabilities;
 use crate::state_machine::Shard;
 
 /// How many numbers there are between two recoveries: more than are ever given.

@@ -15,6 +15,7 @@ use serde::{Deserialize, Serialize};
 use siphasher::sip::SipHasher13;
 
 use crate::command::{Command, Outcome};
+use crate::legacy::Capabilities;
 use crate::limits::{REFUSAL_MEMORY_MS, REFUSED_FLOWS_MAX};
 use crate::outbox::Requester;
 use crate::steps::Step;

@@ -24,6 +24,7 @@ pub use self::listing::{
 pub(crate) use self::records::RestrictionsDraft;
 use self::withholding::Stop;
 use crate::command::{Command, Effect, Evicted, Outcome, Owner};
+use crate::legacy::Capabilities;
 use crate::legacy::read_rules::SessionReadRules;
 use crate::presence::Reason;
 use crate::session::Session;

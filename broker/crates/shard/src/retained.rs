@@ -22,6 +22,7 @@ use mqtt_model::trie::{self, LevelMap, Topic};
 use self::entry::{RetainedEntry, RetainedView};
 use self::offline_states::OfflineStates;
 use crate::command::{Outcome, Refusal, Sender};
+use crate::legacy::Capabilities;
 use crate::limits;
 use crate::refusal_cause::{Limit, RETAINED};
 use crate::shares::{Full, Shares};

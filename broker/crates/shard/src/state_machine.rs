@@ -12,6 +12,7 @@ use mqtt_model::spill_buffer::SpillBuffer;
 use crate::backup::restore::Restore;
 use crate::broadcasts::Broadcasts;
 use crate::command::{ClientEpoch, Delivery, Effect, Numbered};
+use crate::legacy::Capabilities;
 use crate::limits;
 use crate::matching::Matching;
 use crate::message_queue::MessageQueues;

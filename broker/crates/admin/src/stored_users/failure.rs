@@ -45,7 +45,6 @@ impl From<UserFailure> for Failure {
     fn from(failure: UserFailure) -> Failure {
         match failure {
             UserFailure::Invalid { why, .. } => Failure::Invalid(why),
-            UserFailure::Version(_) => Failure::Conflict(failure.to_string()),
             UserFailure::Unavailable => Failure::unavailable(failure),
         }
     }

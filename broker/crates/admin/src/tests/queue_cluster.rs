@@ -5,7 +5,6 @@ use std::net::SocketAddr;
 use std::sync::MutexGuard;
 
 use mqtt_cluster::node::api::QueueRequest;
-use mqtt_model::cluster_version::ClusterVersion;
 use mqtt_runtime::mutex::lock;
 use mqtt_shard::Outcome;
 use mqtt_shard::message_queue::{
@@ -111,7 +110,6 @@ impl Queues {
             QueueRequest::Catalog(answer) => answer.send(Ok(self.catalog.clone())).unwrap(),
             QueueRequest::Declare(declaration, answer) => {
                 let name = declaration.name.clone();
-                let declaration = declaration.for_version(ClusterVersion::V8).unwrap();
                 let declared = self.catalog.declare(declaration, 0xab, 0).map(|_| self.catalog.queues[&name].clone());
                 self.follow_catalog();
                 answer.send(declared.map_err(Into::into)).unwrap();

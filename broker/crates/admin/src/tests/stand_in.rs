@@ -88,7 +88,6 @@ pub(super) async fn start_beating(
 ) -> (std::net::SocketAddr, Arc<std::sync::atomic::AtomicU64>) {
     let (channels, cluster) = api::channels();
     let heartbeat = cluster.heartbeat.clone();
-    let version = status.cluster_version;
     let mut channels = channels.for_test(status);
     tokio::spawn(async move {
         while let Some(request) = channels.next_request().await {
@@ -97,8 +96,7 @@ pub(super) async fn start_beating(
                     let _ = answer.send(Ok(set.unwrap_or_default()));
                 }
                 ClusterRequest::SetQueues { policy, answer } => {
-                    let _ =
-                        answer.send(policy.for_version(version).map_err(|error| CatalogError::Conflict(error).into()));
+                    let _ = answer.send(Ok(policy));
                 }
                 ClusterRequest::Leave { name, answer, .. } => {
                     let _ = answer.send(match name.as_str() {

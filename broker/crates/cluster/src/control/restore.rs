@@ -2,6 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
+use crate::control::capabilities::Capabilities;
 use crate::control::state::{Control, ControlAnswer};
 
 /// The restore that a cluster was bootstrapped for.

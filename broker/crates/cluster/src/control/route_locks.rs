@@ -6,6 +6,7 @@
 use mqtt_model::identity::ShardId;
 use serde::{Deserialize, Serialize};
 
+use crate::control::capabilities::Capabilities;
 use crate::control::state::{Control, ControlAnswer};
 
 /// A change of the locks.

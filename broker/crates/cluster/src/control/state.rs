@@ -12,6 +12,7 @@ use mqtt_shard::message_queue::{Catalog, CatalogError, Declaration, QueueId};
 use mqtt_shard::{QueuePolicy, policy_record};
 use serde::{Deserialize, Serialize};
 
+use crate::control::capabilities::Capabilities;
 use crate::control::queue_file::{QueueEdit, WrittenKeys};
 use crate::control::recovery::{Recovery, Survivor};
 use crate::control::restore::{Restore, RestoreStep};

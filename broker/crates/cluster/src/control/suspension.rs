@@ -8,6 +8,7 @@ use mqtt_model::identity::{ConnectionId, NodeIncarnation};
 use mqtt_shard::Evicted;
 use serde::{Deserialize, Serialize};
 
+use crate::control::capabilities::Capabilities;
 use crate::control::state::{Control, ControlAnswer};
 use crate::limits::REVOKED_CONNECTIONS_MAX;
 

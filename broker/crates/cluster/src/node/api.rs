@@ -172,7 +172,7 @@ pub enum ClusterRequest {
         /// Receives the result.
         answer: oneshot::Sender<Result<(), LeaveError>>,
     },
-    /// Sets the limits of the session queues as far as the cluster version allows, and answers with those in force.
+    /// Sets the limits of the session queues, and answers with those in force.
     SetQueues {
         /// The limits.
         policy: QueuePolicy,
@@ -531,11 +531,6 @@ pub enum QueueError {
     /// The catalog refuses the change.
     #[error(transparent)]
     Refused(#[from] CatalogError),
-    /// The cluster has a version without message queues.
-    #[error(
-        "message queues need {}", .0.upgrade_advice(ClusterVersion::has_message_queues)
-    )]
-    Version(ClusterVersion),
     /// No majority has answered, or another change came in between.
     #[error("no majority of the cluster has answered; try again")]
     Unavailable,

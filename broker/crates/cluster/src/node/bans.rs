@@ -6,7 +6,6 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::{join, join_all};
-use mqtt_model::cluster_version::ClusterVersion;
 use mqtt_shard::ban::{Ban, BanChange, BanError, BanKind};
 use tokio::sync::oneshot;
 use tokio::time::{sleep, timeout};
@@ -42,11 +41,6 @@ pub enum BanFailure {
     /// The control group refuses the change.
     #[error(transparent)]
     Refused(#[from] BanError),
-    /// The cluster has a version without bans.
-    #[error(
-        "bans need {}", .0.upgrade_advice(ClusterVersion::has_bans)
-    )]
-    Version(ClusterVersion),
     /// No majority has answered; a change may still take effect.
     #[error(
         "no majority of the cluster has answered; `mqtt-broker ctl status` names the nodes to start, then try again"

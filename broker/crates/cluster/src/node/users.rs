@@ -13,7 +13,6 @@ use std::fmt;
 use std::sync::Arc;
 use std::time::Duration;
 
-use mqtt_model::cluster_version::ClusterVersion;
 use mqtt_model::identity::ShardId;
 use mqtt_model::users::cache::{HashSamples, UserCache, Watched};
 use mqtt_shard::users::{CHANGES_MAX, Change, Entry, Key, Outcome, Page, Search};
@@ -44,9 +43,6 @@ pub enum UserFailure {
         /// Its fault, with the remedy.
         why: String,
     },
-    /// The cluster has a version without stored users.
-    #[error("stored users need {}", .0.upgrade_advice(ClusterVersion::has_stored_users))]
-    Version(ClusterVersion),
     /// A change may still take effect.
     #[error("a shard or a node has not answered; see `mqtt-broker ctl status`, and repeat the request")]
     Unavailable,

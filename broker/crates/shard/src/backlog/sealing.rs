@@ -13,6 +13,7 @@ use super::Backlog;
 use super::extents::covering;
 use super::run::{Contents, Details, Expiry, Run, Slot};
 use super::segments::SegmentIo;
+use crate::legacy::Capabilities;
 use crate::limits;
 use crate::queue::{Account, QueueTotals, Queued};
 

@@ -16,6 +16,7 @@ use crate::backlog::run::Item;
 use crate::backlog::segments::SegmentTable;
 use crate::backlog::{Backlog, Part};
 use crate::command::{Command, Entry, Numbered};
+use crate::legacy::Capabilities;
 use crate::message_queue::Catalog;
 use crate::presence::PresenceCommand;
 use crate::retained::entry::RetainedEntry;

@@ -13,6 +13,7 @@ use serde::{Deserialize, Serialize};
 
 use super::record::{BroadcastRecord, Receiver, Record, SessionRecord};
 use crate::command::Effect;
+use crate::legacy::Capabilities;
 use crate::limits;
 use crate::outbox::{Digest, Exchange};
 use crate::queue::Queued;

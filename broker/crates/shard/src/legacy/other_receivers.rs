@@ -6,6 +6,7 @@ use std::sync::Arc;
 use mqtt_model::cluster_version::ClusterVersion;
 use serde::{Deserialize, Serialize};
 
+use crate::legacy::Capabilities;
 use crate::queue_policy::Overflow;
 use crate::space::{NoRoom, Space};
 use crate::state_machine::Shard;

@@ -9,6 +9,7 @@ use mqtt_model::message::QoS;
 use serde::{Deserialize, Serialize};
 
 use super::relief::{Goal, Shrink};
+use crate::legacy::Capabilities;
 use crate::queue_policy::Overflow;
 use crate::session::{Session, SessionPlace};
 use crate::space::holders::Scope;

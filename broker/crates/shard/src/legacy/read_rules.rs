@@ -10,6 +10,7 @@ use mqtt_model::identity::ClientId;
 use mqtt_model::read_rules::{ReadRules, RuleList};
 
 use crate::command::Outcome;
+use crate::legacy::Capabilities;
 use crate::restrictions::Restrictions;
 use crate::session::Session;
 

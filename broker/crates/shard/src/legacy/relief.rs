@@ -10,6 +10,7 @@ use mqtt_model::identity::ClientId;
 use mqtt_model::message::QoS;
 
 use crate::command::{Effect, Owner};
+use crate::legacy::Capabilities;
 use crate::legacy::short_queues;
 use crate::limits;
 use crate::queue::overflow::droppable_from;

@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 
 use mqtt_model::identity::ClientId;
 
+use crate::legacy::Capabilities;
 use crate::limits;
 use crate::queue::SessionQueues;
 use crate::queue::sweep::RunSweep;

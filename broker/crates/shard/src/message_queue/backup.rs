@@ -11,6 +11,7 @@ use super::metadata::{Origin, reason_in};
 use super::partition::Partition;
 use crate::backlog::run::Item;
 use crate::backup::{PartitionRecord, Piece, Record, StoredRecord};
+use crate::legacy::Capabilities;
 use crate::limits::PAST_HISTORIES_MAX;
 
 impl Partition {

@@ -10,6 +10,7 @@ use super::metadata::Origin;
 use super::partition::Partition;
 use crate::backlog::run::Item;
 use crate::command::Outcome;
+use crate::legacy::Capabilities;
 use crate::outbox::Requester;
 use crate::queue::{Cause, QueueTotals, Tally};
 use crate::steps::Rest;

@@ -12,6 +12,7 @@ use super::address::PartitionId;
 use super::context::Context;
 use super::metadata::Origin;
 use super::partition::Partition;
+use crate::legacy::Capabilities;
 use crate::queue::Cause;
 use crate::queue_policy::Overflow;
 

@@ -16,6 +16,7 @@ use super::members::MemberKey;
 use super::metadata::{Origin, append_reason, properties_with_metadata};
 use crate::backlog::sealing::Sealing;
 use crate::command::Destination;
+use crate::legacy::Capabilities;
 use crate::outbox::Outgoing;
 use crate::queue::Account;
 use crate::queue::stored::Stored;

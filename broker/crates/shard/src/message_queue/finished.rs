@@ -9,6 +9,7 @@ use mqtt_model::flow::Amount;
 use super::offsets::Offsets;
 use super::partition::Partition;
 use crate::backlog::run::Run;
+use crate::legacy::Capabilities;
 use crate::limits;
 use crate::queue::{Cause, QueueTotals};
 

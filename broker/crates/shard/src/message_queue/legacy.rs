@@ -4,27 +4,11 @@
 use mqtt_model::cluster_version::ClusterVersion;
 use mqtt_model::flow::Amount;
 
-use super::declaration::{Declaration, wrong};
 use super::group::Group;
 use super::partition::{Admission, Partition};
 use crate::backlog::run::Item;
 use crate::queue::{Cause, QueueTotals};
-use crate::queue_policy::{Overflow, PolicyError};
-
-impl Declaration {
-    /// The declaration as a cluster of this version can store it.
-    ///
-    /// # Errors
-    /// If it asks for something that the version does not have.
-    pub fn for_version(mut self, version: ClusterVersion) -> Result<Declaration, PolicyError> {
-        if let Some(index) = self.groups.iter().position(|group| group.metadata && !version.has_message_metadata()) {
-            let remedy = format!("it needs {}", version.upgrade_advice(ClusterVersion::has_message_metadata));
-            wrong(&format!("groups[{index}].metadata"), true, remedy)?;
-        }
-        self.groups.iter_mut().for_each(|group| group.adaptive_prefetch &= version.has_adaptive_prefetch());
-        Ok(self)
-    }
-}
+use crate::queue_policy::Overflow;
 
 impl Partition {
     /// Decides about a message of this size while the partition may drop, and may not grow, and others receive the message. Only

@@ -13,6 +13,7 @@ use super::declaration::DEAD_LETTER_PREFIX;
 use super::group::intersects;
 use super::leases::{Lease, LeaseKey};
 use super::partition::Partition;
+use crate::legacy::Capabilities;
 use crate::queue::Cause;
 
 pub(super) type MemberKey = (NodeIncarnation, Membership);

@@ -12,6 +12,7 @@ use super::declaration::is_for_bridge;
 use super::group::Group;
 use super::sweep::Sweep;
 use crate::backlog::Backlog;
+use crate::legacy::Capabilities;
 use crate::limits;
 use crate::queue::budget::protected_room;
 use crate::queue::overflow::may_exceed_limits;

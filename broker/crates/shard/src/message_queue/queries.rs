@@ -14,6 +14,7 @@ use super::partition::Partition;
 use super::status::{GroupStatus, MessagePage, PartitionStatus, QueuedMessage};
 use crate::backlog::Part;
 use crate::backlog::run::{Item, Run};
+use crate::legacy::Capabilities;
 use crate::queue::budget::protected_room;
 use crate::space::Space;
 

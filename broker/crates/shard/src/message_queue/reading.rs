@@ -13,6 +13,7 @@ use super::dispatch::delivered_topic;
 use super::group::{Group, HotTopics, Job};
 use super::parked::Deliveries;
 use crate::backlog::run::Item;
+use crate::legacy::Capabilities;
 use crate::limits;
 use crate::queue::{Cause, QueueTotals};
 

@@ -18,6 +18,7 @@ use super::group::Group;
 use super::metadata::Origin;
 use super::offsets::Offsets;
 use crate::command::{Outcome, Refusal};
+use crate::legacy::Capabilities;
 use crate::queue::Cause;
 
 const REASON: &str = "rejected by an administrator";

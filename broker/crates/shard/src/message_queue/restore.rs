@@ -10,6 +10,7 @@ use super::metadata::{Origin, append_reason};
 use super::parked::Deliveries;
 use crate::backlog::sealing::Sealing;
 use crate::backup::{PartitionRecord, StoredRecord};
+use crate::legacy::Capabilities;
 use crate::limits;
 use crate::queue::Queued;
 use crate::queue::stored::Stored;

@@ -5,6 +5,7 @@ use mqtt_model::cluster_version::ClusterVersion;
 use super::partition::Partition;
 use super::{Declaration, MessageQueues, PartitionId, QueueId};
 use crate::backlog::compaction::Compaction;
+use crate::legacy::Capabilities;
 use crate::limits::RUN_BYTES_MIN;
 use crate::queue::QueueTotals;
 use crate::queue_policy::Overflow;

@@ -9,6 +9,7 @@ use mqtt_model::message::{EncodedMessage, Message, MessageView, QoS, WILL_SERIAL
 use mqtt_model::presence;
 
 use crate::command::*;
+use crate::legacy::Capabilities;
 use crate::legacy::other_receivers::OtherReceiver;
 use crate::limits;
 use crate::message_queue::PartitionAddress;

@@ -3,6 +3,7 @@
 
 use mqtt_model::cluster_version::ClusterVersion;
 
+use crate::legacy::Capabilities;
 use crate::limits;
 use crate::space::Space;
 use crate::state_machine::Shard;

@@ -4,6 +4,7 @@ use mqtt_model::cluster_version::ClusterVersion;
 use mqtt_model::message::QoS;
 
 use crate::command::Effect;
+use crate::legacy::Capabilities;
 use crate::limits;
 use crate::queue::budget::Room;
 use crate::queue::refill::Placement;

@@ -8,6 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use mqtt_model::identity::ClientId;
 use mqtt_model::limits::RETAINED_FIRST_MS;
 
+use crate::legacy::Capabilities;
 use crate::limits;
 use crate::queue::SessionQueues;
 use crate::queue::stored::Stored;

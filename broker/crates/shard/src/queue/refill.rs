@@ -11,6 +11,7 @@ use crate::backlog::run::Item;
 use crate::backlog::sealing::Sealing;
 use crate::backlog::{Backlog, Part};
 use crate::command::Effect;
+use crate::legacy::Capabilities;
 use crate::limits;
 use crate::queue::{Account, Cause, Editor, QueueTotals, Queued, SessionQueues};
 use crate::session::shared_subscriptions::Strays;

@@ -10,6 +10,7 @@ use mqtt_model::message::QoS;
 use serde::{Deserialize, Serialize};
 
 use crate::command::{Ack, Effect, Outcome, Refusal};
+use crate::legacy::Capabilities;
 use crate::message_queue::Start;
 use crate::outbox::Requester;
 use crate::queue::peek::{QueuePlace, QueuedId};

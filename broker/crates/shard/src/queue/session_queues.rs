@@ -14,6 +14,7 @@ use crate::backlog::Backlog;
 use crate::backlog::compaction::Compaction;
 use crate::backlog::sealing::Candidates;
 use crate::backlog::segments::Moves;
+use crate::legacy::Capabilities;
 use crate::queue::postponement::Postponements;
 use crate::queue::stored::Stored;
 use crate::queue::sweep::Sweeps;

@@ -10,6 +10,7 @@ use std::mem;
 use mqtt_model::identity::ClientId;
 
 use crate::backlog::run::Run;
+use crate::legacy::Capabilities;
 use crate::limits;
 use crate::queue::{Cause, Editor, Queue, SessionQueues};
 use crate::session::{Session, SessionPlace, Sessions};

@@ -4,6 +4,7 @@
 //! A session that could wait for ever gets a ration.
 
 use super::recent_pages::{PAGE_BYTES_MIN, StoredPage};
+use crate::legacy::Capabilities;
 use crate::limits;
 use crate::queue::refill::Placement;
 use crate::session::Session;

@@ -8,6 +8,7 @@ use mqtt_model::message::Message;
 use serde::{Deserialize, Serialize};
 
 use crate::command::Command;
+use crate::legacy::Capabilities;
 use crate::limits::QUEUE_ENTRY_BYTES;
 use crate::outbox::Requester;
 use crate::queue::stored::Stored;

@@ -8,6 +8,7 @@ use mqtt_model::pattern::pattern_matches;
 use serde::{Deserialize, Serialize};
 
 use crate::command::{ClientEpoch, Effect, Outcome};
+use crate::legacy::Capabilities;
 use crate::limits;
 use crate::session::connections::NEVER;
 use crate::session::{Session, SessionPlace};

@@ -5,6 +5,7 @@ use mqtt_model::identity::{ClientId, NodeIncarnation};
 use mqtt_model::message::Subscription;
 
 use crate::command::{Close, CloseCause, Effect, Evicted, Holder, Open, Outcome, Owner, Refusal};
+use crate::legacy::Capabilities;
 use crate::outbox::relay::abandon;
 use crate::presence::{Arrival, Reason};
 use crate::session::subscriptions::{LeftBehind, SESSION_WORK};

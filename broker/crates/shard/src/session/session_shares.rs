@@ -5,6 +5,7 @@ use mqtt_model::cluster_version::ClusterVersion;
 use mqtt_model::flow::Amount;
 
 use crate::command::Owner;
+use crate::legacy::Capabilities;
 use crate::limits;
 use crate::session::Session;
 use crate::shares::{Full, Shares};

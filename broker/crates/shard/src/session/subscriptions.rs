@@ -10,6 +10,7 @@ use mqtt_model::message::{QoS, Subscription, SubscriptionOptions};
 use mqtt_model::shared_subscription::shared_filter;
 
 use crate::command::{Effect, Outcome};
+use crate::legacy::Capabilities;
 use crate::limits;
 use crate::session::Session;
 use crate::session::connections::held;

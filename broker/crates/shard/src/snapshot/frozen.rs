@@ -11,6 +11,7 @@ use super::records::{Header, OutboxesRecord};
 use super::space::SpaceRecord;
 use crate::backlog::BacklogRecord;
 use crate::broadcasts::Broadcasts;
+use crate::legacy::Capabilities;
 use crate::legacy::read_rules::SessionReadRules;
 use crate::message_queue::{PartitionRecord, RejectionsRecord};
 use crate::outbox::leases::LeaseRecord;

@@ -14,6 +14,7 @@ use super::reader::{Reader, invalid};
 use super::records::{Header, OutboxesRecord, SessionRecord};
 use super::{STEP_WORK_MAX, WORK_BYTES, format};
 use crate::broadcasts::Broadcasts;
+use crate::legacy::Capabilities;
 use crate::outbox::Exchange;
 use crate::outbox::leases::MessageLeases;
 use crate::presence::Presence;

@@ -16,6 +16,7 @@ use super::originals::Originals;
 use super::records::SessionRecord;
 use super::sequence::Sequence;
 use super::{STEP_WORK_MAX, WORK_BYTES};
+use crate::legacy::Capabilities;
 use crate::presence::{ClientEventsDraft, PresenceDraft};
 use crate::queue::stored::Stored;
 use crate::restrictions::RestrictionsDraft;

@@ -12,6 +12,7 @@ pub use self::survey::{SessionSurvey, Surveyed, UserBytes};
 use super::payers::PayerUsage;
 use super::{Limits, NoRoom};
 use crate::command::Will;
+use crate::legacy::Capabilities;
 use crate::limits;
 use crate::message_queue::QueueId;
 use crate::queue_policy::Overflow;

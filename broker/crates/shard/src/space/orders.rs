@@ -9,6 +9,7 @@ use super::Limits;
 use super::quota::QuotaCommand;
 use crate::backlog::compaction::Compaction;
 use crate::command::Command;
+use crate::legacy::Capabilities;
 use crate::legacy::levelling::Levelling;
 use crate::legacy::payers::Collection;
 use crate::limits;

@@ -15,6 +15,7 @@ use serde::{Deserialize, Serialize};
 
 use super::Admitted;
 use super::holders::{HolderLimits, Scope};
+use crate::legacy::Capabilities;
 use crate::limits;
 use crate::message_queue::PartitionId;
 use crate::queue_policy::Overflow;

@@ -12,6 +12,7 @@ use mqtt_model::identity::ClientId;
 use serde::{Deserialize, Serialize};
 
 use super::Limits;
+use crate::legacy::Capabilities;
 use crate::message_queue::PartitionId;
 use crate::queue_policy::Overflow;
 use crate::session::{Session, SessionPlace};

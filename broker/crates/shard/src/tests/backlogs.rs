@@ -6,6 +6,7 @@ use mqtt_model::shared_subscription::{Kind, Member};
 
 use super::replicas::{Replicas, number_of, numbered};
 use super::*;
+use crate::legacy::Capabilities;
 
 const MIB: u64 = 1 << 20;
 
@@ -190,13 +191,4 @@ fn deleting_a_session_frees_its_segments() {
     replicas.publish("t", 0..1_200);
     replicas.say(NODE_A, Command::DeleteSession { client_id: "c".into() });
     assert_eq!((replicas.leader.totals().queued_items, replicas.leader.queue_usage().bytes), (0, 0));
-}
-
-#[test]
-fn before_version_4_no_limit_means_the_earlier_default_and_larger_ones_are_refused() {
-    use mqtt_model::cluster_version::ClusterVersion::{V3, V4};
-    assert_eq!(QueuePolicy::unlimited().for_version(V3), Ok(QueuePolicy::default()));
-    let large = QueuePolicy { bytes_max: 1 << 30, ..QueuePolicy::unlimited() };
-    assert_eq!(large.clone().for_version(V3).unwrap_err().key, "queues.bytes_max");
-    assert_eq!(large.clone().for_version(V4), Ok(large));
 }

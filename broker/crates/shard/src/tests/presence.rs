@@ -5,6 +5,7 @@ use mqtt_model::presence::topic;
 
 use super::*;
 use crate::backup::{Record, RestoreBatch};
+use crate::legacy::Capabilities;
 use crate::message_queue::Catalog;
 use crate::presence::{Details, Listing, Payload, Peer, PresenceCommand, Reason, Routed, State, Wanted, WithEvents};
 

@@ -8,6 +8,7 @@ use serde::{Deserialize, Serialize};
 
 use super::{Change, Condition, Key, Outcome, Record, Row, State, Users};
 use crate::command::{self, Refusal};
+use crate::legacy::Capabilities;
 use crate::space::Space;
 use crate::steps::Step;
 

@@ -10,6 +10,7 @@ use mqtt_replication::{Image, StateMachine};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
+use crate::control::capabilities::Capabilities;
 use crate::control::state::{Control, ControlAnswer, ControlCommand};
 
 /// From cluster version 3 on, a snapshot begins with these bytes and the number of the version. One of version 2 has no header: it

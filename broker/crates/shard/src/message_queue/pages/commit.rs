@@ -7,6 +7,7 @@ use mqtt_pages::Rejection;
 
 use super::{Reader, Span};
 use crate::command::{Outcome, Refusal};
+use crate::legacy::Capabilities;
 use crate::message_queue::MessageQueues;
 use crate::message_queue::command::Start;
 use crate::message_queue::context::Context;

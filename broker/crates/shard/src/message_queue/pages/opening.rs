@@ -7,6 +7,7 @@ use mqtt_pages::Resume;
 
 use super::{Opened, Progress, Reader, ReaderCommand, Surplus, Terms};
 use crate::command::{Effect, Outcome, Refusal};
+use crate::legacy::Capabilities;
 use crate::message_queue::context::Context;
 use crate::message_queue::group::Group;
 use crate::message_queue::members::MemberKey;

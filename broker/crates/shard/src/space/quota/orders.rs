@@ -5,6 +5,7 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 
 use super::{QuotaLimits, QuotaRecord, Quotas};
+use crate::legacy::Capabilities;
 use crate::legacy::levelling::Levelling;
 use crate::message_queue::PartitionId;
 use crate::queue_policy::Overflow;

@@ -54,11 +54,9 @@ fn id_and_time_cannot_be_forged_and_stay_through_dead_lettering_restores_and_a_r
 }
 
 #[test]
-fn version_4_refuses_metadata_and_fixes_the_prefetch() {
+fn a_declaration_keeps_metadata_and_adaptive_prefetch_in_the_log() {
     let adaptive = GroupDeclaration { adaptive_prefetch: true, ..group("a") };
-    let both = jobs(&[adaptive.clone(), GroupDeclaration { metadata: true, order: Order::None, ..group("b") }]);
-    assert_eq!(jobs(&[adaptive]).for_version(ClusterVersion::V4), Ok(jobs(&[group("a")])));
-    assert_eq!(both.clone().for_version(ClusterVersion::V4).unwrap_err().key, "groups[1].metadata");
-    let bytes = postcard::to_stdvec(&both.clone().for_version(ClusterVersion::V5).unwrap()).unwrap();
+    let both = jobs(&[adaptive, GroupDeclaration { metadata: true, order: Order::None, ..group("b") }]);
+    let bytes = postcard::to_stdvec(&both).unwrap();
     assert_eq!(postcard::from_bytes(&bytes), Ok(both));
 }

@@ -4,6 +4,7 @@ use mqtt_model::cluster_version::ClusterVersion;
 
 use super::*;
 use crate::backup::{Record, RestoreBatch};
+use crate::legacy::Capabilities;
 
 pub(super) const STORED: Outcome = Outcome::Stored(1);
 pub(super) const REFUSED: Outcome = Outcome::Refused(Refusal::Quota);
