@@ -95,7 +95,7 @@ fn listeners_limits_files_and_bridges_come_along() {
     let broker = json!({
         "auth": {
             "passwords": { "secretName": "mqtt-imported-passwords" }, "acls": { "secretName": "mqtt-imported-acls" },
-            "clientId": "Any", "deniedWill": "Drop",
+            "clientId": "Any", "deniedWill": "Drop", "disconnectOnDenial": false,
         },
         "config": { "sys_interval_seconds": 60 },
         "limits": { "inFlightMax": 20, "packetBytesMax": 16 << 20 },
@@ -225,7 +225,7 @@ fn each_line_that_is_left_out_is_named_and_nobody_gains_a_right() {
         assert!(!notes.contains("hunter2") && !yaml.contains("hunter2"), "{notes}");
         let spec = &specs(&resources(&yaml), "MqttBroker")["mqtt"];
         let keys = spec["auth"].as_object().into_iter().flatten().map(|(key, _)| key.clone());
-        let keys = keys.filter(|key| key != "clientId" && key != "deniedWill");
+        let keys = keys.filter(|key| !["clientId", "deniedWill", "disconnectOnDenial"].contains(&key.as_str()));
         let port = |one: &Value| format!("{}{}", one["port"], if one["allowAnonymous"] == true { "a" } else { "" });
         let found: Vec<String> = keys.chain(spec["listeners"].as_array().unwrap().iter().map(port)).collect();
         assert_eq!(found.join(" "), admitted, "{lines}");

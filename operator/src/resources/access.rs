@@ -97,7 +97,8 @@ pub(crate) struct Auth {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub no_match: Option<Permission>,
 
-    /// Disconnect a client that is denied a topic. Defaults to false.
+    /// True disconnects every client that is denied a topic, and false none. By default, only a client before MQTT 5.0 is disconnected,
+    /// instead of getting an acknowledgement for a denied message.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub disconnect_on_denial: Option<bool>,
 

@@ -10,6 +10,10 @@ use mqtt_runtime::note;
 use super::resources::escaped;
 use crate::Imported;
 
+/// The note on rules whose denials the original broker does not tell a publisher.
+pub(crate) const DENIAL_IS_ACKNOWLEDGED: &str = "acknowledges and drops a denied message of MQTT 3.1.1, as before; delete disconnectOnDenial \
+                                                 (disconnect_on_denial) to disconnect its publisher instead";
+
 /// Notes about one line: a pattern may have one for each user.
 const LINE_NOTES_MAX: usize = 10;
 

@@ -96,8 +96,7 @@ fn auth_source(node: &str, entry: &Entry) -> Option<Fault> {
 fn denied_publishes(node: &str, users: &[Arc<str>]) -> Option<Fault> {
     let named = wording::users(users.iter().take(NAMED_MAX).map(|user| &**user), users.len() > NAMED_MAX);
     let what = format!("{node} denies most publishes of {named}.");
-    let next_step = "`mqtt-broker ctl refusals` shows the topics and the rule: correct the right or the client. Clients of MQTT 3.1.1 \
-                     get an acknowledgement for each dropped message, unless `auth.disconnect_on_denial` is set.";
+    let next_step = "`mqtt-broker ctl refusals` shows the topics and the rule: correct the right or the client.";
     (!users.is_empty()).then(|| new_fault("publishes_denied", false, what, next_step))
 }
 

@@ -75,6 +75,8 @@ pub struct AccessSettings {
     pub allows_unmatched: bool,
     /// A denied PUBLISH or SUBSCRIBE ends the connection.
     pub disconnects_on_denial: bool,
+    /// Before MQTT 5.0, a denied PUBLISH is acknowledged although it is dropped.
+    pub acknowledges_denial: bool,
     /// A client whose will is denied is admitted without it.
     pub drops_denied_will: bool,
     /// Rules and sources get a user name that nobody has checked.

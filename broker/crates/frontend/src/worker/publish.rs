@@ -163,7 +163,7 @@ impl Core {
         }
     }
 
-    /// Drops a message that its client may not publish. Before 5.0 there is no reason code: the message is acknowledged, as in Mosquitto.
+    /// Drops a message that its client may not publish. Before 5.0, only the end of the connection can tell the client that.
     #[cold]
     fn deny_publish(&mut self, publisher: &Publisher, publish: &Publish<'_>) {
         self.connections.counters.dropped_not_authorized += 1;
@@ -171,11 +171,14 @@ impl Core {
         let request = TopicRequest::publish(publish.topic, publish.qos, publish.retain);
         let decision = self.last_publish(publisher.key, request);
         self.log_denial(publisher.key, request, decision.as_ref(), ReasonCode::NOT_AUTHORIZED.into());
-        if self.policy.sources.access.disconnects_on_denial {
+        let (access, is_v5) = (&self.policy.sources.access, publisher.version == Version::V5);
+        if access.disconnects_on_denial {
             self.disconnect_for_denial(publisher.key);
+        } else if publish.qos > QoS::AtMostOnce && !is_v5 && !access.acknowledges_denial {
+            let words = "the client may not publish to this topic, and only MQTT 5.0 can refuse a single message";
+            self.disconnect(publisher.key.slot, ReasonCode::NOT_AUTHORIZED.with_reason(words));
         } else if publish.qos > QoS::AtMostOnce {
-            let reason =
-                if publisher.version == Version::V5 { ReasonCode::NOT_AUTHORIZED } else { ReasonCode::SUCCESS };
+            let reason = if is_v5 { ReasonCode::NOT_AUTHORIZED } else { ReasonCode::SUCCESS };
             self.add_receipt(publisher.key, publish, &Fanout::default(), reason);
         } else if self.is_request(publisher.key) {
             self.disconnect(publisher.key.slot, ReasonCode::NOT_AUTHORIZED.into());

@@ -7,6 +7,7 @@ use super::placeholders::OF_TOPICS;
 use super::tree::{MILLISECONDS, Node};
 use super::{Emqx, acl, leftovers, servers};
 use crate::back_ends::{CACHE_SECONDS_MAX, capitalized};
+use crate::notes::DENIAL_IS_ACKNOWLEDGED;
 use crate::translation;
 
 const DEFAULT_ACL: &str = "${EMQX_ETC_DIR}/acl.conf";
@@ -21,6 +22,9 @@ pub(super) fn translate(mut section: Node, emqx: &mut Emqx<'_>) -> Result<(Value
     );
     let no_match = section.choice("no_match", if emqx.is_hardened() { "deny allow" } else { "allow deny" })?;
     let disconnects = section.choice("deny_action", "ignore disconnect")? == "disconnect";
+    if !disconnects {
+        emqx.translation.note(&section, DENIAL_IS_ACKNOWLEDGED);
+    }
     let cache_seconds = cache_seconds(section.section("cache"), emqx)?;
     let listed = section.take("sources");
     section.discard("node_cache builtin_record_count_refresh_interval include_mountpoint");
@@ -55,7 +59,7 @@ pub(super) fn translate(mut section: Node, emqx: &mut Emqx<'_>) -> Result<(Value
         }
     }
     let no_match = capitalized(if is_whole && is_understood { no_match } else { "deny" });
-    let auth = json!({ "noMatch": no_match, "disconnectOnDenial": disconnects.then_some(true), "deniedWill": "Drop" });
+    let auth = json!({ "noMatch": no_match, "disconnectOnDenial": disconnects, "deniedWill": "Drop" });
     Ok((auth, sources))
 }
 

@@ -12,6 +12,7 @@ use super::listeners::Served;
 use super::settings::Setting;
 use super::{FILE_BYTES_MAX, Translation};
 use crate::manifest::NEW_FILE;
+use crate::notes::DENIAL_IS_ACKNOWLEDGED;
 
 /// What Mosquitto allows at a listener without an access control list. At the top of the file, these lines are for anonymous clients.
 const EVERY_TOPIC: &str = "topic readwrite #\ntopic read $SYS/#\ntopic read $share/#\n";
@@ -26,6 +27,7 @@ pub(super) struct Access {
     /// The anonymous clients come from listeners without rules.
     has_unguarded_listener: bool,
     stores_users: bool,
+    has_rules: bool,
     /// The operator finds no way for a bridge without one.
     has_plain_listener: bool,
 }
@@ -36,6 +38,10 @@ impl Access {
         let passwords =
             guards.password_file.as_ref().map(|file| read_passwords(file, &mut users, translation)).transpose()?;
         let acl = guards.acl_file.as_ref().map(|file| read_acl(file, translation)).transpose()?;
+        let rules = [&guards.acl_file, &guards.go_auth, &guards.dynamic_security].into_iter().flatten().next();
+        if let Some(rules) = rules {
+            translation.note(rules, DENIAL_IS_ACKNOWLEDGED);
+        }
         let stores_users = guards.dynamic_security.is_some();
         // Without a password file the operator would write both files, in which the users of certificates have no rights.
         let needs_passwords = stores_users
@@ -64,6 +70,7 @@ impl Access {
             has_anonymous: served.has_anonymous,
             has_unguarded_listener: served.has_unguarded_listener,
             stores_users,
+            has_rules: guards.has_rules(),
             has_plain_listener: served.listeners.iter().any(|listener| listener["type"] == "mqtt"),
         })
     }
@@ -130,6 +137,7 @@ impl Access {
             "storedUsers": self.stores_users.then_some(true),
             "clientId": "Any",
             "deniedWill": "Drop",
+            "disconnectOnDenial": self.has_rules.then_some(false),
             "sources": Some(self.sources).filter(|sources| !sources.is_empty()),
         });
         let acl = self.acl.map(|acl| if self.has_unguarded_listener { format!("{EVERY_TOPIC}{acl}") } else { acl });

@@ -62,6 +62,7 @@ impl AuthSources {
             has_only_roles: false,
             allows_unmatched: is_second("auth.no_match", auth.no_match.clone(), ["deny", "allow"])?,
             disconnects_on_denial: auth.disconnect_on_denial == Some(true),
+            acknowledges_denial: auth.disconnect_on_denial == Some(false),
             drops_denied_will: is_second("auth.denied_will", auth.denied_will.clone(), ["refuse", "drop"])?,
             uses_unverified_user_names: auth.unverified_user_names == Some(true),
             suspension: Duration::from_secs(within("auth.suspension_seconds", suspension, 0, SUSPENSION_SECONDS_MAX)?),

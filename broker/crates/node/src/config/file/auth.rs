@@ -43,8 +43,9 @@ pub struct Auth {
     /// Default: `deny` where there are rules or sources.
     /// Reload: yes.
     pub no_match: Option<String>,
-    /// Disconnect a client whose PUBLISH or SUBSCRIBE is denied.
-    /// Default: `false`.
+    /// `true` disconnects every client whose PUBLISH or SUBSCRIBE is denied. `false` disconnects none: before MQTT 5.0, a denied message is
+    /// then acknowledged and dropped.
+    /// Default: disconnect only a client before MQTT 5.0 whose message of QoS 1 or 2 is denied.
     /// Reload: yes.
     pub disconnect_on_denial: Option<bool>,
     /// What happens to a client whose will is denied: `refuse` it, or `drop` the will and admit it.
