@@ -120,7 +120,8 @@ impl Core {
         let mut expiry_seconds = None;
         if !publish.properties.is_empty() {
             publish.properties.forwarded_into(&mut properties);
-            expiry_seconds = publish.properties.int(PropertyId::MessageExpiryInterval);
+            // With 0, the message would expire on its way to any subscriber of another worker.
+            expiry_seconds = publish.properties.int(PropertyId::MessageExpiryInterval).map(|seconds| seconds.max(1));
             if self.observers.has_spans() {
                 serial = self.begin_spans(key, publish, &publisher.client_id, serial, permitted && !once);
             }
