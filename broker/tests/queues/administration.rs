@@ -94,7 +94,10 @@ fn a_group_is_set_back_to_an_id_or_a_time_within_what_the_queue_keeps() {
     }
     worker.disconnect();
     until_figure(&scene.broker, "jobs", "/members", 0);
-    assert_eq!([seek("earliest")["backlog"].clone(), seek("latest")["backlog"].clone()], [4, 0]);
+    assert_eq!([seek("earliest")["backlog"].clone(), seek("0s")["backlog"].clone()], [4, 4]);
+    let skip = |body| scene.broker.call("POST /api/v1/message-queues/jobs/groups/workers/seek", body);
+    assert_eq!(skip(r#"{"to": "latest"}"#).0, 400);
+    assert_eq!(skip(r#"{"to": "latest", "discard": true}"#).1["backlog"], 0);
     assert_eq!(peek(&scene.broker, "jobs", "since=earliest", "id"), ids);
 }
 

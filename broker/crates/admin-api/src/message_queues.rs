@@ -104,7 +104,7 @@ operations! {
 
     /// Sets the position of a group: `{"to": "1h"}`, any other value of `since`, or `current`.
     ///
-    /// `discard` gives up the unfinished messages before it; the default is false for an id, otherwise true.
+    /// Only `discard` gives up the unfinished messages before it, and `latest` needs that.
     seek_message_queue_group: POST "/message-queues/{name}/groups/{group}/seek" {
         path: [name: QueueName, group: QueueGroupName],
         body: Seek,

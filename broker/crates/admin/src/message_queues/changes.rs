@@ -44,12 +44,14 @@ pub(crate) async fn seek(
     let access = Access::open(&shared).await?;
     let queue = access.queue(&name)?;
     let group = group_of(queue, &group)?;
-    let (position, discard) = match to.as_str() {
-        "current" => (Position::All(Start::Offset(u64::MAX)), Some(false)),
-        _ => (Position::parse("to", &to, access.times())?, discard),
+    let (position, discard) = match (to.as_str(), discard) {
+        ("current", _) => (Position::All(Start::Offset(u64::MAX)), false),
+        ("latest", None) => {
+            let what = "to: \"latest\" gives up all unfinished messages of the group; confirm that with discard: true (ctl: --discard)";
+            return Err(Failure::wrong(what.to_owned()));
+        }
+        _ => (Position::parse("to", &to, access.times())?, discard.unwrap_or(false)),
     };
-    // A time says which messages are unwanted. An id does not: members get partitions and topics in no common order.
-    let discard = discard.unwrap_or(matches!(position, Position::All(_)));
     let starts = position.starts(&access, queue).await?;
     let changes: Vec<_> = match position {
         Position::All(_) if discard => starts.into_iter().map(Some).collect(),

@@ -57,7 +57,7 @@ pub enum QueueQuestion {
         /// A duration (1h), an RFC 3339 time, the id of a message, earliest, latest, or current: where the group is
         #[arg(long, value_name = "POSITION")]
         to: String,
-        /// Give up the unfinished messages before the position [default: false for an id, otherwise true]
+        /// Give up the unfinished messages before the position. Without it, the group only goes back
         #[arg(long, value_name = "BOOL", num_args = 0..=1, require_equals = true, default_missing_value = "true")]
         discard: Option<bool>,
     },
