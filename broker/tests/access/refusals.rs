@@ -129,3 +129,23 @@ fn k13_a_storm_of_refused_connects_costs_few_lines_which_say_how_many_were_left_
     let most = 100 + 10 * start.elapsed().as_secs() as usize + 10;
     assert!(lines(&broker, "client refused").len() <= most, "{} lines", lines(&broker, "client refused").len());
 }
+
+#[test]
+#[ignore = "e2e/test processes"]
+fn k1_a_denied_message_of_mqtt_3_is_acknowledged_only_if_that_is_set() {
+    for setting in ["", ", disconnect_on_denial: false"] {
+        let (address, folder) = (free_address(), tempfile::tempdir().unwrap());
+        std::fs::write(folder.path().join("acl"), "topic readwrite home/#\n").unwrap();
+        let config = format!("auth: {{ acl_file: FOLDER/acl{setting} }}\nlisteners: [{{ url: \"mqtt://{address}\" }}]");
+        let broker = Broker::start(folder, &config);
+        for (qos, answer) in [(1, PUBACK), (2, PUBREC)] {
+            let mut lamp = dial(address, &Connect::clean(V3, "lamp"));
+            lamp.accepted();
+            lamp.publish(0, "office/light", "on");
+            lamp.publishes(2, "home/light", &[], "on");
+            let id = lamp.publish(qos, "office/light", "on");
+            if setting.is_empty() { lamp.end() } else { assert_eq!(lamp.answered(answer, id), 0) }
+        }
+        broker.until("ctl names the topic", || ctl(&broker, &["why", "lamp"]).contains("office/light"));
+    }
+}

@@ -127,6 +127,18 @@ fn a_message_expires_unless_it_was_sent() {
     }
 }
 
+#[test]
+fn a_message_with_an_expiry_of_0_reaches_all_connected_subscribers() {
+    let scene = Scene::new(V5);
+    let topic = scene.name("now");
+    let mut subscribers = [scene.kept("kept"), scene.clean("one"), scene.clean("two")].map(|of| scene.open(&of).0);
+    subscribers.iter_mut().for_each(|subscriber| assert_eq!(subscriber.subscribe(&topic, 1), 1));
+    scene.client("pub").publishes(2, &topic, &four(MESSAGE_EXPIRY, 0), "now");
+    for subscriber in &mut subscribers {
+        subscriber.gets("now");
+    }
+}
+
 /// 5.0: MQTT-3.3.2-12.
 #[test]
 fn every_topic_alias_up_to_the_maximum_is_taken() {
