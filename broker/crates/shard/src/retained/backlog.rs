@@ -72,6 +72,11 @@ impl RetainedBacklog {
         }
     }
 
+    /// A new connection reads the retained messages only now, so none of them is older than a message in the queue.
+    pub(crate) fn forget_newer(&mut self) {
+        self.newer = NewerTopics::NONE;
+    }
+
     pub(crate) fn is_empty(&self) -> bool {
         self.places.is_empty()
     }

@@ -171,6 +171,22 @@ fn a_newer_message_is_not_followed_by_the_one_of_before() {
 }
 
 #[test]
+fn from_version_9_a_change_during_an_absence_does_not_hide_the_retained_message_from_the_next_subscribe() {
+    for (version, queued) in [(ClusterVersion::V8, 1), (ClusterVersion::V9, 2)] {
+        let mut given = Given::default();
+        given.say(NODE_A, Command::SetVersion(version));
+        let (epoch, _) = given.open(NODE_A, durable("c", 1));
+        given.subscribe("c", epoch, "#", QoS::AtLeastOnce);
+        given.say(NODE_A, close("c", epoch, CloseCause::Normal));
+        given.say(NODE_B, Command::Publish(retained("a", "newer").into()));
+        let (epoch, _) = given.open(NODE_A, durable("c", 2));
+        given.subscribe("c", epoch, "#", QoS::AtLeastOnce);
+        given.enqueue(epoch, vec![retained("a", "newer")], None);
+        assert_eq!(given.queue("c").len(), queued, "{version}");
+    }
+}
+
+#[test]
 fn from_version_5_a_subscription_that_falls_to_qos_0_is_no_longer_owed_retained_messages() {
     for (version, owed) in [(ClusterVersion::V4, 1), (ClusterVersion::V5, 0)] {
         let mut given = Given::default();
