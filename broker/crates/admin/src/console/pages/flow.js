@@ -103,7 +103,7 @@ function drawing({ topic, subscribers, more_subscribers, queues, missing: silent
 
 /** @param {Subscriber} subscriber */
 function toSubscriber(subscriber) {
-  const { client_id, connected, filter, filters, qos, backlog, why } = subscriber;
+  const { client_id, connected, filter, filters, qos, backlog, access, why } = subscriber;
   const remarks = [
     ...(filters.length ? filters : [{ filter, qos }]).map((one) => [one.filter && [text(one.filter), ", "], `QoS ${one.qos}`]),
     backlog !== null && `Backlog ${number(backlog)}`,
