@@ -25,7 +25,6 @@ use mqtt_cluster::node::recovery::RecoveryPlan;
 use mqtt_frontend::worker::{AdminRequest, ConnectedClient, Counters, FoundClients, MeteredClient, UserConnections};
 use mqtt_model::identity::{GroupId, ShardId};
 use mqtt_model::message::{Message, MessageFields, QoS};
-use mqtt_shard::message_queue::CatalogError;
 use mqtt_shard::{Page, SharedGroups, StoredSession, Subscribed, Totals};
 use mqtt_storage::Health;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};

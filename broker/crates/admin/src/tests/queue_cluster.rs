@@ -110,7 +110,7 @@ impl Queues {
             QueueRequest::Catalog(answer) => answer.send(Ok(self.catalog.clone())).unwrap(),
             QueueRequest::Declare(declaration, answer) => {
                 let name = declaration.name.clone();
-                let declared = self.catalog.declare(declaration, 0xab, 0).map(|_| self.catalog.queues[&name].clone());
+                let declared = self.catalog.declare(*declaration, 0xab, 0).map(|_| self.catalog.queues[&name].clone());
                 self.follow_catalog();
                 answer.send(declared.map_err(Into::into)).unwrap();
             }

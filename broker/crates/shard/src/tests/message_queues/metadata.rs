@@ -1,6 +1,5 @@
 //! The metadata that members get, and its declaration.
 
-use mqtt_model::cluster_version::ClusterVersion;
 use mqtt_model::protocol::{PropertiesBuilder, PropertyId};
 
 use super::version_5::with_dead_letters;
