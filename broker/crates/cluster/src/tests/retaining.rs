@@ -97,10 +97,9 @@ async fn with_a_link_that_is_cut(cluster: &mut Cluster) {
     cluster.net.cut("b", "c");
 }
 
-/// The same, and a client of `b` has published "older" to a topic whose shard `c` leads. Returns its client id and
+/// A client of `b`, whose link to `c` is cut, publishes "older" to a topic whose shard `c` leads. Returns its client id and
 /// epoch, and the number of the topic.
-async fn with_a_message_that_is_on_its_way(cluster: &mut Cluster) -> (String, u64, u64) {
-    with_a_link_that_is_cut(cluster).await;
+async fn publish_across_the_cut(cluster: &Cluster) -> (String, u64, u64) {
     let b = cluster.node("b");
     (1..=8).for_each(|slot| open(b, slot, &format!("p{slot}"), None));
     let opened = || (1..=8).find_map(|slot| Some((format!("p{slot}"), epoch(b, slot)?)));
@@ -110,9 +109,16 @@ async fn with_a_message_that_is_on_its_way(cluster: &mut Cluster) -> (String, u6
     // Longer than unanswered commands need.
     sleep(Duration::from_secs(1)).await;
     let stuck = (1..=TOPICS).find(|number| answer(b, *number).is_none()).expect("a shard that c leads");
+    (client, older, stuck)
+}
+
+/// The same on a link that stays cut, until the client is refused.
+async fn with_a_message_that_is_on_its_way(cluster: &mut Cluster) -> (String, u64, u64) {
+    with_a_link_that_is_cut(cluster).await;
+    let (client, older, stuck) = publish_across_the_cut(cluster).await;
     // Longer than it takes to close a link; and the client does not wait (K3).
     sleep(Duration::from_secs(2)).await;
-    assert_eq!(answer(b, stuck), Some(Outcome::Refused(Refusal::Unavailable)));
+    assert_eq!(answer(cluster.node("b"), stuck), Some(Outcome::Refused(Refusal::Unavailable)));
     assert!(["b", "c"].iter().all(|name| cluster.node(name).serves()));
     (client, older, stuck)
 }
@@ -215,7 +221,12 @@ fn k8_each_of_a_crowd_of_subscribers_reads_its_own_messages() {
 #[test]
 fn k8_a_subscriber_waits_for_nothing_that_a_dead_node_had_on_its_way() {
     simulate(async |mut cluster| {
-        let (_, _, number) = with_a_message_that_is_on_its_way(&mut cluster).await;
+        // The shards of b must outlive it. So it dies before the cut has lasted long enough for a node to withdraw.
+        cluster.start(&["a", "b", "c"]).await;
+        cluster.until_whole().await;
+        adoption::until_spread(&cluster, 3).await;
+        cluster.net.cut("b", "c");
+        let (_, _, number) = publish_across_the_cut(&cluster).await;
         let topic = format!("t/{number}");
         read(cluster.node("a"), 1, &topic);
         sleep(Duration::from_secs(1)).await;
