@@ -4,7 +4,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 /// The oldest cluster version at which brokers serve. They raise that of older data to it, once all members have started.
-pub const CLUSTER_VERSION_MIN: u32 = 8;
+pub const CLUSTER_VERSION_MIN: u32 = mqtt_model::cluster_version::ClusterVersion::OLDEST_SERVING.number() as u32;
 
 operations! {
     /// The cluster as this node knows it.

@@ -130,10 +130,9 @@ async fn remove(shared: &Arc<Shared>, client_id: String, removal: Removal) -> Re
         MessagesWanted { client_id: client_id.clone(), from: QueuePlace::FRONT, count: 0, payload_bytes_max: 0 };
     ask_leader(shared, nothing).await?;
     match ask_host(shared, |answer| SessionRequest::Remove(client_id.into(), removal, answer)).await? {
-        Ok(Outcome::Dropped(count)) => Ok(Some(count)),
-        Ok(Outcome::NotFound) => Err(no_session()),
-        Ok(_) => Ok(None),
-        Err(_) => Err(refuse(StatusCode::SERVICE_UNAVAILABLE, "the cluster does not serve yet; try again")),
+        Outcome::Dropped(count) => Ok(Some(count)),
+        Outcome::NotFound => Err(no_session()),
+        _ => Ok(None),
     }
 }
 

@@ -39,9 +39,9 @@ pub(super) fn answer(request: SessionRequest) {
         SessionRequest::Suspensions(request) => answer_about_suspensions(request),
         SessionRequest::Rights(_, _, answer) => answer.send(None).unwrap(),
         SessionRequest::DeleteAbsent(sessions, answer) => answer.send(sessions.len()).unwrap(),
-        SessionRequest::Remove(_, Removal::All, answer) => answer.send(Ok(Outcome::Done)).unwrap(),
+        SessionRequest::Remove(_, Removal::All, answer) => answer.send(Outcome::Done).unwrap(),
         SessionRequest::Remove(_, Removal::First(wanted), answer) => {
-            answer.send(Ok(Outcome::Dropped(wanted.is_none_or(|wanted| wanted == id).into()))).unwrap();
+            answer.send(Outcome::Dropped(wanted.is_none_or(|wanted| wanted == id).into())).unwrap();
         }
     }
 }

@@ -1,7 +1,6 @@
 //! The requests of administrators about the queues of sessions. A node reads only the shards that it leads; it can change any.
 
 use futures_util::future::join_all;
-use mqtt_model::cluster_version::ClusterVersion;
 use mqtt_model::identity::{ClientId, ShardId};
 use mqtt_shard::{
     AbsentSessions, AbsentWanted, ClientEpoch, Command, ListedSession, Outcome, PeekedMessage, QueuePlace, Removal,
@@ -26,8 +25,8 @@ pub enum SessionRequest {
     Rights(ClientId, SubscriptionChoice, oneshot::Sender<Option<SessionRights>>),
     /// Up to so many messages of a session's queue, from a place on.
     Peek(ClientId, QueuePlace, usize, oneshot::Sender<Peek>),
-    /// Drops messages from a session's queue. Fails with the cluster version if that is too old.
-    Remove(ClientId, Removal, oneshot::Sender<Result<Outcome, ClusterVersion>>),
+    /// Drops messages from a session's queue.
+    Remove(ClientId, Removal, oneshot::Sender<Outcome>),
     /// The shards that this node has searched as their confirmed leader, and their absent sessions.
     FindAbsent(AbsentWanted, oneshot::Sender<(Vec<ShardId>, AbsentSessions)>),
     /// Deletes sessions that such a search has found, unless their clients have returned. The answer is how many it has deleted.
@@ -101,7 +100,7 @@ impl ShardHost {
             }
             SessionRequest::Remove(client_id, removal, answer) => {
                 let shard = self.io.shard_of_client(&client_id);
-                self.origin().administer(shard, Command::DropQueued { client_id, removal }, answer, Ok);
+                self.origin().administer(shard, Command::DropQueued { client_id, removal }, answer, |outcome| outcome);
             }
         }
     }
