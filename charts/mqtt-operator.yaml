@@ -3141,7 +3141,9 @@ spec:
                         type: array
                     type: object
                   disconnectOnDenial:
-                    description: Disconnect a client that is denied a topic. Defaults to false.
+                    description: |-
+                      True disconnects every client that is denied a topic, and false none. By default, only a client before MQTT 5.0 is disconnected,
+                      instead of getting an acknowledgement for a denied message.
                     nullable: true
                     type: boolean
                   http:
