@@ -300,13 +300,13 @@ fn a_client_is_sent_no_more_at_once_than_it_takes() {
 
 /// 3.1.1: MQTT-3.3.5-2.
 #[test]
-fn a_publish_that_is_not_allowed_is_acknowledged_and_dropped_before_5() {
+fn a_publish_that_is_not_allowed_closes_the_connection_before_5() {
     for scene in Scene::both() {
-        let mut client = scene.client("c");
         let topic = "$SYS/nobody may";
         for (flags, first, id) in [(0x32, PUBACK, 1), (0x34, PUBREC, 2)] {
+            let mut client = scene.client(&format!("c{id}"));
             client.send(&publish(scene.version, flags, topic, id, &[], "x"));
-            assert_eq!(client.answered(first, id), if scene.version == V5 { 0x87 } else { 0 });
+            if scene.version == V5 { assert_eq!(client.answered(first, id), 0x87) } else { client.end() }
         }
     }
 }
