@@ -142,6 +142,7 @@ fn k1_a_denied_message_of_mqtt_3_is_acknowledged_only_if_that_is_set() {
             let mut lamp = dial(address, &Connect::clean(V3, "lamp"));
             lamp.accepted();
             lamp.publish(0, "office/light", "on");
+            lamp.publishes(2, "$SYS/broker/connection/lamp/state", &[], "1");
             lamp.publishes(2, "home/light", &[], "on");
             let id = lamp.publish(qos, "office/light", "on");
             if setting.is_empty() { lamp.end() } else { assert_eq!(lamp.answered(answer, id), 0) }

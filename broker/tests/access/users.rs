@@ -73,7 +73,9 @@ fn a_denied_publish_of_qos_2_is_over_and_nobody_has_it() {
     let folder = tempfile::tempdir().unwrap();
     std::fs::write(folder.path().join("acl"), "topic readwrite home/#\ntopic deny home/safe\ntopic read home/safe\n")
         .unwrap();
-    let config = format!("auth: {{ acl_file: FOLDER/acl }}\nlisteners: [{{ url: \"mqtt://{address}\" }}]");
+    let config = format!(
+        "auth: {{ acl_file: FOLDER/acl, disconnect_on_denial: false }}\nlisteners: [{{ url: \"mqtt://{address}\" }}]"
+    );
     let _broker = Broker::start(folder, &config);
     for version in [V3, V5] {
         for connect in [Connect::clean(version, "c"), Connect::kept(version, "k")] {

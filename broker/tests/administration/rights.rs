@@ -140,7 +140,7 @@ fn an_absent_session_is_no_finding_once_its_grace_period_is_over() {
 #[ignore = "e2e/test processes"]
 fn a_user_whose_publishes_are_mostly_denied_is_found_but_not_one_with_a_single_wrong_client() {
     let (files, kind) = (Files::new(), "publishes_denied");
-    let (broker, address) = files.start_one("");
+    let (broker, address) = files.start_one("disconnect_on_denial: false");
     let publish = |user: &str, client_id: &str, topic: &str, count: usize| {
         let mut client = log_in(address, user, Connect::clean(V3, client_id));
         (0..count).for_each(|_| client.publishes(2, topic, &[], "x"));

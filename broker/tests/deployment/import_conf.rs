@@ -85,7 +85,8 @@ fn listeners_limits_files_and_bridges_come_along() {
     let folder = machine();
     let (is_done, yaml, notes) = import(folder.path(), CONF);
     assert!(is_done && !yaml.contains("hunter2"), "{notes}");
-    let places = "./conf.d/bridges.conf:11 ./conf.d/bridges.conf:11 ./conf.d/bridges.conf:13 m.conf:2 m.conf:7";
+    let places =
+        "./conf.d/bridges.conf:11 ./conf.d/bridges.conf:11 ./conf.d/bridges.conf:13 m.conf:2 m.conf:4 m.conf:7";
     assert_eq!(noted(&notes, &yaml).join(" "), places, "{notes}");
     let all = resources(&yaml);
     let tls = json!({

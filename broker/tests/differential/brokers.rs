@@ -50,7 +50,9 @@ struct Side {
 impl Brokers {
     /// Our nodes get these further lines of configuration.
     pub(super) fn start(settings: &str) -> Brokers {
-        let cluster = Cluster::start_with_shards(NODES, SHARDS, &format!("log: {{ filter: warn }}\n{settings}"));
+        // Mosquitto acknowledges a message to `$SYS`, and drops it.
+        let config = format!("log: {{ filter: warn }}\nauth: {{ disconnect_on_denial: false }}\n{settings}");
+        let cluster = Cluster::start_with_shards(NODES, SHARDS, &config);
         cluster.until_replicated();
         // The windows are equal, so that both send the same to a client that answers nothing.
         let mosquitto = Mosquitto::start(cluster.pki.path(), "set_tcp_nodelay true\nmax_inflight_messages 1024");

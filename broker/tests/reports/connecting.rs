@@ -28,7 +28,8 @@ fn a_denied_publish_is_answered_at_once() {
     let folder = tempfile::tempdir().unwrap();
     std::fs::write(folder.path().join("acl"), "topic readwrite ok/#\n").unwrap();
     // A message in `$SYS` would wake the worker and flush an answer that is stuck.
-    let (_broker, address) = start_in(folder, "auth: { acl_file: FOLDER/acl }\nsys_interval_seconds: 3600");
+    let (_broker, address) =
+        start_in(folder, "auth: { acl_file: FOLDER/acl, disconnect_on_denial: false }\nsys_interval_seconds: 3600");
     for version in [V3, V5] {
         let mut client = connected(address, &Connect::clean(version, "device"));
         for topic in ["no/x", "$SYS/x", "$SYS"] {
@@ -69,8 +70,9 @@ fn a_bridge_connects_hears_no_echo_and_gets_retained_as_published() {
         let mut other = connected(address, &Connect::clean(V3, "other"));
         other.publishes(3, &topic, &[], "of another");
         assert!(bridge.gets("of another").retain(), "as published");
-        // Its own state alone: 3.1.1 is told nothing of a denial.
-        other.publishes(2, &state, &[], "forged");
+        // Its own state alone.
+        other.publish(1, &state, "forged");
+        other.end();
         drop(bridge);
         watcher.gets("0");
     }

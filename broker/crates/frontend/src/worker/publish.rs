@@ -17,7 +17,7 @@ mod waiting;
 use std::cell::OnceCell;
 
 use bytes::Bytes;
-use mqtt_auth::TopicRequest;
+use mqtt_auth::{TopicRequest, is_bridge_state};
 use mqtt_model::faults::{self, Bug};
 use mqtt_model::identity::ClientId;
 use mqtt_model::message::QoS;
@@ -173,9 +173,11 @@ impl Core {
         let decision = self.last_publish(publisher.key, request);
         self.log_denial(publisher.key, request, decision.as_ref(), ReasonCode::NOT_AUTHORIZED.into());
         let (access, is_v5) = (&self.policy.sources.access, publisher.version == Version::V5);
+        // An edge publishes its state unasked, and could otherwise never connect.
+        let may_drop = access.acknowledges_denial || is_bridge_state(&publisher.client_id, publish.topic);
         if access.disconnects_on_denial {
             self.disconnect_for_denial(publisher.key);
-        } else if publish.qos > QoS::AtMostOnce && !is_v5 && !access.acknowledges_denial {
+        } else if publish.qos > QoS::AtMostOnce && !is_v5 && !may_drop {
             let words = "the client may not publish to this topic, and only MQTT 5.0 can refuse a single message";
             self.disconnect(publisher.key.slot, ReasonCode::NOT_AUTHORIZED.with_reason(words));
         } else if publish.qos > QoS::AtMostOnce {
