@@ -73,7 +73,8 @@ fn certificates_have_rights(source: &str) {
             address.port()
         );
         let mut command = std::process::Command::new("mosquitto_pub");
-        assert!(command.current_dir(stage.broker.folder.path()).args(flags.split(' ')).status().unwrap().success());
+        let status = command.current_dir(stage.broker.folder.path()).args(flags.split(' ')).status().unwrap();
+        assert_eq!(status.success(), topic == "pump");
     }
     watcher.gets("pump");
 }
