@@ -5,7 +5,6 @@ use std::sync::Arc;
 
 use axum::Json;
 use axum::extract::State;
-use mqtt_admin_api::cluster::CLUSTER_VERSION_MIN;
 use mqtt_admin_api::monitoring::{self, Finding};
 use mqtt_admin_api::node::{Fault, Outlook, Waiting};
 use mqtt_cluster::control::status::{Stage, Status};
@@ -142,7 +141,7 @@ pub(super) async fn health(State(shared): State<Arc<Shared>>) -> Json<monitoring
     let nodes = answers.given.into_iter().map(named).collect();
     let backlogs = points.iter().filter_map(|point| point.queued_messages).collect();
     let (status, cluster_ms) = (shared.node.cluster.status.borrow().clone(), shared.node.clock.cluster_ms());
-    let awaits_migration = status.cluster != 0 && u32::from(status.cluster_version.number()) < CLUSTER_VERSION_MIN;
+    let awaits_migration = status.awaits_migration();
     Json(judge(&Facts { node, nodes, missing: answers.missing, backlogs, cluster_ms, awaits_migration }))
 }
 

@@ -426,11 +426,18 @@ impl Status {
         self.damaged.iter().map(|(group, replica)| replica.describe(*group))
     }
 
+    /// Whether this node has read its data, and that has a version which does not serve.
+    pub fn awaits_migration(&self) -> bool {
+        !self.name.is_empty() && self.cluster_version.needs_migration()
+    }
+
     fn why_not_failover_ready(&self, overview: &Overview) -> String {
         let unreachable = self.members.iter().filter(|member| member.state == MemberState::Unreachable);
         let unreachable: Vec<&str> = unreachable.map(|member| member.name.as_str()).collect();
         let hindrances = self.members.iter().filter_map(|member| hindrance(member, overview));
-        if self.cluster == 0 {
+        if self.cluster == 0 && self.awaits_migration() {
+            "the data is not raised to a cluster version that serves yet".to_string()
+        } else if self.cluster == 0 {
             "the cluster is not founded".to_string()
         } else if self.without_leader > 0 {
             format!("{} of {} shards have no leader", self.without_leader, self.shards)

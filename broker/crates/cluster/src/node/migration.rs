@@ -72,8 +72,9 @@ impl ClusterNode {
             true => format!("waits until the control group has raised the cluster version from {from} to {to}"),
             false => format!(
                 "the data has cluster version {from}, and is raised to {to} only when every member runs this release; missing: {}. \
-                 Until then, the earlier release can be started here again. To upgrade, {WAYS_FORWARD}. A member that is gone for \
-                 good must first leave under the earlier release",
+                 To upgrade, {WAYS_FORWARD}. You can go back to the earlier release unless a node has logged that it raises the \
+                 version. A member that is gone must first leave under the earlier release, and one that has lost its data must be \
+                 rebuilt there",
                 missing.join(", ")
             ),
         })
