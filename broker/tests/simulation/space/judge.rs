@@ -199,9 +199,9 @@ impl Judge {
     }
 
     /// What the unread payloads take of the room at most. A broadcast counts once in each shard, and retained messages need room for a
-    /// second snapshot.
+    /// second snapshot. Those may be stored while their acknowledgements wait behind that of another topic.
     fn taken_bytes(&self, look: &Look) -> usize {
-        let (mut own, mut broadcasts) = (2 * self.undelivered(Queue::Retained).count(), Vec::new());
+        let (mut own, mut broadcasts) = (2 * self.pending(Queue::Retained).count(), Vec::new());
         for (account, report) in self.accounts.iter().zip(&look.reports) {
             let large = self.pending(account.queue).filter(|record| record.message.kind != Kind::Will);
             let (shared, private): (Vec<_>, Vec<_>) =

@@ -65,7 +65,9 @@ impl Origin {
         self.io.to_worker(connection, ToWorker::AwaitReaders { connection, token });
         self.publishes.begin(key, receipt.clone(), 1, None);
         self.give_member(Some(key), member, message.decode());
-        self.end_stored_parts([receipt]);
+        self.end_stored_parts([receipt.clone()]);
+        // The part may now be the first of a flow that has stood behind a later message.
+        self.repeat_flows_behind(&receipt);
     }
 }
 

@@ -241,7 +241,7 @@ impl Origin {
     }
 
     /// The wait of a message has ended, so those of the other way may be next.
-    fn repeat_flows_behind(&mut self, receipt: &Receipt) {
+    pub(super) fn repeat_flows_behind(&mut self, receipt: &Receipt) {
         for key in self.waits.held.take_flows_behind(receipt) {
             self.repeat(key, FullHolder::unknown(Limit::Store));
         }

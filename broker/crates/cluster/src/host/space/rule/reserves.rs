@@ -1,7 +1,7 @@
 //! What lies beyond the share of every holder. Pure.
 //!
 //! When nothing is free, small holders share one more step. The reserve of wills and presence events follows, and then that of connected
-//! readers, who may also use half of the first. A store ends about a step later, so it sets a part of its limit aside for all that.
+//! readers, who may also use two thirds of the first. A store ends about a step later, so it sets a part of its limit aside for all that.
 
 use mqtt_shard::limits::{QUEUE_SHARE_BYTES_MIN, UNLIMITED};
 use mqtt_shard::space::reserve::Reserves;
@@ -33,8 +33,8 @@ impl Rule<'_> {
         };
         let will_bytes = self.limit / will_parts;
         let of_wills = self.step() + will_bytes;
-        // Readers may never repay, so half of the reserve of wills is closed to them.
-        let of_readers = of_wills - will_bytes / 2 + reader_bytes;
+        // Readers may never repay, so a third of the reserve of wills is closed to them.
+        let of_readers = of_wills - will_bytes / 3 + reader_bytes;
         let loan_bytes_max = of_readers.saturating_add_signed(free.min(free.max(0) - overdue_bytes as i64));
         // A message queue borrows a step at most, and leaves most of the reserve of readers to sessions.
         let of_partition = loan_bytes_max.saturating_sub(reader_bytes).min(self.step());
