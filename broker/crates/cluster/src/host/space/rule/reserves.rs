@@ -1,7 +1,7 @@
 //! What lies beyond the share of every holder. Pure.
 //!
 //! When nothing is free, small holders share one more step. The reserve of wills and presence events follows, and then that of connected
-//! readers, who may also use two thirds of the first. A store ends about a step later, so it sets a part of its limit aside for all that.
+//! readers, who may also use what is left of the first. A store ends about a step later, so it sets a part of its limit aside for all that.
 
 use mqtt_shard::limits::{QUEUE_SHARE_BYTES_MIN, UNLIMITED};
 use mqtt_shard::space::reserve::Reserves;
@@ -17,6 +17,8 @@ const WILL_PARTS_OF_QUOTA: u64 = 25;
 const READER_PARTS: u64 = 25;
 /// In a quota it is at least twice what a publisher may have in flight while it waits for a reader.
 const READER_BYTES_MIN_OF_QUOTA: u64 = 3 << 20;
+/// When little is left of the reserves of a store, readers are told of one part in so many of that.
+const SCARCE_LOAN_PARTS: u64 = 4;
 
 impl Rule<'_> {
     /// The part of the limit that is not free for holders.
@@ -33,11 +35,14 @@ impl Rule<'_> {
         };
         let will_bytes = self.limit / will_parts;
         let of_wills = self.step() + will_bytes;
-        // Readers may never repay, so a third of the reserve of wills is closed to them.
-        let of_readers = of_wills - will_bytes / 3 + reader_bytes;
-        let loan_bytes_max = of_readers.saturating_add_signed(free.min(free.max(0) - overdue_bytes as i64));
+        // Clients that leave keep what they have borrowed. So that they cannot use up the reserve of wills, their loans close up to half of it.
+        let closed_bytes = overdue_bytes + overdue_bytes.min(will_bytes / 2);
+        let left_bytes = (of_wills + reader_bytes).saturating_add_signed(free.min(free.max(0) - closed_bytes as i64));
+        // Those that stay and acknowledge nothing would be faster than that, so the last of it is lent sparingly.
+        let is_scarce = self.kind == ScopeKind::Store && left_bytes < will_bytes / 2;
+        let loan_bytes_max = if is_scarce { left_bytes.div_ceil(SCARCE_LOAN_PARTS) } else { left_bytes };
         // A message queue borrows a step at most, and leaves most of the reserve of readers to sessions.
-        let of_partition = loan_bytes_max.saturating_sub(reader_bytes).min(self.step());
+        let of_partition = left_bytes.saturating_sub(reader_bytes).min(self.step());
         let will_ceiling_bytes = (of_wills + overdue_bytes.min(reader_bytes)).saturating_add_signed(free);
         // When other files have pushed the limit below the live bytes, the headroom is all that is left.
         let will_ceiling_bytes = will_ceiling_bytes.max(self.headroom.max(0) as u64);

@@ -104,7 +104,7 @@ fn k14_the_reserves_do_not_depend_on_the_number_of_holders() {
     for sizes in [vec![58; 10], vec![1; 580]] {
         let reserves = holding([sessions(&[]), sessions(&sizes)]).limits(ShardId(0)).unwrap().reserves;
         assert_eq!(reserves.will_ceiling_bytes, LIMIT * MIB / 6);
-        assert_eq!(reserves.loan_bytes_max, LIMIT * MIB / 6 - LIMIT * MIB / 18 + LIMIT * MIB / 25);
+        assert_eq!(reserves.loan_bytes_max, LIMIT * MIB / 6 + LIMIT * MIB / 25);
     }
 }
 
@@ -126,7 +126,7 @@ fn k14_clients_that_have_gone_keep_their_loans_and_leave_room_for_readers_and_th
         let reserves = stores.limits(ShardId(0)).unwrap().reserves;
         (reserves.loan_bytes_max / MIB, reserves.will_ceiling_bytes / MIB)
     };
-    assert_eq!([0, 66, 99].map(reserves), [(96, 106), (30, 66), (0, 33)]);
+    assert_eq!([0, 66, 99].map(reserves), [(132, 106), (8, 66), (0, 33)]);
 }
 
 #[test]
