@@ -95,8 +95,9 @@ struct HeldMessage {
 }
 
 impl Held {
+    /// A message whose last repetition is in flight has no flow, and the other way could still pass it.
     pub(super) fn is_empty(&self) -> bool {
-        self.flows.is_empty()
+        self.flows.is_empty() && self.messages.is_empty()
     }
 
     pub(super) fn bytes(&self) -> usize {
