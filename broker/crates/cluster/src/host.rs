@@ -105,10 +105,10 @@ impl ShardHost {
             Rc::new(ShardHost { io, replicas, origin, leaders, receiver, inspections, partition_queries, captures });
         let (turns, ticks) = (host.clone(), host.clone());
         host.io.deps.tasks.spawn(async move {
-            let mut next_entry = None;
+            let mut next_turn = None;
             loop {
-                turns.io.end_of_turn.reached_by(next_entry).await;
-                next_entry = turns.end_turn();
+                turns.io.end_of_turn.reached_by(next_turn).await;
+                next_turn = turns.end_turn();
             }
         });
         host.io.deps.tasks.spawn(async move {
@@ -128,7 +128,7 @@ impl ShardHost {
         self.receiver.borrow_mut()
     }
 
-    /// Sends everything that the turn has produced. Returns when the next log entry is due.
+    /// Sends everything that the turn has produced. Returns when the next log entry or the next try of held messages is due.
     fn end_turn(&self) -> Option<Instant> {
         let me = self.io.me();
         while let Some(mail) = self.io.next_mail() {
@@ -137,10 +137,11 @@ impl ShardHost {
                 Mail::Answer(shard, request, outcome) => self.leaders.answered(shard, request, &outcome),
             }
         }
+        let next_try = self.origin().try_lines_early();
         self.origin().end_turn();
         self.receiver().end_turn();
         self.send_commands();
-        self.leaders.end_turn()
+        self.leaders.end_turn().into_iter().chain(next_try).min()
     }
 
     fn send_commands(&self) {

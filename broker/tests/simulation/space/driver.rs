@@ -237,8 +237,11 @@ impl Driver {
     }
 
     /// The readers return, and stay until the publishers that wait only for their queues have finished.
+    /// Retained messages have no reserve, so their publishers may have to wait for space that other queues hold.
     async fn read(&self, queues: &[Queue]) {
-        let have_finished = || !self.publishers().iter().any(|publisher| publisher.publishes_only_to(queues));
+        let served = Vec::from_iter(queues.iter().copied().filter(|queue| *queue != Queue::Retained));
+        let is_served = |publisher: &Rc<Client>| !served.is_empty() && publisher.publishes_only_to(&served);
+        let have_finished = || !self.publishers().iter().any(is_served);
         self.read_until(queues, have_finished).await;
     }
 

@@ -4,6 +4,7 @@
 mod absent_members;
 mod closes;
 pub(super) mod command_stream;
+mod early_tries;
 mod fences;
 mod held;
 mod publish;

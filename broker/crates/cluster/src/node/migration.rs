@@ -29,7 +29,7 @@ impl ClusterNode {
     /// Raises the version whenever this node leads a control group that needs it, and logs who is missing.
     pub(super) async fn migration_loop(self: Rc<Self>, first_beat: Instant) {
         let mut logged = None;
-        loop {
+        while self.control.borrow().cluster_version().is_none_or(ClusterVersion::needs_migration) {
             next_beat(first_beat, BEAT).await;
             if let Some(checked) = self.migratable_version() {
                 let version = ClusterVersion::OLDEST_SERVING;

@@ -19,8 +19,11 @@ pub(super) struct MemberCheck {
 }
 
 impl Origin {
-    /// Called at intervals. The flows take turns.
+    /// Called at intervals. The flows take turns, and wait while the worker has not answered for the last ones.
     pub(super) fn check_members(&mut self) {
+        if !self.waits.member_checks.is_empty() {
+            return;
+        }
         for (key, first) in self.waits.held.next_in_lines(MEMBER_CHECKS_PER_TICK_MAX) {
             let copies = copies_for_members(&first.command);
             if !copies.is_empty() {

@@ -48,7 +48,6 @@ impl Way {
 /// The flows that wait for one holder in one shard.
 pub(super) type Line = (ShardId, FullHolder);
 
-#[derive(Clone)]
 pub(super) struct Part {
     pub receipt: Receipt,
     pub command: Command,
@@ -213,12 +212,12 @@ impl Held {
     }
 
     /// Goes through the next so many flows in rotation. Returns those that stand in a line, with their first parts.
-    pub(super) fn next_in_lines(&mut self, count: usize) -> Vec<(FlowKey, Part)> {
+    pub(super) fn next_in_lines(&mut self, count: usize) -> impl Iterator<Item = (FlowKey, &Part)> {
         let after = self.last_checked.map_or(Bound::Unbounded, Bound::Excluded);
         let next = Vec::from_iter(self.flows.range((after, Bound::Unbounded)).take(count));
         self.last_checked = next.get(count - 1).map(|(key, _)| **key);
         let in_lines = next.into_iter().filter(|(_, flow)| flow.waits_for.is_some());
-        in_lines.filter_map(|(key, flow)| Some((*key, flow.parts.front()?.clone()))).collect()
+        in_lines.filter_map(|(key, flow)| Some((*key, flow.parts.front()?)))
     }
 
     pub(super) fn connections(&self) -> Vec<ConnectionId> {

@@ -11,9 +11,11 @@ use mqtt_model::flow::Amount;
 use mqtt_model::identity::{ConnectionId, ShardId, keyed_hash};
 use mqtt_shard::bus::{Patience, ToWorker};
 use mqtt_shard::{Command, FullHolder, Limit, Outcome, Refusal, member_of};
+use tokio::time::Instant;
 
 use super::absent_members::MemberCheck;
 use super::command_stream::command_bytes;
+use super::early_tries::EarlyTries;
 use super::held::{FlowKey, Held, Line, Part};
 use super::publishes::{Publisher, Receipt};
 use super::{Origin, ReplyTo, refusal_cause};
@@ -27,6 +29,7 @@ pub(super) struct Waits {
     pub held: Held,
     /// By the tokens of the questions to the worker.
     pub member_checks: BTreeMap<u64, MemberCheck>,
+    early_tries: EarlyTries,
     in_flight: Amount,
     /// As of the last tick.
     waiting: Waiting,
@@ -125,6 +128,10 @@ impl Origin {
                 self.io.to_worker(connection, ToWorker::AwaitRoom { connection, token, held_bytes: held.bytes() });
             }
             self.reply(reply_to, Outcome::Stored(0));
+            if let Some(line) = holder.map(|holder| (key.shard, holder)).filter(|line| !self.waits.held.has_line(*line))
+            {
+                self.try_early(line);
+            }
         }
         self.waits.held.insert(key, Part { receipt, command });
         if let Some(holder) = holder {
@@ -148,6 +155,23 @@ impl Origin {
         if !faults::has(Bug::NeverResume) {
             self.try_lines(LINES_PER_TICK_MAX);
         }
+    }
+
+    fn try_early(&mut self, line: Line) {
+        self.waits.early_tries.begin(line, Instant::now());
+        self.io.end_of_turn.ask();
+    }
+
+    /// Called at the end of each turn. Returns when it has to be called again.
+    pub(crate) fn try_lines_early(&mut self) -> Option<Instant> {
+        if self.waits.early_tries.next()? <= Instant::now() {
+            for line in self.waits.early_tries.take_due(Instant::now()) {
+                if self.waits.has_room_in_flight() && !faults::has(Bug::NeverResume) {
+                    self.try_line(line);
+                }
+            }
+        }
+        self.waits.early_tries.next()
     }
 
     /// Tries the next so many lines, as far as the repetitions in flight allow.
@@ -214,6 +238,7 @@ impl Origin {
             (Outcome::Refused(refusal), _) => self.refuse_held(receipt, refusal),
             (_, _) => self.refuse_held(receipt, Refusal::Unavailable),
         }
+        self.try_early((key.shard, holder));
         // One part takes the place of this one, so that the flow never stands still.
         self.repeat(key, holder);
         if self.waits.has_room_in_flight() {
