@@ -84,6 +84,25 @@ fn a_will_is_forgotten_when_its_client_says_goodbye() {
     }
 }
 
+/// 5.0: MQTT-3.14.4-3.
+/// 3.1.1: MQTT-3.14.4-3.
+#[test]
+fn a_disconnect_counts_although_the_next_connection_comes_at_once() {
+    for scene in Scene::both() {
+        let topic = scene.name("will");
+        let mut watcher = watcher(&scene, &topic);
+        for connect in [scene.clean("c").will(&topic, "x"), scene.kept("k").will(&topic, "x")] {
+            for _ in 0..50 {
+                // So many packets take their worker longer than the next CONNECT takes.
+                let (mut client, _) = scene.open(&connect);
+                client.send(&[PINGREQ.repeat(2_000), DISCONNECT.to_vec()].concat());
+                scene.open(&connect).0.disconnect();
+            }
+        }
+        watcher.nothing();
+    }
+}
+
 /// 5.0: MQTT-3.1.2-8, MQTT-3.1.3-9.
 #[test]
 fn a_will_waits_for_its_delay_and_is_not_sent_if_its_client_is_back() {

@@ -225,6 +225,9 @@ pub const WHEEL_TICKS: u32 = 1024;
 pub const SCRATCH_BYTES: usize = 64 * 1024;
 /// Bytes of an AUTH packet before CONNACK; a SCRAM exchange needs a few hundred. A larger one ends the connection.
 pub const AUTH_BYTES_MAX: usize = 8 * 1024;
+/// Milliseconds for which a connection that is taken over is still read, if it is paused or goes on sending.
+pub const TAKEOVER_READ_MS: u64 = 1_000;
+
 /// Milliseconds beyond `limits.linger_ms` for which a slow client with a full socket can still read why it was disconnected.
 pub const SLOW_CLIENT_LINGER_MS: u64 = 30_000;
 /// If one read returns this many bytes in several messages, the publisher sends in bulk: it waits for a slow receiver of QoS 0.

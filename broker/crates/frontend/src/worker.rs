@@ -18,6 +18,7 @@ mod connections;
 mod control_characters;
 mod core;
 mod drain;
+mod evictions;
 mod flow;
 mod flush;
 mod handshake_task;

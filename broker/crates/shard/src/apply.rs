@@ -323,7 +323,7 @@ impl Shard {
                 self.enqueue(&client_id, epoch, &filter, self.recent_pages.get(page), next, effects)
             }
             Command::Released { client_id, epoch } => {
-                self.released(&client_id, epoch, effects);
+                self.released(client_id, epoch, effects);
                 Outcome::Done
             }
             Command::PublishOnce(publish) => return self.publish_once((origin, seq), publish, None, effects),
@@ -422,6 +422,7 @@ impl Shard {
         let in_epoch = |client_id: &ClientId, epoch: &u64| self.sessions.get(client_id).filter(|s| s.epoch == *epoch);
         Some(match command {
             command if let Some(open) = command.as_open() => match self.sessions.get(&open.client_id) {
+                _ if self.evictions.is_successor(&open.client_id, (origin, seq)) => return None,
                 Some(session) if session.holder == Some(Holder { origin, connection: open.connection }) => {
                     if self.evictions.is_waiting(&open.client_id) {
                         return None;

@@ -1,6 +1,6 @@
 //! The snapshot of a shard. Equal states have equal bytes on every replica. Its parts, in order:
 //!
-//! 1. The [`format`] and the [`Header`](records::Header), the wills and the evictions.
+//! 1. The [`format`] and the [`Header`](records::Header), the wills, and the evictions with the CONNECTs that wait for them.
 //! 2. A record for each queued message. The other parts refer to messages by their indexes here.
 //! 3. The sessions in the order of their client ids, each with the head of its queue.
 //! 4. The outboxes, the retained messages, the unassigned messages, the epochs of publishers, and the leases.

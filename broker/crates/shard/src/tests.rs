@@ -31,6 +31,7 @@ mod snapshots;
 mod space;
 mod steps;
 mod sweeps;
+mod takeovers;
 mod users;
 mod versions;
 mod wills;

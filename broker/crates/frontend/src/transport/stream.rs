@@ -1,10 +1,12 @@
 //! The byte stream under a connection.
 
 use std::io::{self, IoSlice};
+use std::mem::MaybeUninit;
 use std::pin::{Pin, pin};
 use std::task::{Context, Poll, ready};
 
 use rustls_pki_types::CertificateDer;
+use socket2::SockRef;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::net::TcpStream;
 use tokio_rustls::server::TlsStream;
@@ -104,6 +106,12 @@ impl Stream {
             Stream::Web(stream) => stream.quiet(),
             Stream::Other(_) | Stream::Closed => None,
         }
+    }
+
+    /// Whether the kernel has received data that is not read yet. Costs a system call.
+    pub(crate) fn has_unread(&self) -> bool {
+        let peek = |socket| SockRef::from(socket).peek(&mut [MaybeUninit::uninit()]);
+        self.socket().is_some_and(|socket| matches!(peek(socket), Ok(1..)))
     }
 
     /// The kernel's send buffer, if the stream has a socket.

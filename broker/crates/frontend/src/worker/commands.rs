@@ -1,19 +1,17 @@
 //! Passes each message of the cluster thread or of another worker to its handler.
 
 use mqtt_model::faults::{self, Bug};
-use mqtt_model::identity::{ClientId, ConnectionId, Principal};
+use mqtt_model::identity::{ConnectionId, Principal};
 use mqtt_model::message::Message;
-use mqtt_model::protocol::ReasonCode;
+use mqtt_shard::Outcome;
 use mqtt_shard::bus::{RouteChange, RouteOwner, ToCluster, ToWorker};
 use mqtt_shard::message_queue::LeaseAddress;
-use mqtt_shard::{Evicted, Outcome};
 
 use super::publish::delivery::Outgoing;
 use super::publish::fanout::Routed;
 use super::rebalance::BARRIER_PACKET_ID;
 use super::subscribe::filter_work;
 use super::{Core, Ending};
-use crate::connection::State;
 use crate::worker::members::HANDOVER_TOKEN;
 
 impl Core {
@@ -100,7 +98,9 @@ impl Core {
                 self.connections.promises.fenced();
             }
             ToWorker::Revoked(connections) => {
-                connections.into_iter().for_each(|(connection, why)| self.close_evicted(connection, why));
+                for (connection, why) in connections {
+                    self.close_evicted(connection.into(), why, Ending::Evicted);
+                }
                 self.connections.promises.fenced();
             }
             ToWorker::CutOffAfter { ms } => self.availability.set_cut_off_ms(ms),
@@ -111,41 +111,8 @@ impl Core {
     }
 
     /// Whether this connection has a session of that epoch.
-    fn holds(&mut self, connection: ConnectionId, epoch: u64) -> bool {
+    pub(crate) fn holds(&mut self, connection: ConnectionId, epoch: u64) -> bool {
         self.connections.session(connection.into()).is_some_and(|session| session.params.epoch == epoch)
-    }
-
-    /// A connection has lost its client id. Once it is closed, the newer connection may proceed (K4).
-    fn evict(&mut self, connection: ConnectionId, client_id: ClientId, epoch: u64, why: Evicted) {
-        let state = self.connections.get(connection.into()).map(|connection| &connection.state);
-        let is_opening = matches!(state, Some(State::Opening(opening)) if opening.params.client_id == client_id);
-        if is_opening || self.holds(connection, epoch) {
-            self.close_evicted(connection, why);
-        }
-        self.tell(ToCluster::Released { client_id, epoch });
-    }
-
-    fn close_evicted(&mut self, connection: ConnectionId, why: Evicted) {
-        if faults::has(Bug::ServeRevoked) && !self.may_route() {
-            return;
-        }
-        if self.connections.session(connection.into()).is_some() {
-            let why = match why {
-                Evicted::TakenOver => {
-                    ReasonCode::SESSION_TAKEN_OVER.with_reason("another connection has this client id now")
-                }
-                Evicted::Administrative => {
-                    ReasonCode::ADMINISTRATIVE_ACTION.with_reason("the session or a suspended subscription was ended")
-                }
-            };
-            self.close(connection.slot, Some(why), Ending::Evicted);
-        } else if let Some(State::Opening(opening)) =
-            self.connections.get(connection.into()).map(|connection| &connection.state)
-        {
-            // The answer to its CONNECT may still be in flight; it will be too late.
-            let (params, words) = (opening.params.clone(), "the client id was taken over meanwhile");
-            self.refuse_opening(connection.slot, &params, ReasonCode::SERVER_UNAVAILABLE.with_reason(words));
-        }
     }
 
     /// Finds the receivers of a message that the broker itself publishes, such as a will.

@@ -186,7 +186,12 @@ impl Core {
             None => Poll::Ready(Ok(Chunk::End)),
         };
         let result = match chunk {
-            Poll::Pending => Poll::Pending,
+            Poll::Pending => {
+                if !self.takeovers.is_empty() {
+                    self.end_takeover_if_read(key);
+                }
+                Poll::Pending
+            }
             Poll::Ready(Ok(Chunk::Scratch(count))) => {
                 self.process(key, &scratch[..count], None);
                 if count >= LARGE_PACKET_BYTES_MIN {

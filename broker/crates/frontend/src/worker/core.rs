@@ -19,6 +19,7 @@ use super::cluster_link::ClusterLink;
 use super::connect::admission::Openings;
 use super::connect::bans::Banning;
 use super::connect::connack::Restoring;
+use super::evictions::Takeovers;
 use super::flow::admission_queue::AdmissionQueue;
 use super::flow::command_queue::CommandQueue;
 use super::flow::promises::Promises;
@@ -59,6 +60,7 @@ pub(crate) struct Core {
     pub openings: Openings,
     /// The session that the last command opened, until its subscriptions are routed.
     pub restoring: Option<Box<Restoring>>,
+    pub takeovers: Takeovers,
     pub leaving: Leaving,
     /// Sessions whose queue was too full for retained messages, by slot.
     pub retained_retries: BTreeMap<u32, RetainedRetry>,
@@ -101,6 +103,7 @@ impl Core {
             user_reviews: UserReviews::default(),
             openings: Openings::default(),
             restoring: None,
+            takeovers: Takeovers::new(),
             leaving: Leaving::default(),
             retained_retries: BTreeMap::new(),
             readers: BTreeSet::new(),
@@ -162,6 +165,7 @@ impl Core {
         self.connections.follow_send_buffers();
         self.connections.renew_rates();
         self.shed_connections();
+        self.check_takeovers();
         self.check_openings();
         self.check_admission();
         self.retry_retained();

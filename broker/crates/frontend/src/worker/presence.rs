@@ -109,6 +109,7 @@ fn port(url: &str) -> Option<u16> {
 fn reason(why: Option<Explained>, ending: Ending) -> Option<Reason> {
     match (why, ending) {
         (Some(why), _) if why.reason == ReasonCode::KEEP_ALIVE_TIMEOUT => Some(Reason::KeepAliveTimeout),
+        (Some(why), _) if why.reason == ReasonCode::SESSION_TAKEN_OVER => Some(Reason::TakenOver),
         (Some(why), _) => Some(Reason::ServerDisconnect(why.to_string().into())),
         (None, Ending::Normal(_) | Ending::DisconnectWithWill(_)) => Some(Reason::ClientDisconnect),
         (None, _) => None,

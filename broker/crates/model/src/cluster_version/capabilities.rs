@@ -42,6 +42,8 @@ capabilities! {
     has_queue_files: V9..;
     /// A shard drops nothing for lack of space. It stores a message in all its queues or in none, and names the holder that has no room.
     has_lossless_space: V9..;
+    /// A connection that is taken over keeps its session until it has closed, so what it has sent until then counts.
+    has_orderly_takeovers: V9..;
     /// A resumed session gets the retained messages that it is owed, also of topics that have changed since it subscribed.
     has_fresh_retained_reads: V9..;
 }

@@ -8,6 +8,7 @@ use crate::command::{Close, CloseCause, Effect, Evicted, Holder, Open, Outcome, 
 use crate::legacy::Capabilities;
 use crate::outbox::relay::abandon;
 use crate::presence::{Arrival, Reason};
+use crate::session::evictions::Successor;
 use crate::session::subscriptions::{LeftBehind, SESSION_WORK};
 use crate::session::{Session, Sessions, session_amount};
 use crate::state_machine::Shard;
@@ -57,6 +58,36 @@ impl Shard {
         if open.clean_start {
             self.presence.client_events.discard(&client_id);
         }
+        if let Some(Successor { requester: (origin, seq), .. }) = self.evictions.successors.remove(&client_id) {
+            effects.push(Effect::Reply { origin, seq, outcome: Outcome::Stale });
+        }
+        let successor = Successor { requester: (origin, seq), open, arrival };
+        let waits = self.step.version.has_orderly_takeovers() && !faults::has(Bug::AdmitBeforeRelease);
+        let older = known.filter(|_| waits).and_then(|session| Some((session.holder?, session.epoch)));
+        // A connection whose own CONNECT still waits has sent nothing.
+        let Some((holder, epoch)) = older.filter(|_| !self.evictions.is_waiting(&client_id)) else {
+            return self.give_session(successor, effects);
+        };
+        effects.push(self.evictions.put(client_id.clone(), holder, epoch, Evicted::TakenOver));
+        self.evictions.successors.insert(client_id, successor);
+        None
+    }
+
+    /// Carries out the CONNECT that has waited for the end of an older connection, if that has come.
+    pub(crate) fn admit_successor(&mut self, client_id: &ClientId, effects: &mut Vec<Effect>) {
+        let Some(successor) = self.evictions.take_successor(client_id) else { return };
+        let (origin, seq) = successor.requester;
+        self.catch_up(client_id, effects);
+        if let Some(outcome) = self.give_session(successor, effects) {
+            self.reply(origin, seq, outcome, effects);
+        }
+    }
+
+    /// Gives a new connection its session. `None`: it is answered later.
+    fn give_session(&mut self, successor: Successor, effects: &mut Vec<Effect>) -> Option<Outcome> {
+        let Successor { requester: (origin, seq), open, arrival } = successor;
+        let client_id = open.client_id.clone();
+        let has_expired = self.sessions.get(&client_id).is_some_and(|session| session.has_expired(self.step.now_ms));
         self.evict(&client_id, Evicted::TakenOver, effects);
         if open.clean_start || has_expired {
             self.delete(&client_id, effects);
@@ -168,10 +199,11 @@ impl Shard {
         self.detach(client_id, cause, reason, sent_to, effects);
     }
 
-    /// The connection of this epoch has closed: a newer one that waited now holds the client id alone (K4).
-    pub(crate) fn released(&mut self, client_id: &ClientId, epoch: u64, effects: &mut Vec<Effect>) {
-        self.evictions.release(client_id, epoch);
-        self.admit_waiting(client_id, effects);
+    /// An evicted connection has closed. Unless its node has reported how, it counts as broken.
+    pub(crate) fn released(&mut self, client_id: ClientId, epoch: u64, effects: &mut Vec<Effect>) {
+        let sent_to = held(&mut self.sessions, &client_id, epoch).map_or(0, |session| presumed_sent(session));
+        let close = Close { client_id, epoch, cause: CloseCause::WithWill, session_expiry_seconds: None, sent_to };
+        self.close(close, Reason::TakenOver, effects);
     }
 
     /// Answers the CONNECT that waits for a client id, if it no longer has to wait.
@@ -186,8 +218,16 @@ impl Shard {
         }
     }
 
+    /// The connection of this epoch has closed: a newer one that waited now holds the client id alone (K4).
     pub(crate) fn close(&mut self, close: Close, reason: Reason, effects: &mut Vec<Effect>) -> Outcome {
-        self.released(&close.client_id, close.epoch, effects);
+        self.evictions.release(&close.client_id, close.epoch);
+        self.admit_waiting(&close.client_id, effects);
+        let outcome = self.end_connection(&close, reason, effects);
+        self.admit_successor(&close.client_id, effects);
+        outcome
+    }
+
+    fn end_connection(&mut self, close: &Close, reason: Reason, effects: &mut Vec<Effect>) -> Outcome {
         let Some(session) = held(&mut self.sessions, &close.client_id, close.epoch) else { return Outcome::Stale };
         if let Some(expiry) = close.session_expiry_seconds {
             self.session_shares.subtract(session);

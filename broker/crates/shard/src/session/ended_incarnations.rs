@@ -56,6 +56,7 @@ impl Shard {
         } else if let Some(client_id) = ended.waiting.next() {
             self.step.defer(Rest::EndIncarnation(ended));
             self.admit_waiting(&client_id, effects);
+            self.admit_successor(&client_id, effects);
         } else {
             // This comes last: messages that another member on the same node now gets do not count as sent.
             self.end_leases_of(ended.gone, effects);

@@ -5,6 +5,8 @@
 //! this through the log, or the node's incarnation has ended. The leader may fail before it tells the older
 //! connection's node, so a new leader tells it again, and so does a leader that gets a new link to that node.
 //!
+//! From cluster version 9 on, a CONNECT is carried out only then, and is the *successor* of the older connection meanwhile.
+//!
 //! The newer connection also waits until the older one's will has reached its receivers (section 3.1.4, K5, K7), so
 //! that the client's next messages follow it.
 
@@ -15,9 +17,10 @@ use mqtt_model::faults::{self, Bug};
 use mqtt_model::identity::{ClientId, NodeIncarnation};
 use serde::{Deserialize, Serialize};
 
-use crate::command::{ClientEpoch, Effect, Evicted, Holder};
+use crate::command::{ClientEpoch, Effect, Evicted, Holder, Open};
 use crate::limits;
 use crate::outbox::Requester;
+use crate::presence::Arrival;
 
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub(crate) struct Evictions {
@@ -27,6 +30,17 @@ pub(crate) struct Evictions {
     waiting: BTreeMap<ClientId, WaitingOpen>,
     /// When each CONNECT in `waiting` stops waiting for wills.
     deadlines: BTreeSet<(u64, ClientId)>,
+    /// A snapshot has these after the rest.
+    #[serde(skip)]
+    pub successors: BTreeMap<ClientId, Successor>,
+}
+
+/// An accepted CONNECT.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub(crate) struct Successor {
+    pub requester: Requester,
+    pub open: Open,
+    pub arrival: Option<Arrival>,
 }
 
 /// A CONNECT that waits until the older connections of its client id have closed and their wills have arrived.
@@ -100,6 +114,17 @@ impl Evictions {
         if waits { None } else { self.stop_waiting(client_id) }
     }
 
+    /// Whether this command is a CONNECT that waits for the end of an older connection.
+    pub(crate) fn is_successor(&self, client_id: &str, requester: Requester) -> bool {
+        self.successors.get(client_id).is_some_and(|successor| successor.requester == requester)
+    }
+
+    /// The successor for this client id, if all older connections have closed.
+    pub(crate) fn take_successor(&mut self, client_id: &ClientId) -> Option<Successor> {
+        let is_due = self.successors.contains_key(client_id) && self.has_let_go(client_id);
+        is_due.then(|| self.successors.remove(client_id)).flatten()
+    }
+
     /// The next client id whose CONNECT has waited for wills long enough, each once.
     pub(crate) fn take_overdue(&mut self, now_ms: u64) -> Option<ClientId> {
         if self.next_due_ms()? > now_ms {
@@ -116,7 +141,8 @@ impl Evictions {
     /// The connections of these incarnations have ended. Returns the client ids that a CONNECT waits for.
     pub(crate) fn forget(&mut self, is_over: impl Fn(NodeIncarnation) -> bool) -> Vec<ClientId> {
         self.unreleased.retain(|_, eviction| !is_over(eviction.holder.origin));
-        self.waiting.keys().cloned().collect()
+        self.successors.retain(|_, successor| !is_over(successor.requester.0));
+        self.waiting.keys().chain(self.successors.keys()).cloned().collect()
     }
 
     /// Some of the evictions, in order and after one of them.

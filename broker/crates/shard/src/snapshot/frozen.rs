@@ -65,6 +65,9 @@ impl Freezing {
         shortage.push(&(&shard.space.reserves, &shard.space.absences, &shard.refusals));
         header.push(&(format(shard.step.version), Header::of(shard)));
         evictions.push(&shard.evictions);
+        if shard.step.version.has_orderly_takeovers() {
+            evictions.push(&shard.evictions.successors);
+        }
         publisher_epochs.push(&shard.publisher_epochs);
 
         let mut place = append_to(&mut self.messages);

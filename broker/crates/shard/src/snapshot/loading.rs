@@ -71,6 +71,9 @@ impl Shard {
         reader.value::<Header>().await?.restore(self);
         self.wills = Wills::read(reader).await?;
         self.evictions = reader.value().await?;
+        if self.step.version.has_orderly_takeovers() {
+            self.evictions.successors = reader.collect().await?;
+        }
         let messages = self.load_messages(reader).await?;
         let client_ids = self.load_sessions(reader, &messages).await?;
         self.traffic = reader.value::<OutboxesRecord>().await?.restore(&messages).ok_or_else(missing)?;

@@ -126,7 +126,7 @@ impl Core {
     /// Logs the end of a session's connection.
     pub(crate) fn log_end(&self, slot: u32, session: &Session, why: Option<Explained>, ending: Ending) {
         let (happened, why) = match (why, ending) {
-            (Some(why), Ending::Evicted) if why.reason == ReasonCode::SESSION_TAKEN_OVER => (Happened::TakenOver, why),
+            (Some(why), _) if why.reason == ReasonCode::SESSION_TAKEN_OVER => (Happened::TakenOver, why),
             (Some(why), _) => (Happened::Disconnected, why),
             (None, Ending::Normal(_)) => (Happened::Left, ReasonCode::SUCCESS.into()),
             (None, Ending::DisconnectWithWill(_)) => (Happened::Left, ReasonCode::DISCONNECT_WITH_WILL.into()),
