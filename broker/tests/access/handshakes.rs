@@ -57,6 +57,25 @@ fn a_certificate_of_version_1_is_verified_like_any_other() {
     }
 }
 
+#[test]
+#[ignore = "e2e/test processes"]
+fn a_device_with_ca_true_must_prove_its_key_and_its_issuer() {
+    for ann in ["ca ann; cat ca.crt ann.crt > trusted.crt", "intermediate ann ca; cp ca.crt trusted.crt"] {
+        let folder = files(&format!(
+            "{ann}; key bob; ca stranger; CN=ca ca twin; intermediate forged twin; cp ann.key renamed.key
+             openssl x509 -in ann.crt -outform DER | LC_ALL=C sed s/ann/eve/g | openssl x509 -inform DER -out renamed.crt"
+        ));
+        let listener = Listener::with_client_ca(folder, "trusted.crt", "");
+        listener.refuses(&of("stranger"), "its issuer is not in client_ca_file");
+        listener.refuses(&of("forged"), "another CA of the same name");
+        listener.refuses(&of("renamed"), "the client's certificate is refused");
+        for version in [&rustls::version::TLS12, &rustls::version::TLS13] {
+            assert!(connects_with_key(&listener, version, "ann.key"), "{ann}");
+            assert!(!connects_with_key(&listener, version, "bob.key"), "{ann}: {version:?}");
+        }
+    }
+}
+
 /// Presents `ann.crt` and signs with this key, which OpenSSL would refuse to do.
 fn connects_with_key(listener: &Listener, version: &'static rustls::SupportedProtocolVersion, key_file: &str) -> bool {
     let certificate = |name: &str| CertificateDer::from_pem_file(listener.broker.path(name)).unwrap();
@@ -130,14 +149,15 @@ fn the_log_names_what_a_client_lacks() {
 fn the_log_names_what_is_wrong_with_a_client_certificate() {
     let folder = files(
         "openssl genrsa -out small.key 1024; v3 small ca; v3 sha1 ca -sha1; v1 old-sha1 ca -sha1; v3 ann ca
-         cp small.key small-ca.key; ca small-ca; v3 bob small-ca; cat ca.crt small-ca.crt > both.crt",
+         cp small.key small-ca.key; ca small-ca; v3 bob small-ca; cat ca.crt small-ca.crt > both.crt
+         sign signer ca -extfile <(echo basicConstraints=CA:TRUE; echo keyUsage=keyCertSign)",
     );
     let listener = Listener::with_client_ca(folder, "both.crt", "min_version: '1.3'");
     listener.refuses(&format!("{WEAK} {}", of("small")), "it has an RSA key of 1024 bits");
     listener.refuses(&format!("{WEAK} {}", of("bob")), "its CA has an RSA key of 1024 bits");
     listener.refuses(&format!("{WEAK} {}", of("sha1")), "signed with SHA-1");
     listener.refuses(&format!("{WEAK} {}", of("old-sha1")), "signed with SHA-1");
-    listener.refuses(&of("ca"), "CA:TRUE");
+    listener.refuses(&of("signer"), "its usages lack digitalSignature");
     listener.refuses("", "the client sent no certificate");
     listener.refuses(&format!("-tls1_2 {}", of("ann")), "min_version");
 }

@@ -12,7 +12,7 @@ mod hostile;
 mod http_login;
 mod input_limits;
 mod listeners;
-mod openssl;
+pub(crate) mod openssl;
 mod passwd;
 mod proofs;
 mod proxies;

@@ -113,20 +113,12 @@ impl Listener {
     }
 
     pub(crate) fn connect_with(&self, options: &str, connect: &Connect) -> Option<Device> {
-        let mut device = self.open(options);
-        matches!(device.ask(&connect.bytes())?[..], [0x20, _, _, 0, ..]).then_some(device)
+        self.open(options).connect(connect)
     }
 
     /// Starts a client that sends nothing yet.
     pub(crate) fn open(&self, options: &str) -> Device {
-        let mut command = Command::new("timeout");
-        command
-            .args("60 openssl s_client -quiet -no_ign_eof -nocommands -connect".split(' '))
-            .arg(self.address.to_string());
-        // Loading the system's CAs takes longer than all the rest.
-        command.args(["-no-CAfile", "-no-CApath", "-no-CAstore"]);
-        command.args(options.split_whitespace()).current_dir(self.broker.folder.path());
-        Device(command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::null()).spawn().unwrap())
+        Device::open(self.broker.folder.path(), self.address, options)
     }
 
     /// Checks that a client is refused, and that the log gives this cause. The log has ten lines for one address.
@@ -144,7 +136,25 @@ pub(crate) fn of(name: &str) -> String {
     format!("-cert {name}.crt -key {name}.key")
 }
 
+/// Whether any broker accepts a client with these options of `s_client`, whose files are in `folder`.
+pub(crate) fn admits(folder: &Path, address: SocketAddr, options: &str) -> bool {
+    Device::open(folder, address, options).connect(&Connect::clean(Version::V5, "")).is_some()
+}
+
 impl Device {
+    fn open(folder: &Path, address: SocketAddr, options: &str) -> Device {
+        let mut command = Command::new("timeout");
+        command.args("60 openssl s_client -quiet -no_ign_eof -nocommands -connect".split(' ')).arg(address.to_string());
+        // Loading the system's CAs takes longer than all the rest.
+        command.args(["-no-CAfile", "-no-CApath", "-no-CAstore"]);
+        command.args(options.split_whitespace()).current_dir(folder);
+        Device(command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::null()).spawn().unwrap())
+    }
+
+    fn connect(mut self, connect: &Connect) -> Option<Device> {
+        matches!(self.ask(&connect.bytes())?[..], [0x20, _, _, 0, ..]).then_some(self)
+    }
+
     /// The next packet, which is short; `None` at the end of the connection.
     pub(crate) fn packet(&mut self) -> Option<Vec<u8>> {
         let output = self.0.stdout.as_mut().unwrap();

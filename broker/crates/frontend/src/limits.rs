@@ -5,6 +5,9 @@ use std::time::Duration;
 /// A filter with wildcards counts once for every so many levels in `limits.overlapping_max`.
 pub const PATTERN_LEVELS: usize = 16;
 
+/// Certificates of `client_ca_file` whose names a TLS handshake has. With more it has none, since a list of devices would not fit.
+pub(crate) const NAMED_AUTHORITIES_MAX: usize = 32;
+
 /// Topics whose matching subscriptions a worker caches.
 pub const TOPIC_CACHE_TOPICS_MAX: usize = 16 * 1024;
 /// Longer topics are not cached.

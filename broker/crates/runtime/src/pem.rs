@@ -1,6 +1,7 @@
 //! Certificates, keys and revocation lists in files, in PEM or DER. Every error names its file, and none quotes it.
 
 mod blocks;
+pub mod chains;
 mod encrypted_key;
 
 use std::collections::BTreeSet;

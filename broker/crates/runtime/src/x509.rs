@@ -1,9 +1,11 @@
-//! The parts of X.509 that rustls lacks: certificates of version 1, revocation lists of any version, and errors that name their cause.
-//! Deliberately absent: files, and the validation of chains, which stays with rustls.
+//! The parts of X.509 that rustls lacks: clients of version 1 or with CA:TRUE, the usages of trusted certificates, revocation lists of any
+//! version, and errors that name their cause. Deliberately absent: files, and the validation of chains, which stays with rustls.
 
+pub mod ca_flag;
 pub(crate) mod der;
 pub mod refusals;
 pub mod revocation;
+pub mod usage;
 pub mod validity;
 pub mod version_1;
 

@@ -3,7 +3,6 @@
 use rustls::CertificateError;
 
 const OLD_VERSION: &str = "UnsupportedCertVersion";
-const CA_AS_END_ENTITY: &str = "CaUsedAsEndEntity";
 
 /// Signature algorithms with a broken hash.
 const BROKEN_SIGNATURES: [(&[u8], &str); 3] = [
@@ -17,8 +16,9 @@ pub fn of_client(error: &CertificateError) -> String {
     let cause = match error {
         CertificateError::Revoked => "it or its CA is on a revocation list".to_owned(),
         CertificateError::UnknownIssuer => {
-            "its issuer is not in client_ca_file: add that CA, or have the client send its intermediate certificates".to_owned()
+            "its issuer is not in client_ca_file, or lacks CA:TRUE: add that CA, or have the client send its intermediate certificates".to_owned()
         }
+        CertificateError::InvalidPurpose => "its usages lack digitalSignature or clientAuth: issue one with them".to_owned(),
         CertificateError::BadSignature => {
             "it is signed by another CA of the same name, or the client does not have its key".to_owned()
         }
@@ -34,7 +34,6 @@ pub fn of_client(error: &CertificateError) -> String {
             OLD_VERSION => {
                 "its chain has a CA of X.509 version 1, which counts only if it is in client_ca_file; or it is of version 2".to_owned()
             }
-            CA_AS_END_ENTITY => "it is that of a CA (CA:TRUE): issue one with CA:FALSE".to_owned(),
             cause => cause.to_owned(),
         },
         error => error.to_string(),

@@ -97,7 +97,7 @@ fn is_verifiable(signed: &Signed<'_>) -> bool {
     !algorithms(signed).is_empty() && signed.short_rsa_signature_bits().is_none()
 }
 
-fn is_signed_by(signed: &Signed<'_>, authority: &Certificate<'_>) -> bool {
+pub(crate) fn is_signed_by(signed: &Signed<'_>, authority: &Certificate<'_>) -> bool {
     let Some([kind, key]) = authority.public_key.fields() else { return false };
     let Some((key, signature)) = key.bits().zip(signed.signature.bits()) else { return false };
     algorithms(signed).iter().any(|algorithm| {

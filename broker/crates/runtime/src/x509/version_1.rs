@@ -10,6 +10,7 @@ use rustls::crypto::CryptoProvider;
 use rustls::crypto::aws_lc_rs::default_provider;
 use rustls_pki_types::{AlgorithmIdentifier, CertificateDer, InvalidSignature, SignatureVerificationAlgorithm};
 
+use super::ca_flag;
 use super::der::{self, Element};
 
 /// The field `version` of version 3.
@@ -30,10 +31,10 @@ pub fn as_version_3(certificate: &[u8]) -> Option<CertificateDer<'static>> {
     })
 }
 
-/// Verifies chains that begin with a result of [`as_version_3`], and no others.
+/// Verifies chains that begin with a result of [`as_version_3`] or of [`ca_flag::cleared`], and no others.
 pub fn provider() -> CryptoProvider {
-    static WRAPPED: LazyLock<Vec<WithoutVersion>> = LazyLock::new(|| {
-        default_provider().signature_verification_algorithms.all.iter().copied().map(WithoutVersion).collect()
+    static WRAPPED: LazyLock<Vec<AsOriginal>> = LazyLock::new(|| {
+        default_provider().signature_verification_algorithms.all.iter().copied().map(AsOriginal).collect()
     });
     static ALGORITHMS: LazyLock<Vec<&dyn SignatureVerificationAlgorithm>> =
         LazyLock::new(|| WRAPPED.iter().map(|algorithm| algorithm as &dyn SignatureVerificationAlgorithm).collect());
@@ -42,14 +43,15 @@ pub fn provider() -> CryptoProvider {
     provider
 }
 
-/// Verifies the signature of a certificate without extensions as that of its form in version 1.
+/// Verifies the signature of a copy as that of its original.
 #[derive(Debug)]
-struct WithoutVersion(&'static dyn SignatureVerificationAlgorithm);
+struct AsOriginal(&'static dyn SignatureVerificationAlgorithm);
 
-impl SignatureVerificationAlgorithm for WithoutVersion {
+impl SignatureVerificationAlgorithm for AsOriginal {
     fn verify_signature(&self, public_key: &[u8], message: &[u8], signature: &[u8]) -> Result<(), InvalidSignature> {
         let copy = Element::whole(message).filter(|content| content.children().count() == FIELDS + 1);
         let original = copy.and_then(|copy| copy.value.strip_prefix(VERSION_3)).map(|fields| der::sequence(&[fields]));
+        let original = original.or_else(|| ca_flag::restored(message));
         self.0.verify_signature(public_key, original.as_deref().unwrap_or(message), signature)
     }
 

@@ -1,4 +1,5 @@
-//! Verifies the certificates of clients: their chains by rustls, also for X.509 version 1, and then the revocation lists.
+//! Verifies the certificates of clients: their chains by rustls, also for X.509 version 1 and for CA:TRUE, and then the revocation
+//! lists. A self-signed certificate that is itself in `client_ca_file` needs no chain.
 
 use std::collections::HashSet;
 use std::iter::once;
@@ -11,13 +12,16 @@ use mqtt_runtime::limits::REVOCATION_FILES_MAX;
 use mqtt_runtime::pem::{self, Purpose};
 use mqtt_runtime::x509::revocation::RevocationList;
 use mqtt_runtime::x509::validity::Validity;
-use mqtt_runtime::x509::{Certificate, RSA_BITS_MIN, Signed, version_1};
+use mqtt_runtime::x509::{Certificate, RSA_BITS_MIN, Signed, ca_flag, usage, version_1};
 use rustls::client::danger::HandshakeSignatureValid;
+use rustls::crypto::aws_lc_rs::default_provider;
+use rustls::crypto::{WebPkiSupportedAlgorithms, verify_tls12_signature, verify_tls13_signature};
 use rustls::server::WebPkiClientVerifier;
 use rustls::server::danger::{ClientCertVerified, ClientCertVerifier};
 use rustls::{CertificateError, DigitallySignedStruct, DistinguishedName, Error, OtherError, SignatureScheme};
 use rustls_pki_types::{CertificateDer, UnixTime};
 
+use crate::limits::NAMED_AUTHORITIES_MAX;
 use crate::listener::settings::ClientCertificates;
 
 /// The content of `client_ca_file`.
@@ -25,8 +29,11 @@ use crate::listener::settings::ClientCertificates;
 pub(super) struct Authorities {
     certificates: Vec<CertificateDer<'static>>,
     lists: Vec<RevocationList>,
-    version_3: Arc<dyn ClientCertVerifier>,
-    version_1: Arc<dyn ClientCertVerifier>,
+    /// Verify the chains of certificates as they are, and those of copies. `None` if the file has only the certificates of devices.
+    chains: Option<(Arc<dyn ClientCertVerifier>, Arc<dyn ClientCertVerifier>)>,
+    /// Help a client to choose among its certificates. Without any, it sends the one that it has.
+    names: Vec<DistinguishedName>,
+    algorithms: WebPkiSupportedAlgorithms,
 }
 
 /// Decides about the certificates of a listener's clients.
@@ -44,17 +51,42 @@ impl Authorities {
     pub(super) fn read(path: &Path) -> Result<Authorities> {
         let file = pem::File::read(path)?;
         let certificates = file.certificates(Some(Purpose::Clients))?;
-        let roots = Arc::new(pem::roots(&certificates, path)?);
+        let issuers = Vec::from_iter(certificates.iter().filter(|der| usage::may_issue(der)).cloned());
+        let roots = Arc::new(pem::roots(&issuers, path)?);
         let verifier = |provider| {
             let built = WebPkiClientVerifier::builder_with_provider(roots.clone(), Arc::new(provider)).build();
             built.with_context(|| format!("no usable CA in {}", path.display()))
         };
+        let names = certificates.iter().filter_map(|der| Some(Certificate::parse(der)?.subject.to_vec().into()));
         Ok(Authorities {
             lists: lists_in(&file, path, &certificates)?,
-            version_3: verifier(rustls::crypto::aws_lc_rs::default_provider())?,
-            version_1: verifier(version_1::provider())?,
+            chains: match roots.is_empty() {
+                true => None,
+                false => Some((verifier(default_provider())?, verifier(version_1::provider())?)),
+            },
+            names: if certificates.len() <= NAMED_AUTHORITIES_MAX { names.collect() } else { Vec::new() },
+            algorithms: default_provider().signature_verification_algorithms,
             certificates,
         })
+    }
+
+    /// Checks all but revocation and the client's signature of the handshake.
+    fn verify(&self, own: &CertificateDer<'_>, sent: &[CertificateDer<'_>], now: UnixTime) -> Result<(), Error> {
+        let is_listed = Certificate::parse(own).is_some_and(|own| own.subject == own.issuer) && self.has(own);
+        let without_flag = ca_flag::cleared(own);
+        if is_listed || without_flag.is_some() {
+            usage::check_client(own, now)?;
+        }
+        match (&self.chains, without_flag.or_else(|| version_1::as_version_3(own))) {
+            _ if is_listed => Ok(()),
+            (None, _) => Err(CertificateError::UnknownIssuer.into()),
+            (Some((plain, _)), None) => plain.verify_client_cert(own, sent, now).map(drop),
+            (Some((_, of_copies)), Some(copy)) => of_copies.verify_client_cert(&copy, sent, now).map(drop),
+        }
+    }
+
+    fn has(&self, certificate: &[u8]) -> bool {
+        self.certificates.iter().any(|known| known[..] == *certificate)
     }
 
     /// Reads a file with revocation lists, or a folder of such files. Each needs a list: an emptied one must not admit the revoked clients.
@@ -104,11 +136,9 @@ impl ClientVerifier {
     pub(super) fn has_revoked(&self, own: &CertificateDer<'_>, intermediates: &[CertificateDer<'_>]) -> bool {
         let is_revoked = |der: &CertificateDer<'_>| Certificate::parse(der).map(|parsed| self.revokes(&parsed));
         // Those of `client_ca_file` are judged in `revoked_authorities`.
-        let is_authority =
-            |der: &CertificateDer<'_>| self.authorities.certificates.iter().any(|known| known[..] == der[..]);
         self.all_lists().next().is_some()
             && (is_revoked(own).unwrap_or(true)
-                || intermediates.iter().any(|der| is_revoked(der) == Some(true) && !is_authority(der)))
+                || intermediates.iter().any(|der| is_revoked(der) == Some(true) && !self.authorities.has(der)))
     }
 
     /// The dates of the authorities and of the revocation lists.
@@ -132,7 +162,7 @@ impl ClientCertVerifier for ClientVerifier {
     }
 
     fn root_hint_subjects(&self) -> &[DistinguishedName] {
-        self.authorities.version_3.root_hint_subjects()
+        &self.authorities.names
     }
 
     fn verify_client_cert(
@@ -141,18 +171,14 @@ impl ClientCertVerifier for ClientVerifier {
         intermediates: &[CertificateDer<'_>],
         now: UnixTime,
     ) -> Result<ClientCertVerified, Error> {
-        let verified = match version_1::as_version_3(own) {
-            Some(copy) => self.authorities.version_1.verify_client_cert(&copy, intermediates, now),
-            None => self.authorities.version_3.verify_client_cert(own, intermediates, now),
-        };
-        let verified = verified.map_err(|error| {
+        self.authorities.verify(own, intermediates, now).map_err(|error| {
             let bits = once(own).chain(intermediates).find_map(|der| Signed::parse(der)?.short_rsa_signature_bits());
             blame_short_key(error, "its CA", bits)
         })?;
         if self.has_revoked(own, intermediates) {
             return Err(CertificateError::Revoked.into());
         }
-        Ok(verified)
+        Ok(ClientCertVerified::assertion())
     }
 
     fn verify_tls12_signature(
@@ -161,7 +187,7 @@ impl ClientCertVerifier for ClientVerifier {
         own: &CertificateDer<'_>,
         signature: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, Error> {
-        prove_key(own, |own| self.authorities.version_3.verify_tls12_signature(message, own, signature))
+        prove_key(own, |own| verify_tls12_signature(message, own, signature, &self.authorities.algorithms))
     }
 
     fn verify_tls13_signature(
@@ -170,11 +196,11 @@ impl ClientCertVerifier for ClientVerifier {
         own: &CertificateDer<'_>,
         signature: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, Error> {
-        prove_key(own, |own| self.authorities.version_3.verify_tls13_signature(message, own, signature))
+        prove_key(own, |own| verify_tls13_signature(message, own, signature, &self.authorities.algorithms))
     }
 
     fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
-        self.authorities.version_3.supported_verify_schemes()
+        self.authorities.algorithms.supported_schemes()
     }
 }
 
