@@ -28,6 +28,14 @@ operations! {
         answer: 204 (),
     }
 
+    /// The same as POST, but a topic that has a retained message keeps it.
+    ///
+    /// It is refused with 409 below cluster version 9.
+    add_retained: PATCH "/retained" {
+        body: RetainedBatch,
+        answer: 200 AddedRetained,
+    }
+
     /// Deletes retained messages that match the filter, and tells no subscriber; repeat it while `more` is true.
     ///
     /// The messages of the broker's probe are never deleted. After 503 some may be deleted; the error says how many at least.
@@ -118,6 +126,13 @@ pub struct RetainedBatch {
     /// The messages.
     #[schemars(length(max = ADMIN_PAGE_MAX))]
     pub retained: Vec<NewRetained>,
+}
+
+/// What has become of retained messages that were to replace none.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
+pub struct AddedRetained {
+    /// How many are not stored, because their topics have a message. It may be too low if a shard changes its leader meanwhile.
+    pub kept: usize,
 }
 
 /// A retained message that is to be stored.

@@ -17,7 +17,7 @@ pub const MEMBER_QUESTIONS_MAX: usize = 64;
 /// Bytes of the list in such an answer, not counting the last item; the next page has the rest.
 pub const MEMBER_ANSWER_BYTES_MAX: usize = 512 << 10;
 
-/// Bytes of the body of `POST /api/v1/retained`, which holds the largest message in base64. A larger one is refused (413).
+/// Bytes of the body of `POST` or `PATCH /api/v1/retained`, which holds the largest message in base64. A larger one is refused (413).
 pub const RETAINED_BODY_BYTES_MAX: u64 = 24 << 20;
 /// Bytes of the body of `POST /api/v1/restore`, whose batch may end with the largest message. A larger one is refused (413).
 pub const RESTORE_BODY_BYTES_MAX: u64 = 24 << 20;

@@ -116,7 +116,7 @@ async fn look(probe: &Probe, cluster: &ClusterHandle, clock: &Clock, place: &mut
     });
     let (answer, wait) = oneshot::channel();
     let begun = Instant::now();
-    cluster.requests.send(ClusterRequest::Retain { message, answer }).await.ok()?;
+    cluster.requests.send(ClusterRequest::Retain { message, replaces: true, answer }).await.ok()?;
     let stored = timeout(ADMIN_REQUEST_WAIT, wait).await;
     let mut findings = probe.state();
     if let Ok(Ok(true)) = stored {

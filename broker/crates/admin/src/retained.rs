@@ -26,7 +26,10 @@ pub(super) fn routes() -> Router<Arc<Shared>> {
     Router::new()
         .route(
             "/retained",
-            large_bodies::allow(get(list).post(store::store).delete(matching::end), RETAINED_BODY_BYTES_MAX),
+            large_bodies::allow(
+                get(list).post(store::replace).patch(store::add).delete(matching::end),
+                RETAINED_BODY_BYTES_MAX,
+            ),
         )
         .route("/retained-count", get(matching::count))
         .route("/retained/{topic}", get(payload).delete(end))

@@ -124,7 +124,9 @@ async fn bound_body(request: Request, next: Next) -> Response {
     let (bytes_max, remedy) = match (request.method(), request.uri().path()) {
         // Its limit follows that of packets, and it reads no body before it knows the caller.
         (&Method::POST, "/api/v1/publish") => return next.run(request).await,
-        (&Method::POST, "/api/v1/retained") => (limits::RETAINED_BODY_BYTES_MAX, "send fewer messages at a time"),
+        (&Method::POST | &Method::PATCH, "/api/v1/retained") => {
+            (limits::RETAINED_BODY_BYTES_MAX, "send fewer messages at a time")
+        }
         (&Method::POST, "/api/v1/restore") => (limits::RESTORE_BODY_BYTES_MAX, "use `mqtt-broker ctl backup restore`"),
         (&Method::POST, "/api/v1/stored-user-file") => {
             (limits::USER_BATCH_BYTES_MAX, "use `mqtt-broker ctl user import`")

@@ -576,9 +576,11 @@ impl Shards for ShardHost {
         self.leaders.with(shard, |leader| leader.read(read)).is_some()
     }
 
-    fn set_retained(&self, message: Message, answer: oneshot::Sender<bool>) {
+    fn set_retained(&self, message: Message, replaces: bool, answer: oneshot::Sender<bool>) {
         let shard = self.io.shard_of_topic(&message.topic);
-        self.origin().administer(shard, Command::Retain { message, publisher_epoch: 0 }, answer, was_found);
+        let command =
+            if replaces { Command::Retain { message, publisher_epoch: 0 } } else { Command::RetainIfAbsent(message) };
+        self.origin().administer(shard, command, answer, |outcome| matches!(outcome, Outcome::Stored(_)));
     }
 
     fn query_partition(

@@ -315,6 +315,13 @@ impl Shard {
                 self.refusals.note_outcome((origin, seq), &outcome, &self.step, || Flow::to_retained(&message));
                 outcome
             }
+            Command::RetainIfAbsent(_) if !self.step.version.has_conditional_retain() => {
+                Outcome::Refused(Refusal::Unavailable)
+            }
+            Command::RetainIfAbsent(message) if self.retained.has_current(&message.topic, self.step.now_ms) => {
+                Outcome::Done
+            }
+            Command::RetainIfAbsent(message) => self.retain(message, 0),
             Command::Enqueue { client_id, epoch, filter, messages, next } => {
                 let page = self.recent_pages.store((origin, seq), &messages, &self.space, &self.step);
                 self.enqueue(&client_id, epoch, &filter, Some(page), next, effects)
@@ -522,6 +529,10 @@ fn bytes_to_store(command: &Command) -> Option<usize> {
 fn is_publish(command: &Command) -> bool {
     matches!(
         command,
-        Command::Publish(_) | Command::PublishBeside(..) | Command::Retain { .. } | Command::LeaseOut { .. }
+        Command::Publish(_)
+            | Command::PublishBeside(..)
+            | Command::Retain { .. }
+            | Command::RetainIfAbsent(_)
+            | Command::LeaseOut { .. }
     )
 }

@@ -309,6 +309,9 @@ pub enum Command {
     Users(Box<UserCommand>),
     /// A command about the rights of a session. From version 8 on.
     Rights(Box<RightsCommand>),
+    /// [`Command::Retain`] of an administrator's message, unless its topic has one: that is answered with [`Outcome::Done`]. From
+    /// version 9 on.
+    RetainIfAbsent(Message),
 }
 
 /// Why a message is relayed to another shard.

@@ -106,6 +106,11 @@ impl Retained {
         self.messages.get(topic).is_some()
     }
 
+    /// Whether a topic has a message that has not expired.
+    pub(crate) fn has_current(&self, topic: &str, now_ms: u64) -> bool {
+        self.get(topic).is_some_and(|kept| kept.message.expires_at_ms.is_none_or(|at_ms| at_ms > now_ms))
+    }
+
     /// Visits the messages after a topic that match `filter`, for so many steps. Returns the topic after which to continue.
     pub(crate) fn search(
         &self,

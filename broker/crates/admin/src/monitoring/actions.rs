@@ -58,7 +58,7 @@ impl Action<'_> {
                 )
             }
             ("PUT", ["queues"]) => ("set", "set", "the limits of session queues".to_owned()),
-            ("POST", ["retained"]) => ("import", "imported", "retained messages".to_owned()),
+            ("POST" | "PATCH", ["retained"]) => ("import", "imported", "retained messages".to_owned()),
             ("DELETE", ["retained"]) => ("clear", "cleared", format!("the retained messages of {}", given("filter"))),
             ("DELETE", ["retained", topic]) => {
                 ("delete", "deleted", format!("the retained message of {}", named(topic)))

@@ -1,15 +1,17 @@
-//! `POST /api/v1/retained`: stores retained messages without publishing them. They have no publisher, so no rule withholds them.
+//! `POST` and `PATCH /api/v1/retained`: store retained messages without publishing them. They have no publisher, so no rule withholds
+//! them.
 
 use std::sync::Arc;
 
+use axum::Json;
 use axum::extract::State;
 use axum::http::StatusCode;
-use axum::response::{IntoResponse as _, Response};
+use axum::response::Response;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use bytes::Bytes;
 use futures_util::future::join_all;
-use mqtt_admin_api::retained::{NewRetained, RetainedBatch};
+use mqtt_admin_api::retained::{AddedRetained, NewRetained, RetainedBatch};
 use mqtt_cluster::node::api::ClusterRequest;
 use mqtt_model::message::{Message, MessageFields, QoS};
 use mqtt_model::protocol::{Packet, Properties, Publish, Version, decode, valid_topic_name};
@@ -18,21 +20,37 @@ use crate::limits::{ADMIN_PAGE_MAX, LARGEST_PACKET_BYTES};
 use crate::members::ask_cluster;
 use crate::{Shared, large_bodies, refuse};
 
-pub(crate) async fn store(State(shared): State<Arc<Shared>>, body: Bytes) -> Response {
+pub(crate) async fn replace(State(shared): State<Arc<Shared>>, body: Bytes) -> Result<StatusCode, Response> {
+    store(&shared, body, true).await.map(|_| StatusCode::NO_CONTENT)
+}
+
+pub(crate) async fn add(State(shared): State<Arc<Shared>>, body: Bytes) -> Result<Json<AddedRetained>, Response> {
+    store(&shared, body, false).await.map(|kept| Json(AddedRetained { kept }))
+}
+
+/// Returns how many topics have kept their messages.
+async fn store(shared: &Shared, body: Bytes, replaces: bool) -> Result<usize, Response> {
     let Some(now_ms) = shared.node.clock.known_cluster_ms() else {
-        return refuse(StatusCode::SERVICE_UNAVAILABLE, "this node is not ready; `GET /readyz` says why");
+        return Err(refuse(StatusCode::SERVICE_UNAVAILABLE, "this node is not ready; `GET /readyz` says why"));
     };
-    let messages = match messages(&body, now_ms) {
-        Ok(messages) => messages,
-        Err(what) => return refuse(StatusCode::UNPROCESSABLE_ENTITY, &what),
-    };
+    let version = shared.node.cluster.status.borrow().cluster_version;
+    if !replaces && !version.has_conditional_retain() {
+        let what = format!(
+            "a cluster of version {version} cannot keep newer retained messages; run `mqtt-broker ctl finalize` once all nodes have \
+             this release, or let them be replaced, with POST or `ctl import --replace`"
+        );
+        return Err(refuse(StatusCode::CONFLICT, &what));
+    }
+    let messages = messages(&body, now_ms).map_err(|what| refuse(StatusCode::UNPROCESSABLE_ENTITY, &what))?;
     drop(body);
     let retain = |message: &Message| {
         let message = message.clone();
-        ask_cluster(&shared, move |answer| ClusterRequest::Retain { message, answer })
+        ask_cluster(shared, move |answer| ClusterRequest::Retain { message, replaces, answer })
     };
     let answers = join_all(messages.iter().map(retain)).await;
-    let Some(first) = answers.iter().position(Result::is_err) else { return StatusCode::NO_CONTENT.into_response() };
+    let Some(first) = answers.iter().position(Result::is_err) else {
+        return Ok(answers.iter().filter(|answer| matches!(answer, Ok(false))).count());
+    };
     let what = format!(
         "{} of {} messages are not stored, among them that of {:?}: a shard has no leader, or no room; see `mqtt-broker ctl status`, \
          queues.per_shard.retained_messages_max and retained_bytes_max",
@@ -40,7 +58,7 @@ pub(crate) async fn store(State(shared): State<Arc<Shared>>, body: Bytes) -> Res
         messages.len(),
         messages[first].topic
     );
-    refuse(StatusCode::SERVICE_UNAVAILABLE, &what)
+    Err(refuse(StatusCode::SERVICE_UNAVAILABLE, &what))
 }
 
 /// The messages of a body, if all are valid.

@@ -205,9 +205,9 @@ pub(crate) trait Shards {
     /// Reads a shard if this node leads it, without a confirmation of its leadership. False if it does not.
     fn read_led(&self, shard: ShardId, read: &mut dyn FnMut(&mqtt_shard::Shard)) -> bool;
 
-    /// Stores a retained message, or deletes that of its topic if it has no payload; answers once that is so. Not answered if this
-    /// incarnation ends before, or the shard refuses.
-    fn set_retained(&self, message: Message, answer: oneshot::Sender<bool>);
+    /// Stores a retained message, or deletes that of its topic if it has no payload; answers once that is so. Unless it `replaces`,
+    /// a topic keeps its message, and the answer is false. Not answered if this incarnation ends before, or the shard refuses.
+    fn set_retained(&self, message: Message, replaces: bool, answer: oneshot::Sender<bool>);
 
     /// Asks the leader of a partition. Not answered if its shard has no leader.
     fn query_partition(

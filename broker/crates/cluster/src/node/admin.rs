@@ -94,11 +94,11 @@ impl ClusterNode {
                 host.list_retained(filter.into(), after.map(Into::into), count, answer);
             }
             ClusterRequest::LedRetained(request) => self.retained_request(request).await,
-            ClusterRequest::Retain { message, answer } => host.set_retained(message, answer),
+            ClusterRequest::Retain { message, replaces, answer } => host.set_retained(message, replaces, answer),
             // Like a publish with an empty payload ([MQTT-3.3.1-6]).
             ClusterRequest::DeleteRetained { topic, answer } => {
                 let empty = MessageFields { topic: topic.into(), retain: true, ..Default::default() };
-                host.set_retained(Message::new(empty), answer);
+                host.set_retained(Message::new(empty), true, answer);
             }
             ClusterRequest::Drain { rate, patience, done } => {
                 self.drain(rate, patience).await;

@@ -301,6 +301,8 @@ pub enum ClusterRequest {
     Retain {
         /// The message.
         message: Message,
+        /// Otherwise a topic keeps the message that it has, for which the cluster version needs `has_conditional_retain`.
+        replaces: bool,
         /// Receives whether it is stored; nothing if the shard does not answer.
         answer: oneshot::Sender<bool>,
     },

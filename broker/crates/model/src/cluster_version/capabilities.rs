@@ -44,6 +44,8 @@ capabilities! {
     has_lossless_space: V9..;
     /// A resumed session gets the retained messages that it is owed, also of topics that have changed since it subscribed.
     has_fresh_retained_reads: V9..;
+    /// A retained message can be stored on the condition that its topic has none, so an import replaces no newer one.
+    has_conditional_retain: V9..;
 }
 
 impl ClusterVersion {

@@ -107,6 +107,23 @@ fn k13_no_user_has_more_retained_messages_than_remain_for_others() {
 }
 
 #[test]
+fn a_conditional_message_is_stored_from_version_9_on_and_replaces_only_an_expired_one() {
+    let mut given = Given::default();
+    let import = |given: &mut Given, topic| given.say(NODE_A, Command::RetainIfAbsent(retained(topic, "imported")));
+    upgrade_to(&mut given.shard, ClusterVersion::V8);
+    assert_eq!(import(&mut given, "a"), Outcome::Refused(Refusal::Unavailable));
+    assert!(given.matching("#").is_empty());
+
+    upgrade_to(&mut given.shard, ClusterVersion::V9);
+    given.retain("b", "newer");
+    let message = Message::new(MessageFields { expires_at_ms: Some(0), ..retained("c", "expired").into_fields() });
+    given.say(NODE_B, Command::Retain { message, publisher_epoch: 0 });
+    let outcomes = ["a", "b", "c"].map(|topic| import(&mut given, topic));
+    assert_eq!(outcomes, [Outcome::Stored(0), Outcome::Done, Outcome::Stored(0)]);
+    assert_eq!(given.matching("#"), ["imported", "newer", "imported"]);
+}
+
+#[test]
 fn a_page_ends_at_its_bounds_and_the_next_resumes_after_it() {
     let mut given = Given::default();
     let count = limits::RETAINED_PAGE_ITEMS_MAX * 2 + 10;

@@ -211,6 +211,7 @@ impl CommandStream {
             | Command::PublishOnce(_)
             | Command::PublishOnceBeside(_)
             | Command::Retain { .. }
+            | Command::RetainIfAbsent(_)
             | Command::LeaseOut { .. }
             | Command::Enqueue { .. } => {
                 self.messages.acquire(1);
@@ -541,7 +542,7 @@ impl CommandStream {
 /// leader of the outbox's shard is responsible.
 fn retained_shard(shard: ShardId, command: &Command) -> Option<ShardId> {
     let fanout = match command {
-        Command::Retain { .. } => return Some(shard),
+        Command::Retain { .. } | Command::RetainIfAbsent(_) => return Some(shard),
         Command::Presence(command) if matches!(**command, PresenceCommand::Publish(_)) => return Some(shard),
         Command::FireWill { fanout, .. } => fanout,
         _ => &command.as_publish_once()?.fanout,

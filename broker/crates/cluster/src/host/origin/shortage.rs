@@ -24,7 +24,9 @@ impl Origin {
             // These need no room in the store, but repeated requests must not pile up for a shard without a leader.
             Command::Users(_) if self.is_unserved(shard) => Some(Refusal::Unavailable),
             // An administrator's message needs room like a client's. The broker's own replace each other.
-            Command::Retain { message, .. } if !message.payload.is_empty() && !message.topic.starts_with("$SYS/") => {
+            Command::Retain { message, .. } | Command::RetainIfAbsent(message)
+                if !message.payload.is_empty() && !message.topic.starts_with("$SYS/") =>
+            {
                 self.admit(shard, command).is_err().then_some(Refusal::Shortage)
             }
             _ => None,
