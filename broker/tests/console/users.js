@@ -99,7 +99,7 @@ async function importValves({ operator, round }, role, refusal) {
   await operator.sees(operator.dialog, "Line 34: ");
   await operator.looks(`${round}-imported`);
   const [download] = await Promise.all([operator.page.waitForEvent("download"), operator.follow("Download them")]);
-  const [, password] = new RegExp(`^name,password\n'=${round},(\\w+)\n$`).exec(fs.readFileSync(await download.path(), "utf8"));
+  const [, password] = new RegExp(`^name,password\n"'=${round}",(\\w+)\n$`).exec(fs.readFileSync(await download.path(), "utf8"));
   assert.deepEqual([await refusal(password, `=${round}`), await refusal("chosen", `valve-${round}-39`)], [0, 0]);
   await operator.press("Close", operator.dialog);
 }

@@ -45,7 +45,10 @@ impl Moved {
         }
         let config = fs::read_to_string(out.join("broker.yaml")).unwrap();
         assert!(![&config, &yaml, &notes].iter().any(|text| text.contains("hunter2")), "{config}");
-        Moved { broker: Broker::start(new, &config), address, notes }
+        // The test chooses the address of the admin API.
+        let mut config: serde_yaml::Mapping = serde_yaml::from_str(&config).unwrap();
+        config.remove("admin");
+        Moved { broker: Broker::start(new, &serde_yaml::to_string(&config).unwrap()), address, notes }
     }
 
     fn login(&self, user: &str, password: &str) -> Option<Client> {
@@ -294,7 +297,7 @@ fn the_users_of_dynamic_security_come_along_with_the_command_of_the_note() {
         file.display()
     );
     let moved = Moved::start("mosquitto-conf m.conf", &[("m.conf", &conf), ("users", &users)]);
-    let command = moved.notes.split_once("`mqtt-broker ctl ").unwrap().1.split_once('`').unwrap().0;
+    let command = moved.notes.split_once("`mqtt-broker ctl ").unwrap().1.split_once(" --config").unwrap().0;
     assert!(moved.login("ann", "secret").is_none() && moved.login("", "").is_none());
     assert!(moved.broker.ctl(command.split(' ')).output().unwrap().status.success(), "{command}");
     assert_eq!(may_publish(&mut moved.login("ann", "secret").unwrap(), ["home/a", "plant/a"]), [true, false]);

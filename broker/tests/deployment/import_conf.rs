@@ -85,8 +85,8 @@ fn listeners_limits_files_and_bridges_come_along() {
     let folder = machine();
     let (is_done, yaml, notes) = import(folder.path(), CONF);
     assert!(is_done && !yaml.contains("hunter2"), "{notes}");
-    let places =
-        "./conf.d/bridges.conf:11 ./conf.d/bridges.conf:11 ./conf.d/bridges.conf:13 m.conf:2 m.conf:4 m.conf:7";
+    let places = [1, 1, 11, 11, 13, 13, 13].map(|line| format!("./conf.d/bridges.conf:{line} ")).concat()
+        + "m.conf:2 m.conf:4 m.conf:7";
     assert_eq!(noted(&notes, &yaml).join(" "), places, "{notes}");
     let all = resources(&yaml);
     let tls = json!({
@@ -250,6 +250,35 @@ fn settings_that_spare_a_metered_link_are_said_to_have_no_effect() {
 
 #[test]
 #[ignore = "e2e/test processes"]
+fn the_defaults_that_do_not_come_along_are_named_unless_their_keys_are_written() {
+    let (folder, bridge) = (machine(), "connection a\naddress b\ntopic c");
+    let notes = import(folder.path(), bridge).2;
+    for note in
+        ["m.conf: `max_queued_messages` is 1000", ":1: `notifications` is true", ":1: `keepalive_interval` is 60"]
+    {
+        assert!(notes.contains(&format!("{note} by default, which has no effect")), "{notes}");
+    }
+    let notes =
+        import(folder.path(), &format!("max_queued_messages 9\n{bridge}\nnotifications false\nkeepalive_interval 9")).2;
+    assert!(!notes.contains("by default"), "{notes}");
+}
+
+#[test]
+#[ignore = "e2e/test processes"]
+fn the_file_of_a_bridge_has_the_client_id_that_mosquitto_makes_up() {
+    let folder = machine();
+    fs::write(folder.path().join("m.conf"), "connection Cloud_1\naddress b\ntopic c in").unwrap();
+    let (is_done, _, notes) = run(folder.path(), "mosquitto-conf m.conf --out out");
+    let bridge: Value =
+        serde_yaml::from_slice(&fs::read(folder.path().join("out/bridge-cloud-1.yaml")).unwrap()).unwrap();
+    let host = std::process::Command::new("uname").arg("-n").output().unwrap().stdout;
+    let id = format!("{}.Cloud_1", String::from_utf8(host).unwrap().trim());
+    assert!(is_done && notes.contains(&id), "{notes}");
+    assert_eq!(bridge["from"]["mqtt"]["clientId"], id);
+}
+
+#[test]
+#[ignore = "e2e/test processes"]
 fn a_file_that_is_missing_or_wrong_gives_nothing() {
     let folder = machine();
     for (conf, why) in [
@@ -275,10 +304,10 @@ fn a_folder_gets_the_bridges_that_the_resources_have() {
     let folder = machine();
     fs::write(folder.path().join("m.conf"), CONF).unwrap();
     let (is_done, _, notes) = run(folder.path(), "mosquitto-conf m.conf --root . --out out");
-    let declare = "`mqtt-broker ctl queue declare the-cloud --filter 'sensors/#' --filter 'state/#' --group bridge`";
+    let declare = "`mqtt-broker ctl queue declare the-cloud --filter 'sensors/#' --filter 'state/#' --group bridge --config out/broker.yaml`";
     assert!(is_done && notes.contains(declare), "{notes}");
     for command in [
-        "`mqtt-broker --config out/broker.yaml --admin 127.0.0.1:2883`",
+        "`mqtt-broker --config out/broker.yaml`",
         "`mqtt-bridge --config out/bridge-the-cloud.yaml`",
         "`mqtt-bridge --config out/bridge-weather.yaml`",
     ] {

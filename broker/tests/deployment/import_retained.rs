@@ -141,6 +141,40 @@ fn thousands_of_messages_come_from_mosquitto_as_they_are_and_no_live_one_does() 
 
 #[test]
 #[ignore = "e2e/test processes"]
+fn a_repeated_import_keeps_newer_messages_unless_it_is_told_to_replace_them() {
+    let (broker, address) = start("");
+    let old = Mosquitto::start(broker.folder.path(), "");
+    let state = |address, topic, payload| connected(address, "device").publishes(3, topic, &[], payload);
+    let door = || String::from_utf8(read(address, "door", 1).remove("door").unwrap().2).unwrap();
+    let source = format!("mqtt://{} --wait 1", old.address);
+    state(old.address, "door", "open");
+    copies(&broker, &format!("{source} --expect 1"), 1);
+    state(address, "door", "locked");
+    state(old.address, "light", "on");
+    assert!(copies(&broker, &format!("{source} --expect 2"), 1).contains("1 more topics keep"));
+    assert!(door() == "locked" && !has_none(&broker, "light"));
+    copies(&broker, &format!("{source} --expect 2 --replace"), 2);
+    assert_eq!(door(), "open");
+}
+
+#[test]
+#[ignore = "e2e/test processes"]
+fn a_cluster_that_is_not_finalized_takes_only_an_import_that_replaces() {
+    let config = format!("listeners: [{{ url: \"mqtt://{}\" }}]", free_address());
+    let broker = Broker::start_at_version(tempfile::tempdir().unwrap(), &config, 8);
+    let old = Mosquitto::start(broker.folder.path(), "");
+    retain(old.address, &numbered(2, 0));
+    let source = format!("mqtt://{} --wait 1 --expect 2", old.address);
+    fails(&broker, &source, "ctl finalize");
+    assert!(has_none(&broker, "dev/%23"));
+    copies(&broker, &format!("{source} --replace"), 2);
+    broker.until("it is finalized", || broker.ctl(["finalize"]).output().unwrap().status.success());
+    broker.until_version(9);
+    copies(&broker, &source, 0);
+}
+
+#[test]
+#[ignore = "e2e/test processes"]
 fn an_older_broker_with_a_short_queue_gives_all_its_messages_with_their_qos() {
     let (broker, address) = start("");
     let old = Mosquitto::start(broker.folder.path(), "max_queued_messages 30");
@@ -149,7 +183,7 @@ fn an_older_broker_with_a_short_queue_gives_all_its_messages_with_their_qos() {
     let refusing = old.behind(Way::Before5(&[0x20, 2, 0, 1]));
     assert!(copies(&broker, &format!("mqtt://{refusing} --wait 1"), 150).contains("MQTT 3.1.1"));
     assert!(read(address, "#", 150) == messages);
-    copies(&broker, &format!("mqtt://{} --wait 1 --filter dev/7/#", old.behind(Way::Before5(&[]))), 1);
+    copies(&broker, &format!("mqtt://{} --wait 1 --replace --filter dev/7/#", old.behind(Way::Before5(&[]))), 1);
 }
 
 #[test]
@@ -175,7 +209,7 @@ fn a_message_that_is_deleted_meanwhile_is_named_and_stops_nothing() {
     // Three connections list the topics, the first of which finds the marker; the fourth fetches them.
     let said = copies(&broker, &format!("mqtt://{} --wait 1", old.behind(Way::Deletes("dev/2/state", 3))), 3);
     assert!(said.contains("1 were listed but not sent again, such as \"dev/2/state\""), "{said}");
-    copies(&broker, &format!("mqtt://{} --wait 1", old.behind(Way::Deletes("dev/0/state", 2))), 2);
+    copies(&broker, &format!("mqtt://{} --wait 1 --replace", old.behind(Way::Deletes("dev/0/state", 2))), 2);
 }
 
 #[test]
@@ -292,7 +326,7 @@ fn a_source_that_holds_messages_back_fails_the_import_and_one_with_a_rate_is_wai
         for (address, flags, succeeds, words) in cases {
             let broker = &broker;
             scope.spawn(move || {
-                let (is_done, said) = import(broker, &format!("mqtt://{address} --wait 1{flags}"));
+                let (is_done, said) = import(broker, &format!("mqtt://{address} --wait 1 --replace{flags}"));
                 assert!(is_done == succeeds && said.contains(words), "{words}: {said}");
             });
         }

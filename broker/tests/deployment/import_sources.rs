@@ -60,6 +60,8 @@ fn whatever_is_left_out_of_an_emqx_is_named_and_closes() {
             "1883 8083 logins-1 acl allow",
         ),
         ("authentication = { mechanism = jwt, secret = \"${KEY:-hunter2}\" }", "secret", "1883 8083 acl allow"),
+        ("authentication = LOGIN, authentication.1.method = get", "write it with brackets", "1883 8083 acl allow"),
+        ("authorization { sources.type = file, sources.1.path = a }", "write it with brackets", "1883a 8083a deny"),
         ("authentification = [LOGIN]", "authentification", "1883 8083 deny"),
         (
             "authorization.sources = [{ type = file }, { type = redis }, { type = file }]",
@@ -67,7 +69,11 @@ fn whatever_is_left_out_of_an_emqx_is_named_and_closes() {
             "1883a 8083a topics-1 deny",
         ),
         ("authorization.sources = [{ type = built_in_database }]", "--built-in-rules", "1883a 8083a deny"),
-        ("authorization.sources = [{ type = file, path = \"data/authz/acl.conf\" }]", "not found", "1883a 8083a deny"),
+        (
+            "authorization.sources = [{ type = file, path = \"data/authz/acl.conf\" }]",
+            "not found; copy it to authz/acl.conf,",
+            "1883a 8083a deny",
+        ),
         ("authorization.nomatch = deny", "nomatch", "1883a 8083a deny"),
         ("mqtt.peer_cert_as_clientid = cn", "acl.conf:1", "1883a 8083a allow"),
         ("listeners.tcp.default.mountpoint = \"a/\"", "mountpoint", "8083a acl allow"),
@@ -189,6 +195,29 @@ fn the_defaults_of_emqx_count_as_if_they_were_written() {
     empty["listeners"].as_array_mut().unwrap().reverse();
     assert_eq!(empty, defaults);
     assert_eq!(json!([empty["presence"]["emqx_events"], silent["presence"]]), json!([true, null]));
+}
+
+#[test]
+#[ignore = "e2e/test processes"]
+fn the_defaults_of_emqx_that_do_not_come_along_are_named() {
+    let written =
+        "mqtt { mqueue_store_qos0 = false, session_expiry_interval = 1d, max_mqueue_len = 9 }, delayed.enable = false";
+    let folder = folder_with([("empty.conf", ""), ("written.conf", written)]);
+    let [empty, written] = ["empty", "written"].map(|name| import(folder.path(), &format!("emqx-conf {name}.conf")).1);
+    for key in ["mqtt.mqueue_store_qos0", "mqtt.session_expiry_interval", "mqtt.max_mqueue_len", "delayed"] {
+        assert!(empty.lines().any(|note| note.contains(key) && note.contains("by default")), "{key}: {empty}");
+    }
+    assert!(!written.contains("by default"), "{written}");
+}
+
+#[test]
+#[ignore = "e2e/test processes"]
+fn the_options_of_a_plugin_of_go_auth_are_left_out_with_it() {
+    let conf = "listener 1\nauth_plugin go-auth.so;backends plugin;plugin_path a.so;own_url hunter2;jwt_secret hunter2;log_level info";
+    let notes = import(folder_with([("m.conf", conf.replace(';', "\nauth_opt_"))]).path(), "mosquitto-conf m.conf").1;
+    for note in ["own_url` is left out", "jwt_secret` is left out", "log_level` is not needed"] {
+        assert!(notes.contains(note), "{notes}");
+    }
 }
 
 #[test]

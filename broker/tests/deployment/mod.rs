@@ -2,11 +2,13 @@
 
 mod certificates;
 mod import_back_ends;
+mod import_commands;
 mod import_conf;
 mod import_emqx;
 mod import_exposure;
 mod import_retained;
 mod import_sources;
+mod import_tls;
 mod import_users;
 mod imported;
 mod limited_broker;

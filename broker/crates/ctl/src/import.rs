@@ -6,7 +6,7 @@ use std::thread::sleep;
 use std::time::Duration;
 
 use anyhow::{Context as _, Result, ensure};
-use mqtt_admin_api::retained::{RetainedBatch, store_retained};
+use mqtt_admin_api::retained::{RetainedBatch, add_retained, store_retained};
 use mqtt_import::retained::{self, Copied, Source};
 use serde::Deserialize as _;
 use serde_json::{Value, json};
@@ -56,22 +56,33 @@ fn copy_retained(asked: &CtlArguments, locator: &Locator, flags: &ImportSource) 
     let credentials = credentials(flags.user.as_deref(), flags.password.as_deref(), flags.password_file.as_deref())?;
     let source = Source::new((url, address), credentials, options(SOURCE_TIMEOUT), flags)?;
     let broker = one_that_answers(locator.admin_clients()?)?;
-    let Copied { copied, gone, unfit, protocol, verdict } = retained::copy(source, &|batch| store(&broker, batch))?;
+    let store = |batch: &RetainedBatch| {
+        store(&broker, batch, flags.replace).with_context(|| format!("storing retained messages at {}", broker.address))
+    };
+    let Copied { copied, kept, gone, unfit, protocol, verdict } = retained::copy(source, &store)?;
     let verified = matches!(verdict, Ok(true));
-    let result = json!({ "copied": copied, "gone": gone, "unfit": unfit, "protocol": protocol, "verified": verified });
-    let said =
-        say(&answer(asked, &result, || format!("copied {copied} retained messages from {url} (MQTT {protocol})\n")));
+    let result = json!({ "copied": copied, "kept": kept, "gone": gone, "unfit": unfit, "protocol": protocol, "verified": verified });
+    let mut text = format!("copied {copied} retained messages from {url} (MQTT {protocol})\n");
+    text.extend(
+        (kept > 0)
+            .then(|| format!("{kept} more topics keep the messages that they have here; --replace overwrites those\n")),
+    );
+    let said = say(&answer(asked, &result, || text));
     verdict.and(said)
 }
 
+/// Returns how many topics have kept their messages.
 #[expect(clippy::disallowed_methods, reason = "this process has nothing else to do")]
-fn store(broker: &AdminClient, batch: &RetainedBatch) -> Result<()> {
-    for attempt in 1.. {
-        let Err(error) = broker.ask(store_retained(batch)) else { break };
-        if attempt == ATTEMPTS || !error.downcast_ref::<Refusal>().is_some_and(|refusal| refusal.is_temporary) {
-            return Err(error.context(format!("storing retained messages at {}", broker.address)));
+fn store(broker: &AdminClient, batch: &RetainedBatch, replaces: bool) -> Result<usize> {
+    let ask = || match replaces {
+        true => broker.ask(store_retained(batch)).map(|()| 0),
+        false => broker.ask(add_retained(batch)).map(|added| added.kept),
+    };
+    for _ in 1..ATTEMPTS {
+        match ask() {
+            Err(error) if error.downcast_ref::<Refusal>().is_some_and(|one| one.is_temporary) => sleep(RETRY_INTERVAL),
+            result => return result,
         }
-        sleep(RETRY_INTERVAL);
     }
-    Ok(())
+    ask()
 }

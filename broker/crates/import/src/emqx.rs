@@ -9,10 +9,10 @@ use std::collections::BTreeMap;
 use anyhow::{Context as _, Result, ensure};
 use mqtt_auth::check_user_name;
 
-use self::export::{Export, Record};
 use super::notes::{Notes, Report};
-use super::resources::{self, Owner};
+use super::resources;
 use super::rules::Rights;
+use super::user_table::{Record, Table};
 use super::users::{self, USERS_MAX};
 use crate::Imported;
 use crate::flags::EmqxUsers;
@@ -25,7 +25,8 @@ struct User {
 
 pub(crate) fn import(wanted: &EmqxUsers) -> Result<Imported> {
     let file = wanted.file.display();
-    let Export { records, has_lines } = Export::parse(&users::read(&wanted.file)?).with_context(|| file.to_string())?;
+    let Table { records, has_lines, .. } =
+        export::parse(&users::read(&wanted.file)?).with_context(|| file.to_string())?;
     ensure!(
         wanted.as_password_file || records.len() <= USERS_MAX,
         "{file} has more than the {USERS_MAX} MqttUsers that a broker takes; give --as-password-file"
@@ -108,10 +109,9 @@ fn resources_of(users: &BTreeMap<&str, User>, wanted: &EmqxUsers, report: &mut R
             names.iter().map(|_| Rights::default()).collect()
         }
     };
-    let owner = Owner { broker: &wanted.target.broker, namespace: wanted.target.namespace.as_deref() };
     let everything = Rights::everything();
     let of_user = |((name, user), rights): ((&&str, &User), &Rights)| {
-        resources::of_user(name, &user.hash, if user.is_superuser { &everything } else { rights }, owner)
+        resources::of_user(name, &user.hash, if user.is_superuser { &everything } else { rights }, &wanted.target)
     };
     Ok(users.iter().zip(&rights).map(of_user).collect())
 }

@@ -33,6 +33,7 @@ use self::placeholders::Placeholders;
 use self::tree::Node;
 use self::variables::Variables;
 use super::back_ends::SOURCES_MAX;
+use super::effects::name_defaults;
 use super::manifest::NEW_FILE;
 use super::translation::{self, Translation, may_exist};
 use crate::Imported;
@@ -72,11 +73,19 @@ pub(crate) fn import(wanted: &EmqxConf) -> Result<Imported> {
     emqx.translation.finish(summary)
 }
 
+/// The shortest path under which a copy of a file is found beside the configuration. The dashboard saves its rules as authz/acl.conf,
+/// and the acl.conf beside emqx.conf is then out of date.
+fn name_beside(path: &str) -> &str {
+    if path.ends_with("authz/acl.conf") { "authz/acl.conf" } else { path.rsplit(['/', '\\']).next().unwrap_or(path) }
+}
+
 impl Emqx<'_> {
     /// Fills the manifest, and says what is in it.
     fn translate(&mut self) -> Result<String> {
         let mut root = layers::read(self)?;
         leftovers::take_guards(&mut root, self);
+        let is_written = |key: &str| root.get(key).is_some_and(|setting| !setting.is_empty());
+        name_defaults(leftovers::DEFAULTS, (&self.wanted.file, 0), is_written, &mut self.translation);
         self.placeholders = Placeholders::of(&root);
         let (mut auth, of_rights) = rights::translate(root.section("authorization"), self)?;
         self.proxies = proxies::needed(&of_rights, &root);
@@ -136,8 +145,7 @@ impl Emqx<'_> {
         }
         let is_named = path.starts_with('/') || self.wanted.root.is_some();
         let named = [&path, &*in_image.to_string_lossy()].map(|path| self.translation.rooted(path));
-        // The dashboard saves its rules as authz/acl.conf, and the acl.conf beside emqx.conf is then out of date.
-        let beside = self.translation.beside(&path, if path.ends_with("authz/acl.conf") { 2 } else { 1 });
+        let beside = self.translation.beside(&path, name_beside(&path).split('/').count());
         // The given file may be the one in data/configs.
         let installation = self.translation.home.join("../..");
         let is_saved = self.translation.home.join(".").canonicalize().is_ok_and(|home| home.ends_with("data/configs"));
@@ -148,9 +156,10 @@ impl Emqx<'_> {
 
     /// The same for the path in a setting, which must exist.
     fn locate(&mut self, setting: &Node, path: &str) -> Result<PathBuf> {
+        let wanted = self.translation.home.join(name_beside(path));
         let found = self
             .find(path)
-            .with_context(|| format!("{path} is not found; copy it beside the configuration, or give --root"))?;
+            .with_context(|| format!("{path} is not found; copy it to {}, or give --root", wanted.display()))?;
         if found != Path::new(path) {
             self.translation.note(setting, &format!("is read from {}", found.display()));
         }

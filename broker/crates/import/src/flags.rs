@@ -26,9 +26,12 @@ pub struct ImportSource {
     /// Address of the other broker; mqtts:// for TLS
     #[arg(required = true, value_name = "mqtt://HOST:PORT")]
     pub url: Option<String>,
-    /// Copy its retained messages. They replace those of the same topics here, and present subscribers do not get them
+    /// Copy its retained messages. A topic that has one here keeps it, and present subscribers do not get them
     #[arg(long, required = true)]
     pub retained: bool,
+    /// Replace the retained messages that topics have here, even if those are newer
+    #[arg(long)]
+    pub replace: bool,
     /// Only topics that this filter matches; repeat it for several
     #[arg(long, default_value = "#")]
     pub filter: Vec<String>,
@@ -79,15 +82,9 @@ pub struct MosquittoFiles {
     /// Its `acl_file` [default: every user may use every topic]
     #[arg(long, value_name = "FILE")]
     pub acl_file: Option<PathBuf>,
-    /// Name of the MqttBroker
-    #[arg(long, value_name = "NAME", default_value = "mqtt", value_parser = label)]
-    pub broker: String,
-    /// Its namespace, which the resources get too [default: none; kubectl chooses]
-    #[arg(long, value_parser = label)]
-    pub namespace: Option<String>,
-    /// Succeed even if users or rules are left out
-    #[arg(long)]
-    pub allow_partial: bool,
+    /// Where the users go.
+    #[command(flatten)]
+    pub target: ImportTarget,
 }
 
 /// The arguments of `mqtt-broker ctl import mosquitto-conf`.

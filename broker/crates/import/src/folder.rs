@@ -8,6 +8,7 @@ use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context as _, Result, ensure};
+use mqtt_auth::generated;
 use mqtt_runtime::limits::CONFIG_BYTES_MAX;
 use mqtt_runtime::yaml_limits;
 use serde_json::{Map, Value, json};
@@ -19,6 +20,9 @@ use super::yaml;
 pub(crate) const CONFIGURATION: &str = "broker.yaml";
 /// The group in which a bridge reads its queue, which has the name of the bridge.
 pub(crate) const BRIDGE_GROUP: &str = "bridge";
+
+/// Where the broker serves its admin API, if a note has a command that needs it.
+const ADMIN_ADDRESS: &str = "127.0.0.1:2883";
 
 /// Fields whose values are names that the resource writes in CamelCase.
 const CHOICES: &str = "action algorithm clientCertificates clientId deniedWill encoding format function method noMatch onDeny overflow \
@@ -33,6 +37,7 @@ struct Folder<'a> {
 
 pub(crate) fn write(manifest: &Manifest<'_>, comments: &str, out: &Path) -> Result<()> {
     fs::create_dir_all(out)?;
+    let token = generated::password()?;
     let mut folder = Folder { path: out.canonicalize()?, manifest, files: BTreeMap::new() };
     ensure!(folder.path.to_str().is_some(), "give a folder whose path is UTF-8");
     let file = folder.path.join(CONFIGURATION);
@@ -40,7 +45,14 @@ pub(crate) fn write(manifest: &Manifest<'_>, comments: &str, out: &Path) -> Resu
         !file.exists() || translation::read(&file)?.starts_with(NEW_FILE),
         "it has a {CONFIGURATION} that no import has written; move that away, or give another folder"
     );
-    let text = format!("{NEW_FILE}{comments}{}", yaml::write(&folder.configuration()));
+    let mut configuration = folder.configuration();
+    if manifest.spec["auth"]["storedUsers"] == true || manifest.bridges.iter().any(|(_, spec)| spec["to"].is_object()) {
+        // The original gave the other users of its machine no such access, so the API gets a token.
+        let path = folder.path.join("admin-token");
+        configuration["admin"] = json!({ "listen": ADMIN_ADDRESS, "token_file": path });
+        folder.files.insert(path, &token);
+    }
+    let text = format!("{NEW_FILE}{comments}{}", yaml::write(&configuration));
     ensure!(
         text.len() as u64 <= CONFIG_BYTES_MAX && yaml_limits::check(&text).is_ok(),
         "{CONFIGURATION} would be larger than a broker reads; use fewer rules, with placeholders"

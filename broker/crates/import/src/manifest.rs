@@ -6,7 +6,7 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use serde_json::{Map, Value, json};
 
-use super::resources::Owner;
+use crate::flags::ImportTarget;
 
 /// The most bytes of the name of a bridge, before its number.
 const STEM_BYTES_MAX: usize = 40;
@@ -18,7 +18,7 @@ pub(crate) const NEW_FILE: &str = "# Made by mqtt-broker ctl import.\n";
 
 /// The resources so far.
 pub(crate) struct Manifest<'a> {
-    owner: Owner<'a>,
+    target: &'a ImportTarget,
     /// The texts of each Secret, by their keys.
     pub secrets: BTreeMap<String, BTreeMap<String, String>>,
     /// The `spec` of the `MqttBroker`, with two fields that only a folder has: `host` and `path` of a listener.
@@ -29,13 +29,13 @@ pub(crate) struct Manifest<'a> {
 }
 
 impl<'a> Manifest<'a> {
-    pub(crate) fn new(owner: Owner<'a>) -> Manifest<'a> {
+    pub(crate) fn new(target: &'a ImportTarget) -> Manifest<'a> {
         let (secrets, spec, bridges, bridge_names) = Default::default();
-        Manifest { owner, secrets, spec, bridges, bridge_names }
+        Manifest { target, secrets, spec, bridges, bridge_names }
     }
 
     pub(crate) fn broker(&self) -> &'a str {
-        self.owner.broker
+        &self.target.broker
     }
 
     /// A name that Kubernetes takes and that no other bridge has.
@@ -77,15 +77,15 @@ impl<'a> Manifest<'a> {
         for listener in self.spec["listeners"].as_array_mut().into_iter().flatten() {
             (listener["host"], listener["path"]) = (Value::Null, Value::Null);
         }
-        let mut resources = self.owner.document("MqttBroker", self.broker(), json!({ "spec": self.spec }));
+        let mut resources = self.target.document("MqttBroker", self.broker(), json!({ "spec": self.spec }));
         for (name, spec) in &self.bridges {
-            resources += &self.owner.document("MqttBridge", name, json!({ "spec": spec }));
+            resources += &self.target.document("MqttBridge", name, json!({ "spec": spec }));
         }
         let secret = |(name, texts): (&String, &BTreeMap<String, String>)| {
             let data: Map<String, Value> =
                 texts.iter().map(|(key, text)| (key.clone(), json!(STANDARD.encode(text)))).collect();
             let kind = data.contains_key("tls.key").then_some("kubernetes.io/tls");
-            self.owner.document("Secret", name, json!({ "type": kind, "data": data }))
+            self.target.document("Secret", name, json!({ "type": kind, "data": data }))
         };
         // A source or a listener may have been left out after its Secret was added.
         let specs = json!([self.spec, self.bridges]).to_string();

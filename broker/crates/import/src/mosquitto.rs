@@ -7,7 +7,7 @@ use anyhow::{Context as _, Result, ensure};
 use mqtt_auth::{Passwords, entries};
 
 use super::notes::{Notes, Report};
-use super::resources::{self, Owner};
+use super::resources;
 use super::rules::Rights;
 use super::users::{self, USERS_MAX};
 use crate::Imported;
@@ -22,8 +22,8 @@ struct User<'t> {
 pub(crate) fn import(files: &MosquittoFiles) -> Result<Imported> {
     let passwords = users::read(&files.password_file)?;
     let (mut notes, mut report) = (Notes::default(), Report::default());
-    let users =
-        users_of(&passwords, &files.broker, &mut notes).with_context(|| files.password_file.display().to_string())?;
+    let users = users_of(&passwords, &files.target.broker, &mut notes)
+        .with_context(|| files.password_file.display().to_string())?;
     report.add_file(&files.password_file, notes);
     let names: Vec<&str> = users.keys().copied().collect();
     let rights = match &files.acl_file {
@@ -39,13 +39,12 @@ pub(crate) fn import(files: &MosquittoFiles) -> Result<Imported> {
         "{} has no user that can be imported; give a file of mosquitto_passwd",
         files.password_file.display()
     );
-    let owner = Owner { broker: &files.broker, namespace: files.namespace.as_deref() };
     let mut yaml = String::new();
     for ((name, user), rights) in users.iter().zip(&rights) {
-        yaml.push_str(&resources::of_user(name, user.hash, rights, owner));
+        yaml.push_str(&resources::of_user(name, user.hash, rights, &files.target));
     }
     report.sum_up(&format!("users: {}", users.len()));
-    Ok(report.into_imported(&yaml, files.allow_partial))
+    Ok(report.into_imported(&yaml, files.target.allow_partial))
 }
 
 /// The users of a password file, by name.

@@ -4,6 +4,7 @@
 
 mod access;
 mod bridges;
+mod certificates;
 mod dynamic_security;
 mod go_auth;
 mod guards;
@@ -20,6 +21,7 @@ use anyhow::{Context as _, Result, ensure};
 use serde_json::json;
 
 use self::settings::{Conf, Setting};
+use super::effects::name_defaults;
 use super::translation::{self, FILE_BYTES_MAX, Translation};
 use crate::Imported;
 use crate::flags::MosquittoConf;
@@ -60,6 +62,7 @@ fn translate(file: &Path, translation: &mut Translation<'_>) -> Result<String> {
     for connection in connections {
         bridges += bridges::translate(connection, &mut access, translation)?;
     }
+    name_defaults(leftovers::DEFAULTS, (file, 0), |key| global.has(key), translation);
     let mut spec = limits::translate(&mut global, translation)?;
     leftovers::name(global, translation);
     spec["auth"] = access.into_auth(translation)?;

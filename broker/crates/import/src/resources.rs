@@ -9,20 +9,14 @@ use serde_json::{Value, json};
 use super::manifest::pruned;
 use super::rules::Rights;
 use super::yaml;
+use crate::flags::ImportTarget;
 
 /// The most bytes of a user name in the name of its resource.
 const STEM_BYTES_MAX: usize = 48;
 
-/// The `MqttBroker` that the resources are for. They get its namespace.
-#[derive(Clone, Copy)]
-pub(crate) struct Owner<'a> {
-    pub broker: &'a str,
-    pub namespace: Option<&'a str>,
-}
-
-impl Owner<'_> {
+impl ImportTarget {
     /// A document of YAML with a resource that has these fields, without those that are null.
-    pub(crate) fn document(self, kind: &str, name: &str, mut fields: Value) -> String {
+    pub(crate) fn document(&self, kind: &str, name: &str, mut fields: Value) -> String {
         fields["apiVersion"] = json!(if kind == "Secret" { "v1" } else { "mqttbroker.dev/v1alpha1" });
         fields["kind"] = json!(kind);
         fields["metadata"] = json!({ "name": name, "namespace": self.namespace });
@@ -31,19 +25,19 @@ impl Owner<'_> {
 }
 
 /// Two documents: the Secret with the hash, and the `MqttUser`.
-pub(crate) fn of_user(user: &str, hash: &str, rights: &Rights, owner: Owner<'_>) -> String {
+pub(crate) fn of_user(user: &str, hash: &str, rights: &Rights, target: &ImportTarget) -> String {
     let name = resource_name(user);
     let secret = format!("{name}-password-hash");
     let allow = Vec::from_iter(rights.allow.iter().map(|(topic, access)| json!({ "topic": topic, "access": access })));
     let spec = json!({
-        "brokerRef": { "name": owner.broker },
+        "brokerRef": { "name": target.broker },
         "username": user,
         "password": { "secretName": secret, "key": "hash", "hashed": true },
         "allow": (!allow.is_empty()).then_some(&allow),
         "deny": (!rights.deny.is_empty()).then_some(&rights.deny),
     });
-    owner.document("Secret", &secret, json!({ "data": { "hash": STANDARD.encode(hash) } }))
-        + &owner.document("MqttUser", &name, json!({ "spec": spec }))
+    target.document("Secret", &secret, json!({ "data": { "hash": STANDARD.encode(hash) } }))
+        + &target.document("MqttUser", &name, json!({ "spec": spec }))
 }
 
 /// The user name if Kubernetes takes it. Otherwise what it takes of it, and a digest that keeps `Ann` and `ANN` apart in every run.

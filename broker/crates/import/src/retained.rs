@@ -34,6 +34,8 @@ const PROGRESS_INTERVAL: Duration = Duration::from_secs(5);
 pub struct Copied {
     /// How many messages are stored.
     pub copied: usize,
+    /// How many are not, because their topics have a message here.
+    pub kept: usize,
     /// How many the source has listed, but not sent again.
     pub gone: usize,
     /// How many no broker here could hold.
@@ -46,35 +48,38 @@ pub struct Copied {
 
 /// The messages on their way into this cluster.
 struct Target<'a> {
-    store: &'a dyn Fn(&RetainedBatch) -> Result<()>,
+    store: &'a dyn Fn(&RetainedBatch) -> Result<usize>,
     /// Each with the time of its arrival.
     batch: Vec<(Instant, NewRetained)>,
     batch_bytes: usize,
+    /// With those that are `kept`.
     copied: usize,
+    kept: usize,
 }
 
-/// Hands the messages of `source` to `store`, in batches.
+/// Hands the messages of `source` to `store`, in batches. That returns how many topics have kept their own messages.
 ///
 /// # Errors
 /// If the source or `store` fails.
-pub fn copy(mut source: Source<'_>, store: &dyn Fn(&RetainedBatch) -> Result<()>) -> Result<Copied> {
+pub fn copy(mut source: Source<'_>, store: &dyn Fn(&RetainedBatch) -> Result<usize>) -> Result<Copied> {
     let (url, flags) = (source.url, source.flags);
-    let mut target = Target { store, batch: Vec::new(), batch_bytes: 0, copied: 0 };
+    let mut target = Target { store, batch: Vec::new(), batch_bytes: 0, copied: 0, kept: 0 };
     // An empty request finds a wrong token or an older release before the source is troubled.
     target.store()?;
     let listing = Listing::of(&mut source, &flags.filter).with_context(|| url.to_owned())?;
     let topics = listing.topics();
     let listed = topics.len();
     let gone = fetch_all(&mut source, topics, &mut target).with_context(|| {
-        format!("only {} of {listed} retained messages of {url} are copied; it is safe to import again", target.copied)
+        format!("only {} of {listed} retained messages of {url} are copied; import again", target.copied)
     })?;
     listing.unfit.iter().for_each(|line| note!("{line}"));
-    let (copied, protocol) = (target.copied, if source.version == Version::V5 { "5.0" } else { "3.1.1" });
+    let (copied, kept, protocol) =
+        (target.copied, target.kept, if source.version == Version::V5 { "5.0" } else { "3.1.1" });
     let verdict = completeness::check(&mut source, flags, &listing, copied, &gone);
     if listed == 0 {
         note!("the broker has sent none; if it has some, check that the user may read them, or raise --wait");
     }
-    Ok(Copied { copied, gone: gone.len(), unfit: listing.unfit_count, protocol, verdict })
+    Ok(Copied { copied: copied - kept, kept, gone: gone.len(), unfit: listing.unfit_count, protocol, verdict })
 }
 
 /// Asks for the topics until the source sends none of those that are missing, and returns these.
@@ -146,7 +151,7 @@ impl Target<'_> {
             NewRetained { expiry_seconds: message.expiry_seconds.map(left), ..message }
         };
         let (count, batch) = (self.batch.len(), RetainedBatch { retained: self.batch.drain(..).map(aged).collect() });
-        (self.store)(&batch)?;
+        self.kept += (self.store)(&batch)?.min(count);
         (self.copied, self.batch_bytes) = (self.copied + count, 0);
         Ok(())
     }

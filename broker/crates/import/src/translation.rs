@@ -9,7 +9,6 @@ use mqtt_runtime::{bounded_file, note};
 use super::folder;
 use super::manifest::{Manifest, pruned};
 use super::notes::{Notes, Report};
-use super::resources::Owner;
 use crate::Imported;
 use crate::flags::ImportTarget;
 
@@ -70,14 +69,13 @@ impl<'a> Translation<'a> {
         out: Option<&'a Path>,
         target: &'a ImportTarget,
     ) -> Result<Translation<'a>> {
-        let owner = Owner { broker: &target.broker, namespace: target.namespace.as_deref() };
         ensure!(
-            owner.broker.len() <= BROKER_NAME_BYTES_MAX
-                && owner.broker.starts_with(|first: char| first.is_ascii_lowercase()),
+            target.broker.len() <= BROKER_NAME_BYTES_MAX
+                && target.broker.starts_with(|first: char| first.is_ascii_lowercase()),
             "--broker {}: begin the name with a letter, and give at most {BROKER_NAME_BYTES_MAX} characters",
-            owner.broker
+            target.broker
         );
-        let (manifest, home) = (Manifest::new(owner), file.parent().unwrap_or(file));
+        let (manifest, home) = (Manifest::new(target), file.parent().unwrap_or(file));
         Ok(Translation { manifest, home, root, out, allows_partial: target.allow_partial, notes: BTreeMap::new() })
     }
 
@@ -108,9 +106,16 @@ impl<'a> Translation<'a> {
         for_shell(&self.out.unwrap_or(Path::new("")).join(name).to_string_lossy())
     }
 
-    /// How the broker must run for `ctl` to find it. Its file opens no admin API, since the original had none that needs no login.
-    pub(crate) fn with_admin_api(&self) -> String {
-        format!("while `mqtt-broker --config {} --admin 127.0.0.1:2883` runs", self.written(folder::CONFIGURATION))
+    /// How to run a command of `ctl` against the broker of the folder.
+    pub(crate) fn with_ctl(&self, words: &str) -> String {
+        let file = self.written(folder::CONFIGURATION);
+        format!("while `mqtt-broker --config {file}` runs, run `mqtt-broker ctl {words} --config {file}`")
+    }
+
+    /// The name of the other broker's machine: that below `--root`, or else this machine's.
+    pub(crate) fn host_name(&self) -> String {
+        let copied = self.root.and_then(|root| read(&root.join("etc/hostname")).ok());
+        copied.map_or_else(mqtt_platform::host_name, |name| name.trim().to_owned())
     }
 
     /// A path of the other broker's machine, below `--root` if that is given.

@@ -68,13 +68,8 @@ pub fn lacks_login(user: &UserSettings) -> bool {
 }
 
 /// Names and passwords as rows of CSV, in which a spreadsheet takes no name for a formula.
-///
-/// # Errors
-/// If the writer fails.
-pub fn password_rows(rows: &[[String; 2]]) -> Result<String> {
-    let mut writer = csv::Writer::from_writer(Vec::new());
-    rows.iter().try_for_each(|[name, password]| writer.write_record([&cells::cell_of(name), password]))?;
-    Ok(String::from_utf8(writer.into_inner()?)?)
+pub fn password_rows(rows: &[[String; 2]]) -> String {
+    rows.iter().map(|[name, password]| cells::cell_of(name) + "," + password + "\n").collect()
 }
 
 /// Reads what [`password_rows`] has written, below a header.
@@ -86,7 +81,8 @@ pub fn read_password_rows(text: &str) -> Result<Vec<[String; 2]>> {
         [name, password] if generated::is_password(password) => Ok([cells::name_in(name).to_owned(), password.clone()]),
         _ => bail!("line {} was not written by an import; name another file", row.line),
     };
-    csv_rows::rows(text, ',')?.into_iter().filter(|row| row.fields != PASSWORDS_HEADER).map(read).collect()
+    let rows = csv_rows::rows(text, b',')?.filter(|row| !row.as_ref().is_ok_and(|row| row.fields == PASSWORDS_HEADER));
+    rows.map(|row| read(row?)).collect()
 }
 
 impl Contents {
@@ -184,7 +180,7 @@ fn of_password_file(text: &str) -> Result<Contents> {
                 Err("a stored user has no SCRAM verifier; remove this line".to_owned())
             }
             Some((_, hash)) if hash.contains(":previous:") => {
-                Err("the user has two passwords; run `mqtt-broker passwd --end-previous` first".to_owned())
+                Err("the user has two passwords; run `mqtt-broker passwd FILE --end-previous` first".to_owned())
             }
             Some((name, hash)) => Ok(UserSettings {
                 name: Some(name.to_owned()),

@@ -17,6 +17,7 @@ use serde_json::Value;
 
 use self::header::{Column, Header, plain};
 use self::unknown::Tally;
+use crate::limits::ROWS_MAX;
 
 /// The users of a file.
 #[derive(Default)]
@@ -86,10 +87,10 @@ impl Table {
     }
 
     fn of_csv(text: &str, header_line: usize, delimiter: char) -> Result<Table> {
-        let rows = csv::rows(text, delimiter)?;
+        let mut rows = csv::rows(text, delimiter.try_into()?)?.peekable();
         // A quoted heading may have a line break, so the row may begin above that line.
-        let rows = &rows[rows.partition_point(|row| row.line <= header_line).saturating_sub(1)..];
-        let (first, rows) = rows.split_first().context("there is no header with the column `name`")?;
+        let above = std::iter::from_fn(|| rows.next_if(|row| row.as_ref().is_ok_and(|row| row.line <= header_line)));
+        let first = above.last().or_else(|| rows.next()).context("there is no header with the column `name`")??;
         let width = first.fields.iter().rposition(|field| !field.is_empty()).unwrap_or_default() + 1;
         let header = Header::new(first.fields[..width].to_vec());
         if let Some(heading) = header.repeated() {
@@ -102,7 +103,9 @@ impl Table {
             header_without_passwords: (!has_passwords).then_some(first.line),
             ..Table::default()
         };
-        for row in rows.iter().filter(|row| row.fields != first.fields) {
+        for row in rows.filter(|row| !row.as_ref().is_ok_and(|row| row.fields == first.fields)) {
+            let row = row?;
+            ensure!(table.records.len() < ROWS_MAX, "it has more than {ROWS_MAX} rows; split it");
             // With a field too many, a column may hold a part of another, such as a password. Empty ones at the end are often dropped.
             if row.fields.iter().skip(width).any(|field| !field.is_empty()) {
                 let fault = "the row has more fields than the header; put quotes around a field that has the delimiter";

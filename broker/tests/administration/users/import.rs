@@ -63,7 +63,7 @@ fn sheets_are_read_as_people_save_them_and_each_error_has_its_line() {
         assert!(import(&broker, "name,Tested\n=1+1,yes", flags).unwrap().starts_with(said));
     }
     let generated = fs::read_to_string(broker.path("out")).unwrap();
-    assert!(admits(address, "=1+1", generated.strip_prefix("name,password\n'=1+1,").unwrap().trim_end()));
+    assert!(admits(address, "=1+1", generated.strip_prefix("name,password\n\"'=1+1\",").unwrap().trim_end()));
 }
 
 #[test]

@@ -44,7 +44,7 @@ pub(super) async fn import(editor: Editor, body: Bytes) -> Answer<FileProgress> 
     Ok(Json(FileProgress {
         created,
         kept,
-        passwords: password_rows(&passwords).map_err(Failure::unavailable)?,
+        passwords: password_rows(&passwords),
         errors: errors.into_iter().map(|(place, error)| format!("{unit} {place}: {error}")).collect(),
         notes,
         next: Some(skip + step.len()).filter(|next| *next < users.len()),

@@ -4,30 +4,18 @@
 use anyhow::{Context as _, Result, bail};
 
 use crate::user_table::Table;
-pub(crate) use crate::user_table::{Password, Record};
 
 /// The users of a file.
-pub(crate) struct Export {
-    pub records: Vec<Record>,
-    /// The numbers of the records are lines; otherwise they count the users.
-    pub has_lines: bool,
-}
-
-impl Export {
-    pub(crate) fn parse(text: &str) -> Result<Export> {
-        let remedy = "there is no header with user_id; begin the file with `user_id,password_hash,salt,is_superuser`";
-        let mut table = Table::read(text)?.context(remedy)?;
-        if let Some(line) = table.header_without_passwords {
-            bail!("line {line}: there is no column password_hash or password, so the passwords cannot come along");
-        }
-        table.unknown_columns(&[], "remove it")?;
-        for record in
-            table.records.iter_mut().filter(|record| record.disabled == Some(true) || record.client_id.is_some())
-        {
-            record
-                .fault
-                .get_or_insert("only a stored user can be disabled or tied to a client id; use `ctl user import`");
-        }
-        Ok(Export { records: table.records, has_lines: table.has_lines })
+pub(crate) fn parse(text: &str) -> Result<Table> {
+    let remedy = "there is no header with user_id; begin the file with `user_id,password_hash,salt,is_superuser`";
+    let mut table = Table::read(text)?.context(remedy)?;
+    if let Some(line) = table.header_without_passwords {
+        bail!("line {line}: there is no column password_hash or password, so the passwords cannot come along");
     }
+    table.unknown_columns(&[], "remove it")?;
+    for record in table.records.iter_mut().filter(|record| record.disabled == Some(true) || record.client_id.is_some())
+    {
+        record.fault.get_or_insert("only a stored user can be disabled or tied to a client id; use `ctl user import`");
+    }
+    Ok(table)
 }

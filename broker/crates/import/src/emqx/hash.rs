@@ -5,7 +5,7 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use mqtt_auth::{Passwords, hash_password};
 
-use super::export::Password;
+use crate::user_table::Password;
 
 /// Bytes of the salt that EMQX 4 puts before a hash.
 const JOINED_SALT_BYTES: usize = 4;

@@ -7,7 +7,7 @@ use mqtt_auth::check_user_name;
 
 use super::Emqx;
 use super::tree::Node;
-use crate::emqx::export::Export;
+use crate::emqx::export;
 use crate::emqx::hash::{self, Hashing};
 use crate::manifest::NEW_FILE;
 use crate::translation::FILE_BYTES_MAX;
@@ -37,7 +37,7 @@ pub(super) fn read(one: &mut Node, hashing: &Hashing, emqx: &mut Emqx<'_>) -> Re
         }
         None => emqx.locate(&bootstrap, bootstrap.text()?)?,
     };
-    let records = Export::parse(&users::read(&file)?).with_context(|| file.display().to_string())?.records;
+    let records = export::parse(&users::read(&file)?).with_context(|| file.display().to_string())?.records;
     if given.is_none() {
         ensure!(!records.is_empty(), ELSEWHERE);
         emqx.translation

@@ -3,7 +3,7 @@
 use super::Emqx;
 use super::tree::Node;
 use crate::effects::Effect::{self, Differs, Ignored, Lost, SameIf, Tuning};
-use crate::effects::{Table, lookup};
+use crate::effects::{Defaults, QUEUES_ARE_UNLIMITED, Table, lookup};
 use crate::translation::is_among;
 
 /// Settings with which EMQX 4 restricts clients.
@@ -13,6 +13,17 @@ const SINCE_VERSION_5: &str = "authentication authorization listeners dashboard.
 /// The sections of which steps or rows of the table take parts. Every other section of EMQX is itself in the table.
 const SECTIONS: &str = "authentication authorization listeners mqtt zones exhook plugins rewrite auto_subscribe sys_topics rule_engine \
     bridges connectors actions sources gateway retainer psk_authentication banned";
+
+/// The defaults that do not come along.
+pub(super) const DEFAULTS: &Defaults = &[
+    ("mqtt.max_mqueue_len", "1000", QUEUES_ARE_UNLIMITED),
+    ("mqtt.mqueue_store_qos0", "true", NO_QOS_0),
+    ("mqtt.session_expiry_interval", "2h", NO_EXPIRY),
+    ("delayed", "on", NO_DELAYS),
+];
+const NO_QOS_0: &str = "a session keeps no messages of QoS 0 while its client is away";
+const NO_EXPIRY: &str = "sessions of MQTT 3.1.1 do not expire, unless you set sessions.absenceSecondsMax";
+const NO_DELAYS: &str = "$delayed/ is an ordinary topic, like $queue/, and `ctl status` warns if a client uses one";
 
 /// A key stands for all below it.
 const SETTINGS: &Table = &[
@@ -66,14 +77,11 @@ const SETTINGS: &Table = &[
         Tuning("there are no rules"),
     ),
     ("mqtt.max_qos_allowed mqtt.subscription_max_qos_rules", Differs("clients may use every QoS")),
-    ("mqtt.mqueue_store_qos0", Differs("a session keeps only messages of QoS 1 and 2 while its client is away")),
+    ("mqtt.mqueue_store_qos0", Differs(NO_QOS_0)),
     ("mqtt.mqueue_priorities", Differs("a queue treats all topics alike")),
-    (
-        "mqtt.session_expiry_interval",
-        Differs("sessions of MQTT 3.1.1 do not expire, unless you set sessions.absenceSecondsMax"),
-    ),
+    ("mqtt.session_expiry_interval", Differs(NO_EXPIRY)),
     ("flapping_detect", Differs("the broker bans nobody by itself; see `ctl ban`")),
-    ("delayed", Differs("$delayed/ is an ordinary topic, and `ctl status` warns if a client publishes to it")),
+    ("delayed", Differs(NO_DELAYS)),
     ("banned.bootstrap_file", Lost("ban its clients with `ctl ban`")),
     ("cluster.links", Lost("a bridge with to.mqtt connects two clusters")),
     ("gateway.* listeners.quic.*", Lost("listeners have MQTT over TCP and WebSocket only")),

@@ -225,7 +225,12 @@ fn tls(mut options: Node, name: &str, emqx: &mut Emqx<'_>) -> Result<Value> {
     ensure!(options.take_filled("password").is_none(), "its key has a password; remove that with `openssl pkey`");
     let [certificate, key, authority] = [("certfile", "cert"), ("keyfile", "key"), ("cacertfile", "cacert")]
         .map(|(key, file)| options.text_or(key, &format!("${{EMQX_ETC_DIR}}/certs/{file}.pem")));
-    let texts = (emqx.pem(&certificate)?, emqx.pem(&key)?);
+    let mut texts = (emqx.pem(&certificate)?, emqx.pem(&key)?);
+    // EMQX completes its chain from the authorities, of which it ships an example.
+    let is_example = authority.text()?.ends_with("}/certs/cacert.pem") && emqx.find(authority.text()?).is_none();
+    if !is_example && !authority.is_empty() {
+        texts.0 = pem::chains::with_issuers(&texts.0, &emqx.pem(&authority)?);
+    }
     if let Some((certificate, key)) = emqx.find(certificate.text()?).zip(emqx.find(key.text()?)) {
         pem::certified_key(&certificate, &key)?;
     }

@@ -63,7 +63,7 @@ pub(super) fn leave_names_unchecked(sources: &[Value]) -> bool {
 }
 
 fn authenticator(one: &mut Node, name: &str, emqx: &mut Emqx<'_>) -> Result<(Value, Option<built_in::Users>)> {
-    ensure!(one.is_object(), "it is not an object of HOCON");
+    one.check_item()?;
     one.flag("enable", true)?;
     one.discard("id");
     if one.choice("mechanism", "password_based jwt")? == "jwt" {

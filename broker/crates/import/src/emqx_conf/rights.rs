@@ -83,6 +83,7 @@ fn default_rules(place: &Node, emqx: &mut Emqx<'_>) -> Result<Vec<Value>> {
 }
 
 fn source(one: &mut Node, name: &str, emqx: &mut Emqx<'_>) -> Result<Value> {
+    one.check_item()?;
     one.flag("enable", true)?;
     let source = match one.required("type")?.text()? {
         "file" if let Some(rules) = one.take("rules") => {

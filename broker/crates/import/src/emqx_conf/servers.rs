@@ -1,6 +1,7 @@
 //! The HTTP servers and PostgreSQL databases that EMQX asks, about logins or about topics.
 
 use anyhow::{Result, bail, ensure};
+use mqtt_runtime::pem::chains::with_issuers;
 use serde_json::{Value, json};
 
 use super::Emqx;
@@ -35,10 +36,12 @@ pub(super) fn http(
     let mut http = json!({ "format": "Emqx", "allowPlainHttp": is_plain.then_some(true), "headers": { "accept": "application/json" } });
     let mut tls = one.section("ssl");
     if !is_plain {
+        let issuers = tls.get("cacertfile").filter(|file| !file.is_empty()).map(|file| emqx.pem(file)).transpose()?;
         http["ca"] = authority(&mut tls, &address, name, emqx)?;
         if let Some((certificate, key)) = tls.take_filled("certfile").zip(tls.take_filled("keyfile")) {
-            (http["cert"], http["key"]) =
-                (pem(&certificate, name, "client.crt", emqx)?, pem(&key, name, "client.key", emqx)?);
+            let chain = with_issuers(&emqx.pem(&certificate)?, &issuers.unwrap_or_default());
+            http["cert"] = emqx.translation.manifest.add_credential(name, "client.crt", &chain);
+            http["key"] = pem(&key, name, "client.key", emqx)?;
         }
     }
     let method = one.choice("method", "post get put")?;

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::path::Path;
 use std::rc::Rc;
 
-use anyhow::{Context as _, Result, bail};
+use anyhow::{Context as _, Result, bail, ensure};
 use serde_json::{Value, json};
 
 use crate::translation::{Placed, is_among};
@@ -200,6 +200,17 @@ impl Node {
             Some((_, field)) => bail!("`{}` has no equivalent, and may restrict clients", field.key),
             None => Ok(()),
         }
+    }
+
+    /// Fails unless it is an object that can stand for an item of a list.
+    pub(super) fn check_item(&self) -> Result<()> {
+        ensure!(self.is_object(), "it is not an object of HOCON");
+        ensure!(
+            self.fields().all(|(key, _)| key.parse::<usize>().is_err()),
+            "a variable or a key counts its items, as with `__1__`, but it is no list; write it with brackets, as {} = [{{ … }}]",
+            self.key
+        );
+        Ok(())
     }
 
     pub(super) fn text(&self) -> Result<&str> {

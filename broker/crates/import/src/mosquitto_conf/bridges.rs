@@ -8,11 +8,14 @@ use serde_json::{Value, json};
 use super::access::Access;
 use super::routes::{self, Route, Topic};
 use super::settings::{Section, Setting};
-use super::{Translation, leftovers, listeners};
+use super::{Translation, certificates, leftovers};
+use crate::effects::name_defaults;
 use crate::folder::{BRIDGE_GROUP, bridge_file};
 use crate::translation::for_shell;
 
 const DEFAULT_PORT: u16 = 1883;
+/// The folder with the authorities of the system, which change, so they are not copied.
+const SYSTEM_AUTHORITIES: &str = "/etc/ssl/certs";
 
 /// Adds the bridges of a connection, and returns their number.
 pub(super) fn translate(
@@ -39,15 +42,11 @@ pub(super) fn translate(
     }
     let mut remote = remote_broker(&names[0], &mut section, translation)?;
     remote["version"] = json!(version);
-    let client_id = section.take("remote_clientid clientid");
-    if client_id.is_none() {
-        translation
-            .note(&head, "gets a new client id at the other broker; set clientId to keep Mosquitto's HOSTNAME.NAME");
-    }
+    let client_id = client_id(&head, &mut section, translation);
     let retain = section.take_if("bridge_outgoing_retain", false)?.map(|_| false);
     for (number, (name, Route { outbound, inbound })) in (1..).zip(names.iter().zip(&routes)) {
         let suffix = if number == 1 { String::new() } else { format!("-{number}") };
-        remote["clientId"] = json!(client_id.as_ref().map(|id| format!("{}{suffix}", id.value)));
+        remote["clientId"] = json!(client_id.as_ref().map(|id| format!("{id}{suffix}")));
         let locals = |topics: &[Topic]| topics.iter().map(|topic| topic.local.clone()).collect::<Vec<_>>();
         let login = access.admit(&head, name, (&locals(outbound), &locals(inbound)), translation)?;
         let mut spec = json!({ "brokerRef": { "name": translation.manifest.broker() }, "broker": login });
@@ -69,8 +68,25 @@ pub(super) fn translate(
             translation.note(&head, &how_to_start(name, outbound, translation));
         }
     }
+    name_defaults(leftovers::BRIDGE_DEFAULTS, (&head.file, head.line), |key| section.has(key), translation);
     leftovers::name(section, translation);
     Ok(routes.len())
+}
+
+/// The id by which the other broker knows Mosquitto. `None` if the operator derives one, since a resource is for another machine.
+fn client_id(head: &Setting, section: &mut Section, translation: &mut Translation<'_>) -> Option<String> {
+    if let Some(written) = section.take("remote_clientid clientid") {
+        return Some(written.value);
+    }
+    let id = translation.writes_folder().then(|| format!("{}.{}", translation.host_name(), head.first_word()));
+    let what = match &id {
+        Some(id) => format!(
+            "has Mosquitto's client id {id} at the other broker; change clientId if Mosquitto had another host name"
+        ),
+        None => "gets a new client id at the other broker; set clientId to keep Mosquitto's HOSTNAME.NAME".to_owned(),
+    };
+    translation.note(head, &what);
+    id
 }
 
 /// Without the operator, the user declares the queue of a bridge, and runs its program.
@@ -78,17 +94,15 @@ fn how_to_start(bridge: &str, outbound: &[Topic], translation: &Translation<'_>)
     let filters: String = outbound.iter().map(|topic| format!(" --filter {}", for_shell(&topic.local))).collect();
     let first = match outbound {
         [] => "while the broker runs, run".to_owned(),
-        _ => format!(
-            "{}, run `mqtt-broker ctl queue declare {bridge}{filters} --group {BRIDGE_GROUP}` once, and then",
-            translation.with_admin_api()
-        ),
+        _ => {
+            translation.with_ctl(&format!("queue declare {bridge}{filters} --group {BRIDGE_GROUP}")) + " once, and then"
+        }
     };
     format!("is a program of its own: {first} `mqtt-bridge --config {}`", translation.written(&bridge_file(bridge)))
 }
 
 fn why_left_out(section: &Section) -> Option<&'static str> {
-    let value = |key: &str| section.0.iter().rfind(|setting| setting.key == key).map(Setting::first_word);
-    let has = |key: &str| value(key).is_some();
+    let has = |key: &str| section.has(key);
     if !has("address") && !has("addresses") {
         Some("it has no address")
     } else if has("bridge_psk") {
@@ -96,7 +110,7 @@ fn why_left_out(section: &Section) -> Option<&'static str> {
     } else if has("bridge_certfile") != has("bridge_keyfile") {
         Some("it needs both bridge_certfile and bridge_keyfile, or neither")
     } else {
-        (value("start_type") == Some("manual")).then_some("Mosquitto does not start it either")
+        (section.value("start_type") == Some("manual")).then_some("Mosquitto does not start it either")
     }
 }
 
@@ -150,33 +164,28 @@ fn route(head: &Setting, section: &mut Section, translation: &mut Translation<'_
 /// Address, login and TLS of the other broker. The names of the Secrets begin with `name`.
 fn remote_broker(name: &str, section: &mut Section, translation: &mut Translation<'_>) -> Result<Value> {
     let (mut remote, secret) = (json!({}), format!("{name}-bridge-remote"));
-    let mut texts = Vec::new();
     if let Some(user) = section.take("remote_username username") {
         remote["user"] = json!(user.value);
         if let Some(password) = section.take("remote_password password") {
             remote["passwordSecret"] = json!({ "name": secret });
-            texts.push(("password", password.value));
+            translation.manifest.add_secret(&secret, &[("password", &password.value)]);
         }
     }
-    let mut has_tls = section.take_if("bridge_tls_use_os_certs", true)?.is_some();
-    if let Some(folder) = section.take("bridge_capath") {
-        translation
-            .note(&folder, "is not read: without a bridge_cafile, the bridge trusts the authorities of its system");
-        has_tls = true;
+    let mut has_tls = section.take_if("bridge_tls_use_os_certs", true)?.is_some() || section.has("bridge_capath");
+    let is_of_system =
+        section.value("bridge_capath").is_some_and(|path| path.trim_end_matches('/') == SYSTEM_AUTHORITIES);
+    if is_of_system && !section.has("bridge_cafile") {
+        section.take("bridge_capath");
     }
-    if let Some(authority) = section.take("bridge_cafile") {
+    has_tls |= section.has("bridge_cafile");
+    let authorities = certificates::authorities("bridge_", section, translation)?;
+    if !authorities.is_empty() {
         remote["caSecret"] = json!({ "name": secret });
-        texts.push(("ca.crt", translation.read(&authority)?));
-        has_tls = true;
-    }
-    if !texts.is_empty() {
-        translation
-            .manifest
-            .add_secret(&secret, &texts.iter().map(|(key, text)| (*key, text.as_str())).collect::<Vec<_>>());
+        translation.manifest.add_secret(&secret, &[("ca.crt", &authorities)]);
     }
     if let Some(pair) = section.take("bridge_certfile").zip(section.take("bridge_keyfile")) {
         let secret = format!("{secret}-tls");
-        listeners::add_certificate(&secret, &pair, None, translation)?;
+        certificates::add_own(&secret, &pair, &authorities, translation)?;
         remote["certificateSecret"] = json!({ "name": secret });
         has_tls = true;
     }

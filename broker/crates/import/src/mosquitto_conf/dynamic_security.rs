@@ -11,16 +11,13 @@ use crate::translation::{for_shell, may_exist};
 pub(super) fn name_command(file: &Setting, translation: &mut Translation<'_>) {
     let path = translation.path(file);
     let path = if may_exist(&path) { path.display().to_string() } else { file.value.clone() };
-    let way = if translation.writes_folder() {
-        translation.with_admin_api()
-    } else {
-        "with `kubectl port-forward` to the admin port".to_owned()
+    let words = format!("user import {}", for_shell(&path));
+    let way = match translation.writes_folder() {
+        true => translation.with_ctl(&words),
+        false => format!("with `kubectl port-forward` to the admin port, run `mqtt-broker ctl {words}`"),
     };
-    let what = format!(
-        "turns on stored users, and nobody of that file can log in until you import it: {way}, run `mqtt-broker ctl user import {}`",
-        for_shell(&path)
-    );
-    translation.note(file, &what);
+    translation
+        .note(file, &format!("turns on stored users, and nobody of that file can log in until you import it: {way}"));
 }
 
 /// Names the `allow_anonymous true` of a listener with this plugin, which admits no anonymous clients here.

@@ -13,7 +13,7 @@ use serde_json::{Value, json};
 use super::Translation;
 use super::settings::{Section, Setting};
 use crate::back_ends::CACHE_SECONDS_MAX;
-use crate::effects::Effect::{Ignored, Tuning};
+use crate::effects::Effect::{Ignored, Lost, Tuning};
 use crate::effects::{Table, lookup};
 use crate::translation::is_among;
 
@@ -179,7 +179,11 @@ impl Options {
                 true => Ignored("its back end is not in auth_opt_backends"),
                 false => Ignored("go-auth reads no such option"),
             };
-            lookup(OPTIONS, name, |_| false).unwrap_or(unread).tell(option, translation);
+            match lookup(OPTIONS, name, |_| false).unwrap_or(unread) {
+                Ignored(_) if prefixes.contains(&"plugin") => Lost("the back end plugin is, to which go-auth hands it"),
+                effect => effect,
+            }
+            .tell(option, translation);
         }
     }
 }

@@ -3,8 +3,16 @@
 use super::Translation;
 use super::settings::Section;
 use crate::effects::Effect::{Differs, Ignored, Lost, SameIf, Tuning};
-use crate::effects::{Table, lookup};
+use crate::effects::{Defaults, QUEUES_ARE_UNLIMITED, Table, lookup};
 use crate::translation::is_among;
+
+/// The defaults that do not come along: of the broker, and of each `connection`.
+pub(super) const DEFAULTS: &Defaults = &[("max_queued_messages", "1000", QUEUES_ARE_UNLIMITED)];
+pub(super) const BRIDGE_DEFAULTS: &Defaults =
+    &[("notifications", "true", OWN_STATE), ("keepalive_interval", "60", OWN_PINGS)];
+
+const OWN_STATE: &str = "the bridge reports its state on $bridges/NAME of this broker only";
+const OWN_PINGS: &str = "the bridge pings the other broker after a few seconds of silence; mind that on a metered link";
 
 /// A key without a row is lost. Mosquitto ignores no unknown key, so one that it does not know may be of a later release.
 const SETTINGS: &Table = &[
@@ -24,7 +32,7 @@ const SETTINGS: &Table = &[
     ("retry_interval store_clean_interval", Ignored("Mosquitto 2 does not read it any more")),
     (
         "cafile capath crlfile tls_version",
-        Ignored("Mosquitto uses it only with a certfile, and for clients' certificates only with require_certificate"),
+        Ignored("Mosquitto uses it only with a certfile, and a crlfile only with require_certificate"),
     ),
     (
         "persistence retained_persistence persistence_file persistence_location autosave_interval autosave_on_changes",
@@ -68,24 +76,16 @@ const SETTINGS: &Table = &[
         Differs("the broker has its own form for the client ids that it assigns"),
     ),
     ("start_type", Differs("the bridge stays connected, also while it has no messages")),
-    (
-        "keepalive_interval",
-        Differs(
-            "the bridge pings the other broker after 5 seconds of silence, and reconnects after 20; mind that on a metered link",
-        ),
-    ),
+    ("keepalive_interval", Differs(OWN_PINGS)),
     ("bridge_bind_address", Differs("the system chooses the address from which the bridge connects")),
-    (
-        "notifications notifications_local_only",
-        Differs("the bridge reports its state on $bridges/NAME of this broker only"),
-    ),
-    ("notification_topic", Lost("the bridge reports its state on $bridges/NAME of this broker only")),
+    ("notifications notifications_local_only", Differs(OWN_STATE)),
+    ("notification_topic", Lost(OWN_STATE)),
     ("bind_interface", Lost("every pod can reach the port; restrict that with listeners[].from")),
     (
         "use_subject_as_username",
         Lost("a certificate names its user by the common name or an alternative name; see tls.userFrom"),
     ),
-    ("use_identity_as_username", Lost("it needs a certfile, a cafile and require_certificate")),
+    ("use_identity_as_username", Lost("it needs a certfile and require_certificate")),
     ("use_username_as_clientid", Lost("clients keep their own ids, but cannot take those of other users")),
     ("clientid_prefixes", Lost("clients may have any id; a rule with clientidRe can deny them topics")),
     (

@@ -1,12 +1,12 @@
 //! Mosquitto's listeners, with their certificates. A listener that would admit more than it did is restricted or left out.
 
-use anyhow::{Context as _, Result};
+use anyhow::{Context as _, Result, ensure};
 use mqtt_runtime::pem;
 use serde_json::{Value, json};
 
 use super::guards::Guards;
 use super::settings::{Section, Setting};
-use super::{Translation, dynamic_security, leftovers};
+use super::{Translation, certificates, dynamic_security, leftovers};
 use crate::exposure;
 
 // What the definition of `MqttBroker` accepts.
@@ -51,7 +51,7 @@ pub(super) fn translate(
     let (mut candidates, is_alone) = (Vec::new(), sections.len() == 1);
     for mut section in sections {
         let head = section.take("listener port");
-        if head.is_none() && !is_alone && !section.0.iter().any(|setting| setting.key == "bind_address") {
+        if head.is_none() && !is_alone && !section.has("bind_address") {
             section.0.iter().for_each(|setting| name_without_listener(setting, translation));
             continue;
         }
@@ -110,9 +110,8 @@ impl Candidate {
             .as_ref()
             .map(|head| head.first_word().parse().ok().with_context(|| head.invalid("write a port, up to 65535")));
         let port = port.transpose()?.unwrap_or(DEFAULT_PORT);
-        let value = |key: &str| rest.0.iter().rfind(|setting| setting.key == key).map(Setting::first_word);
-        let has = |key: &str| value(key).is_some();
-        let why = match value("protocol") {
+        let has = |key: &str| rest.has(key);
+        let why = match rest.value("protocol") {
             _ if port == 0 => Some("there are no Unix sockets"),
             Some(protocol) if protocol != "mqtt" && protocol != "websockets" => Some("its protocol is not MQTT"),
             _ if has("mount_point") => {
@@ -123,8 +122,8 @@ impl Candidate {
             }
             _ if has("psk_hint") => Some("there is no TLS with pre-shared keys; use certificates"),
             _ if has("certfile") != has("keyfile") || has("tls_engine") => Some("TLS needs a certfile and a keyfile"),
-            _ if matches!(value("require_certificate"), Some("true" | "1")) && !(has("cafile") && has("certfile")) => {
-                Some("require_certificate needs a cafile and a certfile; join the files of a capath into one")
+            _ if matches!(rest.value("require_certificate"), Some("true" | "1")) && !has("certfile") => {
+                Some("require_certificate needs a certfile")
             }
             _ => None,
         };
@@ -225,9 +224,12 @@ impl Candidate {
 
 /// The field `tls` of a listener, whose Secrets have names that begin with `stem`.
 fn tls(stem: &str, pair: &(Setting, Setting), rest: &mut Section, translation: &mut Translation<'_>) -> Result<Value> {
-    let authority = rest.take("cafile").map(|setting| translation.read(&setting)).transpose()?;
+    let authorities = certificates::authorities("", rest, translation)?;
     let name = format!("{stem}-tls");
-    add_certificate(&name, pair, authority.as_deref(), translation)?;
+    certificates::add_own(&name, pair, &authorities, translation)?;
+    if !authorities.is_empty() {
+        translation.manifest.add_secret(&name, &[("ca.crt", &authorities)]);
+    }
     let mut tls = json!({ "secretName": name });
     if let Some(version) = rest.take("tls_version") {
         match version.first_word() {
@@ -236,30 +238,17 @@ fn tls(stem: &str, pair: &(Setting, Setting), rest: &mut Section, translation: &
             _ => translation.leave_out(&version, "clients need TLS 1.2 or later"),
         }
     }
-    if let (Some(_), Some(mut authority)) = (rest.take_if("require_certificate", true)?, authority) {
-        if let Some(revoked) = rest.take("crlfile") {
-            authority = format!("{}\n{}", authority.trim_end(), translation.read(&revoked)?);
-        }
+    if let Some(demand) = rest.take_if("require_certificate", true)? {
+        let mut authority = pem::chains::with_whole_chains(&authorities);
+        ensure!(
+            !authority.is_empty(),
+            demand.invalid("give it a root in PEM, in a cafile or in a capath after `openssl rehash`")
+        );
+        authority.extend(rest.take("crlfile").map(|revoked| translation.read(&revoked)).transpose()?);
         let name = format!("{stem}-clients");
         translation.manifest.add_secret(&name, &[("ca.crt", &authority)]);
         tls["clientCA"] = json!({ "secretName": name });
         tls["userFrom"] = json!(rest.take_if("use_identity_as_username", true)?.map(|_| "CommonName"));
     }
     Ok(tls)
-}
-
-/// Adds a Secret with the certificate and the key that two settings name.
-pub(super) fn add_certificate(
-    name: &str,
-    (certfile, keyfile): &(Setting, Setting),
-    authority: Option<&str>,
-    translation: &mut Translation<'_>,
-) -> Result<()> {
-    let (certificate, key) = (translation.read(certfile)?, translation.read(keyfile)?);
-    pem::certified_key(&translation.path(certfile), &translation.path(keyfile))
-        .with_context(|| keyfile.invalid("it cannot be used"))?;
-    let mut texts = vec![("tls.crt", certificate.as_str()), ("tls.key", &key)];
-    texts.extend(authority.map(|authority| ("ca.crt", authority)));
-    translation.manifest.add_secret(name, &texts);
-    Ok(())
 }

@@ -158,6 +158,15 @@ fn files_of(folder: &Path) -> std::io::Result<Vec<PathBuf>> {
 }
 
 impl Section {
+    /// The first word of the last setting with this key.
+    pub(super) fn value(&self, key: &str) -> Option<&str> {
+        self.0.iter().rfind(|setting| setting.key == key).map(Setting::first_word)
+    }
+
+    pub(super) fn has(&self, key: &str) -> bool {
+        self.value(key).is_some()
+    }
+
     /// Removes the settings with one of these keys, which spaces separate.
     pub(super) fn take_all(&mut self, keys: &str) -> Vec<Setting> {
         self.0.extract_if(.., |setting| is_among(&setting.key, keys)).collect()

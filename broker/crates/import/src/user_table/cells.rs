@@ -116,12 +116,14 @@ pub(super) fn is_rounded(text: &str) -> bool {
         .is_some_and(|(digits, power)| digits.replace(',', ".").parse::<f64>().is_ok() && power.parse::<u8>().is_ok())
 }
 
-/// A name as a cell that no spreadsheet runs.
+/// A name as a field of CSV that no spreadsheet runs, whichever separator it assumes. Plain names get no quotes, which spares scripts.
 pub(crate) fn cell_of(name: &str) -> String {
-    if is_formula(name) { format!("'{name}") } else { name.to_owned() }
+    let text = if is_formula(name) { format!("'{name}") } else { name.to_owned() };
+    let is_plain = text.chars().all(|letter| letter.is_alphanumeric() || "-_.".contains(letter));
+    if is_plain { text } else { format!("\"{}\"", text.replace('"', "\"\"")) }
 }
 
-/// The reverse of [`cell_of`].
+/// The reverse of [`cell_of`], once the quotes are removed.
 pub(crate) fn name_in(cell: &str) -> &str {
     cell.strip_prefix('\'').filter(|rest| is_formula(rest)).unwrap_or(cell)
 }

@@ -1,7 +1,11 @@
 //! The rows of CSV as spreadsheets save it and people edit it. Deliberately absent: the meaning of a column.
 
+use std::io::Cursor;
+
 use anyhow::{Result, ensure};
-use csv::{ReaderBuilder, StringRecord};
+use csv::{Reader, ReaderBuilder, StringRecord};
+
+use crate::limits::COLUMNS_MAX;
 
 /// A last row that is added. The reader accepts a quote that is not closed, which then swallows it.
 const END: &str = "\n\0";
@@ -15,27 +19,41 @@ pub(crate) struct Row {
     pub fields: Vec<String>,
 }
 
-/// The rows of a text. Fails if a quote is not closed.
-pub(crate) fn rows(text: &str, delimiter: char) -> Result<Vec<Row>> {
-    let text = without_padding_before_quotes(&with_line_feeds(text), delimiter) + END;
-    let mut reader = ReaderBuilder::new()
-        .delimiter(delimiter.try_into()?)
-        .has_headers(false)
-        .flexible(true)
-        .from_reader(text.as_bytes());
-    let (mut rows, mut record, mut start) = (Vec::new(), StringRecord::new(), 0);
+/// The rows of a text, one at a time. Fails if a quote is not closed, or if there are too many columns.
+pub(crate) fn rows(text: &str, delimiter: u8) -> Result<impl Iterator<Item = Result<Row>> + use<>> {
+    let text = without_padding_before_quotes(&with_line_feeds(text), delimiter.into()) + END;
+    for (line, written) in (1..).zip(text.lines()) {
+        check_width(line, written.bytes().filter(|byte| *byte == delimiter).count() + 1)?;
+    }
+    let mut reader =
+        ReaderBuilder::new().delimiter(delimiter).has_headers(false).flexible(true).from_reader(Cursor::new(text));
+    Ok(std::iter::from_fn(move || next_row(&mut reader, delimiter.into()).transpose()))
+}
+
+fn next_row(reader: &mut Reader<Cursor<String>>, delimiter: char) -> Result<Option<Row>> {
+    let (mut record, mut start) = (StringRecord::new(), reader.position().byte() as usize);
     while reader.read_record(&mut record)? {
-        let end = reader.position().byte() as usize;
+        let (text, end) = (reader.get_ref().get_ref(), reader.position().byte() as usize);
         let written = text[start..end].trim_start_matches('\n');
         let line = reader.position().line() as usize - written.matches('\n').count();
         ensure!(!written.ends_with(END), "line {line}: a quote is not closed");
+        // With quotes, a row may have many lines.
+        check_width(line, record.len())?;
         let fields = without_padding(&record, written, delimiter);
         if end < text.len() && fields.iter().any(|field| !field.is_empty()) {
-            rows.push(Row { line, fields });
+            return Ok(Some(Row { line, fields }));
         }
         start = end;
     }
-    Ok(rows)
+    Ok(None)
+}
+
+fn check_width(line: usize, columns: usize) -> Result<()> {
+    ensure!(
+        columns <= COLUMNS_MAX,
+        "line {line}: {columns} columns are more than the limit of {COLUMNS_MAX}; remove the unused ones"
+    );
+    Ok(())
 }
 
 /// The text with one kind of line ends.
@@ -55,7 +73,7 @@ fn without_padding_before_quotes(text: &str, delimiter: char) -> String {
         let begins_field = trimmed.ends_with([delimiter, '\n']) || (index == 0 && trimmed.is_empty());
         if index % 2 == 0 && begins_field { trimmed } else { part }
     });
-    Vec::from_iter(parts).join("\"")
+    parts.flat_map(|part| ["\"", part]).skip(1).collect()
 }
 
 /// The fields of the row that was `written`, without the spaces that are outside their quotes.
@@ -86,6 +104,10 @@ fn quoted_start(text: &str) -> Option<&str> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    fn rows(text: &str, delimiter: char) -> Result<Vec<Row>> {
+        super::rows(text, delimiter.try_into()?)?.collect()
+    }
 
     #[test]
     fn quotes_keep_what_is_between_them_and_rows_keep_their_lines() {

@@ -5,6 +5,7 @@ use std::cmp::Reverse;
 use anyhow::{Result, bail};
 
 use super::csv::with_line_feeds;
+use crate::limits::COLUMNS_MAX;
 
 const DELIMITERS: [char; 4] = [',', ';', '\t', '|'];
 /// A spreadsheet may have a title above the header.
@@ -96,7 +97,7 @@ pub(super) fn find(text: &str) -> Result<Option<(usize, char)>> {
     for (line, written) in (1..).zip(text.lines()) {
         let is_gap =
             written.chars().all(|letter| letter.is_whitespace() || letter == '"' || DELIMITERS.contains(&letter));
-        if let Some(found) = Candidate::of(line, written) {
+        if !is_gap && let Some(found) = Candidate::of(line, written) {
             match &best {
                 Some(best) if found.rank < best.rank || found.written == best.written => {}
                 // Without an empty line between them, the later one is a user with a name such as `user`.
@@ -129,7 +130,7 @@ impl Candidate<'_> {
             return None;
         }
         let with = |delimiter: char| {
-            let header = Header::new(written.split(delimiter).map(str::to_owned).collect());
+            let header = Header::new(written.split(delimiter).take(COLUMNS_MAX).map(str::to_owned).collect());
             Some((header.rank()?, header.headings.len(), delimiter))
         };
         let (rank, _, delimiter) =

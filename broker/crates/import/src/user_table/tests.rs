@@ -66,8 +66,41 @@ fn the_error_of_a_formula_is_no_password() {
 
 #[test]
 fn a_name_is_written_as_text_and_read_back() {
-    for (name, cell) in [("=1+1", "'=1+1"), ("@a", "'@a"), ("'-a", "''-a"), ("'a", "'a"), ("a-1", "a-1")] {
+    for (name, cell) in [
+        ("a-1", "a-1"),
+        ("=1+1", r#""'=1+1""#),
+        ("@a", r#""'@a""#),
+        ("'-a", r#""''-a""#),
+        ("'a", r#""'a""#),
+        ("a;=1+1;", r#""a;=1+1;""#),
+        ("a\";=1", r#""a"";=1""#),
+    ] {
         assert_eq!(cells::cell_of(name), cell);
         assert_eq!(names(&format!("name\n{cell}")), [name]);
+    }
+}
+
+#[test]
+fn no_separator_makes_a_formula_of_a_name() {
+    for separator in *b",;\t |:/" {
+        let name = format!("pump{0}=1+1{0}\"{0}@a", char::from(separator));
+        let text = crate::user_file::password_rows(&[[name, "secret".to_owned()]]);
+        let row = csv::rows(&text, separator).unwrap().next().unwrap().unwrap();
+        assert!(row.fields.iter().all(|field| !field.starts_with(['=', '@'])), "{row:?}");
+    }
+}
+
+#[test]
+fn too_many_columns_or_rows_are_refused() {
+    let commas = ",".repeat(crate::limits::COLUMNS_MAX - 1);
+    assert_eq!(names(&format!("name{commas}\nann{commas}")), ["ann"]);
+    for (text, why) in [
+        (format!("name,{commas}\nann"), "line 1: 16385 columns"),
+        (format!("name,password\nann,{commas}"), "line 2: 16385 columns"),
+        (format!("name,password\nann{commas}\"\n\",a"), "line 2: 16385 columns"),
+        ("name\n".to_owned() + &"a\n".repeat(ROWS_MAX + 1), "it has more than 2000000 rows"),
+    ] {
+        let error = Table::read(&text).err().unwrap().to_string();
+        assert!(error.starts_with(why), "{error}");
     }
 }

@@ -50,7 +50,7 @@ impl GeneratedFile<'_> {
     }
 
     fn save(&self) -> Result<()> {
-        let text = format!("{}\n{}", PASSWORDS_HEADER.join(","), password_rows(&self.rows)?);
+        let text = format!("{}\n{}", PASSWORDS_HEADER.join(","), password_rows(&self.rows));
         let partial = self.path.with_added_extension(format!("partial-{}", std::process::id()));
         let file = File::options().write(true).create_new(true).mode(0o600).open(&partial);
         let written = file.and_then(|mut file| {
