@@ -6064,7 +6064,7 @@ spec:
               replicas:
                 default: 3
                 description: |-
-                  Number of brokers. Three or more survive the loss of one; fewer keep a single copy of everything. More than 64 count as 64.
+                  Number of brokers. Three or more survive the loss of one. Two keep two copies, and serve only while both run. More than 64 count as 64.
                   0 stops all brokers, and keeps their data and their membership.
                 format: int32
                 maximum: 99.0
@@ -6086,7 +6086,7 @@ spec:
                     nullable: true
                     type: integer
                   factor:
-                    description: 'Number of replicas of each shard: 1, 3 or 5. Defaults to one with fewer than three brokers, otherwise to three.'
+                    description: 'Number of replicas of each shard: 1, 3 or 5. Defaults to one on each broker, up to three.'
                     format: int32
                     nullable: true
                     type: integer

@@ -147,7 +147,7 @@ pub(crate) const BEGIN_ANEW_ANNOTATION: &str = "mqttbroker.dev/begin-anew";
 )]
 #[serde(rename_all = "camelCase")]
 pub(crate) struct MqttBrokerSpec {
-    /// Number of brokers. Three or more survive the loss of one; fewer keep a single copy of everything. More than 64 count as 64.
+    /// Number of brokers. Three or more survive the loss of one. Two keep two copies, and serve only while both run. More than 64 count as 64.
     /// 0 stops all brokers, and keeps their data and their membership.
     #[serde(default = "default_replicas")]
     #[schemars(range(min = 0, max = 99))]
@@ -330,7 +330,7 @@ impl ImagePullPolicy {
 #[derive(Serialize, Deserialize, KubeSchema, Clone, Debug, PartialEq)]
 #[serde(rename_all = "camelCase")]
 pub(crate) struct Replication {
-    /// Number of replicas of each shard: 1, 3 or 5. Defaults to one with fewer than three brokers, otherwise to three.
+    /// Number of replicas of each shard: 1, 3 or 5. Defaults to one on each broker, up to three.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[x_kube(
         validation = Rule::new("self in [1, 3, 5]")

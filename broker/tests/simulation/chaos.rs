@@ -48,7 +48,7 @@ async fn found(world: &Rc<World>) -> (Rc<Brokers>, Option<&'static str>) {
         world.wait_ms(0..8_000).await;
     }
     if is_lost {
-        brokers.until_factor(1).await;
+        brokers.until_factor(2).await;
         return (brokers, Some(late));
     }
     brokers.boot(late);

@@ -16,6 +16,7 @@ mod routes;
 mod workers;
 
 mod bootstrap;
+mod forming;
 mod identity;
 mod joining;
 mod lag;

@@ -1,6 +1,6 @@
 //! Whole clusters in one thread, over a network in memory and with a paused clock. The workers are simulated.
 
-use std::cell::RefCell;
+use std::cell::{Cell, RefCell};
 use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 use std::sync::Arc;
@@ -29,6 +29,7 @@ use crate::node::api::{
 mod adoption;
 mod bans;
 mod carriage;
+mod copies;
 mod full_disk;
 mod golden;
 mod hung_disk;
@@ -95,6 +96,8 @@ struct Cluster {
     zones: BTreeMap<&'static str, &'static str>,
     /// Replicas of each shard; `None`: automatic.
     factor: Option<u8>,
+    /// For how many nodes a new cluster waits; `None`: for `a` and `b`, which are the peers.
+    nodes_awaited: Rc<Cell<Option<usize>>>,
     initial_version: ClusterVersion,
     /// Where all nodes have their state, if others can reach it.
     database: Option<Rc<adoption::Database>>,
@@ -112,6 +115,7 @@ fn simulate(test: impl AsyncFnOnce(Cluster)) {
         apart: None,
         zones,
         factor: None,
+        nodes_awaited: Rc::new(Cell::new(Some(1))),
         initial_version: ClusterVersion::NEWEST,
         database: None,
     };
@@ -136,6 +140,7 @@ impl Cluster {
         let (to_cluster, from_workers) = mpsc::unbounded_channel();
         let told = Rc::new(RefCell::new(Told::default()));
         let to_workers = (0..WORKERS).map(|worker| play_worker(worker, told.clone(), to_cluster.clone())).collect();
+        let nodes_awaited = self.nodes_awaited.clone();
         let config = ClusterConfig {
             name: name.to_string(),
             zone: self.zones.get(name).map(ToString::to_string).unwrap_or_default(),
@@ -156,6 +161,7 @@ impl Cluster {
             thread_times: Box::new(|| None),
             shards: SHARDS,
             factor: self.factor,
+            nodes_awaited: Box::new(move || nodes_awaited.get()),
             queues: Default::default(),
             repair_after: Duration::from_secs(10),
             commit_delay: None,

@@ -79,6 +79,8 @@ const SYS_INTERVAL_SECONDS_DEFAULT: u64 = 10;
 const INTERVAL_SECONDS_MAX: u64 = 86_400;
 /// Default of `probe_interval_seconds`.
 const PROBE_INTERVAL_SECONDS_DEFAULT: u64 = 60;
+/// The name of [`Peers::size_file`], beside the configuration file. Unlike a key, it does not disturb a broker that does not know it.
+const CLUSTER_SIZE_FILE: &str = "cluster-size";
 /// The listener if none is configured.
 const LISTEN_DEFAULT: &str = "mqtt://127.0.0.1:1883";
 
@@ -236,6 +238,8 @@ pub struct Peers {
     pub bootstrap: Option<String>,
     /// The node may found the cluster only while this file exists.
     pub bootstrap_marker: Option<PathBuf>,
+    /// The file that may hold the number of nodes for which a new cluster waits.
+    pub size_file: Option<PathBuf>,
     /// CA certificates of the peers (PEM).
     pub ca_file: PathBuf,
     /// Certificate of this node (PEM).
@@ -370,7 +374,7 @@ impl Config {
             queue_memory_bytes: queue_memory_bytes(node.queue_memory_bytes)?,
             storage_size: storage::size(run, file.storage.as_ref())?,
             storage: storage::place(run, &node_name, file.data_dir, file.storage.unwrap_or_default())?,
-            cluster: file.cluster.map(|cluster| peers(run.advertise.clone(), &node_name, cluster)).transpose()?,
+            cluster: file.cluster.map(|cluster| peers(run, &node_name, cluster)).transpose()?,
             restore_from: file.restore_from,
             awaits_restore: file.awaits_restore.unwrap_or(false),
             presence: presence::settings(file.presence.unwrap_or_default(), &node_name)?,
@@ -636,7 +640,8 @@ fn admin(run: &Run, file: Option<file::Admin>, credentials: &Credentials) -> Res
     }))
 }
 
-fn peers(flag: Option<String>, node_name: &str, file: file::Cluster) -> Result<Peers, ConfigError> {
+fn peers(run: &Run, node_name: &str, file: file::Cluster) -> Result<Peers, ConfigError> {
+    let flag = run.advertise.clone();
     listen::socket_address("cluster.listen", &file.listen)?;
     let key = if flag.is_some() { "--advertise (or MQTT_BROKER_ADVERTISE)" } else { "cluster.advertise" };
     let advertise = flag.or(file.advertise).unwrap_or_else(|| file.listen.clone());
@@ -663,6 +668,7 @@ fn peers(flag: Option<String>, node_name: &str, file: file::Cluster) -> Result<P
         peers: file.peers,
         bootstrap: file.bootstrap,
         bootstrap_marker: file.bootstrap_marker,
+        size_file: run.config.as_ref().map(|config| config.with_file_name(CLUSTER_SIZE_FILE)),
         ca_file: file.tls.ca_file,
         cert_file: own(file.tls.cert_file),
         key_file: own(file.tls.key_file),

@@ -31,11 +31,11 @@ use mqtt_model::cluster_version::ClusterVersion;
 use mqtt_model::identity::{self, Incarnation, NodeId, NodeIncarnation};
 use mqtt_replication::{LocalFuture, Settings};
 use mqtt_runtime::clock::Clock;
-use mqtt_runtime::event_loop;
 use mqtt_runtime::memory::MemoryUse;
 use mqtt_runtime::progress::Progress;
 use mqtt_runtime::spans::{self, Sending, SpanCounts, Spans};
 use mqtt_runtime::stop_signals::StopSignals;
+use mqtt_runtime::{bounded_file, event_loop};
 use mqtt_shard::bus::{ToCluster, ToWorker};
 use mqtt_shard::space::quota::Quotas;
 use mqtt_storage::{Log, Options, Place, Recovered, SizeLimit, Store};
@@ -546,6 +546,7 @@ fn cluster_config(config: &Config, store: Store, shared: Shared) -> ClusterConfi
         thread_times: Box::new(event_loop::thread_times),
         shards: config.shards,
         factor: config.replication_factor,
+        nodes_awaited: nodes_awaited(config),
         queues: config.queues.clone(),
         repair_after: Duration::from_secs(u64::from(config.repair_after_seconds)),
         commit_delay: config.commit_delay_ms.map(|delay_ms| Duration::from_millis(delay_ms.into())),
@@ -557,6 +558,16 @@ fn cluster_config(config: &Config, store: Store, shared: Shared) -> ClusterConfi
         spans,
         seed: rand::random::<u64>(),
     }
+}
+
+/// The number in the file of the cluster's size, or else the replication factor that is written.
+fn nodes_awaited(config: &Config) -> Box<dyn Fn() -> Option<usize>> {
+    let Some(peers) = &config.cluster else { return Box::new(|| Some(1)) };
+    let (file, factor) = (peers.size_file.clone(), config.replication_factor.map(usize::from));
+    Box::new(move || {
+        let text = file.as_ref().and_then(|file| bounded_file::read_to_string(file, limits::VALUE_FILE_BYTES_MAX).ok());
+        text.and_then(|text| text.trim().parse().ok()).or(factor)
+    })
 }
 
 /// Tells which users can log in no more. The users of client certificates are in no list, so with these it is never certain.

@@ -36,6 +36,8 @@ pub(super) const NODES_FILE: &str = "in-database";
 /// Name of the file with the size of a store, which a directory or PostgreSQL can't tell. Brokers look for it beside their
 /// configuration and follow it while they run.
 pub(crate) const SIZE_FILE: &str = "storage-size";
+/// Name of the file with the number of brokers for which a new cluster waits. The name of the peers has only those that run already.
+const CLUSTER_SIZE_FILE: &str = "cluster-size";
 /// Mount path of the ConfigMap.
 pub(crate) const CONFIG_DIR: &str = "/etc/mqtt-broker/config";
 /// Mount path of the admin token.
@@ -68,9 +70,13 @@ pub(super) fn build(input: &BuildInput<'_>) -> ConfigMap {
     let nodes = record.database.as_ref().map(|_| names_in_database(record, &input.broker.names));
     let nodes = nodes.map(|names| (NODES_FILE.to_owned(), names));
     let size = store_bytes(input).map(|bytes| (SIZE_FILE.to_owned(), format!("{bytes}\n")));
+    let spec = &input.broker.spec;
+    let awaited = spec.replicas.min(spec.replication.factor.unwrap_or(3));
+    let awaited = (awaited > 0).then(|| (CLUSTER_SIZE_FILE.to_owned(), format!("{awaited}\n")));
+    let files = config_files::all(file, input.plan, input.observed).into_iter();
     ConfigMap {
         metadata: metadata(input.broker, input.broker.names.config_map()),
-        data: Some(config_files::all(file, input.plan, input.observed).into_iter().chain(nodes).chain(size).collect()),
+        data: Some(files.chain(nodes).chain(size).chain(awaited).collect()),
         ..ConfigMap::default()
     }
 }

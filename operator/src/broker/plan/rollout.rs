@@ -150,8 +150,8 @@ pub(crate) fn unfit_to_lose_one(cluster: &Cluster, replicas: i32) -> Option<Stri
             cluster.shards.total, cluster.shards.under_replicated, cluster.shards.without_leader
         ));
     }
-    let keeps_one_copy = cluster.replication_factor == Some(1) || replicas < 3;
-    if !cluster.failover_ready && !keeps_one_copy {
+    let has_no_failover = cluster.replication_factor == Some(1) || replicas < 3;
+    if !cluster.failover_ready && !has_no_failover {
         return Some(format!("failover is not ready: {}", cluster.failover_reason));
     }
     None

@@ -23,11 +23,11 @@ pub(crate) fn warnings(broker: &MqttBroker, observed: &Observed, plan: &Plan, se
         );
         warn("BudgetLimited", &note);
     }
-    if (1..3).contains(&spec.replicas) && plan.replicas >= 3 && spec.replication.factor.is_none() {
+    if spec.replicas == 1 && plan.replicas > 1 && spec.replication.factor.is_none() {
         warn(
             "SingleCopy",
-            "fewer than three brokers keep one copy of everything instead of three, and the loss of one loses data: raise replicas, \
-             or set replication.factor to 1 if you want that",
+            "a single broker keeps one copy of everything, and the loss of its volume loses data: raise replicas, or set \
+             replication.factor to 1 if you want that",
         );
     }
     let is_closed = spec.network_policy.enabled && settings.namespace.is_some() && settings.metrics_from.is_empty();

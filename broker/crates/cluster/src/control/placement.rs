@@ -18,10 +18,17 @@ pub(crate) const CONTROL_VOTERS_MAX: usize = 5;
 /// Replicas of a shard when no factor is configured, from this many members on.
 pub(crate) const AUTOMATIC_FACTOR: usize = 3;
 
-/// The replication factor in force: odd, at most the configured factor, at most the number of members that stay. It
-/// does not shrink while a member is being replaced.
+/// The replication factor in force. It does not shrink while a member is being replaced.
 pub(crate) fn factor(control: &Control) -> usize {
-    largest_odd(factor_wanted(control).min(staying(control).count().max(1)))
+    factor_among(control, staying(control).count())
+}
+
+/// The replication factor for so many members. Four replicas survive no more than three. Two survive no stop, but the loss of a disk.
+pub(crate) fn factor_among(control: &Control, members: usize) -> usize {
+    match factor_wanted(control).min(members.max(1)) {
+        2 if control.cluster_version.has_full_replication() => 2,
+        most => largest_odd(most),
+    }
 }
 
 /// The members that hold data and are not leaving.
@@ -196,11 +203,11 @@ fn spread_leaders(shards: &mut [Vec<NodeId>], load: &BTreeMap<NodeId, usize>) {
 }
 
 /// The voters that the control group shall have: the largest odd number of members, up to [`CONTROL_VOTERS_MAX`], in as many
-/// zones as possible, rather those that it has. Everybody else learns.
+/// zones as possible, rather those that it has. Two members that keep two copies both vote. Everybody else learns.
 pub(crate) fn control_voters(control: &Control, now: &[NodeId]) -> Vec<NodeId> {
     let mut candidates: Vec<(bool, NodeId)> =
         staying(control).map(|member| (member.unreachable, member.origin.node)).collect();
-    let size = largest_odd(candidates.len().clamp(1, CONTROL_VOTERS_MAX));
+    let size = largest_odd(candidates.len().clamp(1, CONTROL_VOTERS_MAX)).max(factor(control));
     let mut voters: Vec<NodeId> = Vec::with_capacity(size);
     while voters.len() < size {
         // An unreachable voter keeps its place unless a reachable member can take it.

@@ -81,6 +81,9 @@ pub struct Control {
     /// The keys of `queues` that each node has last applied, by its name. A snapshot has them after the locks, if there are any.
     #[serde(skip)]
     pub queue_files: BTreeMap<String, WrittenKeys>,
+    /// The cluster is new, and serves nobody until its replicas exist. A snapshot has this after the files, while it is so.
+    #[serde(skip)]
+    pub is_forming: bool,
 }
 
 /// A member of the cluster.
@@ -247,6 +250,8 @@ pub enum ControlCommand {
     RouteLocks(RouteLockStep),
     /// Apply the section `queues` of a node's file. From cluster version 9 on.
     EditQueues(Box<QueueEdit>),
+    /// Begin or end the wait of a new cluster for its replicas. It begins only before the bootstrap. From cluster version 9 on.
+    SetForming(bool),
 }
 
 /// A node that joins.
@@ -339,6 +344,7 @@ impl Control {
             ControlCommand::Suspension(origin, step) => self.step_suspension(*origin, step),
             ControlCommand::RouteLocks(step) => self.step_route_locks(step),
             ControlCommand::EditQueues(edit) => self.edit_queues(edit),
+            ControlCommand::SetForming(is_forming) => self.set_forming(*is_forming),
         };
         match changed {
             Ok(changed) => {
@@ -480,6 +486,13 @@ impl Control {
         }
         self.cluster_version = version;
         Ok(true)
+    }
+
+    fn set_forming(&mut self, is_forming: bool) -> Result<bool, ControlAnswer> {
+        if !self.cluster_version.has_full_replication() || (is_forming && self.cluster != 0) {
+            return Err(ControlAnswer::Refused);
+        }
+        Ok(std::mem::replace(&mut self.is_forming, is_forming) != is_forming)
     }
 
     fn change_catalog(

@@ -445,7 +445,7 @@ impl Status {
             format!("replication.factor is {}: set it to 3, which needs three members", self.factor_wanted)
         } else if self.factor < 3 {
             let members = self.members.len();
-            format!("{members} member(s): each shard has {} replica; three members are needed for three", self.factor)
+            format!("{members} member(s): each shard has {} replica(s); three members are needed for three", self.factor)
         } else if !unreachable.is_empty() {
             format!("unreachable: {}", unreachable.join(", "))
         } else if self.under_replicated > 0 {

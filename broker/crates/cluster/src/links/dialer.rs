@@ -232,6 +232,14 @@ impl Links {
         (resolved.iter().filter(silent).cloned().collect(), unresolved.clone())
     }
 
+    /// The number of nodes that have answered or called, with this one, and of the configured peers that are [unheard](Links::unheard).
+    pub fn nodes_known(&self) -> usize {
+        let (silent, unresolved) = self.unheard();
+        let mut heard = BTreeSet::from_iter(self.inner.addresses.borrow().values().filter_map(|known| known.node));
+        heard.extend(self.nodes().into_iter().chain([self.me().node]));
+        heard.len() + silent.len() + unresolved.len()
+    }
+
     /// Why the last attempt to connect to an address has failed; `None` if it has not, or if there was none.
     pub fn failure(&self, address: &str) -> Option<String> {
         self.inner.addresses.borrow().get(address)?.failure.clone()

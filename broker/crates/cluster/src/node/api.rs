@@ -93,6 +93,8 @@ pub struct ClusterConfig {
     pub shards: u16,
     /// Replication factor, if this node bootstraps the cluster; `None` for automatic.
     pub factor: Option<u8>,
+    /// For how many nodes a new cluster waits; `None` for those that `peers` stands for.
+    pub nodes_awaited: Box<dyn Fn() -> Option<usize>>,
     /// Limits of the session queues, if this node bootstraps the cluster.
     pub queues: QueuePolicy,
     /// How long a replica may be unreachable before its shard gets a replica on another member, if one is free.

@@ -192,6 +192,10 @@ impl ClusterNode {
         if control.with(|control| control.cluster == 0 && (restorer.is_some() || control.restore.is_some())) {
             self.apply(ControlCommand::Restore(RestoreStep::Expect(restorer))).await?;
         }
+        let is_forming = version.has_full_replication() && factor != Some(1) && self.nodes_awaited() > 1;
+        if control.with(|control| control.cluster == 0 && control.is_forming != is_forming) {
+            self.apply(ControlCommand::SetForming(is_forming)).await?;
+        }
         let (queues, founder) = (self.config.queues.clone(), self.joiner());
         let version = self.apply(ControlCommand::Found { cluster, shards, factor, queues, founder }).await?;
         tracing::info!(shards, "bootstrapped the cluster");

@@ -307,6 +307,9 @@ impl ClusterNode {
         if commands.is_empty() {
             commands.extend(leader.place(&control, self.config.repair_after, now));
         }
+        if control.is_forming && self.has_formed(&control, &voters, &leader.overview(&control)) {
+            commands.push(ControlCommand::SetForming(false));
+        }
         self.check_adoption(adoption, &mut leader, &control, now);
         if !commands.is_empty() {
             self.spawn(|this| async move {

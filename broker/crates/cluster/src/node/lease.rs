@@ -203,14 +203,15 @@ impl ClusterNode {
         self.clock.hold_lease_until(self.membership.borrow().lease_end_ms(self.is_alone()));
     }
 
-    /// Updates whether this node may serve: it needs a lease, full membership, all routes, and a cluster that is not being restored.
+    /// Updates whether this node may serve: it needs a lease, full membership, all routes, and a cluster that is neither forming nor being restored.
     pub(super) fn update_serving(&self) {
         let me = self.myself();
         let is_active = self
             .control()
             .is_some_and(|control| control.reachable().any(|member| member.origin == me && member.active));
         self.publish_lease();
-        self.set_serving(self.has_lease() && is_active && self.knows_routes() && self.open_restore().is_none());
+        let is_open = !self.is_forming() && self.open_restore().is_none();
+        self.set_serving(self.has_lease() && is_active && self.knows_routes() && is_open);
     }
 
     pub(super) fn set_serving(&self, serving: bool) {

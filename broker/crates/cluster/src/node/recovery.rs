@@ -46,7 +46,7 @@ pub struct RecoveryPlan {
     pub given_up: Vec<String>,
     /// All shards.
     pub shards: usize,
-    /// Shards of which a majority of the replicas is left: they lose nothing.
+    /// Shards of which a majority of the replicas is left, or one of two: they lose nothing.
     pub whole: usize,
     /// Shards of which fewer are left: they may lack the last messages that were acknowledged.
     pub incomplete: usize,
@@ -163,6 +163,8 @@ impl Survey {
             let counted = match self.left(shard) {
                 (0, _) if !has_log => &mut plan.lost,
                 (left, all) if 2 * left > all => &mut plan.whole,
+                // Both replicas have whatever was acknowledged.
+                (1, 2) if control.voters(shard).len() == 2 => &mut plan.whole,
                 _ => &mut plan.incomplete,
             };
             *counted += 1;

@@ -112,6 +112,8 @@ impl ClusterNode {
             }
         } else if let Some(restore) = self.open_restore() {
             describe_restore(&restore)
+        } else if let Some(forming) = self.describe_forming() {
+            forming
         } else if status.serving {
             // Shards without a leader do not make this node unready: it can serve the other shards, and no other node
             // could serve these.

@@ -44,7 +44,8 @@ fn golden_bytes_of_the_control_group() {
                 .replace(&no_bans, "")
                 .replace(", suspensions: {}", "")
                 .replace(", route_locks: {}", "")
-                .replace(", queue_files: {}", ""),
+                .replace(", queue_files: {}", "")
+                .replace(", is_forming: false", ""),
         ))
     };
     for version in ClusterVersion::ALL {
@@ -57,6 +58,9 @@ fn golden_bytes_of_the_control_group() {
     let control = Control { cluster_version: ClusterVersion::V9, queue_files, ..Control::default() };
     let with_files = vec![("QueueFiles".to_owned(), control.snapshot().to_bytes().to_vec())];
     golden::check_lines("control-snapshot-9-queue-files", with_files, read);
+    let control = Control { cluster_version: ClusterVersion::V9, is_forming: true, ..Control::default() };
+    let forming = vec![("Forming".to_owned(), control.snapshot().to_bytes().to_vec())];
+    golden::check_lines("control-snapshot-9-forming", forming, read);
     let with_bans = |(name, bans)| (name, samples(ClusterVersion::V4, &bans).remove(0).1);
     golden::check_lines(
         "control-snapshot-4-bans",

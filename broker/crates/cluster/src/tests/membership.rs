@@ -17,7 +17,7 @@ fn three_nodes_become_one_cluster_with_three_replicas_of_everything() {
         cluster.boot("b", 2, 1, Rc::new(MemoryDisk::default())).await;
         cluster.until("two serve", |cluster| cluster.nodes.values().all(Node::serves)).await;
         sleep(Duration::from_secs(2)).await;
-        assert_eq!(cluster.node("b").status().factor, 1, "two members keep one copy");
+        assert_eq!(cluster.node("b").status().factor, 2, "two members keep two copies");
         assert!(!cluster.node("b").status().not_failover_ready.is_empty());
         cluster.boot("c", 3, 1, Rc::new(MemoryDisk::default())).await;
         cluster.until_whole().await;

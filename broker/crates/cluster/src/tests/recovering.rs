@@ -14,7 +14,7 @@ impl Node {
         recoveries.iter().flat_map(|recovery| &recovery.shards).filter(|survivor| survivor.empty).count()
     }
 
-    async fn recovery_plan(&self) -> RecoveryPlan {
+    pub(super) async fn recovery_plan(&self) -> RecoveryPlan {
         let (answer, answered) = oneshot::channel();
         self.handle.requests.send(ClusterRequest::PlanRecovery(answer)).await.expect("a node that runs");
         answered.await.expect("a node that runs")

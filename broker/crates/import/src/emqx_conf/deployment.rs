@@ -44,7 +44,7 @@ pub(super) fn translate(Resource { spec: mut original, text }: Resource, spec: &
         emqx.translation.note(&place("replicantTemplate"), what);
     }
     if replicas.is_some_and(|replicas| replicas < 3) {
-        emqx.translation.note(&place("replicas"), "is below three, so the brokers keep a single copy of everything");
+        emqx.translation.note(&place("replicas"), "is below three, so clients are refused while a broker is away");
     }
     spec["replicas"] = json!(replicas);
     let resources = take(&mut cores, "resources");

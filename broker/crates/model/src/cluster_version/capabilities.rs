@@ -44,6 +44,8 @@ capabilities! {
     has_lossless_space: V9..;
     /// A resumed session gets the retained messages that it is owed, also of topics that have changed since it subscribed.
     has_fresh_retained_reads: V9..;
+    /// A new cluster serves only when its replicas exist, and two members keep two copies.
+    has_full_replication: V9..;
 }
 
 impl ClusterVersion {

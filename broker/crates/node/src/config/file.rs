@@ -467,8 +467,8 @@ pub struct PeerTls {
 #[serde(deny_unknown_fields)]
 pub struct Replication {
     /// Number of replicas of each shard: 1, 3 or 5, in a cluster that this node bootstraps. `PUT /api/v1/replication` of the admin
-    /// API changes it later.
-    /// Default: 1 while the cluster has fewer than three nodes, then 3.
+    /// API changes it later. A new cluster [serves when these replicas exist](../sizing.md#a-new-cluster).
+    /// Default: one on each node, up to 3.
     pub factor: Option<u64>,
     /// Number of shards. Fixed when the cluster is bootstrapped.
     /// Default: `16`.

@@ -1,5 +1,6 @@
 //! Placements of typical clusters.
 
+use mqtt_model::cluster_version::ClusterVersion::{V8, V9};
 use mqtt_model::identity::{Incarnation, NodeIncarnation};
 
 use super::*;
@@ -96,10 +97,20 @@ fn a_shard_whose_only_future_member_died_stays_with_one_that_has_it() {
 }
 
 #[test]
-fn the_automatic_factor_is_one_below_three_members_then_three() {
-    for (members, expected) in [(1, 1), (2, 1), (3, 3), (4, 3), (5, 3), (7, 3)] {
-        let control = cluster(members, 16, None);
+fn the_automatic_factor_is_the_number_of_members_up_to_three() {
+    for (members, expected) in [(1, 1), (2, 2), (3, 3), (4, 3), (5, 3), (7, 3)] {
+        let control = Control { cluster_version: V9, ..cluster(members, 16, None) };
         assert_eq!(factor(&control), expected, "{members} members");
+    }
+}
+
+#[test]
+fn k1_two_members_keep_two_copies_from_version_9_on_unless_one_is_set() {
+    for (cluster_version, set, copies) in [(V9, None, 2), (V9, Some(3), 2), (V9, Some(1), 1), (V8, None, 1)] {
+        let mut control = Control { cluster_version, ..cluster(2, 16, set) };
+        settle(&mut control);
+        assert_eq!(replicas(&control), [8 * copies; 2], "version {cluster_version}, {set:?} set");
+        assert_eq!(control_voters(&control, &[NodeId(1)]).len(), copies);
     }
 }
 

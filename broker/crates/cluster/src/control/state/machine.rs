@@ -83,15 +83,11 @@ impl StateMachine for Control {
             version => [&SNAPSHOT_MAGIC[..], &[version.number()]].concat(),
         };
         // The state consists of maps of known length and plain values, which postcard can always encode.
+        let up_to_locks = (self, &self.catalog, &self.restore, &self.bans, &self.suspensions, &self.route_locks);
         let encoded = match self.cluster_version.has_message_queues() {
-            true if !self.queue_files.is_empty() => {
-                let earlier = (self, &self.catalog, &self.restore, &self.bans, &self.suspensions, &self.route_locks);
-                postcard::to_extend(&(earlier, &self.queue_files), header)
-            }
-            true if !self.route_locks.is_empty() => {
-                let all = (self, &self.catalog, &self.restore, &self.bans, &self.suspensions, &self.route_locks);
-                postcard::to_extend(&all, header)
-            }
+            true if self.is_forming => postcard::to_extend(&(up_to_locks, &self.queue_files, true), header),
+            true if !self.queue_files.is_empty() => postcard::to_extend(&(up_to_locks, &self.queue_files), header),
+            true if !self.route_locks.is_empty() => postcard::to_extend(&up_to_locks, header),
             true if !self.suspensions.is_empty() => {
                 postcard::to_extend(&(self, &self.catalog, &self.restore, &self.bans, &self.suspensions), header)
             }
@@ -120,8 +116,9 @@ impl StateMachine for Control {
         let (bans, rest) = take_optional(rest).map_err(|error| invalid(error.to_string()))?;
         let (suspensions, rest) = take_optional(rest).map_err(|error| invalid(error.to_string()))?;
         let (route_locks, rest) = take_optional(rest).map_err(|error| invalid(error.to_string()))?;
-        let (queue_files, _) = take_optional(rest).map_err(|error| invalid(error.to_string()))?;
-        *self = Control { cluster_version, catalog, restore, bans, suspensions, route_locks, queue_files, ..state };
+        let (queue_files, rest) = take_optional(rest).map_err(|error| invalid(error.to_string()))?;
+        let (is_forming, _) = take_optional(rest).map_err(|error| invalid(error.to_string()))?;
+        *self = Control { cluster_version, catalog, restore, bans, suspensions, route_locks, queue_files, is_forming, ..state };
         Ok(())
     }
 }

@@ -92,7 +92,7 @@ async fn an_old_pod_is_told_of_no_file_that_it_has_not_mounted_and_loses_none() 
         settle(&mut stage).await;
         assert_ne!(mounted(&stage, 0)["auth"], old["auth"]);
         let files = stage.server.get(CONFIG).unwrap()["data"].take();
-        assert_eq!(Vec::from_iter(files.as_object().unwrap().keys()), ["config.yaml", "storage-size"]);
+        assert_eq!(Vec::from_iter(files.as_object().unwrap().keys()), ["cluster-size", "config.yaml", "storage-size"]);
     }
 }
 
