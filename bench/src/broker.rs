@@ -120,6 +120,7 @@ impl Broker {
         let port = free_port()?;
         let nodes: Vec<SocketAddr> = (1..=8).map(|host| SocketAddr::from(([127, 0, 0, host], port))).collect();
         let mut command = Command::new(path);
+        command.args(["--storage-url", "memory:"]);
         command.args(nodes.iter().flat_map(|node| ["--listen".to_owned(), format!("mqtt://{node}")]));
         Running::start(self.name(), vec![command], nodes, tempfile::tempdir()?)
     }
@@ -149,6 +150,8 @@ impl Broker {
                 command.arg(path).args(["--workers", "1", "--listen"]).arg(format!("mqtt://127.0.0.1:{port}"));
                 if scenario.kind.is_durable() {
                     command.arg("--data-dir").arg(folder.join("data"));
+                } else {
+                    command.args(["--storage-url", "memory:"]);
                 }
             }
             Broker::Mosquitto => {

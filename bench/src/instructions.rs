@@ -167,6 +167,7 @@ impl Counted {
             .arg(program)
             .args(config.map(|_| "--config=broker.yaml"))
             .args(["--workers", "1", "--allow-anonymous", "--listen", &format!("mqtt://{address}")])
+            .args(["--storage-url", "memory:"])
             .current_dir(folder.path())
             .stdin(Stdio::null())
             .stdout(Stdio::null())

@@ -192,6 +192,7 @@ async fn serve(run: Run, mut stop: StopSignals, set_log_filter: Option<SetLogFil
     if let (Some(set), Some(filter)) = (&set_log_filter, &config.log_filter) {
         set(filter)?;
     }
+    tracing::info!("stores its state in {}", config.storage);
     warn_if_unoptimised();
     tokio::spawn(steps::watch("main".into(), MEMORY_POLL_INTERVAL));
     // The runtime has not handled signals yet: let it do so for those that arrived while the configuration was read.

@@ -35,7 +35,7 @@ impl Receiver {
     pub(super) fn start(program: &Path, messages: u32) -> Result<Receiver> {
         let address = SocketAddr::from(([127, 0, 0, 1], broker::free_port()?));
         let mut command = Command::new(program);
-        command.args(["--workers", "1", "--listen", &format!("mqtt://{address}")]);
+        command.args(["--workers", "1", "--storage-url", "memory:", "--listen", &format!("mqtt://{address}")]);
         let running = Running::start("the other broker", vec![command], vec![address], tempfile::tempdir()?)?;
         let subscriber = Client::subscriber("counter".into(), "backlog/#".into(), 1);
         let stream = client::open(&[address], &[subscriber])?.pop().context("one client, one stream")?;

@@ -38,7 +38,7 @@ fn until<T>(what: &str, mut is_so: impl FnMut() -> Option<T>) -> T {
 /// Starts a broker, and waits until it has a handler for SIGTERM.
 fn start(config: &Path) -> Process {
     let mut command = Command::new(program());
-    command.arg("--config").arg(config);
+    command.arg("--config").arg(config).env("MQTT_BROKER_DEFAULT_DATA_DIR", config.with_file_name("data"));
     let mut process = Process::new(command, config.with_file_name("log"));
     process.start().unwrap();
     until("it listens", || listens(&process).then_some(()));

@@ -1,6 +1,7 @@
 //! Clusters without Kubernetes, set up as a user does: `mqtt-broker local`, three VMs and compose; and moving in from Mosquitto.
 
 mod certificates;
+mod default_store;
 mod import_back_ends;
 mod import_conf;
 mod import_emqx;

@@ -63,6 +63,11 @@ impl Shell {
         self.started.push(KilledOnDrop(self.command(&format!("exec env {command} >>log 2>&1")).spawn().unwrap()));
     }
 
+    /// Kills the programs that were started.
+    pub(crate) fn kill(&mut self) {
+        self.started.clear();
+    }
+
     /// Repeats a script until it succeeds; returns its output.
     #[track_caller]
     pub(crate) fn until(&self, script: &str) -> String {

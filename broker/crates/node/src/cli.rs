@@ -35,7 +35,8 @@ fn local_broker(config: Option<&Path>) -> Result<LocalBroker> {
     // The variable of --admin is also that of a broker's own address, which is no URL.
     let listen = run.admin.as_deref().map(|name| host_and_port(name).to_owned());
     // The broker may have its users from flags, without which its listeners would be invalid. Its storage is of no interest.
-    let run = Run { admin: listen, allow_anonymous: true, storage_url_file: None, ..run };
+    let storage_url = Some("memory:".to_owned());
+    let run = Run { admin: listen, allow_anonymous: true, storage_url, data_dir: None, storage_nodes: None, ..run };
     let Config { admin, listeners, .. } = Config::load(&run)?;
     Ok(LocalBroker {
         admin: admin.as_ref().map(|admin| admin.listen),

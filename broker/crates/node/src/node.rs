@@ -351,11 +351,6 @@ fn names_of_nodes(cluster: &ClusterHandle) -> Box<dyn Fn(NodeId) -> String + Sen
 /// Finds out who this node is, from the place of its state.
 #[expect(clippy::disallowed_methods, reason = "what is random in a process begins here")]
 async fn open_store(config: &Config) -> Result<Store> {
-    if config.storage == Place::Memory {
-        tracing::warn!(
-            "no data directory: all state is in memory and is lost when this process stops; set --data-dir or --storage-url to keep it"
-        );
-    }
     let fresh = NodeId(rand::random::<u64>() | 1);
     Ok(Store::open_checked(&config.storage, &config.node_name, fresh, check_formats).await?)
 }

@@ -1,8 +1,8 @@
 //! The place where a node stores its state: its configuration ([`Place`]), and its open handle ([`Store`]).
 
-use std::io;
 use std::path::{Path, PathBuf};
 use std::rc::Rc;
+use std::{fmt, io};
 
 use mqtt_model::identity::{Incarnation, NodeId, NodeIncarnation};
 
@@ -16,10 +16,9 @@ use super::node_identity;
 use crate::limits;
 
 /// Where a node stores its state.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Place {
     /// Nowhere: it is lost with the process.
-    #[default]
     Memory,
     /// In the files of a directory.
     Directory(PathBuf),
@@ -46,6 +45,19 @@ impl Place {
     }
 }
 
+impl fmt::Display for Place {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Place::Memory => formatter.write_str("memory, until the process ends"),
+            Place::Directory(path) => {
+                write!(formatter, "the data directory {}", std::path::absolute(path).as_ref().unwrap_or(path).display())
+            }
+            Place::Postgres(_) => formatter.write_str("PostgreSQL"),
+            Place::Redis(_) => formatter.write_str("Redis"),
+        }
+    }
+}
+
 /// The place that this process uses. Clones are for other threads.
 #[derive(Clone)]
 pub struct Store {
@@ -68,6 +80,8 @@ impl Store {
         let (engine, origin) = match place {
             Place::Memory => (Engine::Memory, NodeIncarnation { node: fresh, incarnation: Incarnation(1) }),
             Place::Directory(path) => {
+                // Two processes that start together must not both give a new directory an id.
+                let _lock = FileDisk::lock(path)?;
                 let origin = node_identity::register_start(path, fresh);
                 (Engine::Directory(path.clone()), origin.map_err(|error| about_directory(path, &error))?)
             }

@@ -45,7 +45,8 @@ pub fn passwd(file: &Path, user: &str, password: &str, flags: &[&str]) {
 }
 
 impl Broker {
-    /// Starts a broker with this configuration, in which `FOLDER` stands for its folder, and waits until it is ready.
+    /// Starts a broker with this configuration, in which `FOLDER` stands for its folder, and waits until it is ready. It keeps its state in
+    /// memory unless the test names a store.
     pub fn start(folder: tempfile::TempDir, config: &str) -> Broker {
         Broker::spawn(folder, config).ready()
     }
@@ -107,6 +108,9 @@ impl Broker {
         let interval = if config.contains("sys_interval_seconds:") { "" } else { "sys_interval_seconds: 1\n" };
         let config = format!("{config}\nadmin: {{ listen: \"{admin}\"{keys}\n{interval}");
         let config = config.replace("FOLDER", folder.path().to_str().unwrap());
+        if !names_a_store(&command, &config) {
+            command.env("MQTT_BROKER_STORAGE_URL", "memory:");
+        }
         std::fs::write(folder.path().join("broker.yaml"), config).unwrap();
         std::fs::write(folder.path().join("log"), "").unwrap();
         command.arg("--config").arg(folder.path().join("broker.yaml"));
@@ -249,6 +253,14 @@ impl Broker {
             std::thread::sleep(Duration::from_millis(20));
         }
     }
+}
+
+fn names_a_store(command: &Command, config: &str) -> bool {
+    let file: serde_yaml::Value = serde_yaml::from_str(config).unwrap_or_default();
+    let started_with = format!("{command:?}").to_lowercase().replace('-', "_");
+    !file["data_dir"].is_null()
+        || !file["storage"]["url"].is_null()
+        || ["data_dir", "storage_url"].iter().any(|name| started_with.contains(name))
 }
 
 impl Drop for Broker {

@@ -12,8 +12,8 @@ const FOR_LISTS: &str = "for-lists";
 
 /// A replicated MQTT 3.1.1 and 5.0 broker.
 ///
-/// Without arguments it listens on mqtt://127.0.0.1:1883, accepts clients without credentials and keeps all state in
-/// memory. In a cluster, an acknowledgement (PUBACK, PUBREC, PUBCOMP) is sent once a majority of the replicas has stored what
+/// Without arguments it listens on mqtt://127.0.0.1:1883, accepts clients without credentials and stores its state in
+/// ./mqtt-data. In a cluster, an acknowledgement (PUBACK, PUBREC, PUBCOMP) is sent once a majority of the replicas has stored what
 /// it promises.
 #[derive(Clone, Debug, Parser)]
 #[command(name = "mqtt-broker", version)]

@@ -37,8 +37,8 @@ pub fn parse(text: &str) -> Result<File, serde_yaml::Error> {
 pub struct File {
     /// The node itself.
     pub node: Option<Node>,
-    /// Directory for durable state. Without one, all state is in memory and is lost when the process stops.
-    /// Default: none.
+    /// Directory for durable state.
+    /// Default: without `storage.url`, `mqtt-data` in the working directory, or `/var/lib/mqtt-broker` in the image.
     pub data_dir: Option<PathBuf>,
     /// Where durable state is stored, if not in `data_dir`.
     pub storage: Option<Storage>,
@@ -151,7 +151,7 @@ pub struct Storage {
     /// Certificate authority of the database (PEM).
     /// Default: those that the system trusts; for PostgreSQL, only with `sslmode=verify-ca` or `verify-full`.
     pub ca_file: Option<PathBuf>,
-    /// Use a database that loses what it has confirmed if its machine fails.
+    /// Use a database that loses what it has confirmed if its machine fails, or if a standby takes over.
     /// Default: `false`.
     pub accept_weaker: Option<bool>,
     /// The most that this node may store, where the file system or Redis has more or the size is unknown, as in PostgreSQL.

@@ -33,9 +33,12 @@ pub struct Run {
     /// Access control list (Mosquitto format). Without one, every client may publish and subscribe to every topic
     #[arg(long, value_name = "FILE", env = "MQTT_BROKER_ACL_FILE")]
     pub acl_file: Option<PathBuf>,
-    /// Directory for durable state. Without one, all state is in memory and is lost when the process stops
+    /// Directory for durable state
     #[arg(long, value_name = "DIR", env = "MQTT_BROKER_DATA_DIR")]
     pub data_dir: Option<PathBuf>,
+    /// Directory for durable state if no flag, variable or configuration file names a place for it [default: mqtt-data]
+    #[arg(long, value_name = "DIR", env = "MQTT_BROKER_DEFAULT_DATA_DIR")]
+    pub default_data_dir: Option<PathBuf>,
     /// Where durable state is stored, instead of --data-dir: file:DIR, postgres://USER:PASSWORD@HOST/DATABASE,
     /// redis://:PASSWORD@HOST or memory:. Other users of this machine see flags, so set the environment variable if there is a password
     #[arg(long, value_name = "URL", env = "MQTT_BROKER_STORAGE_URL", hide_env_values = true)]

@@ -13,6 +13,8 @@ use crate::limits;
 
 /// What a URL may be, in words.
 const URLS: &str = "write postgres://USER:PASSWORD@HOST/DATABASE, redis://:PASSWORD@HOST, file:DIR or memory:";
+/// The data directory if no place is configured, in the working directory.
+const DIRECTORY_DEFAULT: &str = "mqtt-data";
 /// The schema, if none is configured.
 const SCHEMA_DEFAULT: &str = "mqtt_broker";
 /// Greatest length of a name in PostgreSQL.
@@ -60,7 +62,11 @@ pub(super) fn place(
         (data_dir, url) => ("--data-dir", url_flag(run), data_dir.clone(), url),
     };
     match (data_dir, url) {
-        (None, None) => Ok(Place::Memory),
+        // A URL from an empty variable or Secret is missing like this. A directory in its place would end with the container.
+        (None, None) if let Some(schema) = &storage.schema => {
+            Err(ConfigError::value("storage.schema", schema, "no database is named: set storage.url or MQTT_BROKER_STORAGE_URL"))
+        }
+        (None, None) => directory("--default-data-dir", run.default_data_dir.clone().unwrap_or(DIRECTORY_DEFAULT.into())),
         (Some(path), None) => directory(directory_key, path),
         (None, Some(url)) => from_url(url_key, &url, storage),
         (Some(path), Some(_)) => {
@@ -116,8 +122,7 @@ fn while_nodes_move(
 
 fn directory(key: &str, path: PathBuf) -> Result<Place, ConfigError> {
     if path.as_os_str().is_empty() {
-        let remedy = "name a directory, or leave it out to keep all state in memory";
-        return Err(ConfigError::value(key, "\"\"", remedy));
+        return Err(ConfigError::value(key, "\"\"", "name a directory, or leave it out"));
     }
     Ok(Place::Directory(path))
 }

@@ -24,7 +24,7 @@ fn nothing_asked_for_is_a_useful_broker_on_loopback() {
     let config = load("").unwrap();
     let [listen] = &config.listeners[..] else { panic!("{:?}", config.listeners) };
     assert_eq!((&listen.addresses[..], listen.anonymous), (&["127.0.0.1:1883".parse().unwrap()][..], true));
-    assert_eq!((config.storage, config.cluster, config.shards), (Place::Memory, None, 16));
+    assert_eq!((config.storage, config.cluster, config.shards), (Place::Directory("mqtt-data".into()), None, 16));
     assert!(!config.node_name.is_empty());
 }
 
@@ -71,6 +71,11 @@ fn the_place_of_durable_state_is_a_directory_or_a_url() {
     assert!(matches!(redis, Place::Redis(_)) && !format!("{redis:?}").contains("secret"), "{redis:?}");
     let flag = Run { storage_url: Some("file:/flag".into()), ..Run::default() };
     assert_eq!(load_with("data_dir: /data", &flag).unwrap().storage, Place::Directory("/flag".into()));
+    let image = Run { default_data_dir: Some("/image".into()), ..Run::default() };
+    assert_eq!(load_with("", &image).unwrap().storage, Place::Directory("/image".into()));
+    assert_eq!(load_with("data_dir: /data", &image).unwrap().storage, data);
+    assert_eq!(load_with("storage: {url: \"memory:\"}", &image).unwrap().storage, Place::Memory);
+    refused("storage: {schema: mqtt}", &["storage.schema: mqtt: no database is named"]);
 }
 
 #[test]

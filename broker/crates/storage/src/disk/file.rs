@@ -69,19 +69,7 @@ impl FileDisk {
     /// directory.
     pub fn open(path: impl AsRef<Path>) -> io::Result<FileDisk> {
         let path = path.as_ref();
-        create_private_directory(path).map_err(|error| named(path, "cannot be made", &error))?;
-        let lock = OpenOptions::new()
-            .write(true)
-            .create(true)
-            .truncate(false)
-            .mode(0o600)
-            .open(path.join(LOCK_FILE))
-            .map_err(|error| named(path, "cannot be written to", &error))?;
-        lock.try_lock().map_err(|error| {
-            let error = io::Error::new(io::ErrorKind::ResourceBusy, error.to_string());
-            named(path, "is in use by another process", &error)
-        })?;
-        let lock = Arc::new(lock);
+        let lock = Arc::new(FileDisk::lock(path)?);
         // Left by a process that was killed before it could remove the name.
         let _ = fs::remove_file(path.join(SPILL_FILE));
         let mut inventory = Inventory::default();
@@ -99,6 +87,23 @@ impl FileDisk {
         })
     }
 
+    /// Creates the directory if necessary, and keeps other processes out of it until the returned file is closed.
+    pub(crate) fn lock(path: &Path) -> io::Result<File> {
+        create_private_directory(path).map_err(|error| named(path, "cannot be made", &error))?;
+        let lock = OpenOptions::new()
+            .write(true)
+            .create(true)
+            .truncate(false)
+            .mode(0o600)
+            .open(path.join(LOCK_FILE))
+            .map_err(|error| named(path, "cannot be written to", &error))?;
+        lock.try_lock().map_err(|error| {
+            let error = io::Error::new(io::ErrorKind::ResourceBusy, error.to_string());
+            named(path, "is in use by another process", &error)
+        })?;
+        Ok(lock)
+    }
+
     /// The thread that handles `file`.
     fn lane(&self, file: FileName) -> &Lane {
         if matches!(file, FileName::Segment(_)) { &self.log } else { &self.bulk }
@@ -106,7 +111,8 @@ impl FileDisk {
 }
 
 fn named(path: &Path, what: &str, error: &io::Error) -> io::Error {
-    io::Error::new(error.kind(), format!("data directory {} {what}: {error}", path.display()))
+    let remedy = "correct that, or name another directory with --data-dir or data_dir";
+    io::Error::new(error.kind(), format!("data directory {} {what}: {error}; {remedy}", path.display()))
 }
 
 fn names(path: &Path) -> io::Result<Vec<FileName>> {
