@@ -331,6 +331,15 @@ tests:
       - { expr: *firing, eval_time: 3m, exp_samples: [] }
       - { expr: *firing, eval_time: 6m, exp_samples: [{ labels: '{alertname="MqttEntriesLost", namespace="a", mqttbroker_dev_broker="mqtt"}', value: 1 }] }
 
+  - name: the database gets a standby that it does not wait for
+    interval: 1m
+    input_series:
+      - { series: 'mqtt_operator_leading{namespace="operator", pod="o-1"}', values: 1x90 }
+      - { series: 'mqtt_broker_fault_severity{namespace="a", mqttbroker_dev_broker="mqtt", pod="mqtt-0", kind="standby_asynchronous"}', values: 0x4 2x9 }
+    promql_expr_test:
+      - { expr: *firing, eval_time: 6m, exp_samples: [] }
+      - { expr: *firing, eval_time: 12m, exp_samples: [{ labels: '{alertname="MqttStandbyAsynchronous", namespace="a", mqttbroker_dev_broker="mqtt"}', value: 1 }] }
+
   - name: a source of logins does not answer
     interval: 1m
     input_series:

@@ -247,6 +247,14 @@ groups:
           summary: "a disk of {{ $labels.namespace }}/{{ $labels.mqttbroker_dev_broker }} has lost committed entries in a crash"
           description: "Acknowledged messages may be lost. `kubectl mqtt status` names the broker that has noticed it."
           runbook_url: "$DOCS/operating/monitoring.html#mqttentrieslost"
+      - alert: MqttStandbyAsynchronous
+        expr: max by (namespace, mqttbroker_dev_broker) (mqtt_broker_fault_severity{kind="standby_asynchronous"}) > 0
+        for: 5m
+        labels: { severity: critical }
+        annotations:
+          summary: "the database of {{ $labels.namespace }}/{{ $labels.mqttbroker_dev_broker }} waits for none of its standbys"
+          description: "Its failover may lose acknowledged messages, and no broker can start. Make a standby synchronous, or set acceptWeaker."
+          runbook_url: "$DOCS/operating/monitoring.html#mqttstandbyasynchronous"
       - alert: MqttQueueOverflows
         expr: increase(mqtt_broker_queue_overflows_total[15m]) > 0
         labels: { severity: warning }

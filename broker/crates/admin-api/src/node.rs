@@ -422,7 +422,7 @@ impl Fault {
 }
 
 /// The kinds of [`Fault`] that this release has.
-pub const FAULT_KINDS: [&str; 12] = [
+pub const FAULT_KINDS: [&str; 13] = [
     "certificate_expired",
     "certificate_not_yet_valid",
     "certificate_expiring",
@@ -435,6 +435,7 @@ pub const FAULT_KINDS: [&str; 12] = [
     "publishes_denied",
     SUBSCRIPTIONS_SUSPENDED,
     "entries_lost",
+    "standby_asynchronous",
 ];
 
 /// The kind of a [`Fault`] and of a finding: stored subscriptions get no messages, because their clients have lost a right.

@@ -110,6 +110,11 @@ pub trait Disk {
         None
     }
 
+    /// The copies of this disk that could take its place without its last writes, unless those are accepted.
+    fn weak_standbys(&self) -> Option<database::Weakness> {
+        None
+    }
+
     /// Measures the disk. One that is full makes its reserve available, if it has one.
     fn space(&self) -> Pending<Space> {
         Box::pin(ready(Ok(Space::unlimited(0))))

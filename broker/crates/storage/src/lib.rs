@@ -43,6 +43,7 @@ mod tests;
 pub use account::Reservation;
 pub use budget::Pressure;
 pub use budget::{Budget, Demand, Fill, QueueRoom};
+pub use disk::database::Weakness;
 pub use disk::database::postgres::PostgresPlace;
 pub use disk::database::redis::RedisPlace;
 #[cfg(any(test, feature = "test-util"))]

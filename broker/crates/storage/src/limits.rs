@@ -18,6 +18,8 @@ pub const DATABASE_RETRY: Duration = Duration::from_millis(200);
 pub const DATABASE_HEARTBEAT_INTERVAL: Duration = Duration::from_secs(1);
 /// A process that is still connected and has sent no heartbeat for so long is replaced by the next one with its node's name.
 pub const DATABASE_HEARTBEAT_TIMEOUT: Duration = Duration::from_secs(5);
+/// The pause between two looks for standbys that the database does not wait for.
+pub const DATABASE_STANDBY_CHECK_INTERVAL: Duration = Duration::from_secs(3);
 /// How long a start waits for the database to answer, and for the process that was this node before to leave it. Then it fails.
 pub const DATABASE_START_TIMEOUT: Duration = Duration::from_secs(20);
 /// Bytes that are read from the database at once; more are read in pieces.

@@ -273,6 +273,11 @@ impl Log {
         }
     }
 
+    /// See [`Disk::weak_standbys`].
+    pub fn weak_standbys(&self) -> Option<crate::Weakness> {
+        self.hold.shared.disk.weak_standbys()
+    }
+
     /// Number of writes that have failed since the log was opened because the disk was full. If small writes succeed
     /// and large ones fail, [`Log::health`] alternates; this number only grows.
     pub fn writes_without_space(&self) -> u64 {

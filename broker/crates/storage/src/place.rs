@@ -81,8 +81,9 @@ impl Store {
             Place::Memory => (Engine::Memory, NodeIncarnation { node: fresh, incarnation: Incarnation(1) }),
             Place::Directory(path) => {
                 // Two processes that start together must not both give a new directory an id.
-                let _lock = FileDisk::lock(path)?;
+                let lock = FileDisk::lock(path)?;
                 let origin = node_identity::register_start(path, fresh);
+                lock.unlock()?;
                 (Engine::Directory(path.clone()), origin.map_err(|error| about_directory(path, &error))?)
             }
             Place::Postgres(place) => in_database(place.open(node, Claimant::Itself(fresh)).await)?,

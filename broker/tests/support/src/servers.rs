@@ -194,6 +194,17 @@ impl Postgres {
         assert!(copied.status.success(), "{}", String::from_utf8_lossy(&copied.stderr));
     }
 
+    /// Starts a server that follows this one.
+    pub fn start_standby(&self) -> Postgres {
+        let folder = tempfile::tempdir().expect("a folder");
+        let mut command = unprivileged(&programs().join("pg_basebackup"), folder.path());
+        let copied = command.args(["-D", "data", "-R", "-N", "-c", "fast", "-d", &self.own_url()]).output();
+        assert!(copied.as_ref().is_ok_and(|copied| copied.status.success()), "{copied:?}");
+        let mut standby = Postgres { folder, address: free_address(), process: None, settings: Vec::new() };
+        standby.run();
+        standby
+    }
+
     /// Kills the server, and starts it with that copy.
     pub fn restore(&mut self) {
         self.kill();

@@ -17,6 +17,7 @@ use mqtt_frontend::listener::tls;
 use mqtt_model::identity::GroupId;
 use mqtt_runtime::pem;
 use mqtt_runtime::x509::validity::Validity;
+use mqtt_storage::Weakness;
 
 use self::refusals::Connected;
 use super::limits::NAMED_MAX;
@@ -54,6 +55,7 @@ pub(crate) fn faults(shared: &Shared) -> Vec<Fault> {
     faults.extend(denied_publishes(name, &denied_users(&node.client_log)));
     faults.extend(lost_entries(name, &node.cluster.status.borrow().losses));
     faults.extend(lost_segments(name, &node.cluster.status.borrow().lost_segments));
+    faults.extend(node.cluster.status.borrow().weak_standbys.as_ref().map(weak_standbys));
     faults
 }
 
@@ -82,6 +84,12 @@ fn lost_segments(node: &str, groups: &[GroupId]) -> Option<Fault> {
     let next_step = "The replica stops when a client reads those messages. Put the files back from a backup and restart, or purge \
                      the queues. The log names the first file.";
     (!groups.is_empty()).then(|| new_fault("entries_lost", true, what, next_step))
+}
+
+fn weak_standbys(Weakness { what, remedy }: &Weakness) -> Fault {
+    let what = format!("A failover of the database may lose acknowledged messages: {what}.");
+    let next_step = format!("Either {remedy}, or set `storage.accept_weaker`. Until then, no broker can start again.");
+    new_fault("standby_asynchronous", true, what, &next_step)
 }
 
 /// It is `connections_refused` that becomes critical if the source keeps most clients out.

@@ -19,7 +19,8 @@ use crate::members::ask_cluster;
 use crate::{Shared, large_bodies, refuse};
 
 pub(crate) async fn store(State(shared): State<Arc<Shared>>, body: Bytes) -> Response {
-    let Some(now_ms) = shared.node.clock.known_cluster_ms() else {
+    let Some(now_ms) = shared.node.clock.known_cluster_ms().filter(|_| shared.node.cluster.status.borrow().serving)
+    else {
         return refuse(StatusCode::SERVICE_UNAVAILABLE, "this node is not ready; `GET /readyz` says why");
     };
     let messages = match messages(&body, now_ms) {

@@ -10,7 +10,7 @@ use mqtt_runtime::progress::size;
 use mqtt_shard::Totals;
 use mqtt_shard::space::Outlook;
 use mqtt_shard::space::quota::QuotaOutlook;
-use mqtt_storage::{Fill, Health};
+use mqtt_storage::{Fill, Health, Weakness};
 use serde::{Deserialize, Serialize};
 
 use crate::control::placement;
@@ -205,6 +205,8 @@ pub struct Status {
     /// Whether this node's disk accepts writes. Only about this node, since a node without space may be unable to
     /// report it to others.
     pub storage: Health,
+    /// The standbys of this node's database that could take over without its last writes.
+    pub weak_standbys: Option<Weakness>,
     /// How full this node's store is.
     pub fill: Fill,
     /// How far the queues of that store are from their limit; `None` where the rule for space does not apply.
@@ -444,8 +446,8 @@ impl Status {
         } else if self.factor < 3 && self.factor_wanted < 3 {
             format!("replication.factor is {}: set it to 3, which needs three members", self.factor_wanted)
         } else if self.factor < 3 {
-            let members = self.members.len();
-            format!("{members} member(s): each shard has {} replica(s); three members are needed for three", self.factor)
+            let (members, replicas) = (self.members.len(), if self.factor == 1 { "1 replica" } else { "2 replicas" });
+            format!("{members} member(s): each shard has {replicas}; three members are needed for three")
         } else if !unreachable.is_empty() {
             format!("unreachable: {}", unreachable.join(", "))
         } else if self.under_replicated > 0 {

@@ -78,6 +78,7 @@ impl ClusterNode {
         status.waiting = self.host().waiting();
         status.syncs = self.log.sync_latencies();
         status.storage = storage;
+        status.weak_standbys = self.log.weak_standbys();
         status.fill = self.log.fill().unwrap_or_default();
         status.outlook = self.host().outlook();
         status.quotas = self.host().quota_outlooks();

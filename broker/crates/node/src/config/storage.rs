@@ -63,10 +63,14 @@ pub(super) fn place(
     };
     match (data_dir, url) {
         // A URL from an empty variable or Secret is missing like this. A directory in its place would end with the container.
-        (None, None) if let Some(schema) = &storage.schema => {
-            Err(ConfigError::value("storage.schema", schema, "no database is named: set storage.url or MQTT_BROKER_STORAGE_URL"))
+        (None, None) if let Some(schema) = &storage.schema => Err(ConfigError::value(
+            "storage.schema",
+            schema,
+            "no database is named: set storage.url or MQTT_BROKER_STORAGE_URL",
+        )),
+        (None, None) => {
+            directory("--default-data-dir", run.default_data_dir.clone().unwrap_or(DIRECTORY_DEFAULT.into()))
         }
-        (None, None) => directory("--default-data-dir", run.default_data_dir.clone().unwrap_or(DIRECTORY_DEFAULT.into())),
         (Some(path), None) => directory(directory_key, path),
         (None, Some(url)) => from_url(url_key, &url, storage),
         (Some(path), Some(_)) => {

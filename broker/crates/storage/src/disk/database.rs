@@ -31,6 +31,7 @@ use tokio::task::LocalSet;
 pub(crate) use self::claim::Claimant;
 use self::claim::claim;
 use self::lane::{Job, Lane};
+pub use self::server::Weakness;
 use self::server::{Purpose, Request, Server};
 use self::vacuum::DeadRows;
 use super::{Disk, Durability, Extent, FileName, Pending, PendingWrite, Space, WriteError};
@@ -53,6 +54,8 @@ struct Known {
     files: Mutex<BTreeMap<FileName, u64>>,
     /// Why requests wait, for each purpose that has some waiting.
     troubles: Mutex<BTreeMap<Purpose, String>>,
+    /// Standbys that have appeared since the start, and that the database does not wait for.
+    weak_standbys: Mutex<Option<Weakness>>,
     /// `None` if the database frees space at once.
     dead_rows: Option<DeadRows>,
 }
@@ -83,6 +86,13 @@ impl Known {
                 }
             }
             Request::Heartbeat | Request::Read(_) | Request::RaiseStart(_) | Request::Measure => {}
+        }
+    }
+
+    fn note_standbys(&self, standbys: Option<Weakness>) {
+        let before = std::mem::replace(&mut *lock(&self.weak_standbys), standbys.clone());
+        if let (None, Some(Weakness { what, remedy })) = (before, standbys) {
+            tracing::error!("{what}, so a failover of the database may lose acknowledged messages: {remedy}");
         }
     }
 
@@ -239,6 +249,10 @@ impl Disk for Database {
     fn trouble(&self) -> Option<String> {
         let troubles = lock(&self.known.troubles);
         troubles.values().next().map(|reason| format!("the database does not answer: {reason}"))
+    }
+
+    fn weak_standbys(&self) -> Option<Weakness> {
+        lock(&self.known.weak_standbys).clone()
     }
 
     fn space(&self) -> Pending<Space> {

@@ -118,7 +118,17 @@ impl StateMachine for Control {
         let (route_locks, rest) = take_optional(rest).map_err(|error| invalid(error.to_string()))?;
         let (queue_files, rest) = take_optional(rest).map_err(|error| invalid(error.to_string()))?;
         let (is_forming, _) = take_optional(rest).map_err(|error| invalid(error.to_string()))?;
-        *self = Control { cluster_version, catalog, restore, bans, suspensions, route_locks, queue_files, is_forming, ..state };
+        *self = Control {
+            cluster_version,
+            catalog,
+            restore,
+            bans,
+            suspensions,
+            route_locks,
+            queue_files,
+            is_forming,
+            ..state
+        };
         Ok(())
     }
 }

@@ -84,8 +84,14 @@ pub(super) async fn claim(server: &mut impl Server, claimant: Claimant) -> io::R
     }
 }
 
-async fn attempt(server: &mut impl Server, claimant: Claimant) -> Result<Claimed, Failure> {
+async fn attempt<S: Server>(server: &mut S, claimant: Claimant) -> Result<Claimed, Failure> {
     let mut connection = server.connect().await?;
+    // Only a start is refused. A node that runs reports such standbys, since adding one must not stop the cluster.
+    if let Claimant::Itself(_) = claimant
+        && let Some(standbys) = within(limits::DATABASE_REQUEST_TIMEOUT, S::weak_standbys(&mut connection)).await?
+    {
+        server.weak_servers().admit(&standbys.what, standbys.remedy)?;
+    }
     within(limits::DATABASE_REQUEST_TIMEOUT, server.prepare(&mut connection, claimant)).await?;
     let holder = outlast(server, &mut connection, claimant).await?;
     within(limits::DATABASE_REQUEST_TIMEOUT, server.claim(&mut connection, claimant, holder)).await

@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use tokio::sync::{mpsc, oneshot};
-use tokio::time::{Duration, sleep, timeout};
+use tokio::time::{Duration, Instant, sleep, timeout};
 
 use super::super::FileName;
 use super::server::{Failure, Purpose, Request, Server, Session as _, within};
@@ -41,7 +41,13 @@ impl<S: Server> Lane<S> {
         if self.purpose == Purpose::Log {
             self.send_heartbeat().await;
         }
+        let watches_standbys = self.purpose == Purpose::Bulk && !self.server.weak_servers().are_accepted;
+        let mut checked_at = Instant::now();
         loop {
+            if watches_standbys && checked_at.elapsed() >= limits::DATABASE_STANDBY_CHECK_INTERVAL {
+                self.check_standbys().await;
+                checked_at = Instant::now();
+            }
             match timeout(limits::DATABASE_HEARTBEAT_INTERVAL, self.jobs.recv()).await {
                 Ok(Some(Job { request, done })) => {
                     let _ = done.send(self.carry_out(&request).await);
@@ -60,6 +66,15 @@ impl<S: Server> Lane<S> {
             Purpose::Log => drop(self.carry_out(&Request::Heartbeat).await),
             Purpose::Bulk => drop(self.attempt(&Request::Heartbeat).await),
             Purpose::Read => {}
+        }
+    }
+
+    /// Without an answer, the last one stays, and the next request makes a new connection.
+    async fn check_standbys(&mut self) {
+        let Some(session) = &mut self.session else { return };
+        match within(limits::DATABASE_REQUEST_TIMEOUT, S::weak_standbys(session.connection())).await {
+            Ok(standbys) => self.known.note_standbys(standbys),
+            Err(_) => self.session = None,
         }
     }
 

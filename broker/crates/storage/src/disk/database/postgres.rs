@@ -21,7 +21,7 @@ use self::session::PostgresSession;
 use super::super::FileName;
 use super::Database;
 use super::claim::{Claimant, Holder, Presence, taken, unknown};
-use super::server::{Claimed, Failure, KEYS, Purpose, Server};
+use super::server::{Claimed, Failure, KEYS, Purpose, Server, WeakServers, Weakness};
 
 /// The steps by which the tables came to be, oldest first. Never change one that was released: add another.
 const MIGRATIONS: &[&str] = &["
@@ -63,6 +63,14 @@ const DEAD_BYTES: &str = "
     SELECT coalesce(sum(dead * least(pg_relation_size(part) / greatest(dead + pg_stat_get_live_tuples(part), 1), 2048)), 0)::bigint
     FROM pg_class, unnest(ARRAY[oid, reltoastrelid]) AS part, pg_stat_get_dead_tuples(part) AS dead
     WHERE oid = 'pieces'::regclass";
+
+/// The standbys, if a commit waits for none. A logical subscriber is connected to a database, and a backup or an archive replays nothing.
+/// Only privileged users see the latter, so others go by the names that such programs give themselves.
+const WEAK_STANDBYS: &str = "
+    SELECT count(*) FROM pg_stat_replication AS sender JOIN pg_stat_activity AS activity USING (pid)
+    WHERE current_setting('synchronous_standby_names') = '' AND activity.datid IS NULL
+        AND (sender.state IS NULL OR sender.replay_lsn IS NOT NULL)
+        AND sender.application_name !~ '^(pg_basebackup|pg_receivewal|barman_)'";
 
 /// A schema in a PostgreSQL database.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -156,8 +164,21 @@ impl Server for Postgres {
         &self.node
     }
 
+    fn weak_servers(&self) -> &WeakServers {
+        &self.connector.weak_servers
+    }
+
     async fn connect(&self) -> Result<Connection, Failure> {
         self.connector.connect().await
+    }
+
+    async fn weak_standbys(connection: &mut Connection) -> Result<Option<Weakness>, Failure> {
+        let found = connection.query(WEAK_STANDBYS, &[]).await?;
+        let standbys = found.first().map(|row| row.try_get::<_, i64>(0)).transpose()?.filter(|count| *count > 0);
+        Ok(standbys.map(|count| Weakness {
+            what: format!("the server has {count} asynchronous standby(s) and no synchronous one"),
+            remedy: "set synchronous_standby_names",
+        }))
     }
 
     async fn prepare(&self, connection: &mut Connection, claimant: Claimant) -> Result<(), Failure> {

@@ -23,7 +23,7 @@ use self::session::RedisSession;
 use super::super::FileName;
 use super::Database;
 use super::claim::{Claimant, Holder, Presence, taken, unknown};
-use super::server::{Claimed, Failure, Purpose, Server};
+use super::server::{Claimed, Failure, Purpose, Server, WeakServers, Weakness};
 use crate::{limits, newer_format};
 
 /// The format of a node's keys. The field `format` of its hash has it from the second on.
@@ -171,8 +171,22 @@ impl Server for Redis {
         &self.node
     }
 
+    fn weak_servers(&self) -> &WeakServers {
+        &self.connector.weak_servers
+    }
+
     async fn connect(&self) -> Result<Connection, Failure> {
         self.connector.connect().await
+    }
+
+    /// Redis never waits for a replica. A backup by `redis-cli --rdb` is listed as one, but has no port.
+    async fn weak_standbys(connection: &mut Connection) -> Result<Option<Weakness>, Failure> {
+        let info: String = cmd("INFO").arg("replication").query_async(&mut connection.commands).await?;
+        let count = info.lines().filter(|line| line.contains(",state=") && !line.contains(",port=0,")).count();
+        Ok((count > 0).then(|| Weakness {
+            what: format!("the server has {count} replica(s), which are asynchronous"),
+            remedy: "use a server without replicas",
+        }))
     }
 
     async fn prepare(&self, connection: &mut Connection, _: Claimant) -> Result<(), Failure> {

@@ -19,7 +19,7 @@ pub(super) trait Server: Send + 'static {
     /// A connection that has no purpose yet.
     type Connection;
     /// A connection for one purpose.
-    type Session: Session;
+    type Session: Session<Connection = Self::Connection>;
     /// How the database names a process.
     type Process;
 
@@ -31,8 +31,14 @@ pub(super) trait Server: Send + 'static {
     /// The name of the node.
     fn node(&self) -> &str;
 
+    /// What is to become of a server that may lose what it has confirmed.
+    fn weak_servers(&self) -> &WeakServers;
+
     /// Connects, and checks the server's durability settings. Unlike the other methods, it has timeouts of its own.
     async fn connect(&self) -> Result<Self::Connection, Failure>;
+
+    /// The standbys that could take over without the last writes, and the remedy; `None` if there are none.
+    async fn weak_standbys(connection: &mut Self::Connection) -> Result<Option<Weakness>, Failure>;
 
     /// Checks the format of the data, and creates what a new node needs.
     async fn prepare(&self, connection: &mut Self::Connection, claimant: Claimant) -> Result<(), Failure>;
@@ -63,6 +69,12 @@ pub(super) trait Server: Send + 'static {
 
 /// A connection to a database.
 pub(super) trait Session {
+    /// See [`Server::Connection`].
+    type Connection;
+
+    /// The connection itself, for a question that changes nothing.
+    fn connection(&mut self) -> &mut Self::Connection;
+
     /// Does what is asked, durably. Returns bytes if some were asked for.
     async fn carry_out(&mut self, request: &Request) -> Result<Bytes, Failure>;
 
@@ -167,9 +179,18 @@ pub(super) async fn within<T>(limit: Duration, work: impl Future<Output = Result
     timeout(limit, work).await.unwrap_or_else(|_| Err(Error::late(limit).into()))
 }
 
+/// Why a database may lose what it has confirmed.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Weakness {
+    /// What is so.
+    pub what: String,
+    /// How to change that.
+    pub remedy: &'static str,
+}
+
 /// Decides about a server that confirms writes before they are durable.
 pub(super) struct WeakServers {
-    are_accepted: bool,
+    pub are_accepted: bool,
     has_warned: Cell<bool>,
 }
 

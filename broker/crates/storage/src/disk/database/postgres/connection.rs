@@ -103,7 +103,7 @@ impl Connection {
 pub(super) struct Connector {
     hosts: mqtt_postgres::Connector,
     schema: String,
-    weak_servers: WeakServers,
+    pub weak_servers: WeakServers,
 }
 
 impl Connector {

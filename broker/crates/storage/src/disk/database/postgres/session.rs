@@ -110,6 +110,12 @@ impl PostgresSession {
 }
 
 impl Session for PostgresSession {
+    type Connection = Connection;
+
+    fn connection(&mut self) -> &mut Connection {
+        &mut self.connection
+    }
+
     async fn carry_out(&mut self, request: &Request) -> Result<Bytes, Failure> {
         match request {
             Request::Heartbeat => self.send_heartbeat().await?,

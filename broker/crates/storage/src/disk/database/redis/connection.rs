@@ -33,7 +33,7 @@ pub(super) struct Connector {
     tls: Option<Tls>,
     login: RedisConnectionInfo,
     client_name: String,
-    weak_servers: WeakServers,
+    pub weak_servers: WeakServers,
 }
 
 impl Connector {

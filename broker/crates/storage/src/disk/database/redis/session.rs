@@ -131,6 +131,12 @@ impl RedisSession {
 }
 
 impl Session for RedisSession {
+    type Connection = Connection;
+
+    fn connection(&mut self) -> &mut Connection {
+        &mut self.connection
+    }
+
     async fn carry_out(&mut self, request: &Request) -> Result<Bytes, Failure> {
         match request {
             Request::Heartbeat => self.change("none", FileName::Identity, 0, &[], FileName::Identity).await?,
