@@ -76,9 +76,11 @@ fn messages_that_were_stored_while_they_were_allowed_trap_no_subscriber() {
     client.publishes(3, "p/b", &[user("bad", "\n"), user("good", "x")].concat(), "good");
 
     let (broker, address) = start(broker.kill(), "data_dir: FOLDER/data");
-    for how in ["-i queue -c -x 60 -t none", "-t p/#", "-t $share/g/p/#"] {
-        let said = end(mosquitto("sub", &broker, address, &format!("-V mqttv5 -q 1 {how} -F %t,%P,%p -C 1 -W 20")));
-        assert_eq!(said, (true, "p/b,good:x,good\n".to_owned()), "{how}");
+    let (good, both) = ("p/b,good:x,good\n", "p/a\u{fffd},,bad\np/b,good:x,good\n");
+    for (how, gets) in [("-i queue -c -x 60 -t none -C 2", both), ("-t p/# -C 1", good), ("-t $share/g/p/# -C 2", both)]
+    {
+        let said = end(mosquitto("sub", &broker, address, &format!("-V mqttv5 -q 1 {how} -F %t,%P,%p -W 20")));
+        assert_eq!(said, (true, gets.to_owned()), "{how}");
     }
     let log = std::fs::read_to_string(broker.path("log")).unwrap();
     assert!(log.contains("a stored message is not delivered"), "{log}");

@@ -100,6 +100,14 @@ async fn a_damaged_replica_is_told_everywhere() {
 }
 
 #[tokio::test]
+async fn k1_an_asynchronous_standby_is_critical() {
+    let weak_standbys = Some(mqtt_storage::Weakness { what: "it has one".into(), remedy: "wait for it" });
+    let (_, body) = ask(start(Status { weak_standbys, ..healthy() }, None).await, "GET /api/v1/health", "").await;
+    let health: serde_json::Value = serde_json::from_str(&body).unwrap();
+    assert_eq!([&health["status"], &health["findings"][0]["kind"]], ["critical", "standby_asynchronous"], "{body}");
+}
+
+#[tokio::test]
 async fn k10_lost_entries_are_critical() {
     let address = start(Status { losses: vec![GroupId(4), GroupId(5)], ..healthy() }, None).await;
     let (_, body) = ask(address, "GET /api/v1/health", "").await;

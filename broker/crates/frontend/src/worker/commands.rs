@@ -158,7 +158,7 @@ impl Core {
             self.connections.counters.dropped_not_authorized += 1;
             self.observers.log_withheld("will", author.user.as_deref(), &message);
         }
-        let permitted = permitted && !self.is_will_banned(&message, author) && self.sendable(message.clone()).is_some();
+        let permitted = permitted && !self.is_will_banned(&message, author) && !self.withholds_topic(&message.topic);
         let mut resolved = Some(Default::default());
         if let Some(source) = Outgoing::of(&message, now_ms) {
             let Routed { targets, recipients, .. } = self.find_receivers(&source);

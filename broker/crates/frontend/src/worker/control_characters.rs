@@ -5,7 +5,9 @@
 
 use mqtt_auth::Policy;
 use mqtt_model::message::{Message, MessageFields, QoS};
-use mqtt_model::protocol::{Connect, Explained, Properties, Publish, ReasonCode, Version, has_control_character};
+use mqtt_model::protocol::{
+    Connect, Explained, Properties, Publish, ReasonCode, Version, has_control_character, is_control_character,
+};
 
 use super::{Core, Counters};
 use crate::client_log::Happened;
@@ -23,30 +25,22 @@ const IN_WILL: &str = "the will's topic or a property has a control character or
 /// Longer topics are cut in the log.
 const LOGGED_TOPIC_BYTES_MAX: usize = 256;
 
-/// The part of a stored message that a subscriber gets.
-pub(crate) enum Sendable {
-    Whole,
-    /// The message with only these properties.
-    With(Vec<u8>),
-    Nothing,
+/// The topic with which subscribers get a queued message, unless that is its own. It was acknowledged, so it is not dropped.
+#[inline]
+pub(crate) fn clean_topic(policy: &Policy, topic: &str) -> Option<String> {
+    (!policy.allow_control_characters && has_control_character(topic.as_bytes())).then(|| {
+        let mut clean = topic.replace(is_control_character, "\u{fffd}");
+        clean.truncate(clean.floor_char_boundary(u16::MAX.into()));
+        clean
+    })
 }
 
-impl Sendable {
-    /// Checks a stored message, and counts and logs one that cannot be sent.
-    #[inline]
-    pub(crate) fn of(policy: &Policy, counters: &mut Counters, topic: &str, properties: &[u8]) -> Sendable {
-        let properties = Properties::built(properties);
-        if policy.allow_control_characters {
-            Sendable::Whole
-        } else if has_control_character(topic.as_bytes()) {
-            count_dropped(counters, topic);
-            Sendable::Nothing
-        } else if properties.have_control_character() {
-            Sendable::With(properties.without_control_characters())
-        } else {
-            Sendable::Whole
-        }
-    }
+/// The properties with which subscribers get a stored message, unless those are its own.
+#[inline]
+pub(crate) fn clean_properties(policy: &Policy, properties: &[u8]) -> Option<Vec<u8>> {
+    let properties = Properties::built(properties);
+    (!policy.allow_control_characters && properties.have_control_character())
+        .then(|| properties.without_control_characters())
 }
 
 #[cold]
@@ -127,14 +121,24 @@ impl Core {
         Err(ReasonCode::TOPIC_FILTER_INVALID)
     }
 
+    /// Whether a retained message or a will must not be sent, which is counted and logged.
+    pub(crate) fn withholds_topic(&mut self, topic: &str) -> bool {
+        clean_topic(&self.policy, topic).inspect(|_| count_dropped(&mut self.connections.counters, topic)).is_some()
+    }
+
     /// A stored message as subscribers may get it.
-    pub(crate) fn sendable(&mut self, message: Message) -> Option<Message> {
-        match Sendable::of(&self.policy, &mut self.connections.counters, &message.topic, &message.properties) {
-            Sendable::Whole => Some(message),
-            Sendable::With(properties) => {
-                Some(Message::new(MessageFields { properties: properties.into(), ..message.into_fields() }))
+    pub(crate) fn sendable(&self, message: Message) -> Message {
+        match (clean_topic(&self.policy, &message.topic), clean_properties(&self.policy, &message.properties)) {
+            (None, None) => message,
+            (topic, properties) => {
+                let fields = message.into_fields();
+                let topic = topic.map_or(fields.topic, Into::into);
+                Message::new(MessageFields {
+                    topic,
+                    properties: properties.map_or(fields.properties, Into::into),
+                    ..fields
+                })
             }
-            Sendable::Nothing => None,
         }
     }
 }

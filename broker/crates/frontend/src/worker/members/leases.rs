@@ -29,10 +29,7 @@ impl Core {
         let session = self.connections.session_at(slot);
         let Some(&options) = session.and_then(|session| session.subscriptions.get(subscription)) else { return };
         self.connections.members.take(lease);
-        let Some(message) = self.sendable(message) else {
-            self.connections.members.settle(lease, Verdict::Done);
-            return self.connections.turn.ask();
-        };
+        let message = self.sendable(message);
         let has_keep_alive = self.connections.at(slot).is_some_and(|connection| connection.keep_alive_seconds > 0);
         if let Some(session) = self.connections.at_mut(slot).and_then(Connection::session_mut) {
             // Paho's network loop handles a second message before it writes the first PUBACK. A Keep Alive is the only sign of such a

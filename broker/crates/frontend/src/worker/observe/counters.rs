@@ -89,7 +89,7 @@ counters! {
     dropped_not_serving,
     /// The publisher may not publish to the topic.
     dropped_not_authorized,
-    /// The stored message has a control character in its topic.
+    /// The retained message or will has a control character in its topic.
     dropped_control_character,
     /// The last member of the shared subscription had left.
     dropped_without_member,

@@ -14,7 +14,7 @@ use super::receipts::acknowledgement;
 use crate::connection::{Connection, ConnectionKey, Content, Form, Piece, State, packet_bytes};
 use crate::limits::{BURST_BYTES, BURST_SHARED_BYTES_MIN};
 use crate::session::{Session, Source};
-use crate::worker::control_characters::Sendable;
+use crate::worker::control_characters::{clean_properties, clean_topic};
 use crate::worker::flow::congestion::backlog_bounds;
 use crate::worker::{Connections, Core, Counters};
 
@@ -89,7 +89,7 @@ impl Core {
                 }
                 continue;
             }
-            let (mut handles, mut payload) = ((None, None), None);
+            let (mut handles, mut payload) = ((None, None, None), None);
             let Some(mut content) = content_of_queued(delivery, &message, now_ms, &self.policy, counters, &mut handles)
             else {
                 session.give_up(packet_id);
@@ -167,7 +167,7 @@ impl Core {
     }
 }
 
-/// The content of a queued message; `None` if it has expired or must not be sent. Large parts are shared through `handles`.
+/// The content of a queued message; `None` if it has expired. `handles` keep the parts that are shared or cleaned.
 #[inline]
 fn content_of_queued<'m>(
     delivery: &Delivery,
@@ -175,7 +175,7 @@ fn content_of_queued<'m>(
     now_ms: u64,
     policy: &Policy,
     counters: &mut Counters,
-    handles: &'m mut (Option<Bytes>, Option<Bytes>),
+    handles: &'m mut (Option<Bytes>, Option<Bytes>, Option<String>),
 ) -> Option<Content<'m>> {
     let expiry_seconds = message.expires_at_ms.map(|at_ms| seconds_left(at_ms, now_ms));
     // A delivery that has begun is brought to its end ([MQTT-4.4.0-1], [MQTT-4.3.3-7]).
@@ -183,13 +183,13 @@ fn content_of_queued<'m>(
         counters.dropped_expired += 1;
         return None;
     }
-    let properties = match Sendable::of(policy, counters, message.topic, message.properties) {
-        Sendable::Whole => Piece::within(delivery.message.bytes(), message.properties, &mut handles.0),
-        Sendable::With(clean) => Piece::of(handles.0.insert(clean.into())),
-        Sendable::Nothing => return None,
+    let properties = match clean_properties(policy, message.properties) {
+        None => Piece::within(delivery.message.bytes(), message.properties, &mut handles.0),
+        Some(clean) => Piece::of(handles.0.insert(clean.into())),
     };
     let payload = Piece::within(delivery.message.bytes(), message.payload, &mut handles.1);
-    Some(Content { topic: message.topic, properties, expiry_seconds, payload })
+    handles.2 = clean_topic(policy, message.topic);
+    Some(Content { topic: handles.2.as_deref().unwrap_or(message.topic), properties, expiry_seconds, payload })
 }
 
 /// The acknowledgements of a persistent session's client since the last call.

@@ -181,11 +181,9 @@ impl Core {
         awaits: Option<AwaitsTaking>,
     ) -> Handed {
         let now_ms = self.now_ms();
-        let message = self.sendable(message);
-        let Some((message, source)) =
-            message.as_ref().and_then(|message| Some((message, Outgoing::of(message, now_ms)?)))
-        else {
-            self.connections.counters.dropped_expired += u64::from(message.is_some());
+        let message = &self.sendable(message);
+        let Some(source) = Outgoing::of(message, now_ms) else {
+            self.connections.counters.dropped_expired += 1;
             if let Some(lease) = lease {
                 self.connections.turn.end_lease(lease, LeaseEnd::Done);
             }

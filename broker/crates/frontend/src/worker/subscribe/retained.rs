@@ -139,7 +139,10 @@ impl Core {
                 self.connections.counters.deliveries_denied += 1;
                 continue;
             }
-            let Some(message) = self.sendable(message) else { continue };
+            if self.withholds_topic(&message.topic) {
+                continue;
+            }
+            let message = self.sendable(message);
             if persistent && message.qos.min(reading.options.qos) > QoS::AtMostOnce {
                 // A separate copy, whatever has reached the client before.
                 queued.push(Message::new(MessageFields { serial: 0, ..message.into_fields() }));
