@@ -232,12 +232,13 @@ impl Links {
         (resolved.iter().filter(silent).cloned().collect(), unresolved.clone())
     }
 
-    /// The number of nodes that have answered or called, with this one, and of the configured peers that are [unheard](Links::unheard).
+    /// The number of nodes that have answered or called, with this one, and of the other configured peers.
     pub fn nodes_known(&self) -> usize {
-        let (silent, unresolved) = self.unheard();
-        let mut heard = BTreeSet::from_iter(self.inner.addresses.borrow().values().filter_map(|known| known.node));
+        let ((resolved, unresolved), addresses) = (&*self.inner.resolved.borrow(), self.inner.addresses.borrow());
+        let silent = resolved.iter().filter(|address| addresses.get(*address).is_none_or(|known| known.node.is_none()));
+        let mut heard = BTreeSet::from_iter(addresses.values().filter_map(|known| known.node));
         heard.extend(self.nodes().into_iter().chain([self.me().node]));
-        heard.len() + silent.len() + unresolved.len()
+        heard.len() + silent.count() + unresolved.len()
     }
 
     /// Why the last attempt to connect to an address has failed; `None` if it has not, or if there was none.

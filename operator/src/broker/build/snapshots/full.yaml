@@ -140,6 +140,8 @@ type: Opaque
 apiVersion: v1
 kind: ConfigMap
 data:
+  cluster-size: |
+    5
   config.yaml: |
     admin:
       listen: 0.0.0.0:8080

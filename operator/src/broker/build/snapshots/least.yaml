@@ -151,6 +151,8 @@ type: servicebinding.io/mqtt
 apiVersion: v1
 kind: ConfigMap
 data:
+  cluster-size: |
+    3
   config.yaml: |
     admin:
       listen: 0.0.0.0:8080

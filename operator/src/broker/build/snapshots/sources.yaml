@@ -1,6 +1,8 @@
 apiVersion: v1
 kind: ConfigMap
 data:
+  cluster-size: |
+    3
   config.yaml: |
     admin:
       listen: 0.0.0.0:8080
