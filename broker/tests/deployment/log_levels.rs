@@ -26,8 +26,8 @@ fn a_reload_takes_the_levels_of_other_brokers_and_names_an_unknown_word() {
     let write = |filter: &str| format!("echo 'log: {{filter: \"{filter}\"}}' >next; mv next broker.yaml");
     shell.run(&write("Warning"));
     // A variable that has only a mistake leaves the filter to the file.
-    shell
-        .start(&format!("MQTT_BROKER_LOG=a=b mqtt-broker --config broker.yaml --listen mqtt://{mqtt} --admin {admin}"));
+    let flags = format!("--listen mqtt://{mqtt} --admin {admin} --admin-allow-anonymous");
+    shell.start(&format!("MQTT_BROKER_LOG=a=b mqtt-broker --config broker.yaml {flags}"));
     let connect = |id: &str| format!("mosquitto_pub -p {} -i {id} -q 1 -t a -m b", mqtt.port());
     shell.until(&connect("quiet"));
     for (filter, id) in [("error,mqtt_broker=notice", "noticed"), ("none", "hidden"), ("loud", "mistaken")] {
@@ -35,7 +35,9 @@ fn a_reload_takes_the_levels_of_other_brokers_and_names_an_unknown_word() {
     }
     shell.until("grep -q mistaken log");
     let log = shell.read("log");
-    for words in ["MQTT_BROKER_LOG: \"a=b\" is invalid", "in memory", "noticed", "log.filter: \"loud\" is neither"] {
+    for words in
+        ["MQTT_BROKER_LOG: \"a=b\" is invalid", "whoever reaches", "noticed", "log.filter: \"loud\" is neither"]
+    {
         assert!(log.contains(words), "{words}\n{log}");
     }
     assert!(!log.contains("quiet") && !log.contains("hidden"), "{log}");

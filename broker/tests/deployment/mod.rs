@@ -14,6 +14,7 @@ mod limited_broker;
 mod local;
 mod log_levels;
 mod manual;
+mod new_cluster;
 pub(crate) mod old_broker;
 mod pipes;
 mod sandbox;

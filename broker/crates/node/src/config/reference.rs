@@ -171,6 +171,8 @@ fn file_with(path: &str, value: Option<&str>) -> String {
         format!("queues: {{per_shard: {{{pair}}}}}")
     } else if path.starts_with("quotas[].") {
         format!("quotas: [{{name: n, topic_prefixes: [t], {pair}}}]")
+    } else if path == "storage.schema" {
+        format!("storage: {{url: \"postgres://h/d\", {pair}}}")
     } else if path.starts_with("admin.") {
         format!("admin: {{listen: \"127.0.0.1:1\", {pair}}}")
     } else if let Some((section, _)) = path.split_once('.') {
