@@ -1,6 +1,7 @@
 //! Clusters without Kubernetes, set up as a user does: `mqtt-broker local`, three VMs and compose; and moving in from Mosquitto.
 
 mod certificates;
+mod default_store;
 mod import_back_ends;
 mod import_commands;
 mod import_conf;
@@ -15,6 +16,7 @@ mod limited_broker;
 mod local;
 mod log_levels;
 mod manual;
+mod new_cluster;
 pub(crate) mod old_broker;
 mod pipes;
 mod sandbox;

@@ -30,7 +30,8 @@ pub(crate) async fn add(State(shared): State<Arc<Shared>>, body: Bytes) -> Resul
 
 /// Returns how many topics have kept their messages.
 async fn store(shared: &Shared, body: Bytes, replaces: bool) -> Result<usize, Response> {
-    let Some(now_ms) = shared.node.clock.known_cluster_ms() else {
+    let Some(now_ms) = shared.node.clock.known_cluster_ms().filter(|_| shared.node.cluster.status.borrow().serving)
+    else {
         return Err(refuse(StatusCode::SERVICE_UNAVAILABLE, "this node is not ready; `GET /readyz` says why"));
     };
     let version = shared.node.cluster.status.borrow().cluster_version;

@@ -78,6 +78,7 @@ impl ClusterNode {
         status.waiting = self.host().waiting();
         status.syncs = self.log.sync_latencies();
         status.storage = storage;
+        status.weak_standbys = self.log.weak_standbys();
         status.fill = self.log.fill().unwrap_or_default();
         status.outlook = self.host().outlook();
         status.quotas = self.host().quota_outlooks();
@@ -112,6 +113,8 @@ impl ClusterNode {
             }
         } else if let Some(restore) = self.open_restore() {
             describe_restore(&restore)
+        } else if let Some(forming) = self.describe_forming() {
+            forming
         } else if status.serving {
             // Shards without a leader do not make this node unready: it can serve the other shards, and no other node
             // could serve these.

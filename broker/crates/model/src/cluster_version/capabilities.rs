@@ -48,6 +48,8 @@ capabilities! {
     has_fresh_retained_reads: V9..;
     /// A retained message can be stored on the condition that its topic has none, so an import replaces no newer one.
     has_conditional_retain: V9..;
+    /// A new cluster serves only when its replicas exist, and two members keep two copies.
+    has_full_replication: V9..;
 }
 
 impl ClusterVersion {
