@@ -279,6 +279,9 @@ impl ShardHost {
                 self.origin().leader_known(shard, from.node, term);
                 io.to_worker(connection, ToWorker::Attach { connection, client_id, epoch });
             }
+            ShardFrame::Unsubscribed { connection, epoch, filter } => {
+                io.to_worker(connection, ToWorker::Unsubscribed { connection, epoch, filter })
+            }
             ShardFrame::AskRights { connection, epoch } => {
                 io.to_worker(connection, ToWorker::AskRights { connection, epoch })
             }
@@ -380,11 +383,17 @@ impl Shards for ShardHost {
                 let reply_to = ReplyTo::EndExchange { connection, packet_id };
                 request(shard_of(&client_id), Command::EndExchange { client_id, epoch, packet_id }, reply_to);
             }
-            ToCluster::Acknowledge { connection, client_id, epoch, acks } => {
+            ToCluster::Acknowledge { connection, client_id, epoch, mut acks } => {
+                let version = self.io.deps.directory.cluster_version();
+                acks.iter_mut().for_each(|ack| *ack = ack.at(version));
                 let received = acks.iter().any(|ack| ack.received().is_some());
                 let reply_to = if received { ReplyTo::Acknowledge(connection) } else { ReplyTo::Nobody };
                 request(shard_of(&client_id), Command::Acknowledge { client_id, epoch, acks }, reply_to);
             }
+            ToCluster::Sent { client_id, sent_to } if self.io.deps.directory.cluster_version().has_exact_expiry() => {
+                request(shard_of(&client_id), Command::Sent { client_id, sent_to }, ReplyTo::Nobody);
+            }
+            ToCluster::Sent { .. } => {}
             ToCluster::Released { client_id, epoch } => {
                 request(shard_of(&client_id), Command::Released { client_id, epoch }, ReplyTo::Nobody);
             }

@@ -37,7 +37,7 @@ use mqtt_model::shared_subscription::MessageLease;
 use mqtt_model::sparse::{EmptyValue, Sparse};
 use mqtt_shard::limits::SESSION_SPAN_MAX;
 use mqtt_shard::window::Window;
-use mqtt_shard::{Ack, Delivery};
+use mqtt_shard::{Ack, Delivery, Skip};
 use overlaps::Overlaps;
 pub(crate) use postponed::Postponed;
 pub(crate) use reader::{Pages, Reader, ReaderSource};
@@ -416,12 +416,12 @@ impl Session {
         Some(packet_id)
     }
 
-    /// Ends a delivery that is not sent after all (expired, too large) or that the client has refused with its PUBREC.
+    /// Ends a delivery that is not sent after all (expired, too large) or that the client has refused.
     /// False if no message with this id is in flight.
-    pub(crate) fn give_up(&mut self, packet_id: u16) -> bool {
+    pub(crate) fn give_up(&mut self, packet_id: u16, why: Skip) -> bool {
         let number = self.window.give_up(packet_id);
         self.return_lease(packet_id);
-        self.note(number.map(Ack::Done))
+        self.note(number.map(|number| Ack::Skipped(number, why)))
     }
 
     /// Handles PUBACK. False if no QoS 1 message with this id is in flight.
@@ -570,7 +570,7 @@ impl Session {
     }
 
     fn note(&mut self, ack: Option<Ack>) -> bool {
-        if let Some(Ack::Done(_) | Ack::Completed(_)) = ack {
+        if ack.is_some_and(|ack| ack.ended().is_some()) {
             self.finish_own();
         }
         if self.params.persistent

@@ -156,7 +156,7 @@ impl Shard {
     fn tend_queues(&mut self, effects: &mut Vec<Effect>) -> bool {
         let (message_queues, mut context) = self.message_queues_with(effects);
         message_queues.tend(&mut context)
-            || self.queues.tend(&mut self.sessions, &mut self.unassigned, &self.space, &mut self.step, effects)
+            || self.queues.tend((&mut self.sessions, &self.restrictions), &mut self.unassigned, &self.space, &mut self.step, effects)
     }
 
     /// Applies a command that needs no origin.
@@ -405,7 +405,11 @@ impl Shard {
                 let (will_bytes, is_memory_scarce) = (self.will_bytes(), self.is_memory_scarce());
                 self.users.command(*command, (&mut self.space, will_bytes), is_memory_scarce, &mut self.step)
             }
-            Command::Rights(command) => self.rights_command(*command, effects),
+            Command::Rights(command) => return self.rights_command((origin, seq), *command, effects),
+            Command::Sent { client_id, sent_to } => {
+                self.edit_queue(&client_id).into_iter().for_each(|mut queue| queue.confirm_sent(sent_to));
+                Outcome::Done
+            }
             Command::Restore(batch) => Outcome::Restored(self.restore_batch(batch, effects)),
         })
     }

@@ -11,6 +11,7 @@ pub(crate) mod sealing;
 pub(crate) mod segments;
 
 use std::collections::VecDeque;
+use std::ops::Range;
 
 use mqtt_model::flow::Amount;
 use mqtt_model::sparse::EmptyValue;
@@ -58,20 +59,14 @@ impl BacklogRecord {
 }
 
 impl EmptyValue for Backlog {
-    const EMPTY: &'static Self = &Backlog {
-        runs: VecDeque::new(),
-        tail_first: 0,
-        tail: VecDeque::new(),
-        tail_bytes: 0,
-        amount: Amount { items: 0, bytes: 0 },
-        addressed: 0,
-    };
+    const EMPTY: &'static Self = &Backlog::at(0);
 }
 
 impl Backlog {
     /// An empty backlog whose next message has this offset.
-    pub(crate) fn at(first: u64) -> Backlog {
-        Backlog { tail_first: first, ..Backlog::default() }
+    pub(crate) const fn at(first: u64) -> Backlog {
+        let amount = Amount { items: 0, bytes: 0 };
+        Backlog { runs: VecDeque::new(), tail_first: first, tail: VecDeque::new(), tail_bytes: 0, amount, addressed: 0 }
     }
 
     /// Offset of the oldest message, or of the next one.
@@ -256,6 +251,39 @@ impl Backlog {
         totals.subtract_sealed(account, removed);
         totals.release_run(account, &old);
         removed.items as u64
+    }
+
+    /// Appends some messages of another backlog's run, which stay in their segment. The tail must be empty.
+    pub(crate) fn append_run(&mut self, of: &Run, items: &[Item], totals: &mut QueueTotals, account: Account<'_>) {
+        let Some(run) = of.with_only(items).map(|run| Run { first: self.tail_first, ..run }) else { return };
+        self.tail_first = run.end();
+        self.amount += run.amount();
+        self.addressed += usize::from(run.has_addressed());
+        totals.restore_run(account, &run);
+        self.runs.push_back(run);
+    }
+
+    /// The run within these offsets, if any is left, has no message with a recipient any more.
+    pub(crate) fn note_unaddressed(&mut self, span: Range<u64>) {
+        let index = self.runs.partition_point(|run| run.first < span.start);
+        if let Some(run) = self.runs.get_mut(index).filter(|run| run.first < span.end && run.has_addressed()) {
+            run.note_unaddressed();
+            self.addressed -= 1;
+        }
+    }
+
+    /// Takes out each message of the tail that is `wanted`. The totals still count them. Like the next, it is only for sessions.
+    pub(crate) fn take_from_tail(&mut self, wanted: &[bool]) -> Vec<Queued> {
+        let mut taken = Vec::new();
+        for ((queued, at_ms), is_wanted) in std::mem::take(&mut self.tail).into_iter().zip(wanted) {
+            if *is_wanted {
+                self.forget(&queued);
+                taken.push(queued);
+            } else {
+                self.tail.push_back((queued, at_ms));
+            }
+        }
+        taken
     }
 
     /// Drops the oldest runs if all their messages have expired, and the expired messages of the tail; returns their number. This

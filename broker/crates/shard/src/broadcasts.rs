@@ -118,7 +118,7 @@ impl Shard {
         match command {
             _ if self.broadcasts.is_empty() => {}
             _ if let Some(open) = command.as_open() => self.catch_up(&open.client_id, effects),
-            Command::Rights(command) => self.catch_up(command.client_id(), effects),
+            Command::Rights(command) if let Some(client_id) = command.client_id() => self.catch_up(client_id, effects),
             Command::Subscribe { client_id, .. }
             | Command::Unsubscribe { client_id, .. }
             | Command::SetReadRules { client_id, .. }

@@ -279,6 +279,8 @@ pub enum ToCluster {
         /// The highest queue number sent on this connection; 0 for none.
         sent_to: u64,
     },
+    /// An evicted connection has sent the messages of its queue up to this number.
+    Sent { client_id: ClientId, sent_to: u64 },
     /// Answers [`ToWorker::Evict`]: no connection of this worker holds the client id in this epoch, now or later.
     Released { client_id: ClientId, epoch: u64 },
     /// The answer to [`ToWorker::Originate`].
@@ -517,6 +519,8 @@ pub enum ToWorker {
         number: u64,
         changes: Vec<RouteChange>,
     },
+    /// An administrator has removed this suspended subscription from the session.
+    Unsubscribed { connection: ConnectionId, epoch: u64, filter: Arc<str> },
     /// The connection has lost its client id. Answered by [`ToCluster::Released`].
     Evict {
         connection: ConnectionId,

@@ -309,6 +309,13 @@ pub enum Command {
     Users(Box<UserCommand>),
     /// A command about the rights of a session. From version 8 on.
     Rights(Box<RightsCommand>),
+    /// What an evicted connection has sent, before its [`Command::Released`]. From version 9 on.
+    Sent {
+        /// The session.
+        client_id: ClientId,
+        /// See [`Close::sent_to`].
+        sent_to: u64,
+    },
 }
 
 /// Why a message is relayed to another shard.
@@ -570,12 +577,33 @@ pub enum CloseCause {
 /// A client's acknowledgement of a message, by queue number.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Ack {
-    /// PUBACK, or a message that the broker skips (expired, or too large for the client): leaves the queue.
+    /// PUBACK: the message leaves the queue. Before version 9, this also stands for [`Ack::Skipped`].
     Done(u64),
     /// PUBREC: from now on PUBREL is sent instead of the message.
     Received(u64),
     /// PUBCOMP.
     Completed(u64),
+    /// The message leaves the queue without a successful delivery. From version 9 on, as is the next.
+    Skipped(u64, Skip),
+    /// A message of QoS 2 has expired, and nobody knows whether it was sent. The client gets only its PUBREL.
+    Lapsed(u64),
+}
+
+/// Why a queued message is not delivered.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Skip {
+    /// Its expiry has passed.
+    Expired,
+    /// The client has answered with an error.
+    Refused,
+    /// It is too large for the client, or has characters that must not be sent.
+    Unsendable,
+    /// The client may not read it, and the shard does not withhold it: its subscription has ended.
+    Denied,
+    /// The same, but another member of its shared subscription gets it.
+    PassedOn,
+    /// The client has got it by a subscription at QoS 0.
+    Duplicate,
 }
 
 impl Ack {
@@ -583,7 +611,23 @@ impl Ack {
     pub fn received(&self) -> Option<u64> {
         match self {
             Ack::Received(number) => Some(*number),
-            Ack::Done(_) | Ack::Completed(_) => None,
+            _ => None,
+        }
+    }
+
+    /// The number, if this ends a delivery.
+    pub fn ended(&self) -> Option<u64> {
+        match self {
+            Ack::Done(number) | Ack::Completed(number) | Ack::Skipped(number, _) => Some(*number),
+            Ack::Received(_) | Ack::Lapsed(_) => None,
+        }
+    }
+
+    /// The form in which a cluster of this version takes it.
+    pub fn at(self, version: ClusterVersion) -> Ack {
+        match self {
+            Ack::Skipped(number, _) if !version.has_exact_expiry() => Ack::Done(number),
+            ack => ack,
         }
     }
 }
@@ -626,6 +670,15 @@ pub enum Effect {
         epoch: u64,
         /// How the connection ended.
         why: Evicted,
+    },
+    /// An administrator has removed suspended subscriptions of a connected client, whose worker must forget them.
+    Unsubscribed {
+        /// The connection.
+        holder: Holder,
+        /// Its epoch.
+        epoch: u64,
+        /// The filters of the subscriptions.
+        filters: Vec<Arc<str>>,
     },
     /// The first persistent subscription above QoS 0 to this filter: the shard now wants its messages.
     RouteAdded(Arc<str>),

@@ -46,7 +46,7 @@ pub struct StoredSession {
     pub oldest_message_at_ms: Option<u64>,
     /// Messages lost because its queue was full, or dropped by an administrator.
     pub dropped_messages: u64,
-    /// The reason why its messages wait; `None` if there are none.
+    /// The reason why its messages wait; `None` if there are none but those that are set aside.
     pub waits_for: Option<WaitsFor>,
     /// Name of its class in `queues.classes`; `None` if no class matches.
     pub queue_class: Option<String>,
@@ -64,7 +64,7 @@ impl StoredSession {
             queued_bytes: waiting.bytes,
             oldest_message_at_ms: session.durable.queue.oldest_at_ms(),
             dropped_messages: session.durable.dropped.count(),
-            waits_for: (waiting.items > 0).then(|| WaitsFor::of(session)),
+            waits_for: (waiting.items > session.durable.queue.aside().waiting().items).then(|| WaitsFor::of(session)),
             queue_class: policy.class(session.class).map(|class| class.name.clone()),
         }
     }
@@ -86,7 +86,7 @@ impl WaitsFor {
     fn of(session: &Session) -> WaitsFor {
         match session.holder {
             None => WaitsFor::Client,
-            _ if session.durable.queue.len() >= usize::from(session.receive_maximum) => WaitsFor::Acknowledgements,
+            _ if session.durable.queue.in_line().items >= usize::from(session.receive_maximum) => WaitsFor::Acknowledgements,
             _ => WaitsFor::Delivery,
         }
     }

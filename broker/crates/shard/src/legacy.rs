@@ -15,5 +15,6 @@ pub(crate) mod scaled_reserves;
 mod shares;
 pub(crate) mod short_queues;
 pub(crate) mod sweep;
+pub(crate) mod withholding;
 
 pub(crate) use self::capabilities::Capabilities;

@@ -47,7 +47,7 @@ pub use broadcasts::{is_broadcast, pending_broadcasts};
 pub use command::{
     Ack, ClientEpoch, Close, CloseCause, Command, Delivery, Destination, Effect, Entry, Evicted, Fanout, Holder,
     NewOwner, Numbered, Open, Outcome, Owner, PublishOnce, Redistribute, Refusal, RelayKind, Relayed, RetainedPosition,
-    Sender, Will,
+    Sender, Skip, Will,
 };
 pub use inspection::reading::{SessionRights, SubscriptionChoice, has_topic, session_rights};
 pub use inspection::{
@@ -65,7 +65,7 @@ pub use queue_policy::{Overflow, PolicyError, QueueClass, QueueLimits, QueuePoli
 pub use refusal_cause::{FullHolder, Limit};
 pub use refusals::Flow;
 pub use restrictions::{
-    RightsChange, RightsCommand, RightsReport, SuspendedSubscription, Suspension, dropped_withheld_messages,
+    RightsChange, RightsCommand, RightsReport, SuspendedSubscription, Suspension, dropped_withheld_messages, missed_messages,
     sessions_with_suspensions, suspended_subscriptions, suspended_subscriptions_of, withholding,
 };
 pub use retained::Page;

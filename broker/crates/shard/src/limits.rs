@@ -339,3 +339,7 @@ pub const COMPARISON_BYTES_MAX: usize = 4 << 20;
 pub const JUDGED_MESSAGES_MAX: usize = 1_024;
 /// The pairs of such a message and a subscription.
 pub const JUDGED_PAIRS_MAX: usize = 64 * JUDGED_MESSAGES_MAX;
+/// The work that one entry spends on passing over unreadable messages. Further entries do the rest. Replicas must agree on this, and on the next.
+pub const SORTING_WORK_MAX: usize = 16 * JUDGED_MESSAGES_MAX;
+/// The narrowings of one subscription that have a grace period of their own.
+pub const SUSPENSIONS_MAX: usize = 16;

@@ -265,8 +265,8 @@ impl Shard {
                 let count = queue
                     .filter(|queue| queue.has_shared() || queue.backlog().has_addressed())
                     // Its leases must not wait for messages that are withheld.
-                    .filter(|_| !self.restrictions.has_suspension(&client_id))
-                    .map_or(0, |queue| queue.len());
+                    .filter(|_| self.step.version.has_set_aside_messages() || !self.restrictions.has_suspension(&client_id))
+                    .map_or(0, |queue| queue.in_line().items);
                 return Some(Outcome::Stored(u32::try_from(count).unwrap_or(u32::MAX)));
             }
             QueueCommand::Reader(command) => {

@@ -19,6 +19,7 @@ use crate::queue_policy::Overflow;
 use crate::receivers::{Match, Receivers};
 use crate::refusal_cause::Limit;
 use crate::refusals::{Flow, Path, Target};
+use crate::restrictions::withholding::Intake;
 use crate::session::subscriptions::filter_work;
 use crate::space::reserve::Claim;
 use crate::space::{Assurance, Decision, NoRoom, Shortage};
@@ -76,11 +77,11 @@ impl Check {
         self.search.as_ref().map_or(self.shortage.is_some(), ReceiverSearch::is_over)
     }
 
-    fn add(&mut self, shard: &mut Shard, client_id: ClientId, bytes: usize) {
+    fn add(&mut self, shard: &mut Shard, client_id: ClientId, bytes: usize, is_withheld: bool) {
         self.search.iter_mut().for_each(|search| search.add(shard, &client_id, bytes));
         if self.shortage.is_none() || self.search.as_ref().is_some_and(ReceiverSearch::is_refused) {
             let is_at_limit = shard.step.version.has_lossless_space()
-                && shard.edit_queue(&client_id).is_some_and(|mut queue| queue.refuses_at_limit(bytes));
+                && shard.edit_queue(&client_id).is_some_and(|mut queue| queue.refuses_at_limit(bytes, is_withheld));
             let at_limit = is_at_limit.then_some((NoRoom::Overflow(Overflow::Refuse), None));
             let shortage = at_limit.or_else(|| shard.shortage_of(&client_id, bytes, || self.claim));
             self.shortage = shortage.map(|shortage| (client_id, shortage));
@@ -239,8 +240,9 @@ impl Shard {
         while !check.is_over()
             && let Some(Match { client_id, .. }) = check.unchecked.next(&self.matching, &mut self.step.work)
         {
-            if self.restrictions.collects(&self.sessions, &client_id, &broadcast.message) {
-                check.add(self, client_id, bytes);
+            let intake = self.intake(&client_id, &broadcast.message);
+            if intake.is_stored() {
+                check.add(self, client_id, bytes, intake == Intake::SetAside);
             }
             if self.step.is_over() && !check.is_over() {
                 self.step.defer(Rest::Broadcast(broadcast));
@@ -318,8 +320,9 @@ impl Shard {
         effects: &mut Vec<Effect>,
     ) -> Fate {
         let Match { client_id, qos, retain, mut identifiers } = receiver;
-        let is_collected = self.restrictions.collects(&self.sessions, &client_id, message);
-        let Some(session) = self.sessions.get_mut(&client_id).filter(|_| is_collected) else {
+        let intake = self.intake(&client_id, message);
+        let Some(session) = self.sessions.get_mut(&client_id).filter(|_| intake.is_stored()) else {
+            self.queues.end(Cause::NotCollected, u64::from(intake == Intake::Missed));
             return Fate::Dropped;
         };
         if let Some(topic) = retained_topic
@@ -337,7 +340,7 @@ impl Shard {
         let version = self.step.version;
         let claim = || Claim::of(version, &message.encoded().view());
         let stored = self.check_space(&client_id, queued.size(), assurance, claim, effects).and_then(|()| {
-            self.enqueue_for(&client_id, queued, assurance, effects)
+            self.enqueue_for(&client_id, (queued, intake == Intake::SetAside), assurance, effects)
                 .map_err(|overflow| (NoRoom::Overflow(overflow), None))
         });
         if let Err(shortage) = stored {
@@ -349,18 +352,18 @@ impl Shard {
         Fate::Stored
     }
 
-    /// Offers a message to the queue of a session, whose own limits decide.
+    /// Offers a message to the queue of a session, whose own limits decide. It comes with whether the client may not read it.
     pub(crate) fn enqueue_for(
         &mut self,
         client_id: &ClientId,
-        queued: Queued,
+        (queued, is_withheld): (Queued, bool),
         assurance: Assurance,
         effects: &mut Vec<Effect>,
     ) -> Result<(), Overflow> {
         self.queues.plan_sweep(&mut self.sessions, [&**client_id], queued.message.expires_at_ms(), &self.step);
         let bounds = self.queue_bounds();
         let Some(mut queue) = self.edit_queue(client_id) else { return Err(self.queues.policy().overflow) };
-        queue.offer(queued, assurance, bounds, effects)
+        queue.offer((queued, is_withheld), assurance, bounds, effects)
     }
 
     /// Takes the space for a message of this size in the queue of a session, or counts the message.

@@ -1,8 +1,9 @@
 //! The queue of a persistent session: numbered from 1 without gaps, acknowledged in any order. These are its *head*; later
-//! messages wait in its backlog, without numbers.
+//! messages wait in its backlog, without numbers. Those that its client may not read are set [aside].
 //!
 //! All that changes a queue is private to this module. Other parts ask [`SessionQueues`] for an [`Editor`].
 
+pub(crate) mod aside;
 pub(crate) mod block_deque;
 pub(crate) mod budget;
 mod cause;
@@ -33,6 +34,7 @@ pub(crate) use self::totals::{Account, QueueTotals};
 use crate::backlog::Backlog;
 use crate::command::{Ack, Delivery};
 use crate::limits;
+use crate::queue::aside::Aside;
 use crate::queue::block_deque::BlockDeque;
 use crate::queue::overflow::may_drop;
 use crate::queue::stored::Stored;
@@ -131,7 +133,8 @@ pub(crate) struct Queue {
     over_behind: u32,
     /// When expired messages were last removed.
     swept_ms: u64,
-    searched: Cached<Searched>,
+    /// The highest number that an earlier connection has reported as sent. From cluster version 9 on.
+    confirmed_to: u64,
     /// No message expires before this time.
     earliest_expiry_ms: Cached<u64>,
     /// Number of messages of shared subscriptions.
@@ -140,17 +143,37 @@ pub(crate) struct Queue {
     sweep_at_seconds: u32,
     /// The messages after those in `items`; from cluster version 4 on.
     backlog: Sparse<Backlog>,
+    extras: Sparse<Extras>,
+}
+
+/// The parts that few queues have.
+#[derive(Clone, Debug, Default, PartialEq)]
+struct Extras {
+    searched: Cached<Searched>,
+    aside: Sparse<Aside>,
+}
+
+/// One of the two backlogs of a queue.
+#[derive(Clone, Copy, PartialEq)]
+pub(crate) enum Lane {
+    Main,
+    /// That of the messages which are set aside.
+    Aside,
+}
+
+impl EmptyValue for Extras {
+    const EMPTY: &'static Self = &Extras { searched: Cached(Searched { from: 0, to: 0 }), aside: Sparse::NONE };
 }
 
 /// The range of numbers that the last search for the oldest message has covered: nothing in it can be dropped.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, Debug, Default)]
 struct Searched {
     from: u64,
     to: u64,
 }
 
 /// A value that only saves time. It may differ between replicas; no result does.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, Debug, Default)]
 struct Cached<T>(T);
 
 impl<T> PartialEq for Cached<T> {
@@ -179,11 +202,12 @@ impl Queue {
             acknowledged_to: 0,
             over_behind: 0,
             swept_ms: 0,
-            searched: Cached(Searched { from: 0, to: 0 }),
+            confirmed_to: 0,
             earliest_expiry_ms: Cached(u64::MAX),
             shared: 0,
             sweep_at_seconds: 0,
             backlog: Sparse::NONE,
+            extras: Sparse::NONE,
         }
     }
 
@@ -217,7 +241,7 @@ impl Queue {
         items.filter(|(_, item)| item.is_none()).count() as u32
     }
 
-    /// Number of messages, with those of the backlog.
+    /// Number of messages, with those of the backlog and those that are set aside.
     pub(crate) fn len(&self) -> usize {
         self.amount().items
     }
@@ -258,6 +282,46 @@ impl Queue {
         &self.backlog
     }
 
+    #[inline]
+    pub(crate) fn aside(&self) -> &Aside {
+        &self.extras.aside
+    }
+
+    fn aside_mut(&mut self) -> &mut Aside {
+        &mut self.extras.aside
+    }
+
+    pub(crate) fn lane(&self, lane: Lane) -> &Backlog {
+        if lane == Lane::Main { &self.backlog } else { &self.aside().backlog }
+    }
+
+    /// `None` if it has never had a message.
+    fn lane_mut(&mut self, lane: Lane) -> Option<&mut Backlog> {
+        match lane {
+            Lane::Main => self.backlog.if_any(),
+            Lane::Aside => Some(&mut self.extras.if_any()?.aside.if_any()?.backlog),
+        }
+    }
+
+    /// Both backlogs, the older first.
+    pub(crate) fn backlogs(&self) -> impl Iterator<Item = &Backlog> {
+        [&self.aside().backlog, &*self.backlog].into_iter()
+    }
+
+    /// The messages that are in no backlog.
+    pub(crate) fn outside_backlogs(&self) -> impl Iterator<Item = &Queued> {
+        self.items.iter().flatten().chain(self.aside().front(0).map(|(_, held)| &held.queued))
+    }
+
+    /// The messages that are in no segment.
+    pub(crate) fn in_memory(&self) -> impl Iterator<Item = &Queued> {
+        self.outside_backlogs().chain(self.backlogs().flat_map(Backlog::tail).map(|(_, queued)| queued))
+    }
+
+    pub(crate) fn confirmed_to(&self) -> u64 {
+        self.confirmed_to
+    }
+
     pub(crate) fn sweep_at_seconds(&self) -> u32 {
         self.sweep_at_seconds
     }
@@ -270,9 +334,11 @@ impl Queue {
 
     /// When the message that has been in the queue for longest was stored, or a little earlier.
     pub(crate) fn oldest_at_ms(&self) -> Option<u64> {
-        let first = self.items.iter().flatten().find(|queued| !queued.is_stub());
-        let in_head = first.map(|queued| queued.message.stored_at_ms());
-        in_head.or_else(|| self.backlog.stored_at_ms(self.backlog.first()))
+        let in_head = self.numbered(0).find(|(number, queued)| !self.is_over(*number, queued)).map(|(_, queued)| queued);
+        let in_front = self.aside().front(0).map(|(_, held)| &held.queued).find(|queued| !queued.is_stub());
+        let outside = in_head.into_iter().chain(in_front).map(|queued| queued.message.stored_at_ms());
+        let [aside, main] = [Lane::Aside, Lane::Main].map(|lane| self.lane(lane).stored_at_ms(self.lane(lane).first()));
+        outside.chain(aside).chain(main.filter(|_| in_head.is_none())).min()
     }
 
     /// The lowest number that is not acknowledged, or the next one.
@@ -289,7 +355,16 @@ impl Queue {
         self.amount().bytes
     }
 
+    #[inline]
     pub(crate) fn amount(&self) -> Amount {
+        let mut amount = self.in_line();
+        amount += self.aside().amount();
+        amount
+    }
+
+    /// The messages that are not set aside.
+    #[inline]
+    pub(crate) fn in_line(&self) -> Amount {
         let backlog = self.backlog.amount();
         Amount { items: self.count as usize + backlog.items, bytes: self.bytes + backlog.bytes }
     }
@@ -306,6 +381,9 @@ impl Queue {
 
     /// Appends a message to the head. The caller has checked that there is room.
     fn push(&mut self, queued: Queued) {
+        while self.aside().reserves(self.next()) {
+            if self.has_items() { self.items.push_back(None) } else { self.first += 1 }
+        }
         self.bytes += queued.size();
         self.count += 1;
         self.shared += u32::from(queued.message.is_for_one());
@@ -334,13 +412,13 @@ impl Queue {
 
     /// Takes out the oldest message from number `from` on that is not in the middle of an exchange.
     fn take_oldest(&mut self, from: u64, sent_to: u64) -> Option<Queued> {
-        let Cached(searched) = self.searched;
+        let Cached(searched) = self.extras.searched;
         let begin = if searched.from <= from { searched.to.max(from) } else { from };
         let found = self.items.iter_from(self.places_below(begin)).find_map(|(place, item)| {
             let number = self.first + place as u64;
             item.as_ref().is_some_and(|queued| may_drop(queued, number, sent_to)).then_some(number)
         });
-        self.searched.0 = Searched { from, to: found.map_or(self.next(), |number| number + 1) };
+        self.extras.searched.0 = Searched { from, to: found.map_or(self.next(), |number| number + 1) };
         self.remove(found?)
     }
 
@@ -386,9 +464,9 @@ impl Queue {
     /// Applies an acknowledgement and returns the message that leaves the queue. Ignores unknown numbers, since
     /// acknowledgements may arrive twice.
     fn acknowledge(&mut self, ack: Ack) -> Option<Queued> {
-        let (Ack::Done(seq) | Ack::Received(seq) | Ack::Completed(seq)) = ack;
+        let (Ack::Done(seq) | Ack::Received(seq) | Ack::Completed(seq) | Ack::Skipped(seq, _) | Ack::Lapsed(seq)) = ack;
         let item = self.items.get_mut(self.place(seq)?)?;
-        if let Ack::Received(_) = ack {
+        if ack.ended().is_none() {
             if let Some(queued) = item {
                 queued.received = true;
             }

@@ -14,6 +14,7 @@ pub(crate) mod wills;
 use std::sync::Arc;
 
 use hashbrown::HashTable;
+use mqtt_model::cluster_version::ClusterVersion;
 use mqtt_model::flow::Amount;
 use mqtt_model::identity::{ClientId, keyed_hash};
 use mqtt_model::message::SubscriptionOptions;
@@ -331,6 +332,12 @@ impl Session {
             next: self.durable.queue.next(),
             send_bound: self.send_bound(),
         })
+    }
+
+    /// Messages up to this number were sent by an earlier connection, so they are sent again whatever their expiry. For those up to
+    /// [`Durable::sent_to`], that is only presumed.
+    pub(crate) fn surely_sent_to(&self, version: ClusterVersion) -> u64 {
+        if version.has_exact_expiry() { self.durable.queue.confirmed_to() } else { self.durable.sent_to }
     }
 
     /// One past the highest number that is sent before the log has more of the client's acknowledgements. It bounds

@@ -145,9 +145,9 @@ impl Shard {
         Some(self.queues.edit(self.sessions.get_mut(client_id)?, &mut self.step))
     }
 
-    /// When the next sweep is due; never while the shard and its quotas have plenty of room.
+    /// When the next sweep is due. Before cluster version 9, never while the shard and its quotas have plenty of room.
     pub(crate) fn sweep_due_ms(&self) -> Option<u64> {
-        let is_worth_it = |_: &u64| self.space.is_any_filling() || self.stored_bytes() > self.room().bytes_max / 4;
+        let is_worth_it = |_: &u64| self.step.version.has_exact_expiry() || self.space.is_any_filling() || self.stored_bytes() > self.room().bytes_max / 4;
         self.queues.first_sweep_ms().filter(is_worth_it)
     }
 
@@ -192,7 +192,10 @@ impl Shard {
     pub fn awaited(&self, place: SessionPlace) -> (Vec<Attached>, Option<SessionPlace>) {
         let mut found = Vec::new();
         let next = self.sessions.visit_some(place, |session| {
-            if session.durable.queue.has_items() && !self.evictions.is_waiting(&session.client_id) {
+            let queue = &session.durable.queue;
+            // A queue whose sorting is not finished may have an empty head.
+            let has_messages = queue.has_items() || !queue.backlog().is_empty() || queue.aside().is_returning();
+            if has_messages && !self.evictions.is_waiting(&session.client_id) {
                 found.extend(session.attached());
             }
         });
@@ -236,6 +239,11 @@ impl Shard {
         self.sessions.get(client_id).is_some_and(|session| session.durable.queue.may_have_expired(now_ms))
     }
 
+    /// The highest number in the queue of `client_id` that does not expire, because an earlier connection has sent it.
+    pub fn surely_sent_to(&self, client_id: &str) -> u64 {
+        self.sessions.get(client_id).map_or(0, |session| session.surely_sent_to(self.step.version))
+    }
+
     /// Whether a queue number is not acknowledged.
     pub fn is_queued(&self, client_id: &str, number: u64) -> bool {
         self.sessions.get(client_id).is_some_and(|session| session.durable.queue.get(number).is_some())
@@ -263,7 +271,7 @@ impl Shard {
     /// Begins to read the next messages of a queue from a place on, about as many as a run has. The current connection was sent those
     /// up to `sent_to`. `None` if there is no such session.
     pub fn read_queue(&self, client_id: &str, from: QueuePlace, sent_to: u64) -> Option<QueueRead> {
-        self.queues.read(self.sessions.get(client_id)?, from, sent_to)
+        self.queues.read(self.sessions.get(client_id)?, from, sent_to, &self.step)
     }
 
     /// The stubs in a queue from number `from` on that a connection can pass over, if it was sent none of them.

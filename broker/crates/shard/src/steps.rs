@@ -24,7 +24,9 @@ use crate::message_queue::{Change, PartitionId, QueueCommand};
 use crate::outbox::Requester;
 use crate::presence::Routed;
 use crate::publish::{Broadcast, Publisher};
+use crate::queue::aside::sorting::HeadSorting;
 use crate::queue::removal::Removing;
+use crate::restrictions::ending::Ending;
 use crate::session::SessionPlace;
 use crate::session::ended_incarnations::EndedIncarnation;
 use crate::session::subscriptions::{LeftBehind, Request};
@@ -70,6 +72,8 @@ pub(crate) enum Rest {
     Relieve(Relief),
     Shrink(Shrink),
     Remove(Removing),
+    SortHead(HeadSorting),
+    EndSuspensions(Ending),
     /// Due wills and expiries, up to this much work.
     PassTime(usize),
     /// A command that had to wait for room, or for the end of the incarnation before its own.
@@ -156,6 +160,8 @@ impl Shard {
                     effects,
                 );
             }
+            Rest::SortHead(sorting) => return self.sort_head(sorting, effects),
+            Rest::EndSuspensions(ending) => return ending.resume(self, effects),
             Rest::PassTime(left) => return self.pass_time(left, effects),
             Rest::Command(numbered) => return self.next_command(numbered, effects),
         };

@@ -6,6 +6,7 @@ mod backups;
 mod broadcasts;
 mod disk_budget;
 mod exactly_once;
+mod expiry;
 mod golden;
 mod holders;
 mod inspection;

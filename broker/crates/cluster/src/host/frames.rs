@@ -124,6 +124,8 @@ pub(super) enum ShardFrame {
     AwaitsSettlements { shard: ShardId },
     /// From a leader to the node of a connection: asks for a whole report of its rights.
     AskRights { connection: ConnectionId, epoch: u64 },
+    /// From a leader to the node of a connection: an administrator has removed this suspended subscription. From cluster version 9 on.
+    Unsubscribed { connection: ConnectionId, epoch: u64, filter: Arc<str> },
 }
 
 /// A part of what a session has, as [`Outcome::Opened`] tells it.

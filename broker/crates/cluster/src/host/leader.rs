@@ -14,7 +14,6 @@ mod partitions;
 mod presence;
 pub(super) mod proposals;
 mod queries;
-mod readable_search;
 mod redistribution;
 pub(super) mod schedule;
 mod search_throttle;
@@ -336,6 +335,7 @@ impl Leader {
                 Effect::Unassigned => has_unassigned = true,
                 Effect::RouteAdded(filter) => self.io.deps.announcer.change(shard, term, filter, true),
                 Effect::RouteRemoved(filter) => self.io.deps.announcer.change(shard, term, filter, false),
+                Effect::Unsubscribed { holder, epoch, filters } => self.tell_unsubscribed(holder, epoch, filters),
                 Effect::Evict { .. } | Effect::Will { .. } => self.carry_out(effect),
             }
         }

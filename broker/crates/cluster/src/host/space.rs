@@ -344,6 +344,11 @@ impl Stores {
         self.limiting_plans(shard).any(|plan| plan.admission.limits.is_filling)
     }
 
+    /// Whether one of the stores of a shard is at least half full; `None` without a plan.
+    pub(super) fn is_half_full(&self, shard: ShardId) -> Option<bool> {
+        self.limiting_plans(shard).map(|plan| plan.admission.outlook.percent >= 50).max()
+    }
+
     fn unreported_bytes_max(&self, shard: ShardId) -> u64 {
         let of_store = |plan: &Plan| {
             (plan.admission.outlook.left_bytes.min(plan.headroom.max(0) as u64) / 8)

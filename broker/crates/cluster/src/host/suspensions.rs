@@ -6,8 +6,8 @@ use std::sync::Arc;
 use futures_util::future::join_all;
 use mqtt_model::identity::{ClientId, ShardId};
 use mqtt_shard::{
-    Command, RightsCommand, Shard, SuspendedSubscription, dropped_withheld_messages, suspended_subscriptions,
-    suspended_subscriptions_of,
+    Command, RightsCommand, Shard, SuspendedSubscription, dropped_withheld_messages, missed_messages,
+    suspended_subscriptions, suspended_subscriptions_of,
 };
 use serde::{Deserialize, Serialize};
 use tokio::sync::oneshot;
@@ -51,13 +51,16 @@ pub struct LedSuspensions {
     pub suspensions: Vec<SuspendedSubscription>,
 }
 
-/// The suspensions that need attention. It leaves out those that are over and only wait for their client to connect.
+/// The suspensions that need attention. It leaves out those whose grace period is over, unless they keep messages or leave a connected
+/// client with nothing.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct SuspensionSummary {
-    /// One for each rule; two if only some of its sessions have `overflow: refuse`.
+    /// One for each rule; two if only some of its subscriptions still collect.
     pub groups: Vec<SuspensionGroup>,
     /// The withheld messages that the shards have dropped.
     pub dropped_messages: u64,
+    /// The messages that suspended subscriptions have not collected.
+    pub missed_messages: u64,
 }
 
 /// The subscriptions that one rule has suspended.
@@ -71,7 +74,7 @@ pub struct SuspensionGroup {
     pub has_more_users: bool,
     /// Their number.
     pub subscriptions: u64,
-    /// The one that ends first. If it never does, none of the group does.
+    /// The one whose grace period ends first. If it has stopped collecting, all of the group have.
     pub first: SuspendedSubscription,
 }
 
@@ -97,7 +100,7 @@ impl SuspensionGroup {
     }
 
     fn key(&self) -> (Option<&str>, bool) {
-        (self.why.as_deref(), self.first.ends_at_ms.is_some())
+        (self.why.as_deref(), self.first.has_stopped)
     }
 
     fn join(&mut self, other: SuspensionGroup) {
@@ -138,8 +141,10 @@ impl ShardHost {
 
     fn first_suspension(&self, client_id: &ClientId) -> Option<(usize, SuspendedSubscription)> {
         let shard = self.io.shard_of_client(client_id)?;
-        let all =
-            self.leaders.with(shard, |leader| leader.read(|state| suspended_subscriptions_of(state, client_id)))?;
+        let now_ms = self.io.deps.clock.cluster_ms();
+        let all = self
+            .leaders
+            .with(shard, |leader| leader.read(|state| suspended_subscriptions_of(state, client_id, now_ms)))?;
         Some((all.len(), all.into_iter().min_by_key(|one| one.since_ms)?))
     }
 }
@@ -148,7 +153,10 @@ async fn list(led: Vec<(ShardId, SessionReader)>, wanted: SuspensionsWanted, ans
     let confirmed = join_all(led.iter().map(|(_, reader)| reader.confirm())).await;
     let (mut shards, mut found) = (Vec::new(), BTreeMap::new());
     for ((shard, reader), _) in led.iter().zip(confirmed).filter(|(_, is_confirmed)| *is_confirmed) {
-        reader.search(|state, after| find(state, after, &wanted, &mut found).filter(|_| !answer.is_closed())).await;
+        let Some(now_ms) = reader.now_ms() else { continue };
+        reader
+            .search(|state, after| find((state, now_ms), after, &wanted, &mut found).filter(|_| !answer.is_closed()))
+            .await;
         shards.extend(reader.is_leading().then_some(*shard));
     }
     let _ = answer.send(LedSuspensions { shards, suspensions: found.into_values().collect() });
@@ -156,16 +164,18 @@ async fn list(led: Vec<(ShardId, SessionReader)>, wanted: SuspensionsWanted, ans
 
 /// One step of the search of a shard. Returns the client id after which the next step continues.
 fn find(
-    shard: &Shard,
+    (shard, now_ms): (&Shard, u64),
     after: Option<&str>,
     wanted: &SuspensionsWanted,
     found: &mut BTreeMap<(ClientId, Arc<str>), SuspendedSubscription>,
 ) -> Option<ClientId> {
     let (batch, next) = match (&wanted.client_id, after) {
-        (Some(client_id), _) => (suspended_subscriptions_of(shard, client_id), None),
+        (Some(client_id), _) => (suspended_subscriptions_of(shard, client_id, now_ms), None),
         // The page before may have ended within this session.
-        (None, None) => (suspended_subscriptions_of(shard, &wanted.after.0), Some(wanted.after.0.as_str().into())),
-        (None, Some(_)) => suspended_subscriptions(shard, after, SUSPENDED_SESSIONS_PER_STEP),
+        (None, None) => {
+            (suspended_subscriptions_of(shard, &wanted.after.0, now_ms), Some(wanted.after.0.as_str().into()))
+        }
+        (None, Some(_)) => suspended_subscriptions(shard, after, SUSPENDED_SESSIONS_PER_STEP, now_ms),
     };
     for one in batch {
         let is_of_user = wanted.user.is_none() || wanted.user.as_deref() == one.user.as_deref();
@@ -181,14 +191,19 @@ fn find(
 
 async fn summarize(led: Vec<(ShardId, SessionReader)>, now_ms: u64, answer: oneshot::Sender<SuspensionSummary>) {
     let mut summary = SuspensionSummary::default();
-    let needs_attention =
-        |one: &SuspendedSubscription| one.is_connected || one.ends_at_ms.is_none_or(|at_ms| at_ms > now_ms);
+    let needs_attention = |one: &SuspendedSubscription| {
+        // The queue of an absent client is not sorted.
+        let has_effect =
+            if one.is_connected { one.withheld_messages > 0 || !one.is_partial } else { one.queued_messages > 0 };
+        has_effect || one.ends_at_ms.is_none_or(|at_ms| at_ms > now_ms)
+    };
     for (_, reader) in led {
         let step = |state: &Shard, after: Option<&str>| {
             if after.is_none() {
                 summary.dropped_messages += dropped_withheld_messages(state);
+                summary.missed_messages += missed_messages(state);
             }
-            let (batch, next) = suspended_subscriptions(state, after, SUSPENDED_SESSIONS_PER_STEP);
+            let (batch, next) = suspended_subscriptions(state, after, SUSPENDED_SESSIONS_PER_STEP, now_ms);
             batch.into_iter().filter(needs_attention).for_each(|one| summary.add(SuspensionGroup::of(one)));
             next
         };

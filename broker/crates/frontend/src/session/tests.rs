@@ -91,8 +91,8 @@ fn a_persistent_session_acknowledges_by_queue_number() {
     }
     assert_eq!(session.deliver(&delivery(8)), None, "sent on this connection");
     session.acknowledge(Delivery::packet_id(8));
-    session.give_up(Delivery::packet_id(7));
-    assert_eq!(session.take_acks(), [Ack::Done(8), Ack::Done(7)]);
+    session.give_up(Delivery::packet_id(7), Skip::Expired);
+    assert_eq!(session.take_acks(), [Ack::Done(8), Ack::Skipped(7, Skip::Expired)]);
     assert_eq!(session.take_acks(), []);
     assert_eq!(session.sent_to(), 9);
 }

@@ -69,7 +69,10 @@ impl Core {
             ToWorker::AskRights { connection, epoch } if self.holds(connection, epoch) => {
                 self.report_all_rights(connection.into())
             }
-            ToWorker::AskRights { .. } => {}
+            ToWorker::Unsubscribed { connection, epoch, filter } if self.holds(connection, epoch) => {
+                self.end_suspended(connection.into(), &filter)
+            }
+            ToWorker::AskRights { .. } | ToWorker::Unsubscribed { .. } => {}
             ToWorker::RightsReported { connection } => self.finish_report(connection.into()),
             ToWorker::Retained { connection, token, messages, next } => {
                 self.retained(connection.into(), token, messages, next)

@@ -258,6 +258,10 @@ impl Core {
             Ending::WithWill => (CloseCause::WithWill, None),
             Ending::WithoutWill => (CloseCause::Normal, None),
             Ending::DisconnectWithWill(session_expiry_seconds) => (CloseCause::WithWill, session_expiry_seconds),
+            Ending::Evicted if session.params.persistent && session.oldest_in_flight().is_some() => {
+                return self
+                    .tell(ToCluster::Sent { client_id: session.params.client_id.clone(), sent_to: session.sent_to() });
+            }
             Ending::Evicted => return,
         };
         // The client may reconnect to another worker as soon as it notices the end. If the takeover would lose nothing by coming first,

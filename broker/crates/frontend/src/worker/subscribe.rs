@@ -339,7 +339,7 @@ impl Core {
     }
 
     /// Removes a subscription and returns its options; `None` if there was none.
-    fn remove_subscription(&mut self, key: ConnectionKey, filter: &str) -> Option<SubscriptionOptions> {
+    pub(crate) fn remove_subscription(&mut self, key: ConnectionKey, filter: &str) -> Option<SubscriptionOptions> {
         let session = self.connections.session(key)?;
         let removed = session.remove_subscription(filter);
         let client_id = session.params.client_id.clone();

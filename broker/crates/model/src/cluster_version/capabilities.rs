@@ -44,6 +44,10 @@ capabilities! {
     has_lossless_space: V9..;
     /// A resumed session gets the retained messages that it is owed, also of topics that have changed since it subscribed.
     has_fresh_retained_reads: V9..;
+    /// A queued message that its client may not read is set aside, and no clock ends a suspension: `docs/internals/suspensions.md`.
+    has_set_aside_messages: V9..;
+    /// A queued message expires on time unless a connection has reported it as sent, and the log says why one was not delivered.
+    has_exact_expiry: V9..;
 }
 
 impl ClusterVersion {

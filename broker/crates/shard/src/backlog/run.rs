@@ -160,6 +160,13 @@ impl Run {
         self.details().map_or(self.contents == Contents::Addressed, |details| details.has_addressed)
     }
 
+    pub(super) fn note_unaddressed(&mut self) {
+        match &mut self.contents {
+            Contents::Detailed(details) => details.has_addressed = false,
+            contents => *contents = Contents::Unaddressed,
+        }
+    }
+
     /// Whether another queue may have one of its messages.
     pub(crate) fn is_shared(&self) -> bool {
         self.details().is_none_or(|details| details.is_shared)

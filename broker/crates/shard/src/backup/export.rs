@@ -19,6 +19,7 @@ use crate::command::{Command, Entry, Numbered};
 use crate::legacy::Capabilities;
 use crate::message_queue::Catalog;
 use crate::presence::PresenceCommand;
+use crate::queue::aside::Held;
 use crate::retained::entry::RetainedEntry;
 use crate::session::Session;
 use crate::state_machine::Shard;
@@ -185,7 +186,12 @@ impl Shard {
             let number = (number <= durable.sent_to || queued.received).then_some(number);
             queued_record(client_id, item, number, queued.received, now_ms)
         });
-        let backlog = durable.queue.backlog().parts().map(move |part| {
+        // A restored queue has them in line again, until its client's next connection sorts it.
+        let front = durable.queue.aside().front(0).filter_map(|(_, Held { queued, .. })| {
+            queued_record(client_id, Item::of(0, queued, queued.message.stored_at_ms()), None, false, now_ms)
+        });
+        let parts = durable.queue.backlogs().flat_map(|backlog| backlog.parts().map(move |part| (backlog, part)));
+        let backlog = parts.map(move |(backlog, part)| {
             let client_id = client_id.clone();
             let records = move |items: Vec<Item>| {
                 items.into_iter().filter_map(|item| queued_record(&client_id, item, None, false, now_ms)).collect()
@@ -193,13 +199,13 @@ impl Shard {
             match part {
                 Part::Tail(items) => (0, Piece::of(records(items))),
                 Part::Run(run) => {
-                    let at_ms = durable.queue.backlog().stored_at_ms(run.span().start).unwrap_or(0);
+                    let at_ms = backlog.stored_at_ms(run.span().start).unwrap_or(0);
                     let (read, run) = (self.queues.totals().segments().read_of(run), run.clone());
                     (at_ms, Piece { read, finish: Box::new(move |parts| run.items(parts).map(records)) })
                 }
             }
         });
-        std::iter::once((0, Piece::of(head.collect()))).chain(backlog)
+        std::iter::once((0, Piece::of(head.chain(front).collect()))).chain(backlog)
     }
 
     fn has_expired(&self, message: &Message) -> bool {

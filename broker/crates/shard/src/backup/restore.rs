@@ -162,7 +162,7 @@ impl Shard {
                     self.step.version,
                 );
             }
-            Record::Restriction(record) => self.restrictions.restore(&self.sessions, *record),
+            Record::Restriction(record) => self.restrictions.restore(&self.sessions, *record, self.step.version),
             Record::Will { client_id, will } => {
                 // An epoch of its own names the will, and is older than those of the client's next connections (K8).
                 self.epochs += 1;

@@ -8,9 +8,8 @@ pub(super) fn sharing(sessions: &[&Session], segments: &SegmentTable) -> Vec<boo
     let (mut shares, mut extents) = (Vec::new(), Vec::new());
     for (index, session) in sessions.iter().enumerate() {
         let queue = &session.durable.queue;
-        let mut resident = queue.items().iter().flatten().chain(queue.backlog().tail().map(|(_, queued)| queued));
-        shares.push(resident.any(|queued| queued.message.kept().is_in_several_queues()));
-        for read in queue.backlog().runs().iter().filter_map(|run| segments.read_of(run)) {
+        shares.push(queue.in_memory().any(|queued| queued.message.kept().is_in_several_queues()));
+        for read in queue.backlogs().flat_map(|backlog| backlog.runs()).filter_map(|run| segments.read_of(run)) {
             let segment = read.segment.id().number;
             extents.extend(read.ranges.iter().map(|range| ((segment, range.start), range.end, index)));
         }

@@ -12,6 +12,7 @@ use serde::{Deserialize, Serialize};
 use crate::backlog::run::Run;
 use crate::command::Effect;
 use crate::limits::{self, HEARTBEAT_DELAY_MS_MAX, HEARTBEAT_MS_MIN, HEARTBEATS_UNTIL_FORGOTTEN, OUTAGES_MAX};
+use crate::queue::Lane;
 use crate::queue::Cause;
 use crate::queue::overflow::droppable_from;
 use crate::queue_policy::Overflow;
@@ -149,7 +150,7 @@ impl Shard {
     pub(crate) fn trim_run(&mut self, client_id: ClientId) {
         if self
             .edit_queue(&client_id)
-            .is_some_and(|mut queue| queue.filter_run(0, Cause::OldSpaceRule, |_| true).is_none())
+            .is_some_and(|mut queue| queue.filter_run((Lane::Main, 0), Cause::OldSpaceRule, |_| true).is_none())
         {
             self.step.defer(Rest::Reclaim(Reclaim::TrimRun(client_id)));
         }

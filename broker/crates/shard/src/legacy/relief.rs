@@ -13,6 +13,7 @@ use crate::command::{Effect, Owner};
 use crate::legacy::Capabilities;
 use crate::legacy::short_queues;
 use crate::limits;
+use crate::queue::Lane;
 use crate::queue::overflow::droppable_from;
 use crate::queue::stored::Stored;
 use crate::queue::{Cause, Editor, Queued, SessionQueues, without_content};
@@ -267,7 +268,7 @@ fn drop_towards(queue: &mut Editor<'_>, keeps: usize) -> Option<u64> {
     if queue.queue().backlog().oldest_run().is_none_or(|run| run.amount().bytes <= excess + keeps / 32) {
         return Some(queue.drop_from_backlog(u64::MAX, CAUSE));
     }
-    queue.filter_run(0, CAUSE, |item| {
+    queue.filter_run((Lane::Main, 0), CAUSE, |item| {
         let stays = excess == 0;
         excess = excess.saturating_sub(item.size());
         stays

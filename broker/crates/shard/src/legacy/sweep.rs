@@ -64,7 +64,7 @@ impl SessionQueues {
             if session.durable.queue.len() > 0 {
                 step.work += session.durable.queue.items().len();
                 self.edit(session, step).expire();
-                earliest_ms = session.durable.queue.next_expiry_ms(has_gaps);
+                earliest_ms = session.durable.queue.next_expiry_ms(has_gaps, 0);
                 self.plan_refill(session);
                 if has_gaps
                     && session.durable.queue.backlog().runs().iter().any(|run| run.sweep_due_ms() <= step.now_ms)

@@ -80,7 +80,7 @@ impl Shard {
             None => queue_bytes
                 .max(self.queues.totals().distinct_part(self.queues.totals().protected_of(session.account()))),
         };
-        let keeps_up = self.restrictions.is_reading(session) && queue_bytes < limits::QUEUE_SHARE_BYTES_MIN;
+        let keeps_up = self.restrictions.is_reading(session) && session.durable.queue.in_line().bytes < limits::QUEUE_SHARE_BYTES_MIN;
         (bytes <= free && held_bytes + bytes <= (free - bytes) * PROTECTED_TO_FREE)
             || (keeps_up && self.has_own_reserve(false))
     }

@@ -8,12 +8,19 @@
 
 use serde::{Deserialize, Serialize};
 
+use crate::command::Skip;
+
 /// Why a message leaves a queue, or does not enter one although no publisher will send it again.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Cause {
-    /// Its receiver has acknowledged it. For a session, the log has the same [`Ack`](crate::Ack) if the client has answered with an
-    /// error, and if the broker has passed over a message that had expired or was too large for the client.
+    /// Its receiver has acknowledged it. Before cluster version 9, the log has the same [`Ack`](crate::Ack) for each [`Skip`].
     Acknowledged,
+    /// The client of a session has answered with an error.
+    RefusedByClient,
+    /// It is too large for the client of a session, or has characters that must not be sent.
+    Unsendable,
+    /// The client of a session has got it by a subscription at QoS 0, without an acknowledgement.
+    SentAtMostOnce,
     /// A reader of a group without a dead-letter queue has refused it.
     Rejected,
     /// It goes to the dead-letter queue of its group: it was refused, has failed too often, or an administrator has rejected it.
@@ -33,14 +40,29 @@ pub(crate) enum Cause {
     SessionEnded,
     /// It is for a shared subscription that has no member left.
     NoMember,
-    /// Its client may not read it, and it need not wait for the right.
+    /// Its client may not read it, and has unsubscribed. In cluster version 8, it may also have held up a readable one.
     Withheld,
+    /// Its client may no longer read its topic, and the grace period is over or the store is half full.
+    NotCollected,
     /// An administrator has dropped it, purged its queue, moved its group past it, or deleted that queue or group.
     Administrator,
     /// It is only the [stub](super::removal) of a message that an administrator has dropped before.
     Stub,
     /// A rule or an order of a cluster version before 9 has dropped it for lack of space.
     OldSpaceRule,
+}
+
+impl From<Skip> for Cause {
+    fn from(skip: Skip) -> Cause {
+        match skip {
+            Skip::Expired => Cause::Expired,
+            Skip::Refused => Cause::RefusedByClient,
+            Skip::Unsendable => Cause::Unsendable,
+            Skip::Denied => Cause::Withheld,
+            Skip::PassedOn => Cause::Moved,
+            Skip::Duplicate => Cause::SentAtMostOnce,
+        }
+    }
 }
 
 /// The counters of the holder in which a message ends.
@@ -70,6 +92,7 @@ pub(crate) struct Ends {
     full: u64,
     expired: u64,
     withheld: u64,
+    missed: u64,
     without_member: u64,
 }
 
@@ -83,6 +106,8 @@ impl Ends {
             }
             Cause::Expired => Some(&mut self.expired),
             Cause::Withheld => Some(&mut self.withheld),
+            Cause::NotCollected => Some(&mut self.missed),
+            Cause::RefusedByClient | Cause::Unsendable | Cause::SentAtMostOnce => None,
             Cause::NoMember => Some(&mut self.without_member),
             Cause::Acknowledged | Cause::Rejected | Cause::DeadLettered | Cause::Moved | Cause::ExpiredInLease => None,
             Cause::SessionEnded | Cause::Administrator | Cause::Stub => None,
@@ -115,6 +140,10 @@ impl Ends {
 
     pub(crate) fn withheld(&self) -> u64 {
         self.withheld
+    }
+
+    pub(crate) fn missed(&self) -> u64 {
+        self.missed
     }
 
     pub(crate) fn without_member(&self) -> u64 {

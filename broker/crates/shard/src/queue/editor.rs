@@ -4,7 +4,7 @@ use crate::backlog::run::Item;
 use crate::backlog::{Backlog, Part};
 use crate::command::Ack;
 use crate::queue::overflow::droppable_from;
-use crate::queue::{Account, Cause, Queue, QueueTotals, Queued, SessionQueues, Tally};
+use crate::queue::{Account, Cause, Lane, Queue, QueueTotals, Queued, SessionQueues, Tally};
 use crate::session::Session;
 use crate::steps::Step;
 
@@ -35,10 +35,30 @@ impl Editor<'_> {
     pub(crate) fn acknowledge(&mut self, acks: Vec<Ack>) -> usize {
         let bytes_before = self.queues.totals.bytes;
         for ack in acks {
-            self.settle(ack, Cause::Acknowledged);
+            match ack {
+                Ack::Skipped(_, skip) => _ = self.settle(ack, skip.into()),
+                Ack::Lapsed(number) => self.lapse(number),
+                _ => _ = self.settle(ack, Cause::Acknowledged),
+            }
         }
         self.queues.plan_refill(self.session);
         bytes_before - self.queues.totals.bytes
+    }
+
+    /// A connection that has ended reports what it has sent. Those messages no longer expire ([MQTT-4.4.0-1]).
+    pub(crate) fn confirm_sent(&mut self, sent_to: u64) {
+        let (sent_to, queue) = (sent_to.min(self.session.durable.sent_to), self.queue());
+        if self.step.version.has_exact_expiry() && sent_to >= queue.first().max(queue.confirmed_to) {
+            self.session.durable.queue.confirmed_to = sent_to;
+        }
+    }
+
+    /// See [`Ack::Lapsed`].
+    fn lapse(&mut self, number: u64) {
+        if let Some(queued) = self.queue().get(number).filter(|queued| !queued.received).cloned() {
+            self.replace(number, queued.into_stub(&self.step.spill_buffer));
+            self.end(Cause::Expired, 1);
+        }
     }
 
     /// Applies an acknowledgement, which the shard may give in place of the client. Returns the message if it leaves.
@@ -74,25 +94,27 @@ impl Editor<'_> {
 
     /// The same in the backlog alone.
     pub(crate) fn drop_from_backlog(&mut self, count: u64, cause: Cause) -> u64 {
-        self.shorten_backlog(cause, |backlog, totals, account| backlog.drop_some(count, totals, account))
+        self.drop_from(Lane::Main, count, cause)
+    }
+
+    pub(super) fn drop_from(&mut self, lane: Lane, count: u64, cause: Cause) -> u64 {
+        self.shorten(lane, cause, |backlog, totals, account| backlog.drop_some(count, totals, account))
     }
 
     /// Drops the messages of the run with this index that do not stay, and returns their number. `None` if the replica has to supply
     /// the run first.
-    pub(crate) fn filter_run(&mut self, index: usize, cause: Cause, stays: impl FnMut(&Item) -> bool) -> Option<u64> {
-        let Some(run) = self.session.durable.queue.backlog.runs().get(index) else { return Some(0) };
+    pub(crate) fn filter_run(&mut self, (lane, index): (Lane, usize), cause: Cause, stays: impl FnMut(&Item) -> bool) -> Option<u64> {
+        let Some(run) = self.session.durable.queue.lane(lane).runs().get(index) else { return Some(0) };
         let mut items = self.step.segment_io.read(Part::Run(run), self.queues.totals.segments())?;
         self.step.work += items.len();
         items.retain(stays);
-        Some(
-            self.shorten_backlog(cause, |backlog, totals, account| backlog.keep_in_run(index, &items, totals, account)),
-        )
+        Some(self.shorten(lane, cause, |backlog, totals, account| backlog.keep_in_run(index, &items, totals, account)))
     }
 
     /// Removes the expired messages, and returns their number: once a second at most, since that goes through the whole queue.
     pub(crate) fn expire(&mut self) -> u64 {
         let (from, sent_to, now_ms) = (droppable_from(self.session), self.session.durable.sent_to, self.step.now_ms);
-        let swept_ms = self.queue().swept_ms();
+        let (from, swept_ms) = (from.max(self.queue().confirmed_to + 1), self.queue().swept_ms());
         let of_head = self.session.durable.queue.take_expired(from, sent_to, now_ms, &mut self.step.work);
         of_head.iter().for_each(|queued| self.leave(queued, Cause::Expired));
         if self.queue().swept_ms() == swept_ms {
@@ -100,7 +122,8 @@ impl Editor<'_> {
         }
         self.step.work += self.queue().backlog.work();
         of_head.len() as u64
-            + self.shorten_backlog(Cause::Expired, |backlog, totals, account| {
+            + self.expire_aside()
+            + self.shorten(Lane::Main, Cause::Expired, |backlog, totals, account| {
                 backlog.drop_expired(now_ms, totals, account)
             })
     }
@@ -121,7 +144,11 @@ impl Editor<'_> {
     pub(crate) fn disconnect(&mut self) {
         if let Some(queue) = self.session.durable.if_any().and_then(|durable| durable.queue.if_any()) {
             queue.shrink();
+            if queue.aside().is_empty() && let Some(extras) = queue.extras.if_any() {
+                extras.aside = Default::default();
+            }
         }
+        self.plan_sweep_of_head();
         self.queues.postponements.remove(&self.session.client_id);
         self.queues.plan_refill(self.session);
     }
@@ -130,17 +157,19 @@ impl Editor<'_> {
     #[inline]
     pub(super) fn leave(&mut self, queued: &Queued, cause: Cause) {
         self.queues.totals.subtract(self.session.account(), queued);
-        self.end(cause, 1);
+        let has_ended = matches!(cause, Cause::Acknowledged | Cause::Expired) && queued.is_stub();
+        self.end(if has_ended { Cause::Stub } else { cause }, 1);
     }
 
     /// `drop` returns the number of the messages that it has dropped.
-    pub(super) fn shorten_backlog(
+    pub(super) fn shorten(
         &mut self,
+        lane: Lane,
         cause: Cause,
         drop: impl FnOnce(&mut Backlog, &mut QueueTotals, Account<'_>) -> u64,
     ) -> u64 {
         let (queue, account) = self.session.queue_and_account();
-        let dropped = queue.backlog.if_any().map_or(0, |backlog| drop(backlog, &mut self.queues.totals, account));
+        let dropped = queue.lane_mut(lane).map_or(0, |backlog| drop(backlog, &mut self.queues.totals, account));
         self.end(cause, dropped);
         dropped
     }

@@ -38,7 +38,7 @@ impl LongQueue {
 }
 
 impl Shard {
-    /// The queue of a session, if it is long, its client is connected, and no missing right holds it up.
+    /// The queue of a session, if it is long, its client is connected, and no missing right holds it up. What is set aside does not count.
     pub fn long_queue(&self, client_id: &str) -> Option<LongQueue> {
         let session = self.sessions.get(client_id).filter(|session| self.restrictions.is_reading(session))?;
         let (queue, limits) = (&session.durable.queue, self.queues.policy().limits(session.class));
@@ -63,10 +63,10 @@ impl Shard {
         };
         let of_quota = self.safe_quota_bytes(client_id, limits.overflow).unwrap_or(UNLIMITED);
         let bytes_max = limits.bytes_max.min(room as u64).min(of_quota);
-        let (messages, bytes) = (queue.len() as u64, queue.bytes() as u64);
+        let (messages, bytes) = (queue.in_line().items as u64, queue.in_line().bytes as u64);
         let is_large = bytes > bytes_max / 2;
         (is_large || messages > messages_max / 2).then(|| LongQueue {
-            message_bytes: is_large.then(|| queue.bytes() / queue.len().max(1)),
+            message_bytes: is_large.then(|| (bytes / messages.max(1)) as usize),
             is_nearly_full: messages > messages_max / 4 * 3 || bytes > bytes_max / 4 * 3,
             room: messages_max
                 .saturating_sub(messages)

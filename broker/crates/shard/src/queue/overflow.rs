@@ -22,17 +22,23 @@ impl QueueLimits {
         QueueLimits { messages_max, bytes_max: self.bytes_max.saturating_add(limits::QUEUE_RESERVE_BYTES), ..self }
     }
 
+    /// Whether a queue has no room for a readable message of this size. Those that are set aside must not hold that up.
     pub(crate) fn is_full(&self, session: &Session, bytes: usize) -> bool {
+        self.is_full_for(session, bytes, false)
+    }
+
+    fn is_full_for(&self, session: &Session, bytes: usize, is_withheld: bool) -> bool {
         let queue = &session.durable.queue;
-        if (queue.bytes() + bytes) as u64 > self.bytes_max {
+        let counted = if is_withheld { queue.amount() } else { queue.in_line() };
+        if (counted.bytes + bytes) as u64 > self.bytes_max {
             return true;
         }
-        if (queue.len() as u64) < self.messages_max {
+        if (counted.items as u64) < self.messages_max {
             return false;
         }
         let stays = self.overflow == Overflow::DropOldest && session.holder.is_some();
         let in_flight = if stays { queue.count_below(session.send_bound()) } else { 0 };
-        (queue.len() - in_flight) as u64 >= self.messages_max
+        (counted.items - in_flight) as u64 >= self.messages_max
     }
 
     /// Whether a new message needs no space, because these limits drop it, or shorten a queue that is beyond them.
@@ -52,20 +58,20 @@ pub(crate) fn droppable_from(session: &Session) -> u64 {
 
 impl Editor<'_> {
     /// Whether a limit of its own has the queue refuse a message of this size, even without its expired messages.
-    pub(crate) fn refuses_at_limit(&mut self, bytes: usize) -> bool {
+    pub(crate) fn refuses_at_limit(&mut self, bytes: usize, is_withheld: bool) -> bool {
         let policy = self.queues.policy.limits(self.session.class);
-        if policy.overflow != Overflow::Refuse || !policy.is_full(self.session, bytes) {
+        if policy.overflow != Overflow::Refuse || !policy.is_full_for(self.session, bytes, is_withheld) {
             return false;
         }
         self.expire();
-        policy.is_full(self.session, bytes)
+        policy.is_full_for(self.session, bytes, is_withheld)
     }
 
     /// Adds a message. If the queue is at a limit of its own, counts the message and returns the queue's policy.
     #[inline]
     pub(crate) fn offer(
         &mut self,
-        queued: Queued,
+        (queued, is_withheld): (Queued, bool),
         assurance: Assurance,
         (room, head_bytes_max): (Option<Room>, usize),
         effects: &mut Vec<Effect>,
@@ -78,14 +84,14 @@ impl Editor<'_> {
             && !may_exceed_limits(version, policy.overflow, &queued);
         let has_room = |session: &Session, totals: &QueueTotals| {
             let is_within_reserve = || {
-                may_exceed_limits(version, policy.overflow, &queued) && !policy.with_reserve().is_full(session, bytes)
+                may_exceed_limits(version, policy.overflow, &queued) && !policy.with_reserve().is_full_for(session, bytes, is_withheld)
             };
             let is_promised = keeps_published && assurance == Assurance::Promised;
-            (!policy.is_full(session, bytes) || is_within_reserve() || is_promised)
+            (!policy.is_full_for(session, bytes, is_withheld) || is_within_reserve() || is_promised)
                 && policy.is_within_share(session, bytes, totals, room)
         };
         if !has_room(self.session, &self.queues.totals) {
-            let has_dropped = self.make_room(policy, bytes);
+            let has_dropped = self.make_room(policy, bytes, is_withheld);
             let fits = has_room(self.session, &self.queues.totals);
             effects.extend((has_dropped || !fits).then(|| Effect::Overflowed(self.session.client_id.clone())));
             if !fits {
@@ -93,7 +99,10 @@ impl Editor<'_> {
                 return Err(policy.overflow);
             }
         }
-        self.push(queued, self.step.now_ms, head_bytes_max);
+        match is_withheld {
+            true => self.push_withheld(queued, head_bytes_max),
+            false => self.push(queued, self.step.now_ms, head_bytes_max),
+        }
         Ok(())
     }
 
@@ -105,7 +114,7 @@ impl Editor<'_> {
         placement: Placement,
         (room, head_bytes_max): (Option<Room>, usize),
     ) -> Option<Stored> {
-        let (policy, amount) = (self.queues.policy.limits(self.session.class), self.queue().amount());
+        let (policy, amount) = (self.queues.policy.limits(self.session.class), self.queue().in_line());
         if !self.step.version.has_shared_copies()
             || amount.items as u64 >= policy.messages_max
             || (amount.bytes + queued.size()) as u64 > policy.bytes_max
@@ -119,14 +128,15 @@ impl Editor<'_> {
     }
 
     /// Removes the expired messages, and the oldest if the policy says so, for a new one of this size. True if it has dropped any.
-    fn make_room(&mut self, policy: QueueLimits, bytes: usize) -> bool {
+    fn make_room(&mut self, policy: QueueLimits, bytes: usize, is_withheld: bool) -> bool {
         let (from, mut has_dropped) = (droppable_from(self.session), false);
         self.expire();
-        while policy.is_full(self.session, bytes) && policy.overflow == Overflow::DropOldest {
+        while policy.is_full_for(self.session, bytes, is_withheld) && policy.overflow == Overflow::DropOldest {
             let span = self.queue().next() - self.queue().first();
             // If the oldest messages stay in flight for long, dropping those behind them leaves gaps.
             let gaps = span >= policy.messages_max.saturating_add(limits::SESSION_SPAN_MAX);
-            if gaps || bytes as u64 > policy.bytes_max || self.drop_oldest(from, 1, Cause::OwnLimit) == 0 {
+            let mut drop = || if is_withheld { self.drop_oldest_aside() } else { !gaps && self.drop_oldest(from, 1, Cause::OwnLimit) > 0 };
+            if bytes as u64 > policy.bytes_max || !drop() {
                 break;
             }
             has_dropped = true;

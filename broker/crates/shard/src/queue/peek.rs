@@ -9,12 +9,13 @@ use mqtt_model::message::{EncodedMessage, Message};
 use mqtt_model::queue_segment::SegmentRead;
 use serde::{Deserialize, Serialize};
 
-use crate::backlog::Part;
+use crate::backlog::{Backlog, Part};
 use crate::backlog::run::{Item, Run};
 use crate::limits;
 use crate::message_queue::Start;
-use crate::queue::SessionQueues;
+use crate::queue::{Lane, Queued, SessionQueues};
 use crate::session::Session;
+use crate::steps::Step;
 
 /// Bytes of a payload that count for its message's fingerprint.
 const FINGERPRINT_PAYLOAD_BYTES: usize = 256;
@@ -24,7 +25,7 @@ const FINGERPRINT_PAYLOAD_BYTES: usize = 256;
 pub enum QueuePlace {
     /// In the head, under this queue number.
     Head(u64),
-    /// In the backlog, at this offset.
+    /// In the backlog at this offset, or set aside at this place.
     Backlog(u64),
 }
 
@@ -100,7 +101,7 @@ pub struct PeekedMessage {
     pub message: Message,
     /// When it was stored, by the shard's clock, to two seconds.
     pub stored_at_ms: u64,
-    /// It may have been sent, and is not acknowledged.
+    /// It may have been sent and is not acknowledged, so it would be sent again whatever its expiry.
     pub in_flight: bool,
 }
 
@@ -122,6 +123,23 @@ pub struct QueueRead {
 }
 
 impl QueueRead {
+    /// About as many of these messages as a run has. Each comes with whether it is in flight.
+    fn of<'q>(messages: impl Iterator<Item = (QueuePlace, &'q Queued, bool)>) -> QueueRead {
+        let (mut found, mut bytes) = (Vec::new(), 0);
+        for (place, queued, in_flight) in messages.filter(|(_, queued, _)| !queued.is_stub()) {
+            found.push(PeekedMessage::of(place, &Item::of(0, queued, queued.message.stored_at_ms()), in_flight));
+            bytes += queued.size();
+            if bytes >= limits::RUN_BYTES_MAX {
+                break;
+            }
+        }
+        QueueRead { found, run: None }
+    }
+
+    fn is_empty(&self) -> bool {
+        self.found.is_empty() && self.run.is_none()
+    }
+
     /// The read whose result [`QueueRead::finish`] needs, if any.
     pub fn needs(&self) -> Option<&SegmentRead> {
         self.run.as_ref().map(|(_, read, _)| read)
@@ -141,29 +159,32 @@ fn of_backlog(items: &[Item], from: u64) -> Vec<PeekedMessage> {
 
 impl SessionQueues {
     /// See [`Shard::read_queue`](crate::Shard::read_queue).
-    pub(crate) fn read(&self, Session { durable, .. }: &Session, from: QueuePlace, sent_to: u64) -> Option<QueueRead> {
-        let (mut read, mut bytes) = (QueueRead::default(), 0);
-        let offset = match from {
-            QueuePlace::Backlog(offset) => offset,
-            QueuePlace::Head(from) => {
-                for (number, queued) in durable.queue.numbered(from).filter(|(_, queued)| !queued.is_stub()) {
-                    let item = Item::of(number, queued, queued.message.stored_at_ms());
-                    let in_flight = number <= sent_to.max(durable.sent_to);
-                    read.found.push(PeekedMessage::of(QueuePlace::Head(number), &item, in_flight));
-                    bytes += queued.size();
-                    if bytes >= limits::RUN_BYTES_MAX {
-                        break;
-                    }
-                }
-                0
-            }
+    pub(crate) fn read(&self, session: &Session, from: QueuePlace, sent_to: u64, step: &Step) -> Option<QueueRead> {
+        let (queue, surely_sent_to) = (&session.durable.queue, sent_to.max(session.surely_sent_to(step.version)));
+        let (number, offset) = match from {
+            QueuePlace::Head(number) => (number, 0),
+            QueuePlace::Backlog(offset) => (u64::MAX, offset),
         };
-        if read.found.is_empty() {
-            match durable.queue.backlog.part_from(Start::Offset(offset)) {
-                Part::Run(run) => read.run = Some((run.clone(), self.totals.segments().read_of(run)?, offset)),
-                Part::Tail(items) => read.found = of_backlog(&items, offset),
-            }
+        let head = queue.numbered(number).map(|(number, queued)| {
+            let may_be_sent = number <= session.durable.sent_to && (queued.received || queued.message.expires_at_ms() == u64::MAX);
+            (QueuePlace::Head(number), queued, number <= surely_sent_to || may_be_sent)
+        });
+        let read = QueueRead::of(head);
+        if !read.is_empty() {
+            return Some(read);
         }
-        Some(read)
+        let read = self.read_backlog(queue.lane(Lane::Main), offset)?;
+        if !read.is_empty() {
+            return Some(read);
+        }
+        let read = QueueRead::of(queue.aside().front(offset).map(|(place, held)| (QueuePlace::Backlog(place), &held.queued, false)));
+        if read.is_empty() { self.read_backlog(queue.lane(Lane::Aside), offset) } else { Some(read) }
+    }
+
+    fn read_backlog(&self, backlog: &Backlog, offset: u64) -> Option<QueueRead> {
+        Some(match backlog.part_from(Start::Offset(offset)) {
+            Part::Run(run) => QueueRead { found: Vec::new(), run: Some((run.clone(), self.totals.segments().read_of(run)?, offset)) },
+            Part::Tail(items) => QueueRead { found: of_backlog(&items, offset), run: None },
+        })
     }
 }

@@ -66,8 +66,8 @@ impl SessionQueues {
         }
         let client_id = &session.client_id;
         let (queue, policy) = (&session.durable.queue, self.policy.limits(session.class));
-        let is_long = queue.len() as u64 >= policy.messages_max / 2
-            || (queue.bytes() + message.size()) as u64 > policy.bytes_max / 2
+        let is_long = queue.in_line().items as u64 >= policy.messages_max / 2
+            || (queue.in_line().bytes + message.size()) as u64 > policy.bytes_max / 2
             || queue.backlog.amount().bytes >= limits::POSTPONED_BYTES_MAX;
         let until_ms = match self.postponements.until_ms.get(client_id) {
             Some(Some(_)) if is_long => None,

@@ -13,7 +13,8 @@ use crate::backlog::{Backlog, Part};
 use crate::command::Effect;
 use crate::legacy::Capabilities;
 use crate::limits;
-use crate::queue::{Account, Cause, Editor, QueueTotals, Queued, SessionQueues};
+use crate::queue::{Account, Cause, Editor, Lane, QueueTotals, Queued, SessionQueues};
+use crate::restrictions::Restrictions;
 use crate::session::shared_subscriptions::Strays;
 use crate::session::{Session, Sessions};
 use crate::space::Space;
@@ -45,7 +46,8 @@ impl Editor<'_> {
         let has_room = queue.head().bytes < limits::RUN_BYTES_MIN
             || (session.holder.is_some() && session.has_head_room(head_bytes_max))
             || !step.version.has_long_queues();
-        if has_room && queue.backlog.is_empty() && !queues.postponements.is_waiting(&session.client_id) {
+        let is_next = queue.backlog.is_empty() && !queue.aside().is_returning();
+        if has_room && is_next && !queues.postponements.is_waiting(&session.client_id) {
             return session.durable.queue.push(queued);
         }
         let (bytes, backlog) = (queued.size(), &mut *session.durable.queue.backlog);
@@ -81,14 +83,7 @@ impl Editor<'_> {
     fn refill(&mut self, portion_bytes: usize) {
         let (queue, account) = self.session.queue_and_account();
         let taken = take_oldest(&mut queue.backlog, portion_bytes, &mut self.queues.totals, account, self.step);
-        for queued in taken.into_iter().flatten() {
-            self.step.work += 1;
-            if queued.message.expires_at_ms() <= self.step.now_ms {
-                self.leave(&queued, Cause::Expired);
-            } else {
-                self.session.durable.queue.push(queued);
-            }
-        }
+        taken.into_iter().flatten().for_each(|queued| self.enter_head(queued));
         self.free_empty_backlog();
     }
 
@@ -110,15 +105,19 @@ impl Session {
     /// Whether the head needs messages: for the client, or for the other members of a shared subscription.
     fn wants_refill(&self, bytes_max: usize) -> bool {
         let queue = &self.durable.queue;
+        let is_returning = queue.aside().is_returning();
+        if is_returning && self.awaits_packet_id() {
+            return false;
+        }
         if self.holder.is_some() {
-            return !queue.backlog.is_empty() && self.has_head_room(bytes_max);
+            return (is_returning || !queue.backlog.is_empty()) && self.has_head_room(bytes_max);
         }
         // What may have been sent may have to stay, and the numbers behind it stay in use.
         let (head, sent) = (queue.head(), (self.durable.sent_to + 1).saturating_sub(queue.first()) as usize);
         let has_room = head.items < sent + limits::ABSENT_HEAD_ITEMS_MAX
             && head.bytes < bytes_max
             && queue.next() - queue.first() < limits::SESSION_SPAN_MAX;
-        queue.backlog.has_addressed() && has_room
+        (queue.backlog.has_addressed() || (is_returning && queue.aside().has_shared())) && has_room
     }
 
     /// The bytes that a session takes out of a run at a time, and only while its head has fewer; `None` for whole runs. They need
@@ -127,16 +126,25 @@ impl Session {
         let (queue, of_store) =
             (&self.durable.queue, (space.filling_store_bytes(version)? / PORTION_STORE_PARTS) as usize);
         let bytes = (queue.bytes() / PORTION_QUEUE_PARTS).max(of_store).max(limits::RUN_BYTES_MIN);
-        (self.holder.is_some() && queue.backlog.oldest_run().is_some()).then_some(bytes)
+        (self.holder.is_some() && queue.backlogs().any(|backlog| backlog.oldest_run().is_some())).then_some(bytes)
     }
 }
 
 impl SessionQueues {
     /// Has the head of a session refilled at the end of the entry, if it has a backlog.
     pub(crate) fn plan_refill(&mut self, session: &Session) {
-        if !session.durable.queue.backlog.is_empty() {
+        let queue = &session.durable.queue;
+        if !queue.backlog.is_empty() || queue.aside().is_returning() || queue.aside().wants_movable() {
             self.refills.insert(session.client_id.clone());
         }
+    }
+
+    /// The bytes that the head of a session takes out of a run at a time; `None` if it needs no messages now.
+    pub(crate) fn due_portion(&self, session: &Session, space: &Space, version: ClusterVersion) -> Option<usize> {
+        let portion_bytes = session.portion_bytes(space, version).unwrap_or(usize::MAX);
+        // What returns is older than the retained messages for which the backlog waits.
+        let is_postponed = self.postponements.is_waiting(&session.client_id) && !session.durable.queue.aside().is_returning();
+        (session.wants_refill(self.head_bytes_max(space, version).min(portion_bytes)) && !is_postponed).then_some(portion_bytes)
     }
 
     /// The size up to which the head of a connected client's queue is filled.
@@ -154,20 +162,20 @@ impl SessionQueues {
     /// Takes one step of the work for backlogs at the end of an entry. False if there is none.
     pub(crate) fn tend(
         &mut self,
-        sessions: &mut Sessions,
+        (sessions, restrictions): (&mut Sessions, &Restrictions),
         unassigned: &mut Strays,
         space: &Space,
         step: &mut Step,
         effects: &mut Vec<Effect>,
     ) -> bool {
         if let Some(client_id) = self.refills.first().cloned() {
-            self.refill(sessions, client_id, space, step, effects);
+            self.refill((sessions, restrictions), client_id, space, step, effects);
         } else if !self.orphans.is_empty() && unassigned.bytes() < limits::RUN_BYTES_MAX {
             self.adopt_orphans(unassigned, step, effects);
         } else if self.candidates.are_due() && self.is_worth_sealing(step.version) {
             self.seal_sessions(sessions, step);
         } else {
-            self.has_grown = false;
+            (self.has_grown, self.sorting_work) = (false, 0);
             return false;
         }
         true
@@ -175,26 +183,31 @@ impl SessionQueues {
 
     fn refill(
         &mut self,
-        sessions: &mut Sessions,
+        (sessions, restrictions): (&mut Sessions, &Restrictions),
         client_id: ClientId,
         space: &Space,
         step: &mut Step,
         effects: &mut Vec<Effect>,
     ) {
-        let portion_bytes = sessions.get(&client_id).and_then(|session| session.portion_bytes(space, step.version));
-        let portion_bytes = portion_bytes.unwrap_or(usize::MAX);
-        let bytes_max = self.head_bytes_max(space, step.version).min(portion_bytes);
-        let is_due =
-            |session: &&mut Session| session.wants_refill(bytes_max) && !self.postponements.is_waiting(&client_id);
-        let Some(session) = sessions.get_mut(&client_id).filter(is_due) else {
-            self.refills.remove(&client_id);
-            return;
-        };
-        if session.durable.queue.backlog.oldest_run().is_some_and(|run| run.expires_at_ms <= step.now_ms) {
-            self.edit(session, step).drop_from_backlog(u64::MAX, Cause::Expired);
-            return;
+        let Some(session) = sessions.get_mut(&client_id) else { return _ = self.refills.remove(&client_id) };
+        if session.durable.queue.aside().wants_movable() {
+            self.edit(session, step).fetch_movable();
+            return effects.push(Effect::Unassigned);
         }
-        self.edit(session, step).refill(portion_bytes);
+        let Some(portion_bytes) = self.due_portion(session, space, step.version) else { return _ = self.refills.remove(&client_id) };
+        let (queue, restricted) = (&session.durable.queue, restrictions.sorting(&client_id, step.version));
+        if restricted.is_some() && self.sorting_work >= limits::SORTING_WORK_MAX {
+            // The leader asks for the rest.
+            self.refills.remove(&client_id);
+        } else if queue.aside().is_returning() {
+            self.edit(session, step).return_some(restricted, portion_bytes);
+        } else if queue.backlog.oldest_run().is_some_and(|run| run.expires_at_ms <= step.now_ms) {
+            return _ = self.edit(session, step).drop_from_backlog(u64::MAX, Cause::Expired);
+        } else if let Some(restricted) = restricted {
+            self.edit(session, step).sort_oldest(restricted, portion_bytes);
+        } else {
+            self.edit(session, step).refill(portion_bytes);
+        }
         if session.holder.is_none() {
             effects.push(Effect::Unassigned);
         } else if !matches!(effects.last(), Some(Effect::Deliverable(last)) if *last == client_id) {
@@ -212,12 +225,12 @@ impl SessionQueues {
     /// The sessions for the next segment. It is freed only with its last run, so they should lose their messages at the same time.
     fn sessions_to_seal(&mut self, sessions: &Sessions) -> Vec<ClientId> {
         let tail_bytes = |client_id: &ClientId| {
-            sessions.get(client_id).map_or(0, |session| session.durable.queue.backlog.tail_bytes())
+            sessions.get(client_id).map_or(0, |session| session.durable.queue.backlogs().map(Backlog::tail_bytes).sum())
         };
         let mut selected = self.candidates.select(tail_bytes);
         let largest = selected.iter().max_by_key(|client_id| tail_bytes(client_id));
         let Some(largest) = largest.and_then(|client_id| sessions.get(client_id)) else { return Vec::new() };
-        if largest.durable.queue.backlog.deserves_own_segment() {
+        if largest.durable.queue.backlogs().any(Backlog::deserves_own_segment) {
             return vec![largest.client_id.clone()];
         }
         let protected = self.policy.protected();
@@ -233,7 +246,9 @@ impl SessionQueues {
             if let Some(session) = sessions.get_mut(&client_id) {
                 is_protected = protected.contains(session.class);
                 let (queue, account) = session.queue_and_account();
-                sealing.add(&mut queue.backlog, &mut self.totals, account);
+                for lane in [Lane::Aside, Lane::Main] {
+                    queue.lane_mut(lane).into_iter().for_each(|backlog| sealing.add(backlog, &mut self.totals, account));
+                }
                 step.work += 1;
             }
         }
@@ -250,11 +265,15 @@ impl SessionQueues {
         {
             step.work += 1;
             if let Some(session) = sessions.get_mut(client_id)
-                && session.durable.queue.backlog.tail_bytes() > 0
+                && session.durable.queue.backlogs().any(|backlog| backlog.tail_bytes() > 0)
                 && protected.contains(session.class) == is_protected
             {
                 let (queue, account) = session.queue_and_account();
-                sealing.join(&mut queue.backlog, &mut self.totals, account, &mut allowance);
+                for lane in [Lane::Aside, Lane::Main] {
+                    if let Some(backlog) = queue.lane_mut(lane).filter(|backlog| backlog.tail_bytes() > 0) {
+                        sealing.join(backlog, &mut self.totals, account, &mut allowance);
+                    }
+                }
             }
         }
     }
@@ -274,6 +293,17 @@ pub(super) fn take_oldest(
     let is_shared = run.is_shared() && step.version.has_shared_copies();
     let count = if run.amount().bytes > bytes_max { count_reaching(&items, bytes_max) } else { items.len() };
     backlog.keep_in_run(0, &items.split_off(count), totals, account);
+    Some(into_memory(items, is_shared, totals, account, step))
+}
+
+/// Messages that have left a run, which `totals` counts as in memory from now on.
+pub(super) fn into_memory(
+    items: Vec<Item>,
+    is_shared: bool,
+    totals: &mut QueueTotals,
+    account: Account<'_>,
+    step: &Step,
+) -> SmallVec<[Queued; 1]> {
     let mut taken: SmallVec<[Queued; 1]> = items.into_iter().map(|item| item.into_queued(&step.spill_buffer)).collect();
     if faults::has(Bug::RepeatSegment) {
         taken.extend(taken.clone());
@@ -284,11 +314,11 @@ pub(super) fn take_oldest(
         }
         totals.add(account, queued);
     }
-    Some(taken)
+    taken
 }
 
 /// The number of the first messages that have so many bytes together, or of all.
-fn count_reaching(items: &[Item], bytes: usize) -> usize {
+pub(super) fn count_reaching(items: &[Item], bytes: usize) -> usize {
     let mut sum = 0;
     let last = items.iter().position(|item| {
         sum += item.size();

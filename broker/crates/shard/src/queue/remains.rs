@@ -3,7 +3,7 @@
 use crate::backlog::Backlog;
 use crate::command::Effect;
 use crate::queue::refill::take_oldest;
-use crate::queue::{Account, Cause, Editor, SessionQueues};
+use crate::queue::{Account, Cause, Editor, Lane, SessionQueues};
 use crate::session::shared_subscriptions::{Strays, may_leave};
 use crate::steps::Step;
 
@@ -11,18 +11,26 @@ use crate::steps::Step;
 const HAND_ON_WORK: usize = 4;
 
 impl Editor<'_> {
-    /// Ends the first message of the head, or else the backlog. False if that was all.
+    /// Ends the first message that is in no backlog, or else the backlogs. False if that was all.
     pub(crate) fn end_next(&mut self, unassigned: &mut Strays, effects: &mut Vec<Effect>) -> bool {
-        let (number, sent_to) = (self.queue().first(), self.session.durable.sent_to);
-        let Some(is_moved) = self.queue().get(number).map(|queued| may_leave(queued, number, sent_to)) else {
-            if !self.queue().backlog.is_empty() {
+        let (queue, sent_to) = (self.queue(), self.session.durable.sent_to);
+        let (number, cause) = (queue.first(), |is_moved| if is_moved { Cause::Moved } else { Cause::SessionEnded });
+        let in_head = queue.get(number).map(|queued| may_leave(queued, number, sent_to));
+        let in_front = queue.aside().front(0).next().map(|(place, _)| (place, queue.aside().is_movable(place)));
+        let (taken, is_moved) = match (in_head, in_front) {
+            (Some(is_moved), _) => (self.take(number, cause(is_moved)), is_moved),
+            (None, Some((place, is_moved))) => (self.take_held(place, cause(is_moved)), is_moved),
+            (None, None) => {
                 let (queue, account) = self.session.queue_and_account();
-                self.queues.forget_backlog(std::mem::take(&mut *queue.backlog), account, self.step);
+                for lane in [Lane::Aside, Lane::Main] {
+                    if let Some(backlog) = queue.lane_mut(lane).filter(|backlog| !backlog.is_empty()) {
+                        self.queues.forget_backlog(std::mem::take(backlog), account, self.step);
+                    }
+                }
+                return false;
             }
-            return false;
         };
         self.step.work += 1;
-        let taken = self.take(number, if is_moved { Cause::Moved } else { Cause::SessionEnded });
         if let Some(queued) = taken.filter(|_| is_moved) {
             self.step.work += HAND_ON_WORK;
             unassigned.put(queued.message.message());

@@ -2,11 +2,12 @@
 //!
 //! The client may still answer for a message that was sent to it. Such a message leaves a *stub*: a placeholder that keeps its number,
 //! so that no other message gets its packet id or its place in the Receive Maximum. A stub is never sent; at QoS 2 its PUBREL is, or the
-//! client would take a later message with that packet id for a duplicate. Stubs are at the front of the queue.
+//! client would take a later message with that packet id for a duplicate.
 
 use mqtt_model::flow::Amount;
 use mqtt_model::identity::ClientId;
 use mqtt_model::message::QoS;
+use mqtt_model::spill_buffer::SpillBuffer;
 use serde::{Deserialize, Serialize};
 
 use crate::command::{Ack, Effect, Outcome, Refusal};
@@ -15,7 +16,7 @@ use crate::message_queue::Start;
 use crate::outbox::Requester;
 use crate::queue::peek::{QueuePlace, QueuedId};
 use crate::queue::stored::Stored;
-use crate::queue::{Cause, Editor, Queue, Queued, SessionQueues};
+use crate::queue::{Cause, Editor, Lane, Queue, Queued, SessionQueues};
 use crate::session::connections::presumed_sent;
 use crate::session::{Session, Sessions};
 use crate::steps::{Rest, Step};
@@ -47,6 +48,11 @@ impl Queued {
         self.message.expires_at_ms() == 0
     }
 
+    pub(super) fn into_stub(self, spill_buffer: &SpillBuffer) -> Queued {
+        let message = Stored::new(spill_buffer, &self.message.message().placeholder(), self.message.stored_at_ms());
+        Queued { message, received: self.qos == QoS::ExactlyOnce, ..self }
+    }
+
     /// Whether a client that returns has to get a PUBREL for it.
     fn needs_release(&self, number: u64, sent_to: u64) -> bool {
         self.qos == QoS::ExactlyOnce && number <= sent_to
@@ -54,11 +60,19 @@ impl Queued {
 }
 
 impl Queue {
-    /// Its messages without the stubs.
+    /// Its messages without those that [are over](Queue::is_over).
     pub(crate) fn waiting(&self) -> Amount {
-        let mut waiting = self.amount();
-        self.stubs(0).for_each(|(_, stub)| waiting -= stub.amount());
+        let mut waiting = self.in_line();
+        if self.may_have_expired(self.swept_ms) {
+            self.numbered(0).filter(|(number, queued)| self.is_over(*number, queued)).for_each(|(_, one)| waiting -= one.amount());
+        }
+        waiting += self.aside().waiting();
         waiting
+    }
+
+    /// Whether a message of the head only keeps its number: it is a stub, or had expired at the last sweep and will not be sent.
+    pub(super) fn is_over(&self, number: u64, queued: &Queued) -> bool {
+        queued.is_stub() || (queued.message.expires_at_ms() <= self.swept_ms && number > self.confirmed_to && !queued.received)
     }
 
     /// The stubs from a number on that need no PUBREL, up to one that does. Numbers up to `sent_to` may have been sent.
@@ -148,37 +162,57 @@ impl Editor<'_> {
         }
     }
 
-    /// Deals with one number of the head, or else with the front of the backlog. False if that was all.
+    /// Deals with one number of the head, or else with the front of the backlog, or of what is set aside. False if that was all.
     fn remove_next(&mut self, removing: &mut Removing) -> bool {
         let number = removing.number;
         if number >= self.queue().next() {
-            return !self.queue().backlog.is_empty() && self.remove_from_backlog(removing);
+            return match self.queue().backlog.is_empty() {
+                true => self.remove_from_aside(removing),
+                false => self.remove_from_backlog(Lane::Main, removing),
+            };
         }
         removing.number += 1;
         let Some(old) = self.queue().get(number).filter(|queued| !queued.is_stub()).cloned() else { return true };
         if let Removal::First(Some(id)) = removing.removal
             && !id.names(QueuePlace::Head(number), &old.message.encoded())
         {
-            return false;
+            // The administrator has not seen one that has expired.
+            return self.step.version.has_exact_expiry() && old.message.expires_at_ms() <= self.step.now_ms;
         }
-        if old.needs_release(number, removing.sent_to) || (self.session.holder.is_some() && number <= removing.sent_to)
-        {
-            let placeholder = old.message.message().placeholder();
-            let message = Stored::new(&self.step.spill_buffer, &placeholder, old.message.stored_at_ms());
-            self.replace(number, Queued { message, received: old.qos == QoS::ExactlyOnce, ..old });
+        self.drop_numbered(number, removing.sent_to);
+        removing.dropped += 1;
+        removing.removal == Removal::All
+    }
+
+    /// An administrator drops a message of the head. Those up to `sent_to` may have been sent.
+    pub(super) fn drop_numbered(&mut self, number: u64, sent_to: u64) {
+        let Some(old) = self.queue().get(number).cloned() else { return };
+        if old.needs_release(number, sent_to) || (self.session.holder.is_some() && number <= sent_to) {
+            self.replace(number, old.into_stub(&self.step.spill_buffer));
             self.end(Cause::Administrator, 1);
         } else {
             // As if acknowledged: behind a stub, the gap must not count as in flight.
             self.settle(Ack::Done(number), Cause::Administrator);
         }
-        removing.dropped += 1;
+    }
+
+    fn remove_from_aside(&mut self, removing: &mut Removing) -> bool {
+        let first = self.queue().aside().front(removing.number).find(|(_, held)| !held.queued.is_stub());
+        let Some((place, held)) = first else {
+            return !self.queue().lane(Lane::Aside).is_empty() && self.remove_from_backlog(Lane::Aside, removing);
+        };
+        if matches!(removing.removal, Removal::First(Some(id)) if !id.names(QueuePlace::Backlog(place), &held.queued.message.encoded())) {
+            return false;
+        }
+        self.drop_held(place);
+        (removing.number, removing.dropped) = (place + 1, removing.dropped + 1);
         removing.removal == Removal::All
     }
 
-    /// Drops the first message of the backlog, or for a purge its oldest run. False if that was all.
-    fn remove_from_backlog(&mut self, removing: &mut Removing) -> bool {
+    /// Drops the first message of a backlog, or for a purge its oldest run. False if that was all.
+    fn remove_from_backlog(&mut self, lane: Lane, removing: &mut Removing) -> bool {
         if let Removal::First(Some(id)) = removing.removal {
-            let backlog = &self.session.durable.queue.backlog;
+            let backlog = self.session.durable.queue.lane(lane);
             let part = backlog.part_from(Start::Offset(backlog.first()));
             // The step ends here until the replica has supplied the run.
             let Some(items) = self.step.segment_io.read(part, self.queues.totals.segments()) else { return true };
@@ -187,7 +221,7 @@ impl Editor<'_> {
             }
         }
         let is_purge = removing.removal == Removal::All;
-        removing.dropped += self.drop_from_backlog(if is_purge { u64::MAX } else { 1 }, Cause::Administrator);
+        removing.dropped += self.drop_from(lane, if is_purge { u64::MAX } else { 1 }, Cause::Administrator);
         is_purge
     }
 }

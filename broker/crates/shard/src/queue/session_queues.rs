@@ -15,6 +15,7 @@ use crate::backlog::compaction::Compaction;
 use crate::backlog::sealing::Candidates;
 use crate::backlog::segments::Moves;
 use crate::legacy::Capabilities;
+use crate::queue::aside::Aside;
 use crate::queue::postponement::Postponements;
 use crate::queue::stored::Stored;
 use crate::queue::sweep::Sweeps;
@@ -37,6 +38,8 @@ pub(crate) struct SessionQueues {
     pub(super) refills: BTreeSet<ClientId>,
     /// A tail has got a message. False between two entries.
     pub(super) has_grown: bool,
+    /// The part of [`limits::SORTING_WORK_MAX`](crate::limits::SORTING_WORK_MAX) that is spent. 0 between two entries.
+    pub(super) sorting_work: usize,
     /// Backlogs of deleted sessions with messages of shared subscriptions, which other members are still to get.
     pub(super) orphans: VecDeque<Backlog>,
     /// Sessions whose backlogs wait for retained messages.
@@ -164,6 +167,11 @@ impl SessionQueues {
         *session.durable.queue.backlog = backlog;
     }
 
+    pub(crate) fn restore_extras(&mut self, session: &mut Session, confirmed_to: u64, aside: Option<Aside>) {
+        session.durable.queue.confirmed_to = confirmed_to;
+        aside.into_iter().for_each(|aside| *session.durable.queue.aside_mut() = aside);
+    }
+
     /// Takes the moves of compactions, and the messages that readers share.
     pub(crate) fn restore_copies(&mut self, moves: Moves, interned: Vec<Stored>) {
         self.totals.add_moves(moves);
@@ -186,8 +194,8 @@ impl SessionQueues {
 
     pub(crate) fn count_restored(&mut self, session: &Session) {
         let queue = &session.durable.queue;
-        queue.items().iter().flatten().for_each(|queued| self.totals.add(session.account(), queued));
-        queue.backlog.count(&mut self.totals, session.account());
+        queue.outside_backlogs().for_each(|queued| self.totals.add(session.account(), queued));
+        queue.backlogs().for_each(|backlog| backlog.count(&mut self.totals, session.account()));
     }
 
     /// For the shard that a snapshot replaces: the client id of each planned sweep, which is freed as it is taken.

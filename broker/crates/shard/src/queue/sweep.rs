@@ -1,5 +1,5 @@
-//! Removes expired messages from the queues of a shard that is filling up, so that they take no room from other sessions. A queue that
-//! gets no further message would keep them until its client returns.
+//! Removes expired messages from the queues of a shard, so that they are counted, and take no room. A queue that gets no further message
+//! would keep them until its client returns.
 //!
 //! A queue with messages that expire has a time for its next sweep. Each [`Command::Tick`](crate::Command::Tick) sweeps a batch of those
 //! that are due, so other commands come in between when a command to a whole fleet expires.
@@ -9,10 +9,11 @@ use std::mem;
 
 use mqtt_model::identity::ClientId;
 
+use crate::backlog::Backlog;
 use crate::backlog::run::Run;
 use crate::legacy::Capabilities;
 use crate::limits;
-use crate::queue::{Cause, Editor, Queue, SessionQueues};
+use crate::queue::{Cause, Editor, Lane, Queue, SessionQueues};
 use crate::session::{Session, SessionPlace, Sessions};
 use crate::steps::{Rest, Step};
 
@@ -64,16 +65,17 @@ impl Sweeps {
 }
 
 impl Queue {
-    /// When a sweep will find something to remove; `u64::MAX` for never. It reads the whole head.
-    pub(crate) fn next_expiry_ms(&self, with_runs: bool) -> u64 {
-        let of_head = self.items().iter().flatten().map(|queued| queued.message.expires_at_ms());
-        let of_runs = self.backlog.runs().iter().filter(|_| with_runs).map(Run::sweep_due_ms);
-        of_head.chain(of_runs).fold(self.backlog.next_expiry_ms(), u64::min)
+    /// When a sweep will find something to remove; `u64::MAX` for never. It reads the whole head, and ignores what expires before `from_ms` there.
+    pub(crate) fn next_expiry_ms(&self, with_runs: bool, from_ms: u64) -> u64 {
+        let of_head = self.items().iter().flatten().map(|queued| queued.message.expires_at_ms()).filter(|at_ms| *at_ms >= from_ms);
+        let of_front = self.aside().droppable().map(|(_, queued)| queued.message.expires_at_ms());
+        let of_runs = self.backlogs().flat_map(Backlog::runs).filter(|_| with_runs).map(Run::sweep_due_ms);
+        of_head.chain(of_front).chain(of_runs).chain(self.backlogs().map(Backlog::next_expiry_ms)).fold(u64::MAX, u64::min)
     }
 
     /// The cost of a sweep, without the runs that it reads.
-    fn swept_items(&self) -> usize {
-        self.items().len() + self.backlog.work()
+    pub(crate) fn swept_items(&self) -> usize {
+        self.items().len() + self.aside().front_len() + self.backlogs().map(Backlog::work).sum::<usize>()
     }
 }
 
@@ -156,24 +158,36 @@ impl SessionQueues {
 impl Editor<'_> {
     /// Removes the expired messages from the first run that has many.
     pub(crate) fn sweep_run(&mut self) -> RunSweep {
-        let (backlog, now_ms) = (&self.session.durable.queue.backlog, self.step.now_ms);
-        self.step.work += backlog.work();
-        let due = backlog.runs().iter().enumerate().find(|(_, run)| run.sweep_due_ms() <= now_ms);
-        let Some((index, run)) = due else { return RunSweep::NoneDue };
+        let (queue, now_ms) = (&self.session.durable.queue, self.step.now_ms);
+        self.step.work += queue.backlogs().map(Backlog::work).sum::<usize>();
+        let runs_of = |lane| queue.lane(lane).runs().iter().enumerate().map(move |(index, run)| (lane, index, run));
+        let due = runs_of(Lane::Main).chain(runs_of(Lane::Aside)).find(|(.., run)| run.sweep_due_ms() <= now_ms);
+        let Some((lane, index, run)) = due else { return RunSweep::NoneDue };
         if run.expires_at_ms <= now_ms {
-            self.shorten_backlog(Cause::Expired, |backlog, totals, account| {
+            self.shorten(lane, Cause::Expired, |backlog, totals, account| {
                 backlog.keep_in_run(index, &[], totals, account)
             });
-        } else if self.filter_run(index, Cause::Expired, |item| item.expires_at_ms() > now_ms).is_none() {
+        } else if self.filter_run((lane, index), Cause::Expired, |item| item.expires_at_ms() > now_ms).is_none() {
             return RunSweep::Awaited;
         }
         RunSweep::Swept
     }
 
+    /// The client has left, so the expired messages that the leader might have sent to it can be swept.
+    pub(super) fn plan_sweep_of_head(&mut self) {
+        let (queue, now_ms) = (self.queue(), self.step.now_ms);
+        let has_expired = || queue.items().iter().flatten().any(|queued| queued.message.expires_at_ms() <= now_ms);
+        if self.step.version.has_exact_expiry() && queue.may_have_expired(now_ms) && has_expired() {
+            self.queues.sweeps.plan(self.session, now_ms);
+        }
+    }
+
     /// Replaces the sweep that the queue has just had. Returns its [`Queue::swept_items`].
     fn plan_next_sweep(&mut self) -> usize {
         self.queues.sweeps.cancel(self.session);
-        let expires_at_ms = self.queue().next_expiry_ms(true);
+        // What the sweep has left in the head stays until the client acknowledges it or leaves.
+        let from_ms = if self.step.version.has_exact_expiry() { self.queue().swept_ms() + 1 } else { 0 };
+        let expires_at_ms = self.queue().next_expiry_ms(true, from_ms);
         self.queues.sweeps.plan(self.session, expires_at_ms);
         self.session.durable.queue.shrink();
         self.queue().swept_items()

@@ -124,9 +124,9 @@ impl QueueTotals {
         let mut work = 0;
         self.add_protected(account, queue.amount());
         self.quotas.enter(account, |ledger| {
-            queue.items().iter().flatten().for_each(|queued| ledger.hold(queued));
-            ledger.hold_backlog(&queue.backlog);
-            work = queue.items().len() + queue.backlog.work();
+            queue.outside_backlogs().for_each(|queued| ledger.hold(queued));
+            queue.backlogs().for_each(|backlog| ledger.hold_backlog(backlog));
+            work = queue.swept_items();
         });
         work
     }

@@ -148,7 +148,7 @@ fn find_shortage(shard: &Shard, refuser: Refuser<'_>, encoded: &EncodedMessage) 
             let mut receivers = Receivers::after(None, &message, &shard.matching, &mut 0);
             let some = std::iter::from_fn(|| receivers.next(&shard.matching, &mut 0)).take(BROADCAST_BATCH);
             some.map(|receiver| receiver.client_id)
-                .filter(|id| shard.restrictions.collects_topic(&shard.sessions, id, message.topic))
+                .filter(|id| shard.intake_of(id, &message).is_stored())
                 .find_map(of_session)
         }
     }

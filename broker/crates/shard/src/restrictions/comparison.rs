@@ -9,7 +9,7 @@ use mqtt_model::read_rules::RuleList;
 const OTHER_LEVEL: &str = "\0";
 
 /// The bytes of rules that the comparisons of one report may still read.
-pub(super) struct Budget(pub usize);
+pub(crate) struct Budget(pub usize);
 
 impl Budget {
     /// `None` if there are not so many left.
@@ -21,7 +21,7 @@ impl Budget {
 }
 
 /// Whether `earlier` allows a topic that `later` does not. It is also true if the budget runs out, since a suspension loses nothing.
-pub(super) fn is_narrowed(earlier: &RuleList, later: &RuleList, budget: &mut Budget) -> bool {
+pub(crate) fn is_narrowed(earlier: &RuleList, later: &RuleList, budget: &mut Budget) -> bool {
     earlier != later && find_lost_topic(earlier, later, budget).unwrap_or(true)
 }
 

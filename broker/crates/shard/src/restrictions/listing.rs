@@ -7,7 +7,7 @@ use mqtt_model::identity::ClientId;
 use serde::{Deserialize, Serialize};
 
 use super::RestrictedSubscription;
-use super::withholding::may_lose_withheld;
+use super::withholding::{is_collecting, restricted_session};
 use crate::state_machine::Shard;
 
 /// A stored subscription whose client may read less of it than before.
@@ -23,14 +23,20 @@ pub struct SuspendedSubscription {
     pub why: Arc<str>,
     /// The client may still read some of its topics.
     pub is_partial: bool,
-    /// The client is connected. The grace period ends a suspension only then.
+    /// The client is connected.
     pub is_connected: bool,
     /// When the suspension began, by the shard's clock.
     pub since_ms: u64,
-    /// When the grace period is over; `None` with `overflow: refuse`.
+    /// When the grace period of its last narrowing is over; `None` only from a node of release 0.7.
     pub ends_at_ms: Option<u64>,
     /// All messages in the queue of the session.
     pub queued_messages: u64,
+    /// Those of them that are set aside.
+    #[serde(default)]
+    pub withheld_messages: u64,
+    /// It collects no further messages of the topics that it has lost.
+    #[serde(default)]
+    pub has_stopped: bool,
 }
 
 /// The suspended subscriptions of up to `count` sessions after a client id, and the last of these if more sessions follow.
@@ -38,23 +44,21 @@ pub fn suspended_subscriptions(
     shard: &Shard,
     after: Option<&str>,
     count: usize,
+    now_ms: u64,
 ) -> (Vec<SuspendedSubscription>, Option<ClientId>) {
     let from = after.map_or(Bound::Unbounded, Bound::Excluded);
     let mut following = shard.restrictions.suspended.range::<str, _>((from, Bound::Unbounded));
     let batch = Vec::from_iter(following.by_ref().take(count));
-    let found = batch.iter().flat_map(|client_id| suspended_subscriptions_of(shard, client_id)).collect();
+    let found = batch.iter().flat_map(|client_id| suspended_subscriptions_of(shard, client_id, now_ms)).collect();
     (found, batch.last().filter(|_| following.next().is_some()).map(|last| ClientId::clone(last)))
 }
 
 /// The suspended subscriptions of one session.
-pub fn suspended_subscriptions_of(shard: &Shard, client_id: &str) -> Vec<SuspendedSubscription> {
-    let Some((restricted, session)) = shard.restrictions.by_client.get(client_id).zip(shard.sessions.get(client_id))
-    else {
-        return Vec::new();
-    };
-    let may_end = may_lose_withheld(session, &shard.queues);
+pub fn suspended_subscriptions_of(shard: &Shard, client_id: &str, now_ms: u64) -> Vec<SuspendedSubscription> {
+    let Some((session, restricted)) = restricted_session(shard, client_id) else { return Vec::new() };
+    let (queued, withheld) = (session.durable.queue.waiting(), session.durable.queue.aside().waiting());
     let describe = |(filter, subscription): (&Arc<str>, &RestrictedSubscription)| {
-        let since_ms = subscription.suspension.as_ref()?.since_ms;
+        let (since_ms, last_ms) = (subscription.suspensions.first()?.since_ms, subscription.suspensions.last()?.since_ms);
         Some(SuspendedSubscription {
             client_id: session.client_id.clone(),
             user: session.user().cloned(),
@@ -63,8 +67,10 @@ pub fn suspended_subscriptions_of(shard: &Shard, client_id: &str) -> Vec<Suspend
             is_partial: !subscription.restriction.reads.is_empty(),
             is_connected: session.holder.is_some(),
             since_ms,
-            ends_at_ms: may_end.then(|| since_ms.saturating_add(restricted.grace_ms)),
-            queued_messages: session.durable.queue.waiting().items as u64,
+            ends_at_ms: Some(last_ms.saturating_add(restricted.grace_ms)),
+            queued_messages: queued.items as u64,
+            withheld_messages: withheld.items as u64,
+            has_stopped: shard.step.version.has_set_aside_messages() && !is_collecting(shard, session, restricted, last_ms, now_ms),
         })
     };
     restricted.subscriptions.iter().filter_map(describe).collect()
@@ -73,6 +79,11 @@ pub fn suspended_subscriptions_of(shard: &Shard, client_id: &str) -> Vec<Suspend
 /// The number of sessions with a suspended subscription.
 pub fn sessions_with_suspensions(shard: &Shard) -> usize {
     shard.restrictions.suspended.len()
+}
+
+/// The number of messages that suspended subscriptions have not collected, since this replica started.
+pub fn missed_messages(shard: &Shard) -> u64 {
+    shard.queues.totals().ends.missed()
 }
 
 /// The number of withheld messages that were dropped since this replica started.

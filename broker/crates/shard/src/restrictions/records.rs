@@ -2,9 +2,12 @@
 
 use std::io;
 
+use mqtt_model::cluster_version::ClusterVersion;
 use mqtt_model::encoding::Chunks;
 use mqtt_model::identity::ClientId;
+use mqtt_model::shared_subscription::shared_filter;
 
+use super::reports::whole;
 use super::{Restricted, RestrictedSubscription, Restrictions};
 use crate::backup::{Record, RestrictionRecord};
 use crate::session::Sessions;
@@ -14,21 +17,25 @@ use crate::snapshot::cow_map::MapDraft;
 /// The part of [`Restrictions`] that is written to a snapshot so far.
 pub(crate) struct RestrictionsDraft {
     inherited_below: u64,
+    is_half_full: bool,
     by_client: MapDraft<ClientId, Restricted>,
 }
 
 impl RestrictionsDraft {
     /// Appends the restrictions to a snapshot, once all are written.
-    pub(crate) fn append_to(self, snapshot: &mut Chunks) {
+    pub(crate) fn append_to(self, snapshot: &mut Chunks, version: ClusterVersion) {
         snapshot.push(&self.inherited_below);
         self.by_client.append_to(snapshot);
+        if version.has_set_aside_messages() {
+            snapshot.push(&self.is_half_full);
+        }
     }
 }
 
 impl Restrictions {
     /// Begins a snapshot of the restrictions as they are now.
     pub(crate) fn draft(&self) -> RestrictionsDraft {
-        RestrictionsDraft { inherited_below: self.inherited_below, by_client: self.by_client.draft() }
+        RestrictionsDraft { inherited_below: self.inherited_below, is_half_full: self.is_half_full, by_client: self.by_client.draft() }
     }
 
     /// Writes some of them, and returns the work; `None` if none was left.
@@ -37,9 +44,11 @@ impl Restrictions {
     }
 
     /// Restores those of a snapshot.
-    pub(crate) async fn read(&mut self, reader: &mut Reader<'_>) -> io::Result<()> {
+    pub(crate) async fn read(&mut self, reader: &mut Reader<'_>, version: ClusterVersion) -> io::Result<()> {
         self.inherited_below = reader.value().await?;
-        reader.each(|(client_id, restricted)| self.put(client_id, restricted)).await
+        reader.each(|(client_id, restricted)| self.put(client_id, restricted)).await?;
+        self.is_half_full = version.has_set_aside_messages() && reader.value().await?;
+        Ok(())
     }
 
     /// The client id of each record, which is freed as it is taken.
@@ -47,22 +56,33 @@ impl Restrictions {
         self.by_client.into_keys().chain(self.suspended)
     }
 
-    /// The records of a session for a backup.
+    /// The records of a session for a backup: one for each suspension, or else one for the restriction.
     pub(crate) fn export(&self, client_id: &ClientId) -> Vec<Record> {
         let Some(Restricted { subscriptions, grace_ms, .. }) = self.of(client_id) else { return Vec::new() };
-        let record = |(filter, RestrictedSubscription { restriction, suspension })| {
-            let (client_id, grace_ms) = (client_id.clone(), *grace_ms);
-            Record::Restriction(Box::new(RestrictionRecord { client_id, filter, restriction, suspension, grace_ms }))
-        };
-        subscriptions.clone().into_iter().map(record).collect()
+        let mut records = Vec::new();
+        for (filter, RestrictedSubscription { restriction, suspensions }) in subscriptions {
+            for suspension in suspensions.iter().cloned().map(Some).chain(suspensions.is_empty().then_some(None)) {
+                let (client_id, filter, restriction) = (client_id.clone(), filter.clone(), restriction.clone());
+                let record = RestrictionRecord { client_id, filter, restriction, suspension, grace_ms: *grace_ms };
+                records.push(Record::Restriction(Box::new(record)));
+            }
+        }
+        records
     }
 
-    pub(crate) fn restore(&mut self, sessions: &Sessions, record: RestrictionRecord) {
-        let RestrictionRecord { client_id, filter, restriction, suspension, grace_ms } = record;
-        if sessions.get(&client_id).is_some_and(|session| session.durable.subscriptions.get(&filter).is_some()) {
-            let mut restricted = Restricted { grace_ms, ..self.take(&client_id).unwrap_or_default() };
-            restricted.subscriptions.insert(filter, RestrictedSubscription { restriction, suspension });
-            self.put(client_id, restricted);
+    pub(crate) fn restore(&mut self, sessions: &Sessions, record: RestrictionRecord, version: ClusterVersion) {
+        let RestrictionRecord { client_id, filter, restriction, mut suspension, grace_ms } = record;
+        if sessions.get(&client_id).is_none_or(|session| session.durable.subscriptions.get(&filter).is_none()) {
+            return;
         }
+        let mut restricted = Restricted { grace_ms, ..self.take(&client_id).unwrap_or_default() };
+        let earlier = restricted.subscriptions.remove(&filter).filter(|_| version.has_set_aside_messages());
+        // A restored member is announced.
+        if let Some(suspension) = suspension.as_mut().filter(|one| one.before.is_empty() && shared_filter(&filter).is_some()) {
+            suspension.before = whole(&filter);
+        }
+        let suspensions = earlier.into_iter().flat_map(|one| one.suspensions).chain(suspension).collect();
+        restricted.subscriptions.insert(filter, RestrictedSubscription { restriction, suspensions });
+        self.put(client_id, restricted);
     }
 }

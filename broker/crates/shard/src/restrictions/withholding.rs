@@ -1,28 +1,27 @@
-//! What becomes of the messages of a restricted session: which are queued, which are sent, and which wait or are dropped.
+//! What becomes of the messages of a restricted session: which are collected, which are sent, and which are set aside.
 //!
-//! The leader sends in order, and stops at the first message that the client may not read. It tells the shard so by a [`Stop`].
+//! The leader sends in order, and stops at the first message that the client may not read. Only the leader knows what the connection was
+//! sent, so the head of a queue is sorted by its [`Stop`].
 
 use std::ops::Bound;
+use std::sync::Arc;
 
+use mqtt_model::cluster_version::ClusterVersion;
 use mqtt_model::identity::ClientId;
-use mqtt_model::message::Message;
+use mqtt_model::message::{MessageView, SubscriptionOptions};
 use mqtt_model::read_rules::may_read;
 use mqtt_model::shared_subscription::{Member, shared_filter};
 use serde::{Deserialize, Serialize};
 
-use super::{Restricted, RightsCommand};
-use crate::command::{Ack, Effect, Outcome};
+use super::{Restricted, Restrictions, RightsCommand, Suspension};
+use crate::legacy::withholding::is_harmless;
 use crate::limits;
-use crate::queue::overflow::may_drop;
-use crate::queue::stored::Stored;
-use crate::queue::{Cause, Queued, SessionQueues};
-use crate::queue_policy::Overflow;
-use crate::restrictions::Restrictions;
+use crate::queue::Queued;
 use crate::session::{Attached, Session, SessionPlace, Sessions};
+use crate::small_map::SmallMap;
 use crate::state_machine::Shard;
-use crate::steps::Step;
 
-/// The leader has reached a message that the client may not read. The shard drops those from there on that need not wait.
+/// The leader has nothing to send but messages that the client may not read. The shard sets those aside, and goes on sorting the queue.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Stop {
     /// The session.
@@ -31,168 +30,142 @@ pub struct Stop {
     pub epoch: u64,
     /// The command has no effect once the [revision](rights_revision) has changed.
     pub revision: u64,
-    /// The queue number of the message. The connection was sent none from this one on.
+    /// The connection was sent no unreadable message from this queue number on.
     pub number: u64,
-    /// A readable message lies behind those below this number; 0 if none is known.
+    /// 0, except in the logs of release 0.7: cluster version 8 drops the withheld messages below this number.
     pub blocking_below: u64,
 }
 
-/// What a leader needs to know of a message at which it has stopped.
-#[derive(Clone, Debug, PartialEq)]
-pub struct Obstacle {
-    /// The command that tells the shard of it.
-    pub stop: Stop,
-    /// The shard has been told.
-    pub is_known: bool,
-    /// It is dropped if a readable message lies behind it.
-    pub may_be_dropped: bool,
-    /// The next queue number, and the next offset of the backlog. One of them changes with each new message.
-    pub queue_end: (u64, u64),
-}
-
+/// What a session does with a message that matches one of its subscriptions.
 #[derive(Clone, Copy, PartialEq)]
-enum Verdict {
-    Readable,
-    /// A suspended subscription collects it.
-    Withheld,
-    /// It waits for its member's right, or for another member.
-    ForMember,
-    Unreadable,
+pub(crate) enum Intake {
+    Queued,
+    SetAside,
+    /// Its client could read the topic, but the suspension no longer collects it.
+    Missed,
+    /// Its client could never read the topic.
+    Unwanted,
 }
 
-/// A session of which some subscriptions have restrictions.
+/// The subscriptions of a session, of which some have restrictions.
 #[derive(Clone, Copy)]
-struct Reader<'s> {
-    session: &'s Session,
+pub(crate) struct Reader<'s> {
+    subscriptions: &'s SmallMap<SubscriptionOptions>,
     restricted: &'s Restricted,
 }
 
+impl Intake {
+    pub(crate) fn is_stored(self) -> bool {
+        matches!(self, Intake::Queued | Intake::SetAside)
+    }
+}
+
+impl Restricted {
+    pub(crate) fn reader<'s>(&'s self, subscriptions: &'s SmallMap<SubscriptionOptions>) -> Reader<'s> {
+        Reader { subscriptions, restricted: self }
+    }
+
+    /// The suspensions that have taken a topic from a subscription which is not shared.
+    pub(crate) fn suspensions_of(&self, topic: &str) -> impl Iterator<Item = &Suspension> {
+        let plain = self.subscriptions.iter().filter(|(filter, _)| shared_filter(filter).is_none());
+        plain.flat_map(|(_, one)| &one.suspensions).filter(move |suspension| suspension.before.allows(topic))
+    }
+}
+
 impl Reader<'_> {
-    fn verdict(self, topic: &str, recipient: Option<&str>) -> Verdict {
-        let member_of = recipient.map(|text| Member::parse(text).map_or("", |member| member.subscription));
-        let subscriptions = self.session.durable.subscriptions.iter().map(|(filter, _)| &**filter);
+    pub(crate) fn may_read(self, message: &MessageView<'_>) -> bool {
+        let member_of = message.recipient.map(|text| Member::parse(text).map_or("", |member| member.subscription));
         let reads_of = |filter: &str| Some(&self.restricted.subscriptions.get(filter)?.restriction.reads);
-        let is_collected = || {
-            let mut plain = self.restricted.subscriptions.iter().filter(|(filter, _)| shared_filter(filter).is_none());
-            plain.any(|(_, one)| one.suspension.as_ref().is_some_and(|suspension| suspension.before.allows(topic)))
-        };
-        match member_of {
-            _ if may_read(subscriptions, reads_of, topic, member_of) => Verdict::Readable,
-            Some(_) => Verdict::ForMember,
-            None if is_collected() => Verdict::Withheld,
-            None => Verdict::Unreadable,
-        }
+        may_read(self.subscriptions.iter().map(|(filter, _)| &**filter), reads_of, message.topic, member_of)
     }
 
     /// A PUBREL and a stub have no content, so no right is needed for them.
-    fn verdict_of(self, queued: &Queued) -> Verdict {
-        if queued.received || queued.is_stub() {
-            return Verdict::Readable;
-        }
-        let encoded = queued.message.encoded();
-        let message = encoded.view();
-        self.verdict(message.topic, message.recipient)
+    pub(crate) fn withholds(self, queued: &Queued) -> bool {
+        !queued.received && !queued.is_stub() && !self.may_read(&queued.message.encoded().view())
+    }
+
+    /// Whether the leader stops at a message of the head. It passes over one that expires.
+    pub(crate) fn is_obstacle(
+        self,
+        session: &Session,
+        (number, queued): (u64, &Queued),
+        version: ClusterVersion,
+        now_ms: u64,
+    ) -> bool {
+        (queued.message.expires_at_ms() > now_ms || number <= session.surely_sent_to(version)) && self.withholds(queued)
     }
 
     /// The messages that are judged in one step. Each is compared with all subscriptions.
-    fn batch(self) -> usize {
-        let subscriptions = self.session.durable.subscriptions.len().max(1);
-        (limits::JUDGED_PAIRS_MAX / subscriptions).clamp(1, limits::JUDGED_MESSAGES_MAX)
+    pub(crate) fn batch(self) -> usize {
+        (limits::JUDGED_PAIRS_MAX / self.subscriptions.len().max(1)).clamp(1, limits::JUDGED_MESSAGES_MAX)
+    }
+
+    /// The cost of judging one, in units of [`limits::APPLY_WORK_MAX`].
+    pub(crate) fn work(self) -> usize {
+        limits::JUDGED_MESSAGES_MAX / self.batch()
     }
 }
 
 impl Restrictions {
-    /// Whether the queue of a session takes a message that matches one of its subscriptions.
+    /// The record of a session, if it restricts any subscription.
     #[inline]
-    pub(crate) fn collects(&self, sessions: &Sessions, client_id: &str, message: &Stored) -> bool {
-        let has_rules = self.read_rules.contains_key(client_id) || self.of(client_id).is_some();
-        !has_rules || self.collects_topic(sessions, client_id, message.encoded().view().topic)
+    pub(crate) fn restricting(&self, client_id: &str) -> Option<&Restricted> {
+        self.of(client_id).filter(|restricted| !restricted.subscriptions.is_empty())
     }
 
-    /// The same for a topic.
-    pub(crate) fn collects_topic(&self, sessions: &Sessions, client_id: &str, topic: &str) -> bool {
-        self.read_rules.get(client_id).is_none_or(|rules| rules.allow(topic))
-            && self.reader(sessions, client_id).is_none_or(|reader| reader.verdict(topic, None) != Verdict::Unreadable)
+    /// The same, if the shard sets messages aside.
+    #[inline]
+    pub(crate) fn sorting(&self, client_id: &str, version: ClusterVersion) -> Option<&Restricted> {
+        self.restricting(client_id).filter(|_| version.has_set_aside_messages())
     }
 
-    /// Whether the client of a session is connected, and its queue does not wait for a right.
-    pub(crate) fn is_reading(&self, session: &Session) -> bool {
-        let stopped_at = || session.durable.queue.get(self.of(&session.client_id)?.stopped_at?);
-        session.holder.is_some() && stopped_at().is_none_or(|queued| queued.received)
-    }
-
-    /// Whether a message in the queue of a connected client is for a suspended member, and was not sent on this connection.
-    pub(crate) fn is_withheld_from_member(
-        &self,
-        sessions: &Sessions,
-        client_id: &str,
-        number: u64,
-        queued: &Queued,
-    ) -> bool {
-        self.reader(sessions, client_id).is_some_and(|reader| {
-            // The numbers behind a message that stays remain in use.
-            let end = reader.session.durable.queue.first() + limits::SESSION_SPAN_MAX;
-            reader.restricted.stopped_at.is_some_and(|from| (from..end).contains(&number))
-                && reader.verdict_of(queued) == Verdict::ForMember
+    /// The session of a [`Stop`] and its record, unless the connection or its rights have changed since.
+    pub(crate) fn stopped<'s>(&self, stop: &Stop, sessions: &'s Sessions) -> Option<(&'s Session, &Restricted)> {
+        sessions.get(&stop.client_id).zip(self.restricting(&stop.client_id)).filter(|(session, restricted)| {
+            restricted.is_current(session) && (session.epoch, restricted.revision) == (stop.epoch, stop.revision)
         })
-    }
-
-    pub(super) fn stop_delivery(
-        &mut self,
-        stop: Stop,
-        sessions: &mut Sessions,
-        queues: &mut SessionQueues,
-        step: &mut Step,
-        effects: &mut Vec<Effect>,
-    ) -> Outcome {
-        let Stop { client_id, epoch, revision, number, blocking_below } = stop;
-        let is_unchanged = |reader: &Reader<'_>| {
-            reader.restricted.is_current(reader.session)
-                && (reader.session.epoch, reader.restricted.revision) == (epoch, revision)
-        };
-        let Some(reader) = self.reader(sessions, &client_id).filter(is_unchanged) else { return Outcome::Stale };
-        let blocking_below = if may_lose_withheld(reader.session, queues) { blocking_below } else { 0 };
-        let (mut acks, durable) = (Vec::new(), &reader.session.durable);
-        for (number, queued) in durable.queue.numbered(number).take(reader.batch()) {
-            match reader.verdict_of(queued) {
-                Verdict::Readable => continue,
-                Verdict::Withheld if number >= blocking_below => break,
-                Verdict::ForMember => break,
-                Verdict::Withheld | Verdict::Unreadable => {}
-            }
-            // A client that may have got a message at QoS 2 needs its PUBREL, or it would take a later one for a duplicate.
-            acks.push(if may_drop(queued, number, durable.sent_to) {
-                Ack::Done(number)
-            } else {
-                Ack::Received(number)
-            });
-        }
-        step.work += reader.batch();
-        self.change(&client_id, |restricted| restricted.stopped_at = Some(number));
-        let Some(session) = sessions.get_mut(&client_id) else { return Outcome::Done };
-        let mut queue = queues.edit(session, step);
-        for ack in acks {
-            // A message of which only the PUBREL stays has ended too.
-            if queue.settle(ack, Cause::Withheld).is_none() {
-                queue.end(Cause::Withheld, 1);
-            }
-        }
-        queue.plan_refill();
-        effects.push(Effect::Deliverable(client_id));
-        effects.extend(session.durable.queue.has_shared().then_some(Effect::Unassigned));
-        Outcome::Done
-    }
-
-    #[inline]
-    fn reader<'s>(&'s self, sessions: &'s Sessions, client_id: &str) -> Option<Reader<'s>> {
-        let restricted = self.of(client_id).filter(|restricted| !restricted.subscriptions.is_empty())?;
-        Some(Reader { session: sessions.get(client_id)?, restricted })
     }
 }
 
-/// Whether a session loses withheld messages, to readable ones and by the grace period.
-pub(super) fn may_lose_withheld(session: &Session, queues: &SessionQueues) -> bool {
-    queues.policy().limits(session.class).overflow != Overflow::Refuse
+/// What a session does with a message that is not for a member of a shared subscription.
+pub(super) fn intake(shard: &Shard, client_id: &str, message: &MessageView<'_>) -> Intake {
+    if shard.restrictions.read_rules.get(client_id).is_some_and(|rules| !rules.allow(message.topic)) {
+        return Intake::Unwanted;
+    }
+    let Some((session, restricted)) = restricted_session(shard, client_id) else { return Intake::Queued };
+    if restricted.reader(&session.durable.subscriptions).may_read(&MessageView { recipient: None, ..*message }) {
+        return Intake::Queued;
+    }
+    match restricted.suspensions_of(message.topic).map(|suspension| suspension.since_ms).max() {
+        None => Intake::Unwanted,
+        Some(_) if !shard.step.version.has_set_aside_messages() => Intake::Queued,
+        Some(since_ms) if is_collecting(shard, session, restricted, since_ms, shard.step.now_ms) => Intake::SetAside,
+        Some(_) => Intake::Missed,
+    }
+}
+
+/// Whether a suspension that began at `since_ms` still collects messages.
+pub(super) fn is_collecting(shard: &Shard, session: &Session, restricted: &Restricted, since_ms: u64, now_ms: u64) -> bool {
+    restricted.confirmed_ms(session, now_ms) < since_ms.saturating_add(restricted.grace_ms)
+        && !shard.restrictions.is_half_full
+        && !shard.is_tight(0)
+}
+
+#[inline]
+pub(super) fn restricted_session<'s>(shard: &'s Shard, client_id: &str) -> Option<(&'s Session, &'s Restricted)> {
+    let restricted = shard.restrictions.restricting(client_id)?;
+    Some((shard.sessions.get(client_id)?, restricted))
+}
+
+/// The shared subscriptions of a session that are announced although they do not collect, or the reverse.
+pub(super) fn outdated_members<'s>(shard: &'s Shard, client_id: &str, now_ms: u64) -> Vec<&'s Arc<str>> {
+    let found = restricted_session(shard, client_id).filter(|_| shard.step.version.has_set_aside_messages());
+    let Some((session, restricted)) = found else { return Vec::new() };
+    let is_outdated = |suspension: &Suspension| {
+        suspension.before.is_empty() == is_collecting(shard, session, restricted, suspension.since_ms, now_ms)
+    };
+    let shared = restricted.subscriptions.iter().filter(|(filter, _)| shared_filter(filter).is_some());
+    shared.filter(|(_, one)| one.suspensions.first().is_some_and(is_outdated)).map(|(filter, _)| filter).collect()
 }
 
 /// A number that changes with each report of a connected client's rights, and with its subscriptions; 0 before the first report.
@@ -201,52 +174,28 @@ pub fn rights_revision(shard: &Shard, client_id: &str) -> u64 {
     shard.restrictions.of(client_id).map_or(0, |restricted| restricted.revision)
 }
 
-/// How many of up to `count` messages from a number on may be sent, and the number of the unreadable one that follows them, if any.
+/// How many of up to `count` messages from a number on may be sent, and the number for the [`Stop`] that is due after them, if any.
 #[inline]
 pub fn readable_run(shard: &Shard, client_id: &str, from: u64, count: usize, now_ms: u64) -> (usize, Option<u64>) {
-    let Some(reader) = shard.restrictions.reader(&shard.sessions, client_id) else {
-        return (count, None);
-    };
-    let (durable, count) = (&reader.session.durable, count.min(reader.batch()));
-    let is_obstacle = |(_, (number, queued)): &(usize, (u64, &Queued))| {
-        let is_skipped = queued.message.expires_at_ms() <= now_ms && *number > durable.sent_to;
-        !is_skipped && reader.verdict_of(queued) != Verdict::Readable
-    };
-    let first = durable.queue.numbered(from).take(count).enumerate().find(is_obstacle);
+    let Some((session, restricted)) = restricted_session(shard, client_id) else { return (count, None) };
+    let (reader, version) = (restricted.reader(&session.durable.subscriptions), shard.step.version);
+    let (mut unsent, count) = (session.durable.queue.numbered(from).peekable(), count.min(reader.batch()));
+    if unsent.peek().is_none() {
+        // An entry sorts only so much of a backlog.
+        let is_unsorted = version.has_set_aside_messages() && shard.queues.due_portion(session, &shard.space, version).is_some();
+        return (0, is_unsorted.then_some(from));
+    }
+    let first = unsent.take(count).enumerate().find(|(_, one)| reader.is_obstacle(session, *one, version, now_ms));
     first.map_or((count, None), |(readable, (number, _))| (readable, Some(number)))
 }
 
-/// The message with this number, at which [`readable_run`] has stopped. `None` until the client's connection has reported its rights.
-pub fn obstacle(shard: &Shard, client_id: &str, number: u64) -> Option<Obstacle> {
-    let reader = shard
-        .restrictions
-        .reader(&shard.sessions, client_id)
-        .filter(|reader| reader.restricted.is_current(reader.session))?;
-    let Reader { session, restricted } = reader;
-    let queue = &session.durable.queue;
+/// The command for a delivery that [`readable_run`] has stopped at this number. `None` until the client's connection has reported its
+/// rights, and while a shard of cluster version 8 would drop a message for it.
+pub fn stop_at(shard: &Shard, client_id: &str, number: u64) -> Option<Stop> {
+    let (session, restricted) = restricted_session(shard, client_id)?;
+    let is_wanted = shard.step.version.has_set_aside_messages() || is_harmless(session, restricted, number);
     let (client_id, epoch, revision) = (session.client_id.clone(), session.epoch, restricted.revision);
-    Some(Obstacle {
-        stop: Stop { client_id, epoch, revision, number, blocking_below: 0 },
-        is_known: restricted.stopped_at == Some(number),
-        may_be_dropped: may_lose_withheld(session, &shard.queues)
-            && reader.verdict_of(queue.get(number)?) == Verdict::Withheld,
-        queue_end: (queue.next(), queue.backlog().end()),
-    })
-}
-
-/// Judges as many of these queued messages as one step may. Tells for each whether it would be sent to the session's client.
-pub fn are_readable<'m>(
-    shard: &Shard,
-    client_id: &str,
-    messages: impl Iterator<Item = &'m Message>,
-    now_ms: u64,
-) -> Vec<bool> {
-    let Some(reader) = shard.restrictions.reader(&shard.sessions, client_id) else { return Vec::new() };
-    let is_readable = |message: &Message| {
-        message.expires_at_ms.is_none_or(|at_ms| at_ms > now_ms)
-            && reader.verdict(&message.topic, message.recipient.as_deref()) == Verdict::Readable
-    };
-    messages.take(reader.batch()).map(is_readable).collect()
+    (restricted.is_current(session) && is_wanted).then_some(Stop { client_id, epoch, revision, number, blocking_below: 0 })
 }
 
 /// The connection of a session, if the shard waits for a whole report of its rights.
@@ -266,7 +215,7 @@ pub fn find_unreported(shard: &Shard, place: SessionPlace) -> (Vec<Attached>, Op
     (found, next)
 }
 
-/// Up to `count` sessions with a suspension, after a client id. Each comes with the command that ends one, if that is overdue.
+/// Up to `count` sessions with a suspension, after a client id. Each comes with the command that corrects its memberships, if that is due.
 pub fn review_suspensions(
     shard: &Shard,
     after: Option<&str>,
@@ -275,8 +224,14 @@ pub fn review_suspensions(
 ) -> Vec<(ClientId, Option<RightsCommand>)> {
     let from = after.map_or(Bound::Unbounded, Bound::Excluded);
     let review = |client_id: &ClientId| {
-        let end = shard.restrictions.overdue_by_ms(shard.sessions.get(client_id), &shard.queues, now_ms);
-        (client_id.clone(), end.map(|_| RightsCommand::EndOverdue { client_id: client_id.clone() }))
+        let is_due = !outdated_members(shard, client_id, now_ms).is_empty();
+        (client_id.clone(), is_due.then(|| RightsCommand::Review { client_id: client_id.clone() }))
     };
     shard.restrictions.suspended.range::<str, _>((from, Bound::Unbounded)).take(count).map(review).collect()
+}
+
+/// The command that tells a shard whether its store is half full, unless it knows.
+pub fn tell_fill(shard: &Shard, is_half_full: bool) -> Option<RightsCommand> {
+    (shard.step.version.has_set_aside_messages() && shard.restrictions.is_half_full != is_half_full)
+        .then_some(RightsCommand::SetHalfFull(is_half_full))
 }

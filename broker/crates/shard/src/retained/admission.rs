@@ -31,7 +31,8 @@ impl Shard {
     /// `None` if the session has to wait.
     pub(super) fn admit_page(&mut self, client_id: &str, page: &StoredPage) -> Option<Placement> {
         let (session, bytes) = (self.sessions.get(client_id)?, page.outline.bytes);
-        if bytes > 0 && self.is_near_limits(session, bytes) {
+        // A retained message must not pass an older one of its topic that returns.
+        if bytes > 0 && (self.is_near_limits(session, bytes) || session.durable.queue.aside().is_returning()) {
             return None;
         }
         if self.queues.postponements().is_waiting(client_id) {
@@ -39,7 +40,9 @@ impl Shard {
             let may_add = self.has_plenty_for_pages() || page.was_queued || bytes <= LARGE_PAGE_BYTES;
             return (bytes == 0 || (has_room && may_add)).then_some(Placement::Ahead);
         }
-        if self.space.limits().is_none() || bytes < PAGE_BYTES_MIN {
+        // The tail of a restricted session may enter the head only by being sorted.
+        let is_sorted = self.restrictions.sorting(client_id, self.step.version).is_some();
+        if self.space.limits().is_none() || bytes < PAGE_BYTES_MIN || is_sorted {
             return Some(Placement::End);
         }
         let queue = &session.durable.queue;
@@ -71,7 +74,7 @@ impl Shard {
     fn is_near_limits(&self, session: &Session, bytes: usize) -> bool {
         let (stored_bytes, shard_room, policy) =
             (self.stored_bytes(), self.room(), self.queues.policy().limits(session.class));
-        let (queue, shard_max) = (&session.durable.queue, shard_room.bytes_max);
+        let (queue, shard_max) = (session.durable.queue.in_line(), shard_room.bytes_max);
         // Under the space rule, only what is outside of segments has a limit.
         let sealed = if self.space.limits().is_some() { self.sealed_bytes() } else { 0 };
         let is_crowded = stored_bytes - sealed > (shard_max - sealed) / 2;
@@ -80,8 +83,8 @@ impl Shard {
             stored_bytes + bytes + limits::QUEUE_SHARE_BYTES_MIN > room
                 || !policy.is_within_share(session, bytes, self.queues.totals(), self.queue_bounds().0)
         };
-        queue.len() as u64 > policy.messages_max / 2
-            || queue.bytes() as u64 > policy.bytes_max / 2
-            || (is_crowded && (queue.len() > 0 || is_too_much()))
+        queue.items as u64 > policy.messages_max / 2
+            || queue.bytes as u64 > policy.bytes_max / 2
+            || (is_crowded && (queue.items > 0 || is_too_much()))
     }
 }

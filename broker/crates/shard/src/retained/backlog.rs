@@ -172,13 +172,14 @@ impl Shard {
             let identifiers = Vec::from_iter(options.identifier).into();
             let queued = Queued { message: stored.clone(), qos, retain: true, received: false, identifiers };
             let bounds = self.queue_bounds();
-            match self.edit_queue(client_id).and_then(|mut queue| queue.offer_copy(&queued, placement, bounds)) {
+            let is_withheld = self.is_withheld(client_id, &queued);
+            match self.edit_queue(client_id).filter(|_| !is_withheld).and_then(|mut queue| queue.offer_copy(&queued, placement, bounds)) {
                 Some(copy) => {
                     self.queues.plan_sweep(&mut self.sessions, [&**client_id], copy.expires_at_ms(), &self.step);
                     *stored = copy;
                 }
                 // A message without room is counted, and no publisher waits for it.
-                None => _ = self.enqueue_for(client_id, queued, Assurance::Promised, effects),
+                None => _ = self.enqueue_for(client_id, (queued, is_withheld), Assurance::Promised, effects),
             }
         }
         self.recent_pages.mark_queued(page);

@@ -187,6 +187,12 @@ impl Shard {
     }
 
     pub(crate) fn close(&mut self, close: Close, reason: Reason, effects: &mut Vec<Effect>) -> Outcome {
+        if close.sent_to > 0 && let Some(session) = self.sessions.get_mut(&close.client_id) {
+            if session.epoch == close.epoch && session.holder.is_some() && self.step.version.has_exact_expiry() {
+                session.durable.sent_to = session.durable.sent_to.max(close.sent_to);
+            }
+            self.queues.edit(session, &mut self.step).confirm_sent(close.sent_to);
+        }
         self.released(&close.client_id, close.epoch, effects);
         let Some(session) = held(&mut self.sessions, &close.client_id, close.epoch) else { return Outcome::Stale };
         if let Some(expiry) = close.session_expiry_seconds {
@@ -231,8 +237,8 @@ impl Shard {
             durable.pack_retained_backlog();
         }
         self.queues.edit(session, &mut self.step).disconnect();
-        self.restrictions.leave(session);
-        session.tell_members(None, effects);
+        self.restrictions.leave(session, &self.step);
+        session.tell_members(self.restrictions.of(client_id), effects);
         self.step.work += session.memberships_work();
         let will = session.set_will(None);
         if let Some(will) = will.as_ref().filter(|_| cause != CloseCause::WithWill) {

@@ -122,14 +122,20 @@ impl Session {
     /// Announces the session's memberships again, after its client has connected or disconnected or its rights have changed.
     pub(crate) fn tell_members(&self, restricted: Option<&Restricted>, effects: &mut Vec<Effect>) {
         for subscription in self.memberships() {
-            let new = self.member_kind(subscription, restricted);
-            let old = if new == Kind::Connected { Kind::Offline } else { Kind::Connected };
             let member = |kind| Member { subscription, kind, client_id: &self.client_id }.text();
-            effects.extend([Effect::RouteAdded(member(new)), Effect::RouteRemoved(member(old))]);
+            let new = self.member_kind(subscription, restricted);
+            effects.extend(new.map(member).map(Effect::RouteAdded));
+            let old = [Kind::Connected, Kind::Offline].into_iter().filter(|kind| Some(*kind) != new);
+            effects.extend(old.map(member).map(Effect::RouteRemoved));
         }
         if self.holder.is_none() && self.durable.queue.has_shared() {
             effects.push(Effect::Unassigned);
         }
+    }
+
+    /// Whether other members may get the shared messages that it has set aside: not while its client may be about to get them.
+    fn hands_on_aside(&self) -> bool {
+        self.holder.is_none() || !self.durable.queue.aside().is_returning()
     }
 
     /// The cost of announcing or withdrawing its memberships, in units of [`limits::APPLY_WORK_MAX`].
@@ -140,15 +146,18 @@ impl Session {
 
     /// The session's memberships, in the form in which they are announced.
     pub(crate) fn members(&self, restricted: Option<&Restricted>) -> impl Iterator<Item = Arc<str>> {
-        self.memberships().map(move |subscription| {
-            Member { subscription, kind: self.member_kind(subscription, restricted), client_id: &self.client_id }.text()
+        self.memberships().filter_map(move |subscription| {
+            Some(Member { subscription, kind: self.member_kind(subscription, restricted)?, client_id: &self.client_id }.text())
         })
     }
 
-    /// A suspended member counts as offline, so it gets only the messages that no other member can get.
-    fn member_kind(&self, subscription: &str, restricted: Option<&Restricted>) -> Kind {
-        let is_suspended = restricted.is_some_and(|restricted| restricted.restricts(subscription));
-        if self.holder.is_some() && !is_suspended { Kind::Connected } else { Kind::Offline }
+    /// A suspended member counts as offline, so it gets only the messages that no other member can get. `None` once it collects no more.
+    fn member_kind(&self, subscription: &str, restricted: Option<&Restricted>) -> Option<Kind> {
+        match restricted.filter(|restricted| restricted.restricts(subscription)) {
+            Some(restricted) if restricted.is_withdrawn(subscription) => None,
+            None if self.holder.is_some() => Some(Kind::Connected),
+            _ => Some(Kind::Offline),
+        }
     }
 
     /// The shared subscriptions that the shard serves: those above QoS 0.
@@ -187,7 +196,8 @@ impl Shard {
         let message = Stored::new(&self.step.spill_buffer, &message, self.step.now_ms);
         let (client_id, is_held) = (session.client_id.clone(), session.holder.is_some());
         let queued = Queued { message, qos, retain, received: false, identifiers };
-        if let Err(overflow) = self.enqueue_for(&client_id, queued, Assurance::None, effects) {
+        let is_withheld = self.is_withheld(&client_id, &queued);
+        if let Err(overflow) = self.enqueue_for(&client_id, (queued, is_withheld), Assurance::None, effects) {
             return match overflow {
                 Overflow::Refuse => Outcome::Refused(Limit::Own.refusal(&client_id, self.step.version)),
                 Overflow::DropOldest | Overflow::DropNewest => Outcome::Stored(0),
@@ -265,11 +275,17 @@ impl Shard {
     fn may_move(&self, session: &Session, number: u64, queued: &Queued) -> bool {
         may_leave(queued, number, session.durable.sent_to)
             && (session.holder.is_none()
-                || self.restrictions.is_withheld_from_member(&self.sessions, &session.client_id, number, queued))
+                || self.restrictions.is_withheld_from_member(session, number, queued))
     }
 
     fn take_shared(&mut self, client_id: &ClientId, number: u64, effects: &mut Vec<Effect>) -> Option<Message> {
         let session = self.sessions.get(client_id)?;
+        if session.durable.queue.aside().is_movable(number) && session.hands_on_aside() {
+            let mut queue = self.edit_queue(client_id)?;
+            let queued = queue.take_held(number, Cause::Moved)?;
+            queue.plan_refill();
+            return Some(queued.message.message());
+        }
         session.durable.queue.get(number).filter(|queued| self.may_move(session, number, queued))?;
         let session = self.sessions.get_mut(client_id)?;
         effects.extend(session.holder.map(|_| Effect::Deliverable(client_id.clone())));
@@ -303,22 +319,23 @@ impl Shard {
         let mut work = 0;
         for client_id in sharing {
             work += 1;
-            let leaves_some =
-                |session: &&Session| session.durable.queue.has_shared() && !self.restrictions.is_reading(session);
-            let Some(session) = self.sessions.get(client_id).filter(leaves_some) else {
+            let Some(session) = self.sessions.get(client_id) else { continue };
+            let queue = &session.durable.queue;
+            let leaves_head = queue.has_shared() && !self.restrictions.is_reading(session);
+            let leaves_aside = queue.aside().has_shared() && session.hands_on_aside();
+            if !leaves_head && !leaves_aside {
                 continue;
-            };
-            work += session.durable.queue.items().len() / 16;
-            for (place, queued) in session.durable.queue.items().iter().enumerate() {
-                let (Some(queued), number) = (queued, session.durable.queue.first() + place as u64) else { continue };
+            }
+            work += queue.swept_items() / 16;
+            let in_head = leaves_head.then(|| queue.numbered(0)).into_iter().flatten();
+            let in_head = in_head.filter(|(number, queued)| self.may_move(session, *number, queued));
+            for (number, queued) in in_head.chain(queue.aside().movable().take_while(|_| leaves_aside)) {
                 if is_full(found) {
                     break;
                 }
-                if self.may_move(session, number, queued) {
-                    let message = queued.message.message();
-                    found += Amount::item(message.size());
-                    unassigned_messages.push(Unassigned { from: Some(client_id.clone()), number, message });
-                }
+                let message = queued.message.message();
+                found += Amount::item(message.size());
+                unassigned_messages.push(Unassigned { from: Some(client_id.clone()), number, message });
             }
             if is_full(found) || work >= limits::SHARING_SESSIONS_PER_LOOK_MAX {
                 return (unassigned_messages, Some(client_id.clone()));
@@ -329,7 +346,7 @@ impl Shard {
 
     /// Whether the queue of a session has so many messages or bytes.
     pub fn has_queue_of(&self, client_id: &str, least: Amount) -> bool {
-        let amount = self.sessions.get(client_id).map(|session| session.durable.queue.amount());
+        let amount = self.sessions.get(client_id).map(|session| session.durable.queue.in_line());
         amount.is_some_and(|amount| amount.items >= least.items || amount.bytes >= least.bytes)
     }
 }

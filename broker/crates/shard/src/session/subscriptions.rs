@@ -103,6 +103,9 @@ impl Shard {
                 filter = self.matching.subscribe(filter, client_id, options, effects);
             }
             session.durable.subscriptions.insert(filter, options);
+            if !known {
+                self.queues.edit(session, &mut self.step).begin_return();
+            }
         }
         self.step.defer(Rest::Subscribe(request, subscriptions));
         None
@@ -149,6 +152,8 @@ impl Shard {
             self.session_shares.subtract(session);
             session.durable.filters_bytes -= filter_amount(filter).bytes as u32;
             self.session_shares.add(session);
+            // The worker judges the messages that no subscription matches.
+            self.queues.edit(session, &mut self.step).begin_return();
         }
         self.restrictions.unsubscribe(client_id, filter);
         match shared_filter(filter) {

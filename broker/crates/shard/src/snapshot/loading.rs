@@ -18,6 +18,7 @@ use crate::legacy::Capabilities;
 use crate::outbox::Exchange;
 use crate::outbox::leases::MessageLeases;
 use crate::presence::Presence;
+use crate::queue::aside::{Aside, AsideRecord};
 use crate::queue::postponement::Postponements;
 use crate::queue::stored::{Stored, StoredRecord};
 use crate::queue::{Queued, QueuedRecord};
@@ -136,7 +137,10 @@ impl Shard {
             self.users = Users::read(reader).await?;
         }
         if self.step.version.has_suspended_subscriptions() {
-            self.restrictions.read(reader).await?;
+            self.restrictions.read(reader, self.step.version).await?;
+        }
+        if self.step.version.has_set_aside_messages() {
+            self.load_queue_extras(reader, &messages).await?;
         }
         reader.budget.drop_all(messages).await;
         Ok(client_ids)
@@ -181,6 +185,16 @@ impl Shard {
             let exchange =
                 self.sessions.get_mut(&client_id).and_then(|session| session.durable.exchanges.get_mut(&packet_id));
             set(exchange.ok_or_else(|| invalid("an exchange is missing"))?, part);
+        }
+        Ok(())
+    }
+
+    async fn load_queue_extras(&mut self, reader: &mut Reader<'_>, messages: &[Stored]) -> io::Result<()> {
+        for _ in 0..reader.value::<usize>().await? {
+            let (client_id, confirmed_to, aside): (ClientId, u64, Option<AsideRecord>) = reader.value().await?;
+            let aside = aside.map(|record| Aside::restored(record, messages).ok_or_else(missing)).transpose()?;
+            let session = self.sessions.get_mut(&client_id).ok_or_else(|| invalid("a session is missing"))?;
+            self.queues.restore_extras(session, confirmed_to, aside);
         }
         Ok(())
     }
@@ -245,7 +259,7 @@ impl Shard {
         let Some(session) = self.sessions.get(&client_id) else { return 0 };
         let queue = &session.durable.queue;
         self.session_shares.add(session);
-        if queue.has_shared() || queue.backlog().has_addressed() {
+        if queue.has_shared() || queue.backlog().has_addressed() || queue.aside().has_shared() {
             // It may have unsubscribed since.
             self.sharing.insert(client_id.clone());
         }
@@ -255,7 +269,7 @@ impl Shard {
             self.wills.hold(will, session.epoch, holder.origin);
         }
         self.queues.count_restored(session);
-        1 + queue.items().len() + queue.backlog().work()
+        1 + queue.swept_items()
     }
 }
 

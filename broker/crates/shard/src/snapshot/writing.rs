@@ -63,6 +63,7 @@ struct Sections {
     refused_copies: Sequence,
     other_receivers: Sequence,
     backlogs: Sequence,
+    queue_extras: Sequence,
     departures_ms: Sequence,
     sweeps_seconds: Sequence,
     partitions: Sequence,
@@ -240,7 +241,10 @@ impl Writer {
             users.append_to(&mut head);
         }
         if version.has_suspended_subscriptions() {
-            restrictions.append_to(&mut head);
+            restrictions.append_to(&mut head, version);
+        }
+        if version.has_set_aside_messages() {
+            out.queue_extras.append_to(&mut head);
         }
         Image { head: head.finish(), kept: out.messages.places.all }
     }
@@ -278,6 +282,10 @@ impl Sections {
         let backlog = durable.queue.backlog();
         if !backlog.is_empty() || backlog.first() > 0 {
             work += self.backlogs.push(&(client_id, backlog.record(&mut |message| self.messages.place(message))));
+        }
+        let aside = durable.queue.aside().record(&mut |message| self.messages.place(message));
+        if aside.is_some() || durable.queue.confirmed_to() > 0 {
+            work += self.queue_extras.push(&(client_id, durable.queue.confirmed_to(), aside));
         }
         work + self.sessions.push(&(SessionRecord::of(session), durable.queue.items().len()))
     }

@@ -142,7 +142,7 @@ impl Shard {
         };
         if self.step.version.has_lossless_space() && quota.is_none() {
             return self.restrictions.is_reading(session)
-                && self.is_reader_share(None, session.durable.queue.bytes(), bytes);
+                && self.is_reader_share(None, session.durable.queue.in_line().bytes, bytes);
         }
         let bytes_max = match self.queues.policy().limits(session.class).overflow {
             Overflow::DropOldest => reserves.loan_bytes_max,

@@ -1,5 +1,8 @@
 //! Suspended subscriptions (K21), on two replicas of which one restarts after every command.
 
+mod long_queues;
+mod version_8;
+
 use mqtt_model::cluster_version::ClusterVersion;
 use mqtt_model::read_rules::{ReadRules, Restriction, RuleList};
 use mqtt_model::shared_subscription::{Kind, Member};
@@ -8,15 +11,18 @@ use super::replicas::Replicas;
 use super::*;
 use crate::backup::{Record, RestoreBatch};
 use crate::message_queue::Catalog;
-use crate::withholding::{Stop, obstacle, readable_run, review_suspensions, unreported};
+use crate::withholding::{Stop, readable_run, review_suspensions, rights_revision, stop_at, unreported};
 
 const GRACE_MS: u64 = 10_000;
 const SHARED: &str = "$share/g/t";
 
 /// A connected session `c`.
+#[derive(Default)]
 struct Reader {
     replicas: Replicas,
     epoch: u64,
+    /// The stops that its leader has ordered.
+    stops: usize,
 }
 
 /// A list such as `-a/b +a/#`.
@@ -30,7 +36,7 @@ impl Reader {
     }
 
     fn at(version: ClusterVersion, filters: &[&str]) -> Reader {
-        let mut reader = Reader { replicas: Replicas::new(), epoch: 0 };
+        let mut reader = Reader { replicas: Replicas::new(), ..Reader::default() };
         reader.say(Command::SetVersion(ClusterVersion::V5));
         reader.replicas.upgrade_to(version);
         reader.connect();
@@ -99,20 +105,47 @@ impl Reader {
         readable_run(&self.replicas.leader, "c", 1, 100, self.replicas.now_ms).1
     }
 
-    fn stop(&self, blocking_below: u64) -> RightsCommand {
-        let stop = obstacle(&self.replicas.leader, "c", self.stops_at().unwrap()).unwrap().stop;
-        RightsCommand::Stop(Stop { blocking_below, ..stop })
+    /// Acts as the leader and the client for up to so many batches, and returns what is sent.
+    fn take(&mut self, batches: usize) -> Vec<Delivery> {
+        let mut all = Vec::new();
+        for _ in 0..batches {
+            let leader = &self.replicas.leader;
+            let (count, stop) = readable_run(leader, "c", 1, 100, self.replicas.now_ms);
+            let sent = leader.deliveries("c", 1, count, usize::MAX);
+            let command = match stop.and_then(|number| stop_at(leader, "c", number)) {
+                _ if !sent.is_empty() => {
+                    let acks = sent.iter().map(|delivery| Ack::Done(delivery.seq)).collect();
+                    Command::Acknowledge { client_id: "c".into(), epoch: self.epoch, acks }
+                }
+                Some(stop) => RightsCommand::Stop(stop).into(),
+                None => break,
+            };
+            self.stops += usize::from(sent.is_empty());
+            self.replicas.say(NODE_A, command);
+            all.extend(sent);
+        }
+        self.replicas.restart();
+        all
+    }
+
+    /// The topics of all that is sent.
+    fn receive(&mut self) -> String {
+        Vec::from_iter(self.take(1_000).iter().map(|delivery| delivery.message.view().topic)).join(" ")
+    }
+
+    fn end(&mut self) -> Outcome {
+        self.say(RightsCommand::EndSuspensions { client_id: "c".into() })
     }
 
     /// Each suspended filter, and since when it is.
     fn suspended(&self) -> Vec<(String, u64)> {
-        let (all, _) = suspended_subscriptions(&self.replicas.leader, None, 10);
+        let (all, _) = suspended_subscriptions(&self.replicas.leader, None, 10, self.replicas.now_ms);
         assert_eq!(sessions_with_suspensions(&self.replicas.leader), all.len().min(1));
         all.into_iter().map(|one| (one.filter.to_string(), one.since_ms)).collect()
     }
 
-    fn is_overdue(&self) -> bool {
-        review_suspensions(&self.replicas.leader, None, 10, self.replicas.now_ms)[0].1.is_some()
+    fn review(&self) -> Option<RightsCommand> {
+        review_suspensions(&self.replicas.leader, None, 10, self.replicas.now_ms).pop()?.1
     }
 }
 
@@ -131,11 +164,10 @@ fn k21_a_denied_subscription_goes_on_collecting_until_its_right_returns() {
     reader.publish("a/3");
     reader.connect();
     assert!(unreported(&reader.replicas.leader, "c").is_some());
-    assert_eq!(obstacle(&reader.replicas.leader, "c", 1), None, "the right may be back");
+    assert_eq!(stop_at(&reader.replicas.leader, "c", 1), None, "the right may be back");
     reader.replicas.now_ms = 9;
     reader.report(&[("a/#", "")]);
-    reader.say(reader.stop(0));
-    assert_eq!((reader.suspended(), reader.stops_at()), (vec![("a/#".into(), 5)], Some(1)));
+    assert_eq!((reader.suspended(), reader.receive()), (vec![("a/#".into(), 5)], String::new()));
     reader.report(&[]);
     assert_eq!((reader.suspended(), reader.stops_at(), reader.queue()), (vec![], None, "a/1 a/2 a/3".into()));
     reader.leave(0);
@@ -153,65 +185,140 @@ fn k21_what_was_denied_at_subscribe_stays_out_and_what_is_denied_later_is_collec
         reader.report(&[("a/#", rules)]);
         reader.subscribe("a/#");
     }
-    reader.publish("a/secret a/2");
-    assert_eq!((reader.suspended().len(), reader.stops_at(), reader.queue()), (1, Some(2), "a/1 a/2".into()));
-    reader.report(&[("a/#", "-a/secret +a/#")]);
-    assert_eq!((reader.suspended(), reader.stops_at()), (vec![], None));
-}
-
-#[test]
-fn without_a_grace_period_unreadable_messages_are_dropped_and_counted() {
-    let mut reader = Reader::of(&["a/#"]);
-    reader.refuse();
-    reader.publish("a/2 a/1 a/2");
-    reader.report_with(0, &[("a/#", "+a/1")]);
     reader.publish("a/2");
-    reader.say(reader.stop(0));
-    assert_eq!((reader.suspended(), reader.queue()), (vec![], "a/1".into()));
-    assert_eq!(dropped_withheld_messages(&reader.replicas.leader), 2);
+    assert_eq!((reader.suspended().len(), reader.receive()), (1, "a/1".into()));
+    reader.report(&[("a/#", "-a/secret +a/#")]);
+    assert_eq!(reader.receive(), "a/2");
 }
 
 #[test]
-fn k21_only_messages_that_block_a_readable_one_are_dropped_and_none_of_a_session_that_refuses() {
-    for (refuses, left) in [(false, "b b a"), (true, "a b a b a")] {
-        let mut reader = Reader::of(&["a", "b"]);
+fn k21_an_unreadable_message_holds_up_nothing_and_comes_with_its_right() {
+    for (refuses, grace_ms) in [(false, GRACE_MS), (true, GRACE_MS), (false, 0)] {
+        let mut reader = Reader::of(&["a/#", "b"]);
         if refuses {
             reader.refuse();
         }
-        reader.publish("a b a b a");
-        reader.report(&[("a", "")]);
-        let outdated = reader.stop(6);
-        reader.report(&[("a", "")]);
-        assert_eq!(reader.say(outdated), Outcome::Stale);
-        reader.say(reader.stop(4));
-        assert_eq!(reader.queue(), left);
+        reader.publish("a/1 b a/2 b a/3");
+        reader.report_with(grace_ms, &[("a/#", "")]);
+        let outdated = stop_at(&reader.replicas.leader, "c", 1).unwrap();
+        reader.report_with(grace_ms, &[("a/#", "")]);
+        assert_eq!((reader.say(RightsCommand::Stop(outdated)), reader.receive()), (Outcome::Stale, "b b".into()));
+        reader.replicas.now_ms = 100 * GRACE_MS;
+        reader.publish("a/4 b");
+        assert_eq!((reader.review(), reader.receive()), (None, "b".into()));
+        reader.report(&[]);
+        reader.publish("a/5");
+        assert_eq!(reader.receive(), "a/1 a/2 a/3 a/5");
+        assert_eq!([dropped_withheld_messages, missed_messages].map(|count| count(&reader.replicas.leader)), [0, 1]);
     }
 }
 
 #[test]
-fn a_dropped_message_that_may_have_been_sent_at_qos_2_is_released() {
-    let mut reader = Reader::of(&["a", "b"]);
-    ["a", "a", "b"].into_iter().for_each(|topic| reader.publish_at(QoS::ExactlyOnce, topic, None));
-    reader.leave(1);
-    reader.connect();
-    reader.report(&[("a", "")]);
-    reader.say(reader.stop(3));
-    let deliveries = reader.replicas.leader.deliveries("c", 1, 9, usize::MAX);
-    assert_eq!(Vec::from_iter(deliveries.iter().map(|one| (one.seq, one.received))), [(1, true), (3, false)]);
-    assert_eq!(reader.stops_at(), None);
+fn k21_each_narrowing_has_its_own_grace_period() {
+    let mut reader = Reader::of(&[]);
+    reader.report(&[("a/#", "-a/opened -a/never +a/#")]);
+    reader.subscribe("a/#");
+    reader.report(&[("a/#", "-a/safe -a/never +a/#")]);
+    reader.replicas.now_ms = GRACE_MS - 1;
+    reader.report(&[("a/#", "")]);
+    reader.publish("a/safe a/never");
+    reader.replicas.now_ms = 2 * GRACE_MS - 2;
+    reader.publish("a/safe a/opened a/oven");
+    reader.replicas.now_ms += 1;
+    reader.publish("a/oven");
+    reader.report(&[]);
+    assert_eq!((reader.receive(), reader.suspended()), ("a/safe a/opened a/oven".into(), vec![]));
 }
 
 #[test]
-fn k13_no_publisher_waits_for_a_session_whose_messages_are_withheld() {
-    let mut reader = Reader::of(&["a"]);
-    let policy = QueuePolicy { overflow: Overflow::Refuse, messages_max: 4, ..QueuePolicy::unlimited() };
-    reader.say(Command::SetQueues(policy));
-    reader.publish("a a a");
-    reader.report(&[("a", "")]);
-    reader.say(reader.stop(0));
-    assert_eq!(reader.replicas.leader.long_queue("c"), None);
+fn k21_more_narrowings_than_are_remembered_lose_nothing() {
+    let (mut reader, mut rules) = (Reader::of(&["a/#"]), "+a/#".to_owned());
+    for number in 0..limits::SUSPENSIONS_MAX + 3 {
+        rules = format!("-a/{number} {rules}");
+        reader.report(&[("a/#", &rules)]);
+    }
+    assert_eq!(reader.replicas.leader.restrictions.export(&"c".into()).len(), limits::SUSPENSIONS_MAX);
+    reader.publish("a/0");
     reader.report(&[]);
-    assert!(reader.replicas.leader.long_queue("c").is_some());
+    assert_eq!(reader.receive(), "a/0");
+}
+
+#[test]
+fn k21_the_grace_period_is_over_only_if_the_client_was_seen_without_its_right_after_it() {
+    for (left_at_ms, received) in [(GRACE_MS - 1, "a"), (GRACE_MS, "")] {
+        let mut reader = Reader::of(&["a"]);
+        reader.report(&[("a", "")]);
+        reader.replicas.now_ms = left_at_ms;
+        reader.leave(0);
+        reader.replicas.now_ms = 2 * GRACE_MS;
+        reader.publish("a");
+        reader.connect();
+        reader.report(&[]);
+        assert_eq!(reader.receive(), received);
+    }
+}
+
+#[test]
+fn k21_in_a_half_full_store_only_readable_messages_are_collected_and_a_suspended_member_is_withdrawn() {
+    let mut reader = Reader::of(&["a/#", SHARED]);
+    reader.report(&[("a/#", "+a/readable"), (SHARED, "")]);
+    for (is_half_full, topic) in [(true, "a/missed"), (false, "a/kept")] {
+        reader.say(RightsCommand::SetHalfFull(is_half_full));
+        reader.say(reader.review().unwrap());
+        assert_eq!(reader.replicas.leader.routes(None).0.contains(&member(Kind::Offline)), !is_half_full);
+        reader.publish(&format!("{topic} a/readable"));
+        assert_eq!((reader.review(), reader.receive()), (None, "a/readable".into()));
+    }
+    reader.report(&[]);
+    assert_eq!(reader.receive(), "a/kept");
+}
+
+#[test]
+fn k21_a_message_that_may_have_been_sent_at_qos_2_keeps_its_packet_id_while_it_is_set_aside() {
+    let mut reader = Reader::of(&["a", "b"]);
+    (0..2).for_each(|_| reader.publish_at(QoS::ExactlyOnce, "a", None));
+    reader.leave(1);
+    reader.connect();
+    reader.report(&[("a", "")]);
+    for _ in 0..66 {
+        reader.replicas.say_all(NODE_A, vec![Command::Publish(message("b", "x").into()); 1_000]);
+        let sent = reader.take(usize::MAX);
+        assert!(sent.len() == 1_000 && sent.iter().all(|delivery| Delivery::packet_id(delivery.seq) != 1));
+    }
+    reader.report(&[]);
+    let sent = Vec::from_iter(reader.take(9).iter().map(|one| (Delivery::packet_id(one.seq), one.dup)));
+    assert_eq!(sent, [(1, true), (2, false)]);
+}
+
+#[test]
+fn an_administrator_ends_a_subscription_without_a_disconnect_and_the_client_gets_its_pubrel() {
+    let mut reader = Reader::of(&["a", "b"]);
+    (0..2).for_each(|_| reader.publish_at(QoS::ExactlyOnce, "a", None));
+    reader.leave(1);
+    reader.connect();
+    reader.report(&[("a", "")]);
+    assert_eq!((reader.receive(), reader.end()), (String::new(), Outcome::Done));
+    let effects = &reader.replicas.effects;
+    assert!(effects.iter().any(|effect| matches!(effect, Effect::Unsubscribed { .. })));
+    assert!(!effects.iter().any(|effect| matches!(effect, Effect::Evict { .. })));
+    assert_eq!(reader.replicas.leader.stored_session("c").map(|one| (one.subscriptions, one.queued_messages)), Some((1, 0)));
+    assert_eq!(Vec::from_iter(reader.take(9).iter().map(|one| (Delivery::packet_id(one.seq), one.received))), [(1, true)]);
+}
+
+#[test]
+fn k13_messages_that_are_set_aside_meet_the_limit_of_their_queue_but_leave_it_to_the_readable_ones() {
+    for (overflow, kept) in [(Overflow::Refuse, "a/1 a/2"), (Overflow::DropNewest, "a/1 a/2"), (Overflow::DropOldest, "a/2 a/3")] {
+        let mut reader = Reader::of(&["a/#", "b"]);
+        reader.say(Command::SetQueues(QueuePolicy { overflow, messages_max: 2, ..QueuePolicy::unlimited() }));
+        reader.report(&[("a/#", "")]);
+        reader.publish("a/1 a/2");
+        let outcome = reader.say(Command::Publish(message("a/3", "x").into()));
+        assert_eq!((matches!(outcome, Outcome::Refused(_)), reader.replicas.leader.long_queue("c")), (overflow == Overflow::Refuse, None));
+        reader.publish("b b");
+        assert_eq!(reader.receive(), "b b");
+        reader.report(&[]);
+        assert_eq!(reader.receive(), kept);
+    }
 }
 
 #[test]
@@ -223,50 +330,15 @@ fn k21_a_suspended_member_is_offline_and_hands_on_what_it_was_not_sent() {
     reader.connect();
     reader.report(&[(SHARED, "")]);
     assert_eq!(reader.replicas.leader.routes(None).0, [member(Kind::Offline), "b".into()]);
-    reader.say(reader.stop(4));
+    assert_eq!(reader.receive(), "b");
     let (movable, _) = reader.replicas.leader.unassigned_messages(None, 9);
-    assert_eq!(Vec::from_iter(movable.iter().map(|one| one.number)), [2, 3], "the first may have been sent");
+    let [first, second] = &movable[..] else { panic!("one of three may have been sent: {movable:?}") };
     let to = NewOwner::To(Destination::Shard(ShardId(3)), member(Kind::Connected));
     let moving = |number| Command::Redistribute(vec![Redistribute { from: Some("c".into()), number, to: to.clone() }]);
-    assert_eq!(reader.say(moving(2)), Outcome::Stored(1));
+    assert_eq!(reader.say(moving(first.number)), Outcome::Stored(1));
     reader.report(&[]);
-    assert_eq!((reader.say(moving(3)), reader.queue()), (Outcome::Stored(0), "t t b".into()));
+    assert_eq!((reader.say(moving(second.number)), reader.receive()), (Outcome::Stored(0), "t t".into()));
     assert_eq!(reader.replicas.leader.routes(None).0, [member(Kind::Connected), "b".into()]);
-}
-
-#[test]
-fn the_grace_period_ends_only_what_a_connected_client_has_reported() {
-    let mut reader = Reader::of(&["a", "b/#"]);
-    let (restrictions, end) = ([("a", ""), ("b/#", "+b/1")], || RightsCommand::EndOverdue { client_id: "c".into() });
-    reader.report(&restrictions);
-    reader.replicas.now_ms = GRACE_MS - 1;
-    assert_eq!((reader.is_overdue(), reader.say(end())), (false, Outcome::NotFound));
-    reader.leave(0);
-    reader.replicas.now_ms = GRACE_MS;
-    assert_eq!(reader.say(end()), Outcome::NotFound);
-    reader.connect();
-    assert_eq!(reader.say(end()), Outcome::NotFound);
-    reader.report(&restrictions);
-    assert_eq!((reader.is_overdue(), reader.say(end())), (true, Outcome::Done));
-    assert!(reader.replicas.effects.iter().any(|effect| matches!(effect, Effect::Evict { .. })));
-    reader.publish("a b/1 b/2");
-    assert_eq!((reader.suspended(), reader.queue()), (vec![], "b/1".into()));
-    assert!(!reader.replicas.leader.is_subscribed("c", "a"));
-}
-
-#[test]
-fn only_an_administrator_or_the_client_ends_the_suspension_of_a_session_that_refuses() {
-    let mut reader = Reader::of(&["a", "b"]);
-    reader.refuse();
-    reader.report(&[("a", ""), ("b", "")]);
-    reader.replicas.now_ms = GRACE_MS;
-    assert!(!reader.is_overdue());
-    reader.say(Command::Unsubscribe { client_id: "c".into(), epoch: reader.epoch, filters: vec!["b".into()] });
-    reader.leave(0);
-    assert_eq!(reader.suspended(), [("a".into(), 0)]);
-    let ends = [(); 2].map(|()| reader.say(RightsCommand::EndSuspensions { client_id: "c".into() }));
-    assert_eq!(ends, [Outcome::Done, Outcome::NotFound]);
-    assert_eq!(reader.replicas.leader.routes(None).0, []);
 }
 
 #[test]
@@ -295,20 +367,26 @@ fn the_first_partial_right_of_a_session_from_before_the_upgrade_suspends_nothing
 }
 
 #[test]
-fn k16_a_restored_subscription_is_still_suspended() {
+fn k16_a_restored_subscription_is_still_suspended_and_has_its_messages() {
     let mut reader = Reader::of(&["a/#"]);
     reader.replicas.now_ms = 7;
     reader.report(&[("a/#", "+a/1")]);
+    reader.publish("a/3");
     reader.leave(0);
     let catalog = Catalog::default();
     let exported = reader.replicas.leader.export(&catalog).flat_map(|piece| piece.finish(&[]).unwrap());
     let records = exported.chain([Record::Complete]).collect();
-    let mut restored = Reader { replicas: Replicas::new(), epoch: 0 };
+    let mut restored = Reader { replicas: Replicas::new(), ..Reader::default() };
     restored.say(Command::SetVersion(ClusterVersion::V5));
     restored.replicas.upgrade();
     restored.say(Command::Restore(RestoreBatch { records, ..RestoreBatch::default() }));
     restored.publish("a/2");
     assert_eq!((restored.suspended(), restored.stops_at()), (vec![("a/#".into(), 7)], Some(1)));
+    restored.connect();
+    restored.report(&[("a/#", "+a/1")]);
+    assert_eq!(restored.receive(), "");
+    restored.report(&[]);
+    assert_eq!(restored.receive(), "a/3 a/2");
 }
 
 #[test]

@@ -9,10 +9,9 @@ use std::collections::{BTreeMap, VecDeque};
 use bytes::Bytes;
 use mqtt_model::faults::{self, Bug};
 use mqtt_model::identity::{ClientId, NodeId, NodeIncarnation};
+use mqtt_model::message::QoS;
 use mqtt_shard::withholding::{readable_run, rights_revision};
-use mqtt_shard::{Ack, Attached, Delivery, Holder, Shard};
-
-use super::withholding::Stopped;
+use mqtt_shard::{Ack, Attached, Delivery, Holder, Shard, Skip};
 
 /// Approximate size of the messages sent to one client at a time.
 const DELIVER_BYTES: usize = 256 << 10;
@@ -37,8 +36,6 @@ struct Cursor {
     ahead_at: u64,
     /// The revision of the client's rights for which `next` is known.
     revision: u64,
-    /// Set once the delivery has reached a message that the client may not read.
-    stopped: Option<Box<Stopped>>,
 }
 
 /// All connected sessions of a shard.
@@ -60,7 +57,7 @@ pub(super) enum DeliveryAction {
     Expired(ClientId, u64, Vec<Ack>),
     /// Read these ahead: they are needed next.
     ReadAhead(Vec<Bytes>),
-    /// The next message has this number, and the client may not read it.
+    /// The shard has to sort the queue from this number on.
     Stop(u64),
 }
 
@@ -124,7 +121,7 @@ impl Deliveries {
     pub(super) fn acknowledge(&mut self, client_id: &ClientId, epoch: u64, acks: &[Ack]) {
         let Some(cursor) = self.cursors.get_mut(client_id).filter(|cursor| cursor.epoch == epoch) else { return };
         for ack in acks {
-            if let Ack::Done(seq) | Ack::Completed(seq) = ack
+            if let Some(seq) = &ack.ended()
                 && cursor.unacknowledged.pop_front_if(|oldest| oldest == seq).is_none()
                 && let Ok(at) = cursor.unacknowledged.binary_search(seq)
             {
@@ -158,11 +155,6 @@ impl Deliveries {
         self.cursors.get(client_id).and_then(|cursor| cursor.next).map_or(0, |next| next.saturating_sub(1))
     }
 
-    /// What is known of the unreadable messages of a session. It is forgotten with each change of its rights.
-    pub(super) fn stopped(&mut self, client_id: &str) -> Option<&mut Option<Box<Stopped>>> {
-        self.cursors.get_mut(client_id).map(|cursor| &mut cursor.stopped)
-    }
-
     /// The next action for a client.
     pub(super) fn next(&mut self, shard: &Shard, client_id: &ClientId, now_ms: u64) -> Vec<DeliveryAction> {
         let Some(attached) = shard.attached(client_id) else {
@@ -179,7 +171,7 @@ impl Deliveries {
                 return vec![self.ask(&attached)];
             }
             // The client has acknowledged all that was sent, so its worker has discarded nothing.
-            (cursor.revision, cursor.stopped) = (revision, None);
+            cursor.revision = revision;
         }
         let doubtful_to = cursor.doubtful_to;
         if cursor.unacknowledged.front().is_some_and(|oldest| *oldest <= doubtful_to) {
@@ -206,25 +198,13 @@ impl Deliveries {
         let stop = unreadable.filter(|_| deliveries.len() == count).map(DeliveryAction::Stop);
         let Some(last_seq) = deliveries.last().map(|delivery| delivery.seq) else { return Vec::from_iter(stop) };
         cursor.next = Some(last_seq + 1);
-        let has_expired = |delivery: &mut Delivery| {
-            match delivery.message.view().expires_at_ms {
-                // The stub of a dropped message: at most its PUBREL is sent.
-                Some(0) => !(delivery.dup && delivery.received),
-                // An exchange that the client has begun is completed even if the message has expired.
-                expires_at_ms => !delivery.dup && !delivery.received && expires_at_ms.is_some_and(|at| at <= now_ms),
-            }
-        };
-        let expired: Vec<Delivery> = match may_have_expired {
-            true => deliveries.extract_if(.., has_expired).collect(),
-            false => Vec::new(),
-        };
+        let acks = if may_have_expired { pass_expired(&mut deliveries, shard, client_id, now_ms) } else { Vec::new() };
         cursor.unacknowledged.extend(deliveries.iter().map(|delivery| delivery.seq));
         let mut actions = Vec::new();
         if !deliveries.is_empty() {
             actions.push(DeliveryAction::Deliver(cursor.holder, cursor.epoch, deliveries));
         }
-        if !expired.is_empty() {
-            let acks = expired.iter().map(|delivery| Ack::Done(delivery.seq)).collect();
+        if !acks.is_empty() {
             actions.push(DeliveryAction::Expired(client_id.clone(), cursor.epoch, acks));
         }
         let ahead = cursor.read_ahead(shard, client_id, last_seq + 1);
@@ -249,6 +229,33 @@ impl Cursor {
     }
 }
 
+/// Takes the messages that have expired out of `deliveries` ([MQTT-3.3.2-5]), and returns what the log is to say of them.
+fn pass_expired(deliveries: &mut Vec<Delivery>, shard: &Shard, client_id: &str, now_ms: u64) -> Vec<Ack> {
+    let (surely_sent_to, mut acks) = (shard.surely_sent_to(client_id), Vec::new());
+    deliveries.retain_mut(|delivery| {
+        let ack = match delivery.message.view().expires_at_ms {
+            // The stub of a dropped message: at most its PUBREL is sent.
+            Some(0) if delivery.dup && delivery.received => return true,
+            Some(0) => Ack::Done(delivery.seq),
+            // A delivery that has begun is brought to its end ([MQTT-4.4.0-1], [MQTT-4.3.3-7]).
+            at_ms
+                if delivery.received || delivery.seq <= surely_sent_to || at_ms.is_none_or(|at_ms| at_ms > now_ms) =>
+            {
+                return true;
+            }
+            // A client that has got it needs the PUBREL, and one that has not ignores it.
+            _ if delivery.dup && delivery.qos == QoS::ExactlyOnce => {
+                delivery.received = true;
+                Ack::Lapsed(delivery.seq)
+            }
+            _ => Ack::Skipped(delivery.seq, Skip::Expired).at(shard.version()),
+        };
+        acks.push(ack);
+        ack.ended().is_none()
+    });
+    acks
+}
+
 fn cursor(attached: &Attached) -> Cursor {
     Cursor {
         holder: attached.holder,
@@ -260,7 +267,6 @@ fn cursor(attached: &Attached) -> Cursor {
         ahead_to: 0,
         ahead_at: 0,
         revision: 0,
-        stopped: None,
     }
 }
 
@@ -268,7 +274,7 @@ fn cursor(attached: &Attached) -> Cursor {
 mod tests {
     use mqtt_model::cluster_version::ClusterVersion;
     use mqtt_model::identity::{ConnectionId, Incarnation};
-    use mqtt_model::message::{Message, MessageFields, QoS, Subscription, SubscriptionOptions};
+    use mqtt_model::message::{Message, MessageFields, Subscription, SubscriptionOptions};
     use mqtt_model::spill_buffer::SpillBuffer;
     use mqtt_shard::{Command, Entry, Expected, Numbered, Open, Removal};
 
@@ -283,21 +289,25 @@ mod tests {
         client_id: ClientId,
     }
 
+    fn open() -> Open {
+        Open {
+            owner: None,
+            user: None,
+            client_id: "c".into(),
+            connection: ConnectionId::default(),
+            clean_start: true,
+            session_expiry_seconds: 60,
+            receive_maximum: 2,
+            will: None,
+        }
+    }
+
     impl Given {
         fn session_with(messages: u32) -> Given {
             // With a limit of 0, every message goes to disk.
             let spill_buffer = SpillBuffer::bounded(0);
             let mut given = Given { shard: Shard::on(spill_buffer.clone()), spill_buffer, client_id: "c".into() };
-            given.submit(Command::Open(Open {
-                owner: None,
-                user: None,
-                client_id: "c".into(),
-                connection: ConnectionId::default(),
-                clean_start: true,
-                session_expiry_seconds: 60,
-                receive_maximum: 2,
-                will: None,
-            }));
+            given.submit(Command::Open(open()));
             let options = SubscriptionOptions { qos: QoS::AtLeastOnce, ..Default::default() };
             let subscriptions = vec![Subscription { filter: "t".into(), options }];
             given.submit(Command::Subscribe { client_id: "c".into(), epoch: 1, subscriptions });
@@ -470,6 +480,41 @@ mod tests {
         let actions = deliveries.next(&given.shard, &given.client_id, 100);
         assert!(matches!(&actions[0], DeliveryAction::Deliver(_, 1, sent) if sent.len() == 1 && sent[0].seq == 2));
         assert_eq!(actions[1], DeliveryAction::Expired(given.client_id.clone(), 1, vec![Ack::Done(1)]));
+    }
+
+    #[test]
+    fn after_the_death_of_a_node_an_expired_message_is_not_sent_and_at_qos_2_it_is_released() {
+        let (mut given, mut deliveries) = (Given::session_with(0), Deliveries::default());
+        given.submit(Command::SetVersion(ClusterVersion::NEWEST));
+        let options = SubscriptionOptions { qos: QoS::ExactlyOnce, retain_handling: 2, ..Default::default() };
+        let subscriptions = vec![Subscription { filter: "t".into(), options }];
+        given.submit(Command::Subscribe { client_id: "c".into(), epoch: 1, subscriptions });
+        for qos in [QoS::AtLeastOnce, QoS::ExactlyOnce] {
+            let fields = MessageFields { topic: "t".into(), qos, expires_at_ms: Some(50), ..Default::default() };
+            given.submit(Command::Publish(Message::new(fields).into()));
+        }
+        given.submit(Command::NodeGone(NODE));
+        let origin = NodeIncarnation { node: NodeId(2), ..NODE };
+        let open = Command::Open(Open { clean_start: false, ..open() });
+        given.shard.apply_entry(
+            Entry { now_ms: 0, commands: vec![Numbered { origin, seq: 1, command: open }] },
+            &mut Vec::new(),
+        );
+        deliveries.opened(&given.attached());
+        let actions = deliveries.next(&given.shard, &given.client_id, 100);
+        let [DeliveryAction::Deliver(_, _, sent), DeliveryAction::Expired(_, epoch, acks)] = &actions[..] else {
+            panic!("{actions:?}")
+        };
+        assert_eq!(Vec::from_iter(sent.iter().map(|one| (one.seq, one.received))), [(2, true)]);
+        assert_eq!(*acks, [Ack::Skipped(1, Skip::Expired), Ack::Lapsed(2)]);
+        let command = Command::Acknowledge { client_id: "c".into(), epoch: *epoch, acks: acks.clone() };
+        given
+            .shard
+            .apply_entry(Entry { now_ms: 100, commands: vec![Numbered { origin, seq: 2, command }] }, &mut Vec::new());
+        assert_eq!(
+            (given.shard.totals().dropped_queue_expired, given.shard.stored_session("c").unwrap().queued_messages),
+            (2, 0)
+        );
     }
 
     #[test]

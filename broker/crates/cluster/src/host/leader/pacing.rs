@@ -187,7 +187,7 @@ impl Pacer {
     /// Records the acknowledgements of a client.
     pub(super) fn acknowledge(&mut self, client_id: &ClientId, acks: &[Ack]) {
         let Some(reader) = self.readers.get_mut(client_id) else { return };
-        let items = acks.iter().filter(|ack| matches!(ack, Ack::Done(_) | Ack::Completed(_))).count();
+        let items = acks.iter().filter(|ack| ack.ended().is_some()).count();
         reader.account.take(Amount { items, bytes: 0 });
         (reader.quiet_ticks, reader.has_stopped) = (0, false);
         reader.age_shares();

@@ -1,4 +1,4 @@
-//! The reads of a shard's sessions for administrators, and for the search behind withheld messages. They take steps, between which other tasks run.
+//! The reads of a shard's sessions for administrators. They take steps, between which other tasks run.
 
 use mqtt_model::identity::ClientId;
 use mqtt_shard::{AbsentSessions, AbsentWanted, PeekedMessage, QueuePlace, SessionPlace, SessionRanking, Shard};
@@ -29,6 +29,11 @@ impl SessionReader {
         self.is_leading()
     }
 
+    /// The time of the cluster's clock. `None` if the leadership has ended.
+    pub(crate) fn now_ms(&self) -> Option<u64> {
+        self.0.with(|leader| leader.io.deps.clock.cluster_ms())
+    }
+
     pub(crate) fn is_leading(&self) -> bool {
         self.0.with(|_| ()).is_some()
     }
@@ -52,17 +57,19 @@ impl SessionReader {
         tokio::task::yield_now().await;
     }
 
-    /// Reads up to `count` messages of a queue. `None` if the leadership has ended, or a queue segment cannot be read.
+    /// Reads up to `count` messages of a queue, without those that have expired. `None` if the leadership has ended, or a queue segment cannot be read.
     pub(crate) async fn peek(&self, client_id: &str, mut from: QueuePlace, count: usize) -> Option<Peek> {
         let Some(session) = self.0.with(|leader| leader.read(|state| state.stored_session(client_id)))? else {
             return Some(Peek::NoSession);
         };
+        let now_ms = self.now_ms()?;
         let (mut messages, mut bytes, mut has_more) = (Vec::new(), 0, count > 0);
         // One message beyond the page shows that there are more.
         while has_more && messages.len() <= count && (bytes < PEEK_BYTES_MAX || messages.len() < 2) {
-            let part = self.read(client_id, from).await?;
+            let mut part = self.read(client_id, from).await?;
             has_more = !part.is_empty();
             from = part.last().map_or(from, |last| last.id.place.next());
+            part.retain(|peeked| peeked.in_flight || peeked.message.expires_at_ms.is_none_or(|at_ms| at_ms > now_ms));
             bytes += part.iter().map(|peeked| peeked.message.size()).sum::<usize>();
             messages.extend(part);
             tokio::task::yield_now().await;
@@ -72,7 +79,7 @@ impl SessionReader {
     }
 
     /// Reads the next messages of a queue, about as many as a run has.
-    pub(super) async fn read(&self, client_id: &str, from: QueuePlace) -> Option<Vec<PeekedMessage>> {
+    async fn read(&self, client_id: &str, from: QueuePlace) -> Option<Vec<PeekedMessage>> {
         let (shard, replica, sent_to) =
             self.0.with(|leader| (leader.shard.0, leader.group.clone(), leader.deliveries.sent_to(client_id)))?;
         let read = replica.with(|state| state.read_queue(client_id, from, sent_to)).unwrap_or_default();

@@ -150,6 +150,7 @@ impl Leader {
     /// These scopes have new plans.
     pub(in crate::host) fn follow_plans(&mut self, scopes: &[Scope]) {
         self.watch_quotas();
+        self.propose_fill();
         for scope in scopes {
             self.space.index_of(scope).into_iter().for_each(|index| self.follow_plan(index));
         }

@@ -1,16 +1,16 @@
-//! The leader's part in suspended subscriptions: it asks connections for their rights, tells the shard where a delivery has stopped, and
-//! ends the suspensions whose grace period is over. See `docs/internals/suspensions.md`.
+//! The leader's part in suspended subscriptions: it asks connections for their rights, and tells the shard where a delivery has stopped
+//! and whether the store is half full. See `docs/internals/suspensions.md`.
 
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::collections::{BTreeMap, BTreeSet};
 use std::mem;
+use std::sync::Arc;
 
 use mqtt_model::identity::ClientId;
-use mqtt_shard::withholding::{Stop, find_unreported, obstacle, review_suspensions, unreported};
-use mqtt_shard::{Attached, Outcome, RightsCommand, SessionPlace};
+use mqtt_shard::withholding::{find_unreported, review_suspensions, stop_at, tell_fill, unreported};
+use mqtt_shard::{Attached, Holder, Outcome, RightsCommand, SessionPlace};
 use tokio::time::sleep;
 
 use super::Leader;
-use super::readable_search::Search;
 use crate::host::TICK;
 use crate::host::frames::ShardFrame;
 use crate::host::origin::{LeaderRequest, ReplyTo};
@@ -24,21 +24,14 @@ pub(super) struct Withholding {
     has_asked_all: bool,
     /// The session after which the review of suspensions goes on.
     reviewed: Option<ClientId>,
-    /// The sessions whose queues are searched, in turns. The first is being read.
-    pub searches: VecDeque<ClientId>,
-    stops_in_flight: usize,
-    /// The sessions whose stop waits for one of those to be answered.
+    /// The sessions whose stop is not answered yet.
+    stopping: BTreeSet<ClientId>,
+    /// The sessions whose stop waits for one of those.
     waiting_stops: BTreeSet<ClientId>,
-}
-
-/// A session whose delivery has reached a message that its client may not read.
-#[derive(Debug, Default)]
-pub(super) struct Stopped {
-    /// The queue number of the last such message.
-    pub number: u64,
-    /// A command or a search for the session is under way.
-    pub is_busy: bool,
-    pub search: Search,
+    /// The sessions whose stop waits for cluster version 9.
+    held_up: BTreeSet<ClientId>,
+    /// The fill of the store that was proposed in this tick.
+    proposed_half_full: Option<bool>,
 }
 
 impl Leader {
@@ -47,45 +40,60 @@ impl Leader {
         self.io.send_to(attached.holder.origin, question(attached));
     }
 
-    /// The next message of a session is one that its client may not read.
+    /// The delivery to a session cannot go on from this number before the shard has sorted its queue.
     pub(super) fn stopped(&mut self, client_id: &ClientId, number: u64) {
-        let Some(stopped) = self.deliveries.stopped(client_id).map(Option::get_or_insert_default) else { return };
-        let Some(obstacle) = self.group.with(|state| obstacle(state, client_id, number)) else { return };
-        stopped.number = number;
-        if stopped.is_busy {
+        let Withholding { stopping, waiting_stops, held_up, .. } = &mut self.withholding;
+        if stopping.contains(client_id) {
             return;
         }
-        if !obstacle.is_known && self.withholding.stops_in_flight >= STOPS_IN_FLIGHT_MAX {
-            self.withholding.waiting_stops.insert(client_id.clone());
-        } else if !obstacle.is_known {
-            stopped.is_busy = true;
-            self.submit_stop(obstacle.stop);
-        } else if obstacle.may_be_dropped && stopped.search.has_more(obstacle.queue_end) {
-            stopped.is_busy = true;
-            self.search_behind(client_id.clone());
+        let (stop, version) = self.group.with(|state| (stop_at(state, client_id, number), state.version()));
+        if !version.has_set_aside_messages() {
+            held_up.insert(client_id.clone());
         }
-    }
-
-    pub(super) fn submit_stop(&mut self, stop: Stop) {
-        self.withholding.stops_in_flight += 1;
-        let reply_to = ReplyTo::Leader(self.shard, LeaderRequest::Stop(stop.client_id.clone()));
+        let Some(stop) = stop else { return };
+        if stopping.len() >= STOPS_IN_FLIGHT_MAX {
+            waiting_stops.insert(client_id.clone());
+            return;
+        }
+        stopping.insert(client_id.clone());
+        let reply_to = ReplyTo::Leader(self.shard, LeaderRequest::Stop(client_id.clone()));
         self.origin.submit(self.shard, RightsCommand::Stop(stop).into(), reply_to);
     }
 
     pub(super) fn stop_answered(&mut self, client_id: ClientId, outcome: &Outcome) {
-        // The command may be one of an earlier term.
-        self.withholding.stops_in_flight = self.withholding.stops_in_flight.saturating_sub(1);
+        self.withholding.stopping.remove(&client_id);
         self.resume_waiting_stops();
-        match outcome {
-            Outcome::Refused(_) => self.continue_later(client_id),
-            _ => self.continue_delivery(&client_id),
+        if let Outcome::Refused(_) = outcome {
+            return self.spawn(async move |leader| {
+                sleep(TICK).await;
+                leader.with(|leader| leader.deliver(&client_id));
+            });
+        }
+        self.deliver(&client_id);
+    }
+
+    /// Each filter has a frame of its own, since all together may be too large for one.
+    pub(super) fn tell_unsubscribed(&self, Holder { origin, connection }: Holder, epoch: u64, filters: Vec<Arc<str>>) {
+        filters
+            .into_iter()
+            .for_each(|filter| self.io.send_to(origin, ShardFrame::Unsubscribed { connection, epoch, filter }));
+    }
+
+    /// Tells the shard when one of its stores has become half full, and when none is any more.
+    pub(super) fn propose_fill(&mut self) {
+        let is_half_full = self.shared.borrow().stores.is_half_full(self.shard);
+        if let Some(is_half_full) = is_half_full.filter(|_| self.withholding.proposed_half_full != is_half_full)
+            && let Some(command) = self.read(|state| tell_fill(state, is_half_full))
+        {
+            self.withholding.proposed_half_full = Some(is_half_full);
+            self.submit(command.into());
         }
     }
 
     /// Those whose right has returned need no command, so their number is bounded too.
     fn resume_waiting_stops(&mut self) {
         for _ in 0..REVIEWED_SUSPENSIONS_MAX {
-            if self.withholding.stops_in_flight >= STOPS_IN_FLIGHT_MAX {
+            if self.withholding.stopping.len() >= STOPS_IN_FLIGHT_MAX {
                 return;
             }
             let Some(client_id) = self.withholding.waiting_stops.pop_first() else { return };
@@ -93,26 +101,15 @@ impl Leader {
         }
     }
 
-    /// The command or the search for a session is over.
-    pub(super) fn continue_delivery(&mut self, client_id: &ClientId) {
-        if let Some(Some(stopped)) = self.deliveries.stopped(client_id) {
-            stopped.is_busy = false;
-            self.deliver(client_id);
-        }
-    }
-
-    /// It has failed.
-    pub(super) fn continue_later(&self, client_id: ClientId) {
-        self.spawn(async move |leader| {
-            sleep(TICK).await;
-            leader.with(|leader| leader.continue_delivery(&client_id));
-        });
-    }
-
     pub(super) fn tick_withholding(&mut self) {
         if !mem::replace(&mut self.withholding.has_asked_all, true) {
             self.ask_all_rights();
         }
+        if self.read(|state| state.version().has_set_aside_messages()) {
+            self.withholding.waiting_stops.append(&mut self.withholding.held_up);
+        }
+        self.withholding.proposed_half_full = None;
+        self.propose_fill();
         self.repeat_questions();
         self.resume_waiting_stops();
         self.review_suspensions();
@@ -143,11 +140,10 @@ impl Leader {
         let (after, now_ms) = (self.withholding.reviewed.take(), self.io.deps.clock.cluster_ms());
         let batch = self.read(|state| review_suspensions(state, after.as_deref(), REVIEWED_SUSPENSIONS_MAX, now_ms));
         self.withholding.reviewed = batch.get(REVIEWED_SUSPENSIONS_MAX - 1).map(|(client_id, _)| client_id.clone());
-        for (client_id, end) in batch {
-            if let Some(end) = end {
-                self.submit(end.into());
-            } else if let Some(Some(_)) = self.deliveries.stopped(&client_id) {
-                // The withheld message may have expired, or the session may have got another class.
+        for (client_id, review) in batch {
+            review.into_iter().for_each(|review| self.submit(review.into()));
+            // The message that holds it up may have expired.
+            if self.withholding.held_up.remove(&client_id) {
                 self.deliver(&client_id);
             }
         }

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use mqtt_shard::{dropped_withheld_messages, sessions_with_suspensions};
+use mqtt_shard::{dropped_withheld_messages, missed_messages, sessions_with_suspensions};
 use tokio::time::sleep;
 
 use super::world::{GRACE, World, node, simulate};
@@ -61,38 +61,45 @@ fn k21_a_connection_is_asked_whether_the_right_has_returned_meanwhile() {
 }
 
 #[test]
-fn k21_withheld_messages_are_dropped_only_once_a_readable_one_lies_behind_them() {
+fn k21_a_readable_message_passes_a_long_queue_of_withheld_ones() {
     // More than the head of a queue takes, and enough for queue segments.
     const WITHHELD: u64 = 3_000;
     simulate(1, async |world: &World| {
         let client = reader(world).await;
-        world.deny(client, &["a"]);
+        world.close(client);
         for _ in 0..WITHHELD / 100 {
             (0..100).for_each(|_| world.publish(node(2), "a", &"x".repeat(2_000)));
             world.all_are_stored().await;
         }
-        sleep(GRACE / 4).await;
-        assert_eq!(world.read(dropped_withheld_messages), Some(0));
         assert!(world.read(|shard| !mqtt_model::state_machine::StateMachine::segments(shard).is_empty()).unwrap());
         for (topic, payload) in [("b", "readable"), ("a", "last")] {
             world.publish(node(2), topic, payload);
         }
-        until_received(world, client, 1).await;
-        sleep(GRACE / 4).await;
-        assert_eq!(world.read(dropped_withheld_messages), Some(WITHHELD));
+        world.all_are_stored().await;
+        let client = world.open("c", node(3)).await;
+        world.deny(client, &["a"]);
+        world.within(30, || world.received(client).contains(&"readable".to_owned()).then_some(())).await;
+        assert!(world.received(client).len() < WITHHELD as usize);
+        sleep(2 * GRACE).await;
         world.deny(client, &[]);
-        assert_eq!(until_received(world, client, 2).await, ["readable", "last"]);
+        assert_eq!(until_received(world, client, WITHHELD as usize + 2).await.last().unwrap(), "last");
+        assert_eq!(world.read(dropped_withheld_messages), Some(0));
     });
 }
 
 #[test]
-fn a_denied_subscription_ends_with_the_grace_period() {
+fn k21_after_the_grace_period_a_denied_subscription_collects_no_more_but_stays() {
     simulate(1, async |world: &World| {
         let client = reader(world).await;
         world.deny(client, &["a"]);
         sleep(GRACE - Duration::from_secs(1)).await;
-        assert!(!world.is_evicted(client));
-        world.within(3, || world.is_evicted(client).then_some(())).await;
-        assert_eq!(world.read(|shard| ["a", "b"].map(|filter| shard.is_subscribed("c", filter))), Some([false, true]));
+        world.publish(node(2), "a", "kept");
+        sleep(Duration::from_secs(3)).await;
+        world.publish(node(2), "a", "missed");
+        world.within(3, || world.read(missed_messages).filter(|missed| *missed == 1)).await;
+        world.deny(client, &[]);
+        assert_eq!(until_received(world, client, 1).await, ["kept"]);
+        world.publish(node(2), "a", "new");
+        assert_eq!((until_received(world, client, 2).await[1].as_str(), world.is_evicted(client)), ("new", false));
     });
 }

@@ -125,8 +125,7 @@ impl Connection {
 impl Core {
     /// Whether a subscription that the client of a session loses is suspended. Otherwise it ends.
     pub(crate) fn suspends(&self, key: ConnectionKey) -> bool {
-        !self.policy.sources.access.suspension.is_zero()
-            && self.connections.session_at(key.slot).is_some_and(|session| session.params.persistent)
+        self.connections.session_at(key.slot).is_some_and(|session| session.params.persistent)
     }
 
     /// Notes the decision about a subscription for the next report. True if it differs from the last one.
@@ -149,6 +148,14 @@ impl Core {
             self.connections.check_at(key, now + 1);
         }
         has_changed
+    }
+
+    /// An administrator has removed a subscription from the session.
+    pub(crate) fn end_suspended(&mut self, key: ConnectionKey, filter: &str) {
+        // Otherwise the right is back, and the client may have subscribed again.
+        if self.connections.get(key).is_some_and(|connection| connection.is_suspended(filter)) {
+            self.remove_subscription(key, filter);
+        }
     }
 
     /// The client no longer has a subscription.

@@ -8,6 +8,7 @@ use std::sync::Arc;
 use mqtt_model::identity::ConnectionId;
 use mqtt_model::message::{Message, MessageFields, QoS};
 use mqtt_model::shared_subscription::MessageLease;
+use mqtt_shard::Skip;
 use mqtt_shard::bus::{AwaitsTaking, LeaseEnd};
 
 use crate::connection::{Connection, ConnectionKey, Content, Form, Piece, State, packet_bytes};
@@ -315,7 +316,7 @@ impl Connections {
             let Some(content) = content_of(message, now_ms) else {
                 self.counters.dropped_expired += 1;
                 if let Some(packet_id) = packet_id {
-                    session.give_up(packet_id);
+                    session.give_up(packet_id, Skip::Expired);
                 }
                 continue;
             };

@@ -2,9 +2,9 @@
 
 use mqtt_model::message::QoS;
 use mqtt_model::protocol::{Acknowledgement, Packet, ReasonCode, ReasonString};
-use mqtt_shard::Outcome;
 use mqtt_shard::bus::ToCluster;
 use mqtt_shard::limits::SESSION_SPAN_MAX;
+use mqtt_shard::{Outcome, Skip};
 
 use super::delivery::Outgoing;
 use super::fanout::Routed;
@@ -131,7 +131,10 @@ impl Core {
             let words = "a PUBACK for a message of QoS 2";
             return self.break_off(key.slot, ReasonCode::PROTOCOL_ERROR.with_reason(words));
         }
-        let known = session.acknowledge(acknowledgement.packet_id);
+        let known = match acknowledgement.reason.is_error() {
+            true => session.give_up(acknowledgement.packet_id, Skip::Refused),
+            false => session.acknowledge(acknowledgement.packet_id),
+        };
         if !known && session.extras.reader.is_some() {
             return self.page_acknowledged(key, *acknowledgement);
         }
@@ -156,7 +159,7 @@ impl Core {
             return self.break_off(key.slot, ReasonCode::PROTOCOL_ERROR.with_reason("a PUBREC for a message of QoS 1"));
         }
         if pubrec.reason.is_error() {
-            if session.give_up(packet_id) {
+            if session.give_up(packet_id, Skip::Refused) {
                 self.acknowledged(key.slot);
                 self.report_refused_delivery(key, pubrec.reason);
             }

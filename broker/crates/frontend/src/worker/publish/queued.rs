@@ -6,8 +6,8 @@ use mqtt_model::faults::{self, Bug};
 use mqtt_model::identity::{ClientId, ConnectionId};
 use mqtt_model::message::{MessageView, QoS};
 use mqtt_model::protocol::{PacketType, ReasonCode};
-use mqtt_shard::Delivery;
 use mqtt_shard::bus::ToCluster;
+use mqtt_shard::{Delivery, Skip};
 
 use super::delivery::{name_topic, seconds_left};
 use super::receipts::acknowledgement;
@@ -68,7 +68,7 @@ impl Core {
             let plain = message.recipient.is_none();
             is_member |= !plain;
             if plain && !dup && !session.is_first_copy(Source::Shard, message.serial, now) {
-                session.give_up(packet_id);
+                session.give_up(packet_id, Skip::Duplicate);
                 continue;
             }
             // The rules may have changed, and the subscription may have ended, since the shard has queued it.
@@ -82,18 +82,20 @@ impl Core {
                     break;
                 }
                 counters.deliveries_denied += 1;
-                session.give_up(packet_id);
                 // [MQTT-4.8.2-5]: a QoS 2 message that may have been sent goes to no other member.
-                if !(plain || dup && qos == QoS::ExactlyOnce) {
-                    for_other_members.push(delivery.message.decode());
-                }
+                let is_passed_on = !(plain || dup && qos == QoS::ExactlyOnce);
+                session.give_up(packet_id, if is_passed_on { Skip::PassedOn } else { Skip::Denied });
+                for_other_members.extend(is_passed_on.then(|| delivery.message.decode()));
                 continue;
             }
             let (mut handles, mut payload) = ((None, None), None);
-            let Some(mut content) = content_of_queued(delivery, &message, now_ms, &self.policy, counters, &mut handles)
-            else {
-                session.give_up(packet_id);
-                continue;
+            let mut content = match content_of_queued(delivery, &message, now_ms, &self.policy, counters, &mut handles)
+            {
+                Ok(content) => content,
+                Err(why) => {
+                    session.give_up(packet_id, why);
+                    continue;
+                }
             };
             if message.payload.len() >= BURST_SHARED_BYTES_MIN && output.copied_len() >= BURST_BYTES {
                 content.payload = Piece::Shared(payload.insert(delivery.message.bytes().slice_ref(message.payload)));
@@ -102,7 +104,7 @@ impl Core {
                 Form { version, qos, packet_id, retain, dup, identifiers: &delivery.identifiers, alias: None };
             if packet_bytes(&content, &form) > session.params.packet_bytes_max as usize {
                 counters.dropped_too_large += 1;
-                session.give_up(packet_id);
+                session.give_up(packet_id, Skip::Unsendable);
                 continue;
             }
             // The queue has one packet id for the message. The other copies go first, so its acknowledgement covers them too.
@@ -167,7 +169,7 @@ impl Core {
     }
 }
 
-/// The content of a queued message; `None` if it has expired or must not be sent. Large parts are shared through `handles`.
+/// The content of a queued message, or why it is not sent. Large parts are shared through `handles`.
 #[inline]
 fn content_of_queued<'m>(
     delivery: &Delivery,
@@ -176,20 +178,19 @@ fn content_of_queued<'m>(
     policy: &Policy,
     counters: &mut Counters,
     handles: &'m mut (Option<Bytes>, Option<Bytes>),
-) -> Option<Content<'m>> {
+) -> Result<Content<'m>, Skip> {
     let expiry_seconds = message.expires_at_ms.map(|at_ms| seconds_left(at_ms, now_ms));
     // A delivery that has begun is brought to its end ([MQTT-4.4.0-1], [MQTT-4.3.3-7]).
     if expiry_seconds == Some(0) && !delivery.dup {
-        counters.dropped_expired += 1;
-        return None;
+        return Err(Skip::Expired);
     }
     let properties = match Sendable::of(policy, counters, message.topic, message.properties) {
         Sendable::Whole => Piece::within(delivery.message.bytes(), message.properties, &mut handles.0),
         Sendable::With(clean) => Piece::of(handles.0.insert(clean.into())),
-        Sendable::Nothing => return None,
+        Sendable::Nothing => return Err(Skip::Unsendable),
     };
     let payload = Piece::within(delivery.message.bytes(), message.payload, &mut handles.1);
-    Some(Content { topic: message.topic, properties, expiry_seconds, payload })
+    Ok(Content { topic: message.topic, properties, expiry_seconds, payload })
 }
 
 /// The acknowledgements of a persistent session's client since the last call.

@@ -106,13 +106,12 @@ impl Tally {
 impl Sizes {
     fn of(queue: &Queue) -> Sizes {
         let (mut sealed_bytes, mut shared_bytes) = (0, 0);
-        for run in queue.backlog().runs() {
+        for run in queue.backlogs().flat_map(|backlog| backlog.runs()) {
             sealed_bytes += run.amount().bytes as u64;
             shared_bytes += if run.is_shared() { run.amount().bytes as u64 } else { 0 };
         }
-        let in_memory = queue.items().iter().flatten().chain(queue.backlog().tail().map(|(_, queued)| queued));
         let (mut sample_bytes, mut shared_sample_bytes) = (0, 0);
-        for queued in in_memory.take(SAMPLE_MESSAGES) {
+        for queued in queue.in_memory().take(SAMPLE_MESSAGES) {
             sample_bytes += queued.size() as u64;
             shared_sample_bytes += if queued.message.kept().is_in_several_queues() { queued.size() as u64 } else { 0 };
         }

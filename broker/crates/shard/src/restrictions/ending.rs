@@ -1,0 +1,50 @@
+//! An administrator ends the suspensions of a session, and so gives up all its messages that its client may not read.
+
+use mqtt_model::identity::ClientId;
+
+use crate::command::{Effect, Outcome};
+use crate::outbox::Requester;
+use crate::queue::aside::discarding::Discarding;
+use crate::state_machine::Shard;
+use crate::steps::Rest;
+
+/// Such a request while its messages are dropped.
+pub(crate) struct Ending {
+    requester: Requester,
+    client_id: ClientId,
+    at: Discarding,
+}
+
+impl Ending {
+    /// `None`: the request is answered later.
+    pub(super) fn begin(shard: &mut Shard, requester: Requester, client_id: ClientId) -> Option<Outcome> {
+        let session = shard.sessions.get(&client_id).filter(|session| {
+            shard.restrictions.has_suspension(&client_id) || session.durable.queue.aside().waiting().items > 0
+        });
+        let Some(at) = session.map(Discarding::of) else { return Some(Outcome::NotFound) };
+        shard.step.defer(Rest::EndSuspensions(Ending { requester, client_id, at }));
+        None
+    }
+
+    /// The subscriptions go last, since they tell which messages are unreadable.
+    pub(crate) fn resume(mut self, shard: &mut Shard, effects: &mut Vec<Effect>) {
+        let client_id = &self.client_id;
+        while let Some((session, restricted)) = shard.sessions.get_mut(client_id).zip(shard.restrictions.restricting(client_id))
+            && let Some(next) = shard.queues.edit(session, &mut shard.step).discard_next(self.at, restricted)
+        {
+            self.at = next;
+            if shard.step.is_over() {
+                return shard.step.defer(Rest::EndSuspensions(self));
+            }
+        }
+        let filters = shard.restrictions.end_suspensions(client_id, u64::MAX).unwrap_or_default();
+        for filter in &filters {
+            shard.remove_subscription(client_id, filter, effects);
+        }
+        shard.revise_restrictions(client_id, effects);
+        if let Some(attached) = shard.sessions.get(client_id).and_then(|session| session.attached()).filter(|_| !filters.is_empty()) {
+            effects.push(Effect::Unsubscribed { holder: attached.holder, epoch: attached.epoch, filters });
+        }
+        shard.reply(self.requester.0, self.requester.1, Outcome::Done, effects);
+    }
+}
