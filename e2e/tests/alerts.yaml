@@ -340,31 +340,31 @@ tests:
       - { expr: *firing, eval_time: 6m, exp_samples: [] }
       - { expr: *firing, eval_time: 12m, exp_samples: [{ labels: '{alertname="MqttAuthSourceUnavailable", namespace="a", mqttbroker_dev_broker="mqtt"}', value: 1 }] }
 
-  - name: subscriptions are suspended, one of them for good
+  - name: subscriptions are suspended, and one of them collects no more
     interval: 1m
     input_series:
       - { series: 'mqtt_operator_leading{namespace="operator", pod="o-1"}', values: 1x90 }
-      - { series: 'mqtt_broker_suspension_seconds_left{namespace="a", mqttbroker_dev_broker="mqtt", pod="mqtt-0", users="the user ann", rule="role a", ends="after_grace"}', values: 3900-60x9 }
-      - { series: 'mqtt_broker_suspended_subscriptions{namespace="a", mqttbroker_dev_broker="mqtt", pod="mqtt-0", users="the user ann", rule="role a", ends="after_grace"}', values: 4x9 }
-      - { series: 'mqtt_broker_suspended_subscriptions{namespace="a", mqttbroker_dev_broker="mqtt", pod="mqtt-1", users="the user bob", rule="role b", ends="never"}', values: 1x9 }
+      - { series: 'mqtt_broker_suspension_seconds_left{namespace="a", mqttbroker_dev_broker="mqtt", pod="mqtt-0", users="the user ann", rule="role a", collecting="true"}', values: 3900-60x9 }
+      - { series: 'mqtt_broker_suspended_subscriptions{namespace="a", mqttbroker_dev_broker="mqtt", pod="mqtt-0", users="the user ann", rule="role a", collecting="true"}', values: 4x9 }
+      - { series: 'mqtt_broker_suspended_subscriptions{namespace="a", mqttbroker_dev_broker="mqtt", pod="mqtt-1", users="the user bob", rule="role b", collecting="false"}', values: 1x9 }
     promql_expr_test:
       - { expr: *firing, eval_time: 1m, exp_samples: [] }
     alert_rule_test:
       - eval_time: 5m
         alertname: MqttSubscriptionsSuspended
         exp_alerts:
-          - exp_labels: { namespace: a, mqttbroker_dev_broker: mqtt, severity: warning, users: the user ann, rule: role a, ends: after_grace }
+          - exp_labels: { namespace: a, mqttbroker_dev_broker: mqtt, severity: warning, users: the user ann, rule: role a, collecting: "true" }
             exp_annotations:
               summary: "subscriptions of the user ann in a/mqtt are suspended: role a"
               description: >-
-                The first ends in 1h 0m 0s, and its withheld messages are then lost.
+                The first stops collecting messages in 1h 0m 0s.
                 Give the right back, or end them with `kubectl mqtt suspensions end --user NAME`.
               runbook_url: $DOCS/operating/monitoring.html#mqttsubscriptionssuspended
-          - exp_labels: { namespace: a, mqttbroker_dev_broker: mqtt, severity: warning, users: the user bob, rule: role b, ends: never }
+          - exp_labels: { namespace: a, mqttbroker_dev_broker: mqtt, severity: warning, users: the user bob, rule: role b, collecting: "false" }
             exp_annotations:
               summary: "subscriptions of the user bob in a/mqtt are suspended: role b"
               description: >-
-                Their publishers wait or are refused once a queue is full.
+                They keep their messages, but collect no more.
                 Give the right back, or end them with `kubectl mqtt suspensions end --user NAME`.
               runbook_url: $DOCS/operating/monitoring.html#mqttsubscriptionssuspended
 

@@ -90,12 +90,13 @@ fn any_node_reports_suspended_subscriptions_and_ends_those_of_a_session_or_a_use
     cluster.until_replicated();
     let (brokers, addresses) = (&cluster.brokers, &cluster.addresses);
     let mut reader = subscribed(addresses[0], "backend", "reader");
-    let _fleet = Vec::from_iter((0..6).map(|number| subscribed(addresses[number % 3], "fleet", &format!("d{number}"))));
+    let mut fleet =
+        Vec::from_iter((0..6).map(|number| subscribed(addresses[number % 3], "fleet", &format!("d{number}"))));
 
     files.allow_reading("plants/#", brokers);
     let said =
         until_found(&brokers[1], kind, &["12 subscriptions of the user fleet", "2 subscriptions of the user backend"]);
-    assert!(said[0].contains("ends in 23 hours") && said[1].contains("overflow: refuse"), "{said:?}");
+    assert!(said.iter().all(|said| said.contains("stops collecting in 23 hours")), "{said:?}");
     log_in(addresses[2], "sensors", Connect::clean(V5, "sensor")).publishes(2, "plant/a", &[], "withheld");
     let sessions = ["d0", "d1", "d2", "d3", "d4", "d5", "reader"];
     let expected = sessions.map(|client_id| ["a", "b"].map(|topic| format!("{client_id} plant/{topic}")));
@@ -121,6 +122,8 @@ fn any_node_reports_suspended_subscriptions_and_ends_those_of_a_session_or_a_use
     until_found(&brokers[1], kind, &[]);
     let (_, ended) = brokers[0].call("GET /api/v1/client?client_id=d3", "");
     assert_eq!(ended["session"]["subscriptions"], 0, "{ended}");
+    assert_eq!(ended["session"]["queued_messages"], 0, "{ended}");
+    fleet[3].nothing();
 }
 
 #[test]

@@ -58,6 +58,27 @@ fn what_was_sent_is_sent_again_though_it_has_expired_meanwhile() {
     subscriber.nothing();
 }
 
+/// A takeover cannot know at once what the old connection has sent. Only that comes again after its expiry.
+#[test]
+#[ignore = "e2e/test processes"]
+fn what_was_never_sent_expires_also_across_a_takeover() {
+    let (broker, address) = start("");
+    let charger = || connected(address, &Connect::kept(V5, "charger").with(&two(RECEIVE_MAXIMUM, 1)));
+    let (mut silent, mut publisher) = (charger(), connected(address, &Connect::clean(V5, "publisher")));
+    assert_eq!(silent.subscribe("commands", 2), 2);
+    for (flags, payload) in [(2, "sent"), (2, "never sent"), (4, "never sent")] {
+        publisher.publishes(flags, "commands", &four(MESSAGE_EXPIRY, 2), payload);
+    }
+    silent.gets("sent");
+    let shown = || broker.ask("GET /api/v1/session/messages?client_id=charger").matches("\"in_flight\"").count();
+    broker.until("only the one in flight is shown", || shown() == 1);
+    let mut returned = charger();
+    let again = returned.gets("sent");
+    returned.send(&answer(PUBACK, again.id));
+    assert_eq!(returned.next().first, 0x62, "only a PUBREL is left of the message of QoS 2");
+    broker.until("both are counted", || broker.ask("GET /metrics").contains("reason=\"queue_expired\"} 2"));
+}
+
 /// nanomq/NanoNNG#276, vernemq/vernemq#764: a subscriber that was slow acknowledges no more, and its publishers hang, though
 /// little is left that waits for it.
 fn a_subscriber_that_stops_half_way_holds_up_no_publisher(brokers: &Brokers) {

@@ -1,6 +1,6 @@
 //! K21: a right decides what is delivered, not what is kept. Rights are taken away and given back, by every kind of source.
 //!
-//! The judge checks both sides: no client is sent what it may not read, and the ledger lacks nothing that K21 covers.
+//! The judge checks both sides: no client is sent what it may not read, and the ledger lacks nothing, whatever `overflow` says.
 
 mod restored;
 mod sources;
@@ -104,12 +104,8 @@ fn forbidden(ledger: &History, denials: &[Denial], kind: SourceKind) -> Vec<Stri
 }
 
 /// Whether K21 and the rest of the contract allow what the ledger has found.
-fn is_permitted(ledger: &History, violation: &Violation, overflow: Overflow) -> bool {
+fn is_permitted(violation: &Violation) -> bool {
     match violation {
-        // It may have blocked a readable one.
-        Violation::Lost { message, client } if overflow != Overflow::Refuse && !GROUPS.contains(&&**client) => {
-            !Right::Part.allows(&ledger.published[message].topic)
-        }
         // A message may pass from one member to another.
         Violation::OutOfOrder { client, .. } | Violation::Duplicate { client, .. } => GROUPS.contains(&&**client),
         _ => false,
@@ -143,8 +139,7 @@ pub(crate) fn rights_under_faults(seed: u64) {
         let ledger = load.finish(SETTLE_TIMEOUT).await.expect("every message is acknowledged in the end");
 
         let mut wrong = forbidden(&ledger, &denials, kind);
-        let violations =
-            ledger.violations().into_iter().filter(|violation| !is_permitted(&ledger, violation, overflow));
+        let violations = ledger.violations().into_iter().filter(|violation| !is_permitted(violation));
         wrong.extend(violations.map(|violation| ledger.story(&violation)));
         let first = wrong[..wrong.len().min(10)].join("\n");
         assert!(wrong.is_empty(), "{} violations with {kind:?} and {overflow:?}:\n{first}", wrong.len());

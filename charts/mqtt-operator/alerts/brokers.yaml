@@ -181,15 +181,15 @@ groups:
           runbook_url: "$DOCS/operating/monitoring.html#mqttauthsourceunavailable"
       - alert: MqttSubscriptionsSuspended
         expr: >-
-          min by (namespace, mqttbroker_dev_broker, users, rule, ends) (mqtt_broker_suspension_seconds_left)
-          or sum by (namespace, mqttbroker_dev_broker, users, rule, ends) (mqtt_broker_suspended_subscriptions{ends="never"})
+          min by (namespace, mqttbroker_dev_broker, users, rule, collecting) (mqtt_broker_suspension_seconds_left)
+          or sum by (namespace, mqttbroker_dev_broker, users, rule, collecting) (mqtt_broker_suspended_subscriptions{collecting="false"})
         for: 2m
         labels: { severity: warning }
         annotations:
           summary: "subscriptions of {{ $labels.users }} in {{ $labels.namespace }}/{{ $labels.mqttbroker_dev_broker }} are suspended: {{ $labels.rule }}"
           description: >-
-            {{ if eq $labels.ends "never" }}Their publishers wait or are refused once a queue is full.
-            {{- else }}The first ends in {{ humanizeDuration $value }}, and its withheld messages are then lost.{{ end }}
+            {{ if eq $labels.collecting "false" }}They keep their messages, but collect no more.
+            {{- else }}The first stops collecting messages in {{ humanizeDuration $value }}.{{ end }}
             Give the right back, or end them with `kubectl mqtt suspensions end --user NAME`.
           runbook_url: "$DOCS/operating/monitoring.html#mqttsubscriptionssuspended"
       - alert: MqttPublishesDenied

@@ -102,8 +102,8 @@ pub(crate) struct Auth {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub disconnect_on_denial: Option<bool>,
 
-    /// For how long a stored subscription that has lost its right keeps its messages, so that a revert loses nothing. With 0, it ends at
-    /// once. Defaults to 86400.
+    /// For how long a stored subscription goes on collecting the topics that it has lost, so that a revert loses nothing. What it has
+    /// collected stays. Defaults to 86400.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 0, max = 31_536_000))]
     pub suspension_seconds: Option<i32>,

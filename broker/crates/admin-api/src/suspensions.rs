@@ -10,7 +10,7 @@ operations! {
         answer: 200 SuspensionPage,
     }
 
-    /// Ends the suspended subscriptions of a session or of a user at once, and gives up their withheld messages; repeat it while `more` is true.
+    /// Ends the suspended subscriptions of a session or of a user at once, and deletes the messages that their clients may not read; repeat it while `more` is true.
     end_suspensions: DELETE "/suspensions" {
         query: SuspensionsOf,
         answer: 200 SuspensionsEnded,
@@ -50,10 +50,14 @@ pub struct Suspension {
     pub connected: bool,
     /// When the suspension began: milliseconds since 1970.
     pub since_ms: u64,
-    /// When the grace period is over; null with `overflow: refuse`, where only the client or an administrator ends it.
+    /// When the grace period of its last narrowing is over. It then stops collecting, and keeps what it has.
     pub ends_at_ms: Option<u64>,
     /// All messages in the queue of the session.
     pub queued_messages: u64,
+    /// Those of them that are set aside until a right returns. The queue of an absent client may have more that it may not read.
+    pub withheld_messages: u64,
+    /// It collects no further messages of the topics that it has lost: the grace period is over, or the store is half full.
+    pub stopped: bool,
 }
 
 /// The sessions whose suspended subscriptions are to end. At least one parameter is required, and a misspelt one is refused.

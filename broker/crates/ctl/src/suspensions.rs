@@ -33,8 +33,9 @@ pub(super) fn ask(asked: &CtlArguments, broker: &AdminClient, wanted: &Suspensio
             ("FILTER", one.filter),
             ("PARTIAL", one.partial),
             ("QUEUED", one.queued_messages),
+            ("WITHHELD", one.withheld_messages),
             ("SINCE", ago(one.since_ms)),
-            ("ENDS", end_in_words(one)),
+            ("COLLECTING", end_in_words(one)),
             ("WHY", one.why),
         ])
     }))
@@ -47,17 +48,20 @@ pub(super) fn describe(session: &Session) -> Option<String> {
     let user =
         oldest.user.as_ref().map_or("an anonymous client".to_owned(), |user| format!("a client of the user {user}"));
     let others = if others == 0 { String::new() } else { format!(" It has {others} more; see `ctl suspensions`.") };
-    let end = end_in_words(oldest);
-    Some(format!("The subscription {filter} of {client_id}, {user}, is suspended ({why}). It ends {end}.{others}"))
+    let (end, withheld) = (end_in_words(oldest), counted(oldest.withheld_messages, "message"));
+    Some(format!(
+        "The subscription {filter} of {client_id}, {user}, is suspended ({why}), with {withheld} set aside. Collecting {end}.{others}"
+    ))
 }
 
 #[expect(clippy::disallowed_methods, reason = "the API gives wall time")]
 fn end_in_words(one: &Suspension) -> String {
     let now_ms = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default().as_millis() as u64;
     match one.ends_at_ms.map(|at_ms| at_ms.saturating_sub(now_ms) / 1000) {
-        None => "only on request".to_owned(),
-        Some(0) if !one.connected => "at the next CONNECT, if still denied".to_owned(),
-        Some(seconds) => format!("in {}", duration(seconds)),
+        _ if one.stopped => "has stopped".to_owned(),
+        None => "goes on".to_owned(),
+        Some(0) if !one.connected => "stops at the next CONNECT, if still denied".to_owned(),
+        Some(seconds) => format!("stops in {}", duration(seconds)),
     }
 }
 
@@ -69,7 +73,7 @@ fn end(broker: &AdminClient, of: &SuspensionsOf, yes: bool) -> Result<u64> {
         (None, None) => bail!("name a session with --client-id, or a user with --user; `ctl suspensions` lists them"),
     };
     confirm(
-        &printable(&format!("end the suspended subscriptions of {whose}, and give up their withheld messages")),
+        &printable(&format!("end the suspended subscriptions of {whose}, and delete their withheld messages")),
         yes,
     )?;
     let mut sessions = 0;

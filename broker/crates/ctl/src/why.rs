@@ -162,7 +162,9 @@ fn session(known: &KnownClient, silent_shard: Option<&str>) -> Option<String> {
     let oldest = session.oldest_message_at_ms.map(|at_ms| format!(" (the oldest for {})", ago(at_ms))).text();
     let dropped = match session.dropped_messages {
         0 => String::new(),
-        dropped => format!(" A full queue, a missing right or an administrator has dropped {dropped}."),
+        dropped => {
+            format!(" A full queue, an UNSUBSCRIBE without the right or an administrator has dropped {dropped}.")
+        }
     };
     Some(format!("Its session has {} messages in its queue{oldest}{why}.{dropped}", session.queued_messages))
 }

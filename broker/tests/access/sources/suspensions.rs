@@ -93,30 +93,44 @@ fn more_sessions_than_reports_in_flight_keep_their_messages() {
 
 #[test]
 #[ignore = "e2e/test processes"]
-fn a_subscription_ends_with_its_grace_period_unless_its_session_may_lose_nothing() {
-    let refusing = "queues: { classes: [{ name: backend, user: ann, overflow: refuse }] }";
-    for (seconds, class, is_kept) in [(0, "", false), (1, "", false), (1, refusing, true)] {
+fn a_withheld_message_holds_up_nothing_and_outlasts_the_grace_period() {
+    let dropping = "queues: { classes: [{ name: device, user: ann, overflow: drop_oldest }] }";
+    for (seconds, class) in [(0, ""), (1, ""), (1, dropping)] {
         let stage = start(&format!("suspension_seconds: {seconds}, {RULES}"), class);
         stage.leave_session("plant/#");
-        stage.send(&["plant/1"]);
-        let is_stored = || stage.broker.ask("GET /api/v1/subscriptions?client_id=ann").contains("plant/#");
-        stage.broker.until("the subscription is listed", is_stored);
+        stage.leave_session("own");
+        stage.send(&["plant/1", "own"]);
         stage.edit("broker.yaml", "plant/#", "plants/#", false);
-        let (mut ann, began) = (stage.resume(), std::time::Instant::now());
-        stage
-            .broker
-            .until("the grace period is over", || if is_kept { began.elapsed().as_secs() > 3 } else { !is_stored() });
+        let mut ann = stage.resume();
+        let id = ann.gets("own").id;
+        ann.send(&answer(PUBACK, id));
+        let has_stopped = || stage.broker.ask("GET /api/v1/suspensions").contains("\"stopped\":true");
+        stage.broker.until("the grace period is over", has_stopped);
+        stage.send(&["plant/2"]);
         stage.edit("broker.yaml", "plants/#", "plant/#", true);
-        if is_kept {
-            ann.gets("plant/1");
-        } else {
-            let mut ann = stage.resume();
-            assert_eq!(ann.subscribe("own", 1), 1);
-            stage.send(&["plant/2", "own"]);
-            let mut topics = std::iter::repeat_with(|| ann.message().topic).take_while(|topic| topic != "own");
-            assert!(topics.all(|topic| topic != "plant/2"));
-        }
+        ann.gets("plant/1");
+        stage.send(&["plant/3"]);
+        ann.gets("plant/3");
     }
+}
+
+#[test]
+#[ignore = "e2e/test processes"]
+fn a_revoked_subscription_fills_only_half_of_the_store_and_its_end_frees_that_while_the_client_is_away() {
+    let stage = start(RULES, "data_dir: FOLDER/data\nstorage: { size_bytes: 67108864 }");
+    stage.leave_session("plant/#");
+    stage.edit("broker.yaml", "plant/#", "plants/#", false);
+    let (ann, mut root) = (stage.resume(), stage.client("root"));
+    let listed = || stage.broker.call("GET /api/v1/suspensions", "").1["suspensions"][0].clone();
+    stage.broker.until("it is suspended", || listed()["stopped"] == false);
+    ann.disconnect();
+    // More than the store takes. Each is acknowledged, so no publisher waits.
+    (0..700).for_each(|_| root.publishes(2, "plant/1", &[], &"x".repeat(100_000)));
+    let kept = listed();
+    assert!(kept["stopped"] == true && kept["withheld_messages"].as_u64() > Some(50), "{kept}");
+    assert_eq!(stage.broker.call("DELETE /api/v1/suspensions?client_id=ann", "").1["sessions"], 1);
+    let session = stage.broker.call("GET /api/v1/client?client_id=ann", "").1["session"].clone();
+    assert!(session["subscriptions"] == 0 && session["queued_bytes"] == 0, "{session}");
 }
 
 #[test]

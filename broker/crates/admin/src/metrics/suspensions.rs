@@ -30,19 +30,18 @@ impl Collector for Metrics {
     fn encode(&self, mut encoder: DescriptorEncoder<'_>) -> fmt::Result {
         let (mut counts, mut seconds_left) = (BTreeMap::<_, u64>::new(), BTreeMap::new());
         for group in &self.summary.groups {
-            let ends = if group.first.ends_at_ms.is_some() { "after_grace" } else { "never" };
             let labels = [
                 ("users", label_value(&users_of(group))),
                 ("rule", label_value(rule_of(group))),
-                ("ends", ends.into()),
+                ("collecting", (!group.first.has_stopped).to_string()),
             ];
-            if let Some(at_ms) = group.first.ends_at_ms {
+            if let Some(at_ms) = group.first.ends_at_ms.filter(|_| !group.first.has_stopped) {
                 seconds_left.insert(labels.clone(), at_ms.saturating_sub(self.cluster_ms) / 1000);
             }
             *counts.entry(labels).or_default() += group.subscriptions;
         }
-        let of_counts = "Suspended subscriptions in the shards that this node leads, by users, rule, and whether a grace period ends them";
-        let of_seconds = "Time until the first of those ends; absent with overflow: refuse";
+        let of_counts = "Suspended subscriptions in the shards that this node leads, by users, rule, and whether they still collect messages";
+        let of_seconds = "Time until the first of those stops collecting";
         for (name, help, values) in
             [("suspended_subscriptions", of_counts, counts), ("suspension_seconds_left", of_seconds, seconds_left)]
         {
@@ -51,12 +50,14 @@ impl Collector for Metrics {
                 ConstGauge::new(value.cast_signed()).encode(family.encode_family(&labels)?)?;
             }
         }
-        let help = "Messages of suspended subscriptions that the shards which this node leads have dropped";
-        ConstCounter::new(self.summary.dropped_messages).encode(encoder.encode_descriptor(
-            "withheld_messages_dropped",
-            help,
-            None,
-            Counter,
-        )?)
+        let of_dropped = "Messages that the shards which this node leads have dropped, because a client unsubscribed while it could not read them";
+        let of_missed = "Messages that suspended subscriptions in those shards have not collected, after the grace period or in a half-full store";
+        for (name, help, value) in [
+            ("withheld_messages_dropped", of_dropped, self.summary.dropped_messages),
+            ("withheld_messages_missed", of_missed, self.summary.missed_messages),
+        ] {
+            ConstCounter::new(value).encode(encoder.encode_descriptor(name, help, None, Counter)?)?;
+        }
+        Ok(())
     }
 }

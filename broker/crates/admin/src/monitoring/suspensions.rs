@@ -19,10 +19,10 @@ use crate::Shared;
 use crate::sessions::ask_about_suspensions;
 
 const NEXT_STEP: &str = "If that is a mistake, give the right back, and delivery resumes; a client that is away is checked when it \
-                         connects. Otherwise end them with `mqtt-broker ctl suspensions end --user NAME`. `mqtt-broker ctl \
+                         connects. Otherwise end them and delete their messages with `mqtt-broker ctl suspensions end --user NAME`. `mqtt-broker ctl \
                          suspensions` lists them.";
-const NEVER_ENDS: &str =
-    "will not end by itself (overflow: refuse), and publishers wait or are refused once the queue is full.";
+const HAS_STOPPED: &str = "collects no more, since the grace period is over or the store is half full.";
+const KEPT: &str = "What it has collected is kept.";
 
 /// Runs until the process ends.
 pub(super) async fn watch(shared: &Shared) {
@@ -45,15 +45,12 @@ pub(super) fn findings(facts: &Facts) -> impl Iterator<Item = Finding> {
     all.groups.into_iter().map(|group| {
         let SuspensionGroup { subscriptions, first, .. } = &group;
         let end = match first.ends_at_ms.map(|at_ms| at_ms.saturating_sub(facts.cluster_ms) / 1000) {
-            None => NEVER_ENDS.to_owned(),
-            Some(0) => "is at the end of its grace period.".to_owned(),
-            Some(seconds) => format!(
-                "ends in {}, and the withheld messages are then lost. Any that hold up a readable message are dropped at once.",
-                duration(seconds)
-            ),
+            _ if first.has_stopped => HAS_STOPPED.to_owned(),
+            None | Some(0) => "goes on collecting until its rights are checked again.".to_owned(),
+            Some(seconds) => format!("stops collecting in {}.", duration(seconds)),
         };
         let what = format!(
-            "{} of {} {} suspended ({}). Session {} has {} in its queue. Its subscription {} {end}",
+            "{} of {} {} suspended ({}). Session {} has {} in its queue. Its subscription {} {end} {KEPT}",
             counted(*subscriptions, "subscription"),
             users_of(&group),
             if *subscriptions == 1 { "is" } else { "are" },
@@ -70,11 +67,17 @@ pub(super) fn findings(facts: &Facts) -> impl Iterator<Item = Finding> {
 /// The same about this node, without running figures.
 pub(super) fn faults(shared: &Shared) -> Vec<Fault> {
     let fault = |group: &SuspensionGroup| {
-        let end = group.first.ends_at_ms.map_or(format!("The suspension {NEVER_ENDS}"), |at_ms| {
-            let at = Timestamp::from_millisecond(shared.node.clock.wall_at_ms(at_ms).cast_signed());
-            format!("The grace period ends at {}.", at.unwrap_or(Timestamp::MAX).strftime("%Y-%m-%d %H:%M UTC"))
-        });
-        let what = format!("Subscriptions of {} are suspended ({}). {end}", users_of(group), rule_of(group));
+        let end = group.first.ends_at_ms.filter(|_| !group.first.has_stopped).map_or(
+            format!("The first {HAS_STOPPED}"),
+            |at_ms| {
+                let at = Timestamp::from_millisecond(shared.node.clock.wall_at_ms(at_ms).cast_signed());
+                format!(
+                    "The first stops collecting at {}.",
+                    at.unwrap_or(Timestamp::MAX).strftime("%Y-%m-%d %H:%M UTC")
+                )
+            },
+        );
+        let what = format!("Subscriptions of {} are suspended ({}). {end} {KEPT}", users_of(group), rule_of(group));
         Fault { kind: SUBSCRIPTIONS_SUSPENDED.to_owned(), severity: Warning, what, next_step: NEXT_STEP.to_owned() }
     };
     shared.node.monitor.suspensions().groups.iter().map(fault).collect()
@@ -106,6 +109,8 @@ mod tests {
             since_ms: 0,
             ends_at_ms,
             queued_messages: 7,
+            withheld_messages: 7,
+            has_stopped: ends_at_ms.is_none(),
         })
     }
 
@@ -122,8 +127,8 @@ mod tests {
         let said = said(groups.chain([suspended(6, "role a", None)]));
         let expected = [
             "5 subscriptions of the users u1, u2, u3 and others are suspended (role a). Session c5 has 7 messages in its queue. Its \
-             subscription plant/# ends in 10 minutes,",
-            "1 subscription of the user u6 is suspended (role a). Session c6 has 7 messages in its queue. Its subscription plant/# will not",
+             subscription plant/# stops collecting in 10 minutes.",
+            "1 subscription of the user u6 is suspended (role a). Session c6 has 7 messages in its queue. Its subscription plant/# collects no more",
         ];
         assert!(said.len() == 2 && said.iter().zip(expected).all(|(said, start)| said.starts_with(start)), "{said:?}");
     }

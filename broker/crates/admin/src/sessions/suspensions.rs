@@ -47,6 +47,8 @@ pub(super) async fn end(
         return Err(refuse(StatusCode::BAD_REQUEST, what));
     };
     let is_one_session = client_id.is_some();
+    // A session may have messages set aside without a suspension, for a topic that only a removed subscription could read.
+    let named = client_id.as_deref().filter(|_| user.is_none()).map(ClientId::from);
     let page =
         find(&shared, SuspensionsWanted { client_id, user, count: ADMIN_PAGE_MAX, ..Default::default() }).await?;
     let is_complete = page.missing.is_empty() || (is_one_session && !page.suspensions.is_empty());
@@ -55,7 +57,8 @@ pub(super) async fn end(
                     which nodes to start";
         return Err(refuse(StatusCode::SERVICE_UNAVAILABLE, what));
     }
-    let mut client_ids = Vec::from_iter(page.suspensions.iter().map(|one| ClientId::from(one.client_id.as_str())));
+    let mut client_ids =
+        Vec::from_iter(page.suspensions.iter().map(|one| ClientId::from(one.client_id.as_str())).chain(named));
     client_ids.dedup();
     let sessions = ask_about_suspensions(&shared, |answer| SuspensionRequest::End(client_ids, answer)).await?;
     let mut response = Json(SuspensionsEnded { sessions, more: page.next.is_some() }).into_response();
@@ -118,5 +121,7 @@ fn shown(shared: &Shared, one: SuspendedSubscription) -> Suspension {
         since_ms: clock.wall_at_ms(one.since_ms),
         ends_at_ms: one.ends_at_ms.map(|at_ms| clock.wall_at_ms(at_ms)),
         queued_messages: one.queued_messages,
+        withheld_messages: one.withheld_messages,
+        stopped: one.has_stopped,
     }
 }

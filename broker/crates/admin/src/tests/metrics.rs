@@ -8,7 +8,7 @@ use super::*;
 /// The reasons that are not counted by workers.
 const CLUSTER_REASONS: [(&str, &str); 5] = [
     ("node_not_reached", "The link to the node of a connected subscriber was down or full"),
-    ("queue_expired", "The message had expired in a queue that was full, or whose shard was filling up"),
+    ("queue_expired", "The message has expired in the queue of a persistent session, or in a message queue"),
     ("queue_full", "The queue of a persistent session was at its own limit"),
     ("retained_full", "The shard had no capacity for another retained message"),
     (

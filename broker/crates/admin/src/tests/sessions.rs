@@ -58,6 +58,8 @@ fn answer_about_suspensions(request: SuspensionRequest) {
         since_ms: 1_000,
         ends_at_ms: Some(9_000),
         queued_messages: 2,
+        withheld_messages: 2,
+        has_stopped: false,
     };
     match request {
         SuspensionRequest::List(wanted, answer) => {

@@ -81,7 +81,7 @@ pub struct AccessSettings {
     pub drops_denied_will: bool,
     /// Rules and sources get a user name that nobody has checked.
     pub uses_unverified_user_names: bool,
-    /// For how long a stored subscription that is denied stays suspended.
+    /// For how long a stored subscription goes on collecting what it has lost.
     pub suspension: Duration,
 }
 

@@ -42,16 +42,17 @@ export function sessionExpiry({ expires_at_ms, session_expiry_seconds: seconds }
 }
 
 /** @param {Suspension} suspension */
-function suspensionEnd({ ends_at_ms, connected }) {
-  if (!ends_at_ms) return "only on request";
-  return ends_at_ms <= Date.now() && !connected ? "at the next CONNECT, if still denied" : until(ends_at_ms);
+function suspensionEnd({ ends_at_ms, connected, stopped }) {
+  if (stopped) return "has stopped";
+  if (!ends_at_ms) return "goes on";
+  return ["stops ", ends_at_ms <= Date.now() && !connected ? "at the next CONNECT, if still denied" : until(ends_at_ms)];
 }
 
 /** @param {Session} session */
 const suspended = ({ suspension: oldest, suspended_subscriptions: all }) => oldest && [
   text(oldest.filter, 300), all > 1 && ` and ${count(all - 1, "more subscription")}`,
   h("small", {}, oldest.user ? ["User ", text(oldest.user, 200)] : "Anonymous", ": ", text(oldest.why, 300)),
-  h("small", {}, "Ends ", suspensionEnd(oldest)),
+  h("small", {}, count(oldest.withheld_messages ?? 0, "message"), " set aside. Collecting ", suspensionEnd(oldest)),
 ];
 
 /**

@@ -52,7 +52,7 @@ pub struct Auth {
     /// Default: `refuse`.
     /// Reload: yes.
     pub denied_will: Option<String>,
-    /// For how long a stored subscription that is no longer allowed stays suspended, with its messages. With 0, it ends at once.
+    /// For how long a stored subscription goes on collecting the topics that its client may no longer read. What it has collected stays.
     /// Default: 86400.
     /// Range: 0 to 31536000.
     /// Reload: yes.
