@@ -156,7 +156,13 @@ impl Shard {
     fn tend_queues(&mut self, effects: &mut Vec<Effect>) -> bool {
         let (message_queues, mut context) = self.message_queues_with(effects);
         message_queues.tend(&mut context)
-            || self.queues.tend(&mut self.sessions, &mut self.unassigned, &self.space, &mut self.step, effects)
+            || self.queues.tend(
+                (&mut self.sessions, &self.restrictions),
+                &mut self.unassigned,
+                &self.space,
+                &mut self.step,
+                effects,
+            )
     }
 
     /// Applies a command that needs no origin.
@@ -412,7 +418,7 @@ impl Shard {
                 let (will_bytes, is_memory_scarce) = (self.will_bytes(), self.is_memory_scarce());
                 self.users.command(*command, (&mut self.space, will_bytes), is_memory_scarce, &mut self.step)
             }
-            Command::Rights(command) => self.rights_command(*command, effects),
+            Command::Rights(command) => return self.rights_command((origin, seq), *command, effects),
             Command::Restore(batch) => Outcome::Restored(self.restore_batch(batch, effects)),
         })
     }

@@ -517,6 +517,8 @@ pub enum ToWorker {
         number: u64,
         changes: Vec<RouteChange>,
     },
+    /// An administrator has removed this suspended subscription from the session.
+    Unsubscribed { connection: ConnectionId, epoch: u64, filter: Arc<str> },
     /// The connection has lost its client id. Answered by [`ToCluster::Released`].
     Evict {
         connection: ConnectionId,

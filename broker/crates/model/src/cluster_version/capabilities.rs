@@ -50,6 +50,10 @@ capabilities! {
     has_conditional_retain: V9..;
     /// A new cluster serves only when its replicas exist, and two members keep two copies.
     has_full_replication: V9..;
+    /// A queued message that its client may not read is set aside, and no clock ends a suspension: `docs/internals/suspensions.md`.
+    has_set_aside_messages: V9..;
+    /// A queued message expires on time unless a connection has reported it as sent, and the log says why one was not delivered.
+    has_exact_expiry: V9..;
 }
 
 impl ClusterVersion {

@@ -203,7 +203,7 @@ impl Shard {
     pub(crate) fn released(&mut self, client_id: ClientId, epoch: u64, effects: &mut Vec<Effect>) {
         let sent_to = held(&mut self.sessions, &client_id, epoch).map_or(0, |session| presumed_sent(session));
         let close = Close { client_id, epoch, cause: CloseCause::WithWill, session_expiry_seconds: None, sent_to };
-        self.close(close, Reason::TakenOver, effects);
+        self.release(close, Reason::TakenOver, effects);
     }
 
     /// Answers the CONNECT that waits for a client id, if it no longer has to wait.
@@ -218,8 +218,16 @@ impl Shard {
         }
     }
 
-    /// The connection of this epoch has closed: a newer one that waited now holds the client id alone (K4).
+    /// A node reports the end of a connection, and what that has sent.
     pub(crate) fn close(&mut self, close: Close, reason: Reason, effects: &mut Vec<Effect>) -> Outcome {
+        if let Some(session) = held(&mut self.sessions, &close.client_id, close.epoch) {
+            self.queues.edit(session, &mut self.step).confirm_sent(close.sent_to);
+        }
+        self.release(close, reason, effects)
+    }
+
+    /// The connection of this epoch has closed: a newer one that waited now holds the client id alone (K4).
+    fn release(&mut self, close: Close, reason: Reason, effects: &mut Vec<Effect>) -> Outcome {
         self.evictions.release(&close.client_id, close.epoch);
         self.admit_waiting(&close.client_id, effects);
         let outcome = self.end_connection(&close, reason, effects);
@@ -271,8 +279,8 @@ impl Shard {
             durable.pack_retained_backlog();
         }
         self.queues.edit(session, &mut self.step).disconnect();
-        self.restrictions.leave(session);
-        session.tell_members(None, effects);
+        self.restrictions.leave(session, &self.step);
+        session.tell_members(self.restrictions.of(client_id), effects);
         self.step.work += session.memberships_work();
         let will = session.set_will(None);
         if let Some(will) = will.as_ref().filter(|_| cause != CloseCause::WithWill) {

@@ -6,8 +6,8 @@ use mqtt_model::faults::{self, Bug};
 use mqtt_model::identity::{ClientId, ConnectionId};
 use mqtt_model::message::{MessageView, QoS};
 use mqtt_model::protocol::{PacketType, ReasonCode};
-use mqtt_shard::Delivery;
 use mqtt_shard::bus::ToCluster;
+use mqtt_shard::{Delivery, Skip};
 
 use super::delivery::{name_topic, seconds_left};
 use super::receipts::acknowledgement;
@@ -68,7 +68,7 @@ impl Core {
             let plain = message.recipient.is_none();
             is_member |= !plain;
             if plain && !dup && !session.is_first_copy(Source::Shard, message.serial, now) {
-                session.give_up(packet_id);
+                session.give_up(packet_id, Skip::Duplicate);
                 continue;
             }
             // The rules may have changed, and the subscription may have ended, since the shard has queued it.
@@ -82,17 +82,16 @@ impl Core {
                     break;
                 }
                 counters.deliveries_denied += 1;
-                session.give_up(packet_id);
                 // [MQTT-4.8.2-5]: a QoS 2 message that may have been sent goes to no other member.
-                if !(plain || dup && qos == QoS::ExactlyOnce) {
-                    for_other_members.push(delivery.message.decode());
-                }
+                let is_passed_on = !(plain || dup && qos == QoS::ExactlyOnce);
+                session.give_up(packet_id, if is_passed_on { Skip::PassedOn } else { Skip::Denied });
+                for_other_members.extend(is_passed_on.then(|| delivery.message.decode()));
                 continue;
             }
             let (mut handles, mut payload) = ((None, None, None), None);
             let Some(mut content) = content_of_queued(delivery, &message, now_ms, &self.policy, counters, &mut handles)
             else {
-                session.give_up(packet_id);
+                session.give_up(packet_id, Skip::Expired);
                 continue;
             };
             if message.payload.len() >= BURST_SHARED_BYTES_MIN && output.copied_len() >= BURST_BYTES {
@@ -102,7 +101,7 @@ impl Core {
                 Form { version, qos, packet_id, retain, dup, identifiers: &delivery.identifiers, alias: None };
             if packet_bytes(&content, &form) > session.params.packet_bytes_max as usize {
                 counters.dropped_too_large += 1;
-                session.give_up(packet_id);
+                session.give_up(packet_id, Skip::Unsendable);
                 continue;
             }
             // The queue has one packet id for the message. The other copies go first, so its acknowledgement covers them too.
@@ -180,7 +179,6 @@ fn content_of_queued<'m>(
     let expiry_seconds = message.expires_at_ms.map(|at_ms| seconds_left(at_ms, now_ms));
     // A delivery that has begun is brought to its end ([MQTT-4.4.0-1], [MQTT-4.3.3-7]).
     if expiry_seconds == Some(0) && !delivery.dup {
-        counters.dropped_expired += 1;
         return None;
     }
     let properties = match clean_properties(policy, message.properties) {
