@@ -1,4 +1,6 @@
 //! The payload of a page: a byte with the number of its format, then postcard. The bytes of a released format never change.
+//!
+//! The time at which the page was made may follow. Earlier releases neither send it nor read beyond the page.
 
 use std::fmt;
 
@@ -79,6 +81,17 @@ impl<'a> Page<'a> {
     /// The payload of its PUBLISH.
     pub fn encode(&self) -> Vec<u8> {
         postcard::to_extend(self, vec![FORMAT]).expect("a vector takes everything")
+    }
+
+    /// The same, followed by the present time on the clock of its entries.
+    pub fn encode_at(&self, now_ms: u64) -> Vec<u8> {
+        postcard::to_extend(&now_ms, self.encode()).expect("a vector takes everything")
+    }
+
+    /// The time that [`Page::encode_at`] has given a payload.
+    pub fn made_at_ms(payload: &'a [u8]) -> Option<u64> {
+        let (_, rest) = postcard::take_from_bytes::<Page<'a>>(payload.strip_prefix(&[FORMAT])?).ok()?;
+        postcard::from_bytes(rest).ok()
     }
 
     /// Reads the payload of a PUBLISH, and copies no message.

@@ -16,6 +16,10 @@ pub const CHECK_PROPERTY: &str = "check";
 pub const STRICT_PROPERTY: &str = "strict";
 /// In SUBACK, `true` or `false`: whether the group has a dead-letter queue.
 pub const DEAD_LETTERS_PROPERTY: &str = "dead-letters";
+/// In SUBACK, with the value `true`: the group has declared that rejected messages are discarded.
+pub const DISCARDS_PROPERTY: &str = "discards";
+/// In SUBACK, once for each: the topic filters of the queue's messages.
+pub const FILTER_PROPERTY: &str = "filter";
 /// What the client id of a bridge begins with. Its name, a hyphen and the index of the partition follow.
 pub const BRIDGE_ID_PREFIX: &str = "bridge-";
 /// Histories in a [`Resume`].

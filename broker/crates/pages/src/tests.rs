@@ -39,6 +39,13 @@ fn a_page_is_read_as_it_was_written_and_other_bytes_are_refused() {
 }
 
 #[test]
+fn the_time_follows_the_released_bytes_and_may_be_absent() {
+    let (released, timed) = (page().encode(), page().encode_at(1_798_329_608_000));
+    assert!(timed.starts_with(&released) && Page::decode(&timed) == Ok(page()));
+    assert_eq!([Page::made_at_ms(&released), Page::made_at_ms(&timed)], [None, Some(1_798_329_608_000)]);
+}
+
+#[test]
 fn a_partition_has_one_topic() {
     assert_eq!(Partition::parse("$pages/q/g/12"), Some(Partition { queue: "q", group: "g", index: 12 }));
     for topic in ["$pages/q/g", "$pages/q/g/01", "$pages/q/g/+1", "$pages/q/g/1/", "$pages/q/g/#", "pages/q/g/1"] {

@@ -7,8 +7,8 @@ use mqtt_model::protocol::{
     PacketType, Properties, PropertiesBuilder, PropertyId, ReasonCode, SubAck, Subscribe, Version,
 };
 use mqtt_pages::{
-    BRIDGE_ID_PREFIX, CHECK_PROPERTY, DEAD_LETTERS_PROPERTY, HISTORIES_MAX, PARTITIONS_PROPERTY, PEEK_PROPERTY,
-    Partition, Resume, STRICT_PROPERTY, TOPIC_PREFIX,
+    BRIDGE_ID_PREFIX, CHECK_PROPERTY, DEAD_LETTERS_PROPERTY, FILTER_PROPERTY, HISTORIES_MAX, PARTITIONS_PROPERTY,
+    PEEK_PROPERTY, Partition, Resume, STRICT_PROPERTY, TOPIC_PREFIX,
 };
 use mqtt_runtime::memory::Pressure;
 use mqtt_shard::Outcome;
@@ -146,6 +146,7 @@ impl Core {
                 let properties = PropertiesBuilder::new().user(PARTITIONS_PROPERTY, &source.partitions.to_string());
                 let properties = properties.user(DEAD_LETTERS_PROPERTY, &source.has_dead_letters.to_string());
                 let properties = if terms.is_strict { properties.user(STRICT_PROPERTY, "true") } else { properties };
+                let properties = source.filters.iter().fold(properties, |all, one| all.user(FILTER_PROPERTY, one));
                 let packet_id = *packet_id;
                 return self.send_suback(key, packet_id, &[QoS::AtLeastOnce as u8], properties.properties());
             }

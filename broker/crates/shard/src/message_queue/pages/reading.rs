@@ -19,8 +19,8 @@ use crate::message_queue::command::Start;
 use crate::message_queue::dispatch::delivered_topic;
 use crate::message_queue::metadata::Origin;
 
-/// The most bytes of a page besides its entries: the format, five numbers and the count.
-const HEADER_BYTES_MAX: usize = 1 + 5 * 10 + 3;
+/// The most bytes of a page besides its entries: the format, five numbers, the count and the time.
+const HEADER_BYTES_MAX: usize = 1 + 5 * 10 + 3 + 10;
 
 /// What a leader has for a [`PageQuery`].
 pub enum NextPage {
@@ -117,6 +117,7 @@ impl UnreadPage {
         };
         let (mut entries, mut bytes, mut expired) = (Vec::with_capacity(items.len()), HEADER_BYTES_MAX, 0);
         let (mut last, bytes_max) = (self.last, self.query.bytes_max as usize);
+        let of_wall = |cluster_ms: u64| cluster_ms.saturating_add_signed(self.wall_offset_ms);
         for (index, (item, place)) in items.iter().zip(&self.places).enumerate() {
             let (mut entry, only_for) = entry_of(item, *place);
             if let Some(topic) = dead_topics.get(index) {
@@ -128,7 +129,6 @@ impl UnreadPage {
                 expired += 1;
                 continue;
             }
-            let of_wall = |cluster_ms: u64| cluster_ms.saturating_add_signed(self.wall_offset_ms);
             (entry.stored_at_ms, entry.expires_at_ms) = (of_wall(entry.stored_at_ms), entry.expires_at_ms.map(of_wall));
             bytes += encoded_bytes(&entry);
             if !entries.is_empty() && (entries.len() == PAGE_ENTRIES_MAX || bytes > bytes_max.min(PAGE_BYTES_MAX)) {
@@ -138,7 +138,7 @@ impl UnreadPage {
             entries.push(entry);
         }
         let (next, count) = (last.offset + 1, entries.len() as u64);
-        let payload = Page { next, history: last.history, entries, ..self.header }.encode();
+        let payload = Page { next, history: last.history, entries, ..self.header }.encode_at(of_wall(self.now_ms));
         if payload.len() > bytes_max {
             return Some(PageAnswer::TooLarge(payload.len() as u64));
         }
