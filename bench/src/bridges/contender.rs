@@ -127,7 +127,9 @@ fn bridge(turn: Turn, source: SocketAddr, to: &Destination, options: &Options) -
              humidity: json.humidity, pressure: json.pressure, status: json.status, trace: json.trace }}{on_conflict} }}"
         ),
         Destination::Kafka(target) => format!("kafka: {{ brokers: ['{target}'], topic: {name} }}"),
-        Destination::Mqtt(target) => format!("mqtt: {{ url: 'mqtt://{target}', inFlight: {} }}", options.in_flight),
+        Destination::Mqtt(target) => {
+            format!("mqtt: {{ url: 'mqtt://{target}', clientId: {name}, inFlight: {} }}", options.in_flight)
+        }
     };
     format!("broker: {{ url: 'mqtt://{source}' }}\nfrom: {{ queue: {queue}, group: {name} }}\nto: {{ {to} }}\n")
 }

@@ -5,7 +5,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use mqtt_settings::{bridge::http::Format, secrets::CertificateSecret};
+use mqtt_settings::{
+    bridge::{http::Format, resource::Handling},
+    secrets::CertificateSecret,
+};
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 
@@ -55,7 +58,8 @@ struct Mounts(Vec<SecretFile>);
 impl Config {
     pub(super) fn of(input: &Input<'_>) -> Self {
         let (Input { spec, side, names, queue, .. }, mut mounts) = (input, Mounts::default());
-        let mut content = json!(spec.handling);
+        // The other removed fields are passed on: a program of 0.7 needs them, and a later one names the step in the status.
+        let mut content = json!(Handling { on_equal_refusals: None, ..spec.handling.clone() });
         content["name"] = json!(names.in_broker);
         content["broker"] = broker(input, &mut mounts);
         content["metrics"] = json!({ "listen": input.metrics_address });

@@ -71,8 +71,8 @@ pub(crate) const BRIDGE_CONTAINER: &str = "mqtt-bridge";
         .message("onMissingPosition needs to.postgres or to.kafka, which store a position: remove it"),
     validation = Rule::new("!has(self.onUnknownError) || has(self.to)")
         .message("onUnknownError is about the target: remove it from a bridge with from.mqtt or from.kafka"),
-    validation = Rule::new("!has(self.onEqualRefusals) || has(self.to)")
-        .message("onEqualRefusals is about the target: remove it from a bridge with from.mqtt or from.kafka")
+    validation = Rule::new("!has(self.discardUnstorable) || !has(self.to) || has(self.to.mqtt) && has(self.to.mqtt.inbound)")
+        .message("discardUnstorable is about inbound messages: remove it")
 )]
 #[serde(rename_all = "camelCase")]
 pub(crate) struct MqttBridgeSpec {

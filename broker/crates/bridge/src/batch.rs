@@ -7,8 +7,8 @@ use std::rc::Rc;
 use bytes::Bytes;
 use mqtt_pages::{Entry, Id, Page, PageError, REASON_BYTES_MAX};
 
-use crate::evidence::{Evidence, Refusal, Series};
-use crate::limits::{BATCH_MESSAGES_MAX, MAPPING_WINDOW, REASONS_MAX, TARGET_WINDOW};
+use crate::evidence::{Evidence, Refusal};
+use crate::limits::{BATCH_MESSAGES_MAX, REASONS_MAX};
 use crate::mapping::{Message, Payload, Selection, Value};
 use crate::position::Position;
 use crate::target::Failure;
@@ -32,7 +32,6 @@ pub(crate) struct Batch<'a> {
     /// The place of a message before which it ends. A batch that fails for a message sets it, if others come before that.
     pub end: Option<Id>,
     pub evidence: &'a Evidence,
-    pub series: Series<'a>,
     pages: &'a [Bytes],
     selection: &'a Selection,
     reasons: HashSet<Rc<str>>,
@@ -51,8 +50,6 @@ pub(crate) struct Tally {
     pub ends_within_page: bool,
     pub written: u64,
     pub filtered: u64,
-    /// Written or filtered messages with a value that was left out for its type.
-    pub incomplete: u64,
     /// Messages that the target had before.
     pub skipped: u64,
     /// The id and the reason of each.
@@ -68,8 +65,6 @@ pub(crate) struct Ticket<'a> {
     pub id: Id,
     pub stored_at_ms: u64,
     pub topic: &'a str,
-    /// Counts the messages of its partition that are not filtered.
-    pub number: u64,
 }
 
 /// Hands a message to `take` if it meets the condition. `None`: it does not. An error is the reason of a dead letter.
@@ -112,7 +107,6 @@ impl<'a> Batch<'a> {
             is_followed: false,
             end: None,
             evidence,
-            series: Series::new(evidence, partition),
             pages,
             selection,
             reasons: HashSet::new(),
@@ -158,20 +152,16 @@ impl<'a> Batch<'a> {
             self.tally.skipped += (all - page.entries.len()) as u64;
             for entry in &page.entries {
                 let Entry { place, stored_at_ms, topic, .. } = *entry;
-                let ticket = Ticket { place, id: entry.id(), stored_at_ms, topic, number: self.series.next_number() };
+                let ticket = Ticket { place, id: entry.id(), stored_at_ms, topic };
                 self.first.get_or_insert(place);
                 let taken = map_entry(entry, self.selection, |message| {
                     (!has_empty_list(self.selection, message)).then(|| take(message)).transpose().map(Option::flatten)
                 });
                 match taken.map(Option::flatten) {
                     Ok(Some(())) => tickets.push(ticket),
-                    Ok(None) => {
-                        self.tally.filtered += 1;
-                        continue;
-                    }
-                    Err(reason) => self.judge(ticket, Refusal::of_content(reason), MAPPING_WINDOW),
+                    Ok(None) => self.tally.filtered += 1,
+                    Err(reason) => self.judge(ticket, Refusal::of_content(reason)),
                 }
-                self.series.count_message();
             }
             if cut.is_some() {
                 self.tally.ends_within_page = true;
@@ -186,7 +176,7 @@ impl<'a> Batch<'a> {
     /// The target refuses a message that was taken. That is rejected, or doubted until the batch [concludes](Batch::conclude).
     pub(crate) fn refuse(&mut self, ticket: Ticket<'a>, refusal: Refusal) {
         self.tally.written -= 1;
-        self.judge(ticket, refusal, TARGET_WINDOW);
+        self.judge(ticket, refusal);
     }
 
     /// Rejects a message that was taken, and that the evidence has rejected.
@@ -213,8 +203,6 @@ impl<'a> Batch<'a> {
             self.evidence.accepted(newest);
         }
         let mut doubted = std::mem::take(&mut self.doubted);
-        // A target that calls this again after its commit has no further doubts.
-        let objection = if doubted.is_empty() { None } else { self.series.objection() };
         doubted.sort_by_key(|(ticket, _)| ticket.place.offset);
         let mut waiting = None;
         for (ticket, refusal) in doubted {
@@ -223,31 +211,27 @@ impl<'a> Batch<'a> {
                 false => _ = waiting.get_or_insert((ticket, refusal)),
             }
         }
-        let waiting = waiting.map(|(ticket, refusal)| (ticket, self.evidence.explain(&ticket, &refusal)));
-        self.wait_at(objection.into_iter().chain(waiting).min_by_key(|(ticket, _)| ticket.number))
+        waiting.map_or(Ok(()), |(ticket, refusal)| Err(self.wait_at(&ticket, self.evidence.explain(&ticket, &refusal))))
     }
 
-    /// Fails if there is a message that has to wait, with the reason beside it.
-    pub(crate) fn wait_at(&mut self, waiting: Option<(Ticket<'_>, String)>) -> Result<(), Failure> {
-        let Some((ticket, why)) = waiting else { return Ok(()) };
-        self.end_before(&ticket);
-        Err(Failure::Refused(why))
+    /// The failure for a message that has to wait.
+    pub(crate) fn wait_at(&mut self, ticket: &Ticket<'_>, why: String) -> Failure {
+        self.end_before(ticket);
+        Failure::Refused(why)
     }
 
-    /// Tells the evidence how the write has ended.
-    pub(crate) fn close(&self, written: &Result<(), Failure>) {
-        match written {
-            Ok(()) => {
-                self.evidence.forget(self.partition, self.after.next);
-                self.series.commit();
-            }
-            Err(Failure::Refused(_)) => self.series.wait(),
-            Err(Failure::Changed(_) | Failure::Unavailable(_)) => {}
-        }
+    /// The write has succeeded, so no message of the batch is doubted any more.
+    pub(crate) fn close(&self) {
+        self.evidence.forget(self.partition, self.after.next);
+    }
+
+    /// When the broker has made the last of the pages, if it says.
+    pub(crate) fn made_at_ms(&self) -> Option<u64> {
+        Page::made_at_ms(self.pages.last()?)
     }
 
     /// Has the reader try the messages before this one without it.
-    pub(crate) fn end_before(&mut self, ticket: &Ticket<'_>) {
+    fn end_before(&mut self, ticket: &Ticket<'_>) {
         self.end = Some(ticket.place).filter(|place| self.first != Some(*place));
     }
 
@@ -258,8 +242,7 @@ impl<'a> Batch<'a> {
         page.entries.get(count).map(|entry| entry.place)
     }
 
-    fn judge(&mut self, ticket: Ticket<'a>, refusal: Refusal, window: u64) {
-        self.series.note(ticket, &refusal, window);
+    fn judge(&mut self, ticket: Ticket<'a>, refusal: Refusal) {
         match !self.evidence.doubt(&ticket, &refusal.cause) && self.evidence.rejects(&ticket, &refusal.cause) {
             true => self.record(ticket, &refusal.words),
             false => self.doubted.push((ticket, refusal)),

@@ -3,6 +3,7 @@
 use std::cell::Cell;
 use std::path::PathBuf;
 use std::sync::Arc;
+use std::time::Duration;
 
 use anyhow::{Context as _, Result, anyhow, ensure};
 use mqtt_client::{Address, Connection, Credentials, Options, ReasonCode, Transport};
@@ -10,9 +11,10 @@ use mqtt_runtime::pem;
 use rustls::ClientConfig;
 use rustls::sign::SingleCertAndKey;
 use tokio::net::TcpStream;
+use tokio::time::Instant;
 
 use crate::config::Credential;
-use crate::limits::{BROKER_SILENCE_MAX, BROKER_TIMEOUT};
+use crate::limits::{BROKER_SILENCE_MAX, BROKER_TIMEOUT, BROKER_TIMEOUT_MAX};
 
 /// The section `broker`, or the same keys for another broker.
 pub(crate) struct Broker {
@@ -27,6 +29,8 @@ pub(crate) struct Broker {
     attempts: Cell<usize>,
     /// The index of the address that has answered last.
     preferred: Cell<usize>,
+    /// How long each step of connecting may take.
+    patience: Cell<Duration>,
 }
 
 pub(crate) struct TlsFiles {
@@ -61,7 +65,13 @@ impl Broker {
             tls,
             attempts: Cell::new(0),
             preferred: Cell::new(0),
+            patience: Cell::new(if key == "broker" { BROKER_TIMEOUT } else { BROKER_TIMEOUT_MAX }),
         })
+    }
+
+    /// How long the broker may take to answer a request.
+    pub(crate) fn patience(&self) -> Duration {
+        self.patience.get()
     }
 
     /// Connects to the first address that takes the client. `wrap` may put something between the client and its stream.
@@ -83,7 +93,14 @@ impl Broker {
         let (addresses, mut failure) = (Vec::from_iter(self.url.split(',')), None);
         let first = self.preferred.get();
         for index in (first..addresses.len()).chain(0..first) {
-            match self.connect_to(addresses[index], options.clone(), &wrap, &mut inspect).await {
+            let (begun_at, patience) = (Instant::now(), self.patience());
+            let connected = self.connect_to(addresses[index], options.clone(), &wrap, &mut inspect).await;
+            if begun_at.elapsed() >= patience {
+                self.patience.set(BROKER_TIMEOUT_MAX.min(2 * patience));
+            } else if connected.is_ok() && self.key == "broker" {
+                self.patience.set((2 * begun_at.elapsed()).clamp(BROKER_TIMEOUT, BROKER_TIMEOUT_MAX));
+            }
+            match connected {
                 Ok(connection) => {
                     self.preferred.set(index);
                     return Ok(connection);
@@ -108,13 +125,13 @@ impl Broker {
         wrap: impl FnOnce(Box<dyn Transport>) -> S,
         inspect: impl FnOnce(&TcpStream),
     ) -> Result<Connection<T>> {
-        let options = Options { timeout: BROKER_TIMEOUT, silence_max: BROKER_SILENCE_MAX, ..options };
+        let (begun_at, timeout) = (Instant::now(), self.patience());
         let password = self.password.as_ref().map(Credential::read).transpose()?.map(String::into_bytes);
         let credentials = Credentials { user_name: self.user.clone(), password, authentication: None };
         let address = Address::parse(url, || self.tls.config(self.key))?;
-        let stream =
-            address.dial_and_inspect(self.attempts.replace(self.attempts.get() + 1), BROKER_TIMEOUT, inspect).await;
+        let stream = address.dial_and_inspect(self.attempts.replace(self.attempts.get() + 1), timeout, inspect).await;
         let stream = stream.map_err(mqtt_http::tls::explain)?;
+        let options = Options { timeout, silence_max: BROKER_SILENCE_MAX.max(3 * begun_at.elapsed()), ..options };
         Connection::open(wrap(stream), &options, &credentials).await.map_err(|error| match error {
             mqtt_client::Error::Refused(ref reason) if reason.code == ReasonCode::UNSUPPORTED_PROTOCOL_VERSION => {
                 anyhow!("{error}; if it only speaks MQTT 3.1.1, write `version: \"3.1.1\"` in to.mqtt or from.mqtt")

@@ -14,7 +14,7 @@ use std::path::{Path, PathBuf};
 use anyhow::{Context as _, Result, anyhow, ensure};
 use mqtt_runtime::limits::CONFIG_BYTES_MAX;
 use mqtt_runtime::{bounded_file, yaml_limits};
-pub(crate) use mqtt_settings::bridge::{OnEqualRefusals, OnMissingPosition, OnUnknownError};
+pub(crate) use mqtt_settings::bridge::{OnMissingPosition, OnUnknownError};
 use mqtt_settings::bridge::{Pairs, file};
 
 pub(crate) use self::credential::Credential;
@@ -33,7 +33,9 @@ pub(crate) struct Config {
     pub selection: Selection,
     pub on_missing_position: OnMissingPosition,
     pub on_unknown_error: OnUnknownError,
-    pub on_equal_refusals: OnEqualRefusals,
+    pub discards_unstorable: bool,
+    /// The other side is an MQTT broker.
+    pub is_between_brokers: bool,
     pub keeps_nan: bool,
     pub metrics: Option<SocketAddr>,
 }
@@ -56,15 +58,16 @@ impl Config {
         })?;
         let folder = path.parent().unwrap_or(Path::new(""));
         upgrade_steps::CHANGES.check(path, &text, folder)?;
-        Config::parse(&text, folder).with_context(|| path.display().to_string())
+        let parsed = Config::parse(&text, folder);
+        parsed.map_err(|failure| anyhow!("{}: {}", path.display(), error::with_line(&format!("{failure:#}"), &text)))
     }
 
     /// Relative paths begin at `folder`.
     fn parse(text: &str, folder: &Path) -> Result<(Config, Destination)> {
-        yaml_limits::check(text).map_err(|excess| anyhow!(excess.what))?;
+        yaml_limits::check(text).map_err(|excess| anyhow!("line {}: {}", excess.line.unwrap_or(1), excess.what))?;
         let file::File { name, broker, from, to, metrics, handling } =
             serde_yaml::from_str(text).map_err(|failure| anyhow!(error::explain(&failure, text)))?;
-        let file::Handling { condition, each, on_missing_position, on_unknown_error, on_equal_refusals, keep_nan } =
+        let file::Handling { condition, each, on_missing_position, on_unknown_error, discard_unstorable, keep_nan } =
             handling;
         let name = name.map(|name| level("name", name)).transpose()?;
         let (name, queue, group, destination) = if from.mqtt.is_some() || from.kafka.is_some() {
@@ -75,15 +78,14 @@ impl Config {
                 on_unknown_error.is_none(),
                 "onUnknownError: only a bridge from a queue has dead letters: remove it"
             );
-            ensure!(on_equal_refusals.is_none(), "onEqualRefusals: only a bridge from a queue has a target: remove it");
             let name = name.context("missing key `name`; an inbound bridge needs one")?;
-            let destination = source(from, &name, folder)?;
+            let destination = source(from, folder)?;
             (name, String::new(), String::new(), destination)
         } else {
             let queue = level("from.queue", from.queue.context("from: missing key `queue`; add it")?)?;
             let group = level("from.group", from.group.context("from: missing key `group`; add it")?)?;
             let name = name.unwrap_or_else(|| format!("{queue}.{group}"));
-            let destination = target(to, &name, &queue, folder)?;
+            let destination = target(to, &queue, folder)?;
             (name, queue, group, destination)
         };
         let compile = |key: &'static str, source: Option<String>| {
@@ -97,13 +99,20 @@ impl Config {
             on_missing_position.is_none() || matches!(destination, Destination::Postgres(_) | Destination::Kafka(_)),
             "onMissingPosition: only to.postgres and to.kafka store a position: remove it"
         );
+        let has_inbound =
+            queue.is_empty() || matches!(&destination, Destination::Mqtt(settings) if settings.inbound.is_some());
+        ensure!(
+            discard_unstorable.is_none() || has_inbound,
+            "discardUnstorable: it is about inbound messages: remove it"
+        );
         let config = Config {
             name,
             broker: broker_settings("broker", "broker.password", broker, folder)?,
             selection: Selection { condition: compile("where", condition)?, each: compile("each", each)? },
             on_missing_position: on_missing_position.unwrap_or_default(),
             on_unknown_error: on_unknown_error.unwrap_or_default(),
-            on_equal_refusals: on_equal_refusals.unwrap_or_default(),
+            discards_unstorable: discard_unstorable.unwrap_or_default(),
+            is_between_brokers: matches!(destination, Destination::Mqtt(_) | Destination::FromMqtt(_)),
             keeps_nan: keep_nan.unwrap_or_default(),
             metrics: metrics.map(|metrics| listen_address(&metrics.listen)).transpose()?,
             queue,
@@ -166,23 +175,23 @@ impl Destination {
 }
 
 /// The settings of the one target in `to`.
-fn target(to: Option<file::BridgeTarget>, name: &str, queue: &str, folder: &Path) -> Result<Destination> {
+fn target(to: Option<file::BridgeTarget>, queue: &str, folder: &Path) -> Result<Destination> {
     let file::BridgeTarget { postgres, http, mqtt, kafka } = to.context("missing key `to`; add it")?;
     let targets = [
         postgres.map(|section| postgres::settings(section, queue, folder).map(Destination::Postgres)),
         http.map(|section| http::settings(section, queue, folder).map(Box::new).map(Destination::Http)),
-        mqtt.map(|section| mqtt::outbound(section, name, folder).map(Destination::Mqtt)),
+        mqtt.map(|section| mqtt::outbound(section, folder).map(Destination::Mqtt)),
         kafka.map(|section| kafka::outbound(section, queue, folder).map(Box::new).map(Destination::Kafka)),
     ];
     only(targets).context("to: write exactly one of `postgres`, `kafka`, `mqtt` and `http`; a bridge has one target")?
 }
 
 /// The settings of the one source in `from`.
-fn source(from: file::Origin, name: &str, folder: &Path) -> Result<Destination> {
+fn source(from: file::Origin, folder: &Path) -> Result<Destination> {
     let file::Origin { queue, group, mqtt, kafka } = from;
     let sources = [
-        mqtt.map(|section| mqtt::inbound(section, name, folder).map(Destination::FromMqtt)),
-        kafka.map(|section| kafka::inbound(section, name, folder).map(Destination::FromKafka)),
+        mqtt.map(|section| mqtt::inbound(section, folder).map(Destination::FromMqtt)),
+        kafka.map(|section| kafka::inbound(section, folder).map(Destination::FromKafka)),
     ];
     let source = only(sources).filter(|_| queue.is_none() && group.is_none());
     source.context("from: write `queue` and `group`, or `mqtt`, or `kafka`; a bridge has one source")?

@@ -12,8 +12,8 @@ use std::time::Duration;
 use tokio::time::{Instant, sleep};
 
 use crate::batch::{Batch, Ticket};
-use crate::evidence::{Cause, Evidence, Refusal, Series};
-use crate::limits::{BACKOFF, DOUBTS_MAX, TARGET_WINDOW};
+use crate::evidence::{Cause, Evidence, Refusal};
+use crate::limits::{BACKOFF, DOUBTS_MAX};
 use crate::position::Position;
 use crate::target::Failure;
 
@@ -87,7 +87,6 @@ struct Delivery<'a, 'b> {
     is_followed: bool,
     bounds: Bounds<'a>,
     evidence: &'a Evidence,
-    series: &'a mut Series<'b>,
     progress: &'a mut Progress,
 }
 
@@ -126,15 +125,10 @@ impl Deliveries {
             is_followed: batch.is_followed,
             bounds,
             evidence: batch.evidence,
-            series: &mut batch.series,
             progress: &mut progress,
         };
         let (sent, outcomes) = (delivery.run(send).await, delivery.outcomes);
-        for (ticket, _) in tickets.iter().zip(&outcomes).filter(|(_, outcome)| **outcome == Some(Outcome::Skipped)) {
-            batch.series.discount(ticket);
-        }
-        let delivered =
-            sent.and_then(|()| batch.conclude([].iter())).and_then(|()| batch.wait_at(batch.series.objection()));
+        let delivered = sent.and_then(|()| batch.conclude([].iter()));
         let known = tickets.iter().zip(outcomes).filter_map(|(ticket, outcome)| Some((ticket, outcome?)));
         if delivered.is_ok() {
             for (ticket, outcome) in known {
@@ -148,12 +142,7 @@ impl Deliveries {
             progress.outcomes = progress.outcomes.split_off(&(batch.after.next, 0));
             progress.position = Some(batch.after.clone());
         } else {
-            // The next attempt counts its own refusals.
-            let reopened = |outcome| match outcome {
-                Outcome::Rejected(refusal) if batch.series.covers(&refusal.cause) => Outcome::Refused(refusal),
-                other => other,
-            };
-            progress.outcomes.extend(known.map(|(ticket, outcome)| (key(ticket), reopened(outcome))));
+            progress.outcomes.extend(known.map(|(ticket, outcome)| (key(ticket), outcome)));
         }
         self.0.borrow_mut().insert(batch.partition, progress);
         delivered
@@ -249,16 +238,9 @@ impl Delivery<'_, '_> {
 
     /// Takes the outcomes of a request. It fails if a message has to wait, and trying those behind it would not help.
     async fn settle(&mut self, request: &[usize], outcomes: Vec<Option<Outcome>>) -> Result<(), Failure> {
-        let (mut newest, mut waiting, mut repeats, mut is_dense) = (None, None, false, false);
+        let (mut newest, mut waiting, mut repeats) = (None, None, false);
         for (&index, outcome) in request.iter().zip(outcomes).filter_map(|(index, outcome)| Some((index, outcome?))) {
             let (ticket, was_refused) = (&self.tickets[index], self.outcomes[index].is_some());
-            match &outcome {
-                Outcome::Refused(refusal) => {
-                    self.series.note(*ticket, refusal, TARGET_WINDOW);
-                    is_dense = is_dense || self.series.is_dense_at(ticket);
-                }
-                _ => self.series.withdraw(ticket),
-            }
             self.outcomes[index] = Some(match outcome {
                 Outcome::Refused(refusal) if self.evidence.rejects(ticket, &refusal.cause) => {
                     Outcome::Rejected(refusal)
@@ -291,9 +273,6 @@ impl Delivery<'_, '_> {
             self.evidence.accepted(newest);
             self.progress.request_size = self.progress.request_size.saturating_mul(2);
             (self.first_doubt, self.doubts) = (None, 0);
-        }
-        if is_dense && let Some((_, why)) = self.series.objection() {
-            return Err(Failure::Refused(why));
         }
         if let Some(index) = waiting.or(self.first_doubt.filter(|_| self.doubts >= DOUBTS_MAX)) {
             return Err(self.refused(index));

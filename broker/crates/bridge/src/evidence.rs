@@ -1,21 +1,21 @@
 //! Decides, for all targets, whether a message that was refused is rejected or waits.
 //!
 //! No list of error codes is complete, and a wrong set-up looks like a wrong message. So the evidence against a message is that the target
-//! refuses it while it takes a later one. Until then the message is *doubted*. A [`Series`] of equal refusals overrules that evidence.
-
-mod series;
+//! refuses it while it takes a later one. Until then the message is *doubted*.
 
 use std::cell::{Cell, RefCell};
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 use mqtt_pages::Id;
 use tokio::time::Instant;
 
-use self::series::History;
-pub(crate) use self::series::Series;
 use crate::batch::Ticket;
-use crate::config::{OnEqualRefusals, OnUnknownError};
-use crate::limits::{CONFIRMATION_TIME_MIN, CONFIRMATIONS_MIN, EVIDENCE_AGE_MAX, REJECTIONS_IN_A_ROW_MAX};
+use crate::config::OnUnknownError;
+use crate::limits::{
+    CONFIRMATION_TIME_MIN, CONFIRMATIONS_MIN, EVIDENCE_AGE_MAX, REJECTIONS_IN_A_ROW_MAX, STRAY_EVIDENCE_AGE_MAX,
+    STRAY_WAIT,
+};
 
 /// A target's answer to one message that it has not taken.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -32,7 +32,7 @@ pub(crate) enum Cause {
     Content,
     /// The content is at fault, unless the target gives this answer to every message.
     LikelyContent,
-    /// The target has no place for the message, such as a partition of a table. The set-up is at fault, unless few messages are like it.
+    /// The target has no place for the message, such as a partition of a table. That is often repaired soon.
     LikelySetUp,
     /// This code names neither the content nor an outage.
     Unknown(String),
@@ -40,21 +40,30 @@ pub(crate) enum Cause {
     Wait,
 }
 
+/// What the broker does with the messages that a group rejects.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) enum Rejections {
+    /// They become dead letters.
+    Kept,
+    /// The group has declared that they are discarded.
+    Discarded,
+    /// The broker would discard them although nobody has asked for that, so the bridge rejects nothing.
+    #[default]
+    Lost,
+}
+
 /// What all partitions have learnt about the target.
 #[derive(Default)]
 pub(crate) struct Evidence {
-    /// Whether the group has a dead-letter queue; `None` if the broker does not say.
-    pub has_dead_letters: Cell<Option<bool>>,
+    pub rejections: Cell<Rejections>,
     on_unknown_error: OnUnknownError,
-    pub on_equal_refusals: OnEqualRefusals,
     /// By partition, offset and history.
     doubts: RefCell<BTreeMap<(u16, u64, u64), Doubt>>,
     /// When the message was stored that the target has taken last, and when it took it.
     last_accepted: Cell<Option<(u64, Instant)>>,
     rejections_in_a_row: Cell<usize>,
-    /// The unknown code that has last turned out to be about a message, and when.
+    /// The code that has last turned out to be about a message, and until when that counts.
     confirmed: RefCell<Option<(String, Instant)>>,
-    history: RefCell<History>,
 }
 
 struct Doubt {
@@ -83,8 +92,8 @@ impl Refusal {
 }
 
 impl Evidence {
-    pub(crate) fn new(on_unknown_error: OnUnknownError, on_equal_refusals: OnEqualRefusals) -> Evidence {
-        Evidence { on_unknown_error, on_equal_refusals, ..Evidence::default() }
+    pub(crate) fn new(on_unknown_error: OnUnknownError) -> Evidence {
+        Evidence { on_unknown_error, ..Evidence::default() }
     }
 
     /// The target has taken messages, of which the newest was stored at this time.
@@ -102,13 +111,11 @@ impl Evidence {
 
     /// Begins to doubt a message, unless the cause leaves no doubt. Returns whether it needs evidence.
     pub(crate) fn doubt(&self, ticket: &Ticket<'_>, cause: &Cause) -> bool {
-        let has_dead_letters = self.has_dead_letters.get();
-        let needs_evidence = match cause {
-            Cause::Content => has_dead_letters == Some(false),
-            Cause::LikelyContent => true,
-            Cause::LikelySetUp => has_dead_letters == Some(true),
-            Cause::Unknown(_) => has_dead_letters == Some(true) && self.on_unknown_error == OnUnknownError::Reject,
-            Cause::Wait => false,
+        let needs_evidence = match (cause, self.rejections.get()) {
+            (Cause::LikelyContent, Rejections::Kept | Rejections::Discarded)
+            | (Cause::LikelySetUp, Rejections::Kept) => true,
+            (Cause::Unknown(_), Rejections::Kept) => self.on_unknown_error == OnUnknownError::Reject,
+            _ => false,
         };
         if needs_evidence {
             let is_recent = |(stored_at_ms, at): (u64, Instant)| {
@@ -128,11 +135,17 @@ impl Evidence {
         needs_evidence
     }
 
+    /// Whether a refusal rejects its message without any evidence.
+    pub(crate) fn rejects_at_once(&self, cause: &Cause) -> bool {
+        *cause == Cause::Content && self.rejections.get() != Rejections::Lost
+    }
+
     /// Counts a refusal, and returns whether the message is rejected now.
     pub(crate) fn rejects(&self, ticket: &Ticket<'_>, cause: &Cause) -> bool {
         let is_rejected = match cause {
-            _ if !self.doubt(ticket, cause) => *cause == Cause::Content,
-            Cause::Unknown(code) => self.confirms(ticket, code),
+            _ if !self.doubt(ticket, cause) => self.rejects_at_once(cause),
+            Cause::Unknown(code) => self.confirms(ticket, code, CONFIRMATION_TIME_MIN, EVIDENCE_AGE_MAX),
+            Cause::LikelySetUp => self.confirms(ticket, "no place", STRAY_WAIT, STRAY_EVIDENCE_AGE_MAX),
             Cause::LikelyContent if self.last_accepted.get().is_some() && self.allows_rejections(1) => true,
             _ => self.has_witness(ticket),
         };
@@ -142,20 +155,15 @@ impl Evidence {
 
     /// Whether so many more messages that are likely at fault may be rejected without evidence. If so, the caller may count them.
     pub(crate) fn allows_rejections(&self, count: usize) -> bool {
-        self.has_dead_letters.get() != Some(false) && self.rejections_in_a_row() + count <= REJECTIONS_IN_A_ROW_MAX
+        self.rejections_in_a_row.get() + count <= REJECTIONS_IN_A_ROW_MAX
     }
 
     pub(crate) fn count_rejections(&self, count: usize) {
         self.rejections_in_a_row.update(|before| before + count);
     }
 
-    /// The rejections since the target has last taken a message.
-    fn rejections_in_a_row(&self) -> usize {
-        self.rejections_in_a_row.get()
-    }
-
     /// Whether the target has taken a later message since this one is doubted.
-    pub(crate) fn has_witness(&self, ticket: &Ticket<'_>) -> bool {
+    fn has_witness(&self, ticket: &Ticket<'_>) -> bool {
         self.doubts.borrow().get(&key(ticket.place)).is_some_and(|doubt| doubt.witness == Witness::Since)
     }
 
@@ -166,7 +174,7 @@ impl Evidence {
 
     /// Whether this code has lately been about a message.
     pub(crate) fn is_confirmed(&self, code: &str) -> bool {
-        self.confirmed.borrow().as_ref().is_some_and(|(known, at)| known == code && at.elapsed() < EVIDENCE_AGE_MAX)
+        self.confirmed.borrow().as_ref().is_some_and(|(known, until)| known == code && Instant::now() < *until)
     }
 
     pub(crate) fn has_doubts(&self, partition: u16) -> bool {
@@ -178,7 +186,6 @@ impl Evidence {
         let doubts = self.doubts.borrow();
         let is_alone = is_alone(&doubts);
         doubts.range(keys_below(partition, u64::MAX)).any(|(_, doubt)| doubt.has_witness(is_alone))
-            && !self.history.borrow().awaits_repair(partition)
     }
 
     /// The messages of a partition below an offset are settled.
@@ -188,14 +195,14 @@ impl Evidence {
 
     /// Why a partition waits at this message, for people.
     pub(crate) fn explain(&self, ticket: &Ticket<'_>, Refusal { cause, words }: &Refusal) -> String {
-        let way_out = match self.has_dead_letters.get() {
-            Some(false) => {
-                "to get past it, exclude it with `where`, or give the group a dead-letter queue and then reject it"
+        let way_out = match self.rejections.get() {
+            Rejections::Kept => "`mqtt-broker ctl queue reject` sets it aside",
+            Rejections::Discarded => "to get past it, exclude it with `where`",
+            Rejections::Lost => {
+                "the group has no dead letters; finalize the cluster's upgrade, or give it a dead-letter queue"
             }
-            _ => "`mqtt-broker ctl queue reject` sets it aside",
         };
         let outlook = match cause {
-            Cause::Wait => &format!("it waits; {way_out}"),
             Cause::LikelySetUp => &format!("it waits until the target has a place for it; {way_out}"),
             Cause::Unknown(_) if self.on_unknown_error == OnUnknownError::Wait => {
                 &format!("it waits because of `onUnknownError: wait`; {way_out}")
@@ -204,21 +211,21 @@ impl Evidence {
                 "the target has accepted no later message, so this one waits; check the target and the mapping"
             }
             _ if self.has_witness(ticket) => "it becomes a dead letter if that lasts",
-            _ => "it waits, since the group has no dead-letter queue",
+            _ => &format!("it waits; {way_out}"),
         };
         format!("{words} ({ticket}; {outlook})")
     }
 
     /// A passing error may hit one message and spare another, so the refusal has to last.
-    fn confirms(&self, ticket: &Ticket<'_>, code: &str) -> bool {
+    fn confirms(&self, ticket: &Ticket<'_>, code: &str, time_min: Duration, age_max: Duration) -> bool {
         let mut doubts = self.doubts.borrow_mut();
         let is_alone = is_alone(&doubts);
         let Some(doubt) = doubts.get_mut(&key(ticket.place)) else { return false };
         doubt.refusals = doubt.refusals.saturating_add(1);
-        let has_lasted = doubt.refusals >= CONFIRMATIONS_MIN && doubt.since.elapsed() >= CONFIRMATION_TIME_MIN;
+        let has_lasted = doubt.refusals >= CONFIRMATIONS_MIN && doubt.since.elapsed() >= time_min;
         if doubt.is_confirmed || (has_lasted && doubt.has_witness(is_alone)) {
             doubt.is_confirmed = true;
-            self.confirmed.replace(Some((code.to_owned(), Instant::now())));
+            self.confirmed.replace(Some((code.to_owned(), Instant::now() + age_max)));
             return true;
         }
         doubt.witness == Witness::Since && self.is_confirmed(code)
@@ -255,14 +262,14 @@ mod tests {
     }
 
     /// Whether message 5 is rejected within a minute of refusals, after each of which the target takes the message `accepted`.
-    async fn is_rejected(has_dead_letters: Option<bool>, cause: Cause, accepted: Option<u64>) -> bool {
-        let evidence = Evidence { has_dead_letters: has_dead_letters.into(), ..Evidence::default() };
+    async fn is_rejected(rejections: Rejections, cause: Cause, accepted: Option<u64>) -> bool {
+        let evidence = Evidence { rejections: rejections.into(), ..Evidence::default() };
         for _ in 0..60 {
             if evidence.rejects(&ticket(5), &cause) {
                 return true;
             }
             accepted.inspect(|stored_at_ms| evidence.accepted(*stored_at_ms));
-            sleep(std::time::Duration::from_secs(1)).await;
+            sleep(Duration::from_secs(1)).await;
         }
         false
     }
@@ -271,41 +278,58 @@ mod tests {
     async fn a_message_is_rejected_by_its_cause_its_dead_letter_queue_and_what_else_the_target_takes() {
         let unknown = || Cause::Unknown("XY123".to_owned());
         // The columns: the target takes nothing, an earlier message, a later one.
-        for (has_dead_letters, cause, expected) in [
-            (Some(true), Cause::Content, [true, true, true]),
-            (Some(true), Cause::LikelyContent, [false, true, true]),
-            (Some(true), unknown(), [false, false, true]),
-            (Some(true), Cause::Wait, [false; 3]),
-            (Some(false), Cause::Content, [false, false, true]),
-            (Some(false), Cause::LikelyContent, [false, false, true]),
-            (Some(false), unknown(), [false; 3]),
-            (None, Cause::Content, [true; 3]),
-            (None, unknown(), [false; 3]),
+        for (rejections, cause, expected) in [
+            (Rejections::Kept, Cause::Content, [true, true, true]),
+            (Rejections::Kept, Cause::LikelyContent, [false, true, true]),
+            (Rejections::Kept, unknown(), [false, false, true]),
+            (Rejections::Kept, Cause::LikelySetUp, [false; 3]),
+            (Rejections::Kept, Cause::Wait, [false; 3]),
+            (Rejections::Discarded, Cause::Content, [true; 3]),
+            (Rejections::Discarded, Cause::LikelyContent, [false, true, true]),
+            (Rejections::Discarded, unknown(), [false; 3]),
+            (Rejections::Lost, Cause::Content, [false; 3]),
+            (Rejections::Lost, Cause::LikelyContent, [false; 3]),
+            (Rejections::Lost, unknown(), [false; 3]),
         ] {
             for (accepted, expected) in [None, Some(4), Some(6)].into_iter().zip(expected) {
-                let found = is_rejected(has_dead_letters, cause.clone(), accepted).await;
-                assert_eq!(found, expected, "{has_dead_letters:?} {cause:?} {accepted:?}");
+                let found = is_rejected(rejections, cause.clone(), accepted).await;
+                assert_eq!(found, expected, "{rejections:?} {cause:?} {accepted:?}");
             }
         }
     }
 
     #[test]
-    fn only_a_group_with_a_dead_letter_queue_is_told_to_reject_at_once() {
+    fn only_a_group_with_dead_letters_is_told_to_reject_at_once() {
         for cause in [Cause::Wait, Cause::LikelySetUp, Cause::Unknown("500".to_owned())] {
-            for has_dead_letters in [true, false] {
-                let evidence = Evidence::new(OnUnknownError::Wait, OnEqualRefusals::Wait);
-                evidence.has_dead_letters.set(Some(has_dead_letters));
+            for rejections in [Rejections::Kept, Rejections::Discarded, Rejections::Lost] {
+                let evidence = Evidence { rejections: rejections.into(), ..Evidence::new(OnUnknownError::Wait) };
                 let said = evidence.explain(&ticket(1), &Refusal { cause: cause.clone(), words: String::new() });
-                assert_eq!(said.contains("ctl queue reject"), has_dead_letters, "{said}");
-                assert_eq!(said.contains("give the group a dead-letter queue"), !has_dead_letters, "{said}");
+                assert_eq!(said.contains("ctl queue reject"), rejections == Rejections::Kept, "{said}");
+                assert_eq!(said.contains("has no dead letters"), rejections == Rejections::Lost, "{said}");
             }
         }
     }
 
     #[tokio::test(start_paused = true)]
+    async fn a_row_without_a_place_becomes_a_dead_letter_only_after_a_wait_and_beside_accepted_ones() {
+        let evidence = Evidence { rejections: Rejections::Kept.into(), ..Evidence::default() };
+        let refuse = |offset| (0..CONFIRMATIONS_MIN).any(|_| evidence.rejects(&ticket(offset), &Cause::LikelySetUp));
+        assert!(!refuse(1));
+        sleep(2 * STRAY_WAIT).await;
+        assert!(!refuse(1));
+        evidence.accepted(2);
+        assert!(!refuse(1));
+        sleep(STRAY_WAIT).await;
+        assert!(refuse(1) && !refuse(3));
+        sleep(STRAY_WAIT / 2).await;
+        evidence.accepted(4);
+        assert!(refuse(3), "the next one does not wait again");
+    }
+
+    #[tokio::test(start_paused = true)]
     async fn one_witness_serves_for_two_messages_that_are_refused_one_after_the_other() {
         let (evidence, cause) =
-            (Evidence { has_dead_letters: Some(true).into(), ..Evidence::default() }, Cause::Unknown("500".to_owned()));
+            (Evidence { rejections: Rejections::Kept.into(), ..Evidence::default() }, Cause::Unknown("500".to_owned()));
         let refuse = |offset| (0..CONFIRMATIONS_MIN).any(|_| evidence.rejects(&ticket(offset), &cause));
         assert!(!refuse(1));
         evidence.accepted(3);
@@ -319,7 +343,7 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn an_unknown_code_has_to_last_once_and_a_witness_from_before_counts_only_for_a_single_message() {
         let (evidence, cause) =
-            (Evidence { has_dead_letters: Some(true).into(), ..Evidence::default() }, Cause::Unknown("500".to_owned()));
+            (Evidence { rejections: Rejections::Kept.into(), ..Evidence::default() }, Cause::Unknown("500".to_owned()));
         let refuse = |offset| (0..CONFIRMATIONS_MIN).any(|_| evidence.rejects(&ticket(offset), &cause));
         evidence.accepted(9);
         assert!(!refuse(1) && !refuse(2));

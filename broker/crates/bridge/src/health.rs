@@ -28,6 +28,10 @@ pub(crate) struct Health {
 pub(crate) enum Part {
     /// The connection to a source, or one to a target that all readers share.
     OtherSide,
+    /// The subscriptions at another broker.
+    Filters,
+    /// The reading of another broker's messages, which stops at one that is unreadable.
+    Intake,
     /// The connection on which inbound messages are published.
     Inlet,
     /// The reader of a partition.
@@ -39,7 +43,6 @@ pub(crate) enum Part {
 pub(crate) struct Counts {
     pub written: u64,
     pub filtered: u64,
-    pub incomplete: u64,
     pub skipped: u64,
     pub rejected: u64,
     pub failures: u64,
@@ -128,15 +131,14 @@ impl Health {
         self.set_last_error(error);
     }
 
-    /// Counts a batch that is committed. Without a dead-letter queue, the log is the only trace of a rejected message.
-    pub(crate) fn count(&self, Tally { written, filtered, incomplete, skipped, rejected, warning, .. }: &Tally) {
+    /// Counts a batch that is committed. In a group that discards, the log is the only trace of a rejected message.
+    pub(crate) fn count(&self, Tally { written, filtered, skipped, rejected, warning, .. }: &Tally) {
         if let Some(warning) = warning.filter(|warning| self.status.borrow().last_error.as_deref() != Some(warning)) {
             self.note(warning);
         }
         let mut counts = self.counts.borrow_mut();
         counts.written += written;
         counts.filtered += filtered;
-        counts.incomplete += incomplete;
         counts.skipped += skipped;
         counts.rejected += rejected.len() as u64;
         let (rate, now) = (&mut self.log.borrow_mut().rejections, Instant::now());
@@ -149,16 +151,11 @@ impl Health {
     }
 
     /// Says so if the committed batches, of which this is the last, have had nothing but rejections for a while.
-    pub(crate) fn note_rejections_in_a_row(&self, tally: &Tally, has_dead_letters: Option<bool>) {
+    pub(crate) fn note_rejections_in_a_row(&self, tally: &Tally) {
         let count = if tally.written > 0 { 0 } else { self.log.borrow().rejections_in_a_row + tally.rejected.len() };
         self.log.borrow_mut().rejections_in_a_row = count;
         let Some((_, reason)) = tally.rejected.last().filter(|_| count >= REJECTIONS_IN_A_ROW_NOTED) else { return };
-        self.note(&match has_dead_letters {
-            Some(false) => format!(
-                "{count} messages in a row were discarded, since the group has no dead-letter queue; check the set-up: {reason}"
-            ),
-            _ => format!("every message is rejected; check the set-up, and then redrive the dead letters: {reason}"),
-        });
+        self.note(&format!("every message is rejected; check the set-up, and then redrive the dead letters: {reason}"));
     }
 
     fn set_last_error(&self, error: String) {
@@ -201,18 +198,13 @@ mod tests {
 
     #[test]
     fn rejections_are_noted_only_while_nothing_is_written() {
-        for (has_dead_letters, words) in
-            [(true, "redrive the dead letters"), (false, "20 messages in a row were discarded")]
-        {
-            let health = Health::new();
-            let commit = |written, rejected| {
-                let rejected = vec![(mqtt_pages::Id::default(), "too long".into()); rejected];
-                let tally = Tally { written, rejected, ..Tally::default() };
-                health.note_rejections_in_a_row(&tally, Some(has_dead_letters));
-                health.status.borrow().last_error.clone()
-            };
-            assert_eq!([commit(0, 19), commit(151, 51), commit(0, 19)], [None, None, None]);
-            assert!(commit(0, 1).unwrap().contains(words));
-        }
+        let health = Health::new();
+        let commit = |written, rejected| {
+            let rejected = vec![(mqtt_pages::Id::default(), "too long".into()); rejected];
+            health.note_rejections_in_a_row(&Tally { written, rejected, ..Tally::default() });
+            health.status.borrow().last_error.clone()
+        };
+        assert_eq!([commit(0, 19), commit(151, 51), commit(0, 19)], [None, None, None]);
+        assert!(commit(0, 1).unwrap().contains("redrive the dead letters"));
     }
 }

@@ -7,6 +7,7 @@ mod answer;
 mod endpoint;
 mod fields;
 mod format;
+mod influxdb;
 mod json_lines;
 mod line_protocol;
 mod single;
@@ -22,12 +23,12 @@ use tokio::time::{Instant, sleep_until};
 
 use self::endpoint::Endpoint;
 pub(crate) use self::endpoint::Login;
-pub(crate) use self::fields::Naming;
 pub(crate) use self::format::Format;
-use self::format::{OnUnfit, Record};
+use self::format::Record;
+use self::influxdb::Floats;
 pub(crate) use self::line_protocol::Points;
 pub(crate) use self::single::Single;
-use crate::batch::Batch;
+use crate::batch::{Batch, Ticket};
 use crate::delivery::{Answer, Bounds, Deliveries};
 use crate::limits::{BACKOFF, HTTP_BODY_BYTES_MAX, HTTP_ENDPOINT_AGE_MAX, HTTP_PROBE_INTERVAL, HTTP_TIMEOUT_SECONDS};
 use crate::mapping::Message;
@@ -45,6 +46,8 @@ pub(crate) struct Settings {
     pub timeout: Duration,
     /// The most messages of a request.
     pub batch_size: usize,
+    /// The statuses beside 2xx that are a delivery.
+    pub success_statuses: Vec<u64>,
 }
 
 pub(crate) struct Http {
@@ -52,6 +55,7 @@ pub(crate) struct Http {
     /// What the files said, and when.
     endpoint: RefCell<Option<(Rc<Endpoint>, Instant)>>,
     deliveries: Deliveries,
+    floats: Floats,
     /// The size of a large message whose request has timed out, and how often. It cannot be halved, and a proxy may hide its progress.
     slow_message: Cell<(usize, u32)>,
     /// Until when the server has asked all partitions to wait, and its words.
@@ -65,8 +69,8 @@ pub(crate) struct Http {
 
 impl Http {
     pub(crate) fn new(settings: Settings) -> Http {
-        let (endpoint, deliveries, slow_message, pause, reached_at, probe) = Default::default();
-        Http { settings, endpoint, deliveries, slow_message, pause, reached_at, probe, clock: Clock::system() }
+        let (endpoint, deliveries, floats, slow_message, pause, reached_at, probe) = Default::default();
+        Http { settings, endpoint, deliveries, floats, slow_message, pause, reached_at, probe, clock: Clock::system() }
     }
 
     fn endpoint(&self) -> Result<Rc<Endpoint>, String> {
@@ -103,7 +107,7 @@ impl Http {
         if let Some((_, found)) = last.as_ref().filter(|(ended_at, _)| *ended_at > asked_at) {
             return found.clone();
         }
-        let found = self.endpoint()?.probe(self.settings.timeout.min(HTTP_PROBE_INTERVAL)).await;
+        let found = self.endpoint()?.probe(self.settings.timeout).await;
         self.reached_at.set(found.is_ok().then(Instant::now));
         *last = Some((Instant::now(), found.clone()));
         found
@@ -113,7 +117,7 @@ impl Http {
         while let Some(end) = self.pause_end()? {
             sleep_until(end).await;
         }
-        let (endpoint, Settings { method, format, timeout, .. }) = (self.endpoint()?, &self.settings);
+        let (endpoint, Settings { method, format, timeout, success_statuses, .. }) = (self.endpoint()?, &self.settings);
         let (bytes, (slow_bytes, timeouts)) = (records[0].body.len(), self.slow_message.get());
         let timeouts = if bytes == slow_bytes { timeouts } else { 0 };
         let timeout =
@@ -128,6 +132,13 @@ impl Http {
             Ok(response) => response,
             Err(error) => return Ok(Answer::Missing(error)),
         };
+        if response.status().is_success() || success_statuses.contains(&response.status().as_u16().into()) {
+            return Ok(Answer::Accepted);
+        }
+        let mut numerals = records.iter().flat_map(|record| &record.numerals);
+        if let Some((_, numeral)) = numerals.find(|(_, numeral)| numeral.is_refused_in(response.body())) {
+            return Ok(Answer::Unavailable(numeral.conflict()));
+        }
         let lines = Vec::from_iter(records.iter().map(|record| record.lines));
         let answer = answer::meaning(&response, &lines, |body| endpoint.without_secrets(body));
         if let (Answer::Unavailable(words), Some(pause)) = (&answer, answer::pause(&response, self.clock.wall_ms())) {
@@ -135,10 +146,35 @@ impl Http {
         }
         Ok(answer)
     }
+
+    /// Fails at a message whose text would go beside a field of numbers. Release 0.7 took it for one, and queries would miss it.
+    async fn check_numerals(
+        &self,
+        batch: &mut Batch<'_>,
+        tickets: &[Ticket<'_>],
+        records: &[Record],
+    ) -> Result<(), Failure> {
+        for (ticket, record) in tickets.iter().zip(records) {
+            for numeral in &record.numerals {
+                let endpoint = self.endpoint().map_err(Failure::Unavailable)?;
+                match self
+                    .floats
+                    .include(numeral, &endpoint, self.settings.timeout)
+                    .await
+                    .map_err(|error| self.fail(error))?
+                {
+                    Some(true) => return Err(batch.wait_at(ticket, format!("{} ({ticket})", numeral.1.conflict()))),
+                    Some(false) => {}
+                    None => batch.tally.warning = Some(NUMERALS_ARE_TEXTS),
+                }
+            }
+        }
+        Ok(())
+    }
 }
 
-const VALUES_LEFT_OUT: &str = "values that do not fit the declared type of their field are left out; to keep their messages, give the \
-                               group a dead-letter queue";
+const NUMERALS_ARE_TEXTS: &str = "numbers in quotes are written as texts, and the server does not tell whether their fields have \
+                                  numbers; if they are readings, write `NAME: double(json.NAME)` in to.http.fields";
 
 impl Target for Http {
     const STORES_POSITIONS: bool = false;
@@ -157,20 +193,9 @@ impl Target for Http {
         let Settings { format, timeout, batch_size, .. } = &self.settings;
         let mut records = Vec::new();
         batch.messages_max = batch.messages_max.min(*batch_size);
-        let (has_dead_letters, mut incomplete) = (batch.evidence.has_dead_letters.get(), 0);
-        let tickets = batch.filter_map(|message| {
-            let record = match format.record(message, OnUnfit::Reject) {
-                // A rejection would discard the other values of the message, and many would make the bridge wait.
-                Err(_) if has_dead_letters == Some(false) => {
-                    format.record(message, OnUnfit::LeaveOut).inspect(|_| incomplete += 1)
-                }
-                record => record,
-            };
-            Ok(record?.map(|record| records.push(record)))
-        })?;
-        batch.tally.incomplete = incomplete;
-        batch.tally.warning =
-            records.iter().find_map(|record| record.warning).or((incomplete > 0).then_some(VALUES_LEFT_OUT));
+        let tickets = batch.filter_map(|message| Ok(format.record(message)?.map(|record| records.push(record))))?;
+        batch.tally.warning = records.iter().find_map(|record| record.warning);
+        self.check_numerals(batch, &tickets, &records).await?;
         let bytes_of = |index: usize| records[index].body.len();
         let bounds = Bounds {
             messages_max: *batch_size,
@@ -185,6 +210,10 @@ impl Target for Http {
 
     async fn check(&self) -> Result<String, Failure> {
         self.reach().await.map_err(Failure::Unavailable)?;
+        if let Format::LineProtocol(points) = &self.settings.format {
+            let endpoint = self.endpoint().map_err(Failure::Unavailable)?;
+            influxdb::check(points, &endpoint, self.settings.timeout).await.map_err(Failure::Unavailable)?;
+        }
         Ok(format!(
             "{}: it takes connections; the path and the credentials need a request to be tested",
             self.description()

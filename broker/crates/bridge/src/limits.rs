@@ -6,9 +6,11 @@ use mqtt_client::Backoff;
 
 /// The pauses after failures, of the broker and of the target.
 pub(crate) const BACKOFF: Backoff = Backoff { first: Duration::from_millis(100), max: Duration::from_secs(5) };
-/// How long each step of connecting and subscribing to the broker may take.
+/// How long each step of connecting and subscribing to a broker may take.
+pub(crate) const BROKER_TIMEOUT_MAX: Duration = Duration::from_secs(60);
+/// The same for the bridge's own broker until a step has timed out, so that it soon finds another node.
 pub(crate) const BROKER_TIMEOUT: Duration = Duration::from_secs(10);
-/// A broker that is silent for so long has failed.
+/// A broker that is silent for so long has failed, unless the handshake has shown that the link is slower.
 pub(crate) const BROKER_SILENCE_MAX: Duration = Duration::from_secs(20);
 /// How long a stop waits for the batches that are being written.
 pub(crate) const STOP_TIMEOUT: Duration = Duration::from_secs(5);
@@ -47,15 +49,7 @@ pub(crate) const CONFIRMATION_TIME_MIN: Duration = Duration::from_secs(2);
 pub(crate) const CONFIRMATION_PAUSE_MAX: Duration = Duration::from_secs(1);
 /// For how long an accepted message and a confirmed code are evidence against further messages.
 pub(crate) const EVIDENCE_AGE_MAX: Duration = Duration::from_secs(30);
-/// So many equal refusals within a window of consecutive messages of a partition are a fault of the set-up, whatever else is accepted.
-pub(crate) const DENSE_REFUSALS: usize = 20;
-/// That window for refusals by the target.
-pub(crate) const TARGET_WINDOW: u64 = 200;
-/// That window for failures of the mapping. It is shorter, since any garbage causes those.
-pub(crate) const MAPPING_WINDOW: u64 = 60;
-/// More equal refusals than these are a fault of the set-up while they exceed that share of the messages from the first on.
-pub(crate) const FEW_REFUSALS_MAX: usize = 4;
-/// How long a few messages wait for a place in the target, such as a partition of a table, before they become dead letters.
+/// How long a message waits for a place in the target, such as a partition of a table, after a later one was accepted.
 pub(crate) const STRAY_WAIT: Duration = Duration::from_secs(300);
 /// For how long such a dead letter spares further ones that wait.
 pub(crate) const STRAY_EVIDENCE_AGE_MAX: Duration = Duration::from_secs(3_600);
@@ -115,8 +109,6 @@ pub(crate) const INBOUND_IN_FLIGHT_MAX: usize = 1_024;
 pub(crate) const INBOUND_BYTES_MAX: usize = 8 << 20;
 /// What a message that waits takes beside its own bytes.
 pub(crate) const MESSAGE_OVERHEAD_BYTES: usize = 256;
-/// Bytes of a payload that an inbound dead letter keeps.
-pub(crate) const DEAD_LETTER_BYTES_MAX: usize = 64 << 10;
 /// A link sends no further message while so many bytes are in flight. At 8 MiB, a full broker would not read its PINGREQ either.
 pub(crate) const LINK_BYTES_IN_FLIGHT_MAX: usize = 6 << 20;
 /// After so long without a PUBACK, the status says that a link waits for a broker that may be full.
@@ -127,8 +119,14 @@ pub(crate) const ACKNOWLEDGEMENT_TIMEOUT: Duration = Duration::from_secs(60);
 pub(crate) const LINK_BYTES_PER_SECOND_MIN: usize = 4 << 10;
 /// How often the bridge looks whether the bytes of its requests and messages are leaving.
 pub(crate) const FLOW_CHECK_INTERVAL: Duration = Duration::from_secs(2);
-/// Filters in one SUBSCRIBE. Some brokers take no more.
-pub(crate) const SUBSCRIBE_FILTERS_MAX: usize = 8;
+/// Filters at another broker. Each has its own SUBSCRIBE, and the client has packet ids for 1,024.
+pub(crate) const FILTERS_MAX: usize = 500;
+/// How long a bridge waits for its earlier status after the SUBACK.
+pub(crate) const EARLIER_STATUS_TIMEOUT: Duration = Duration::from_millis(500);
+/// The broker has sent all retained messages when none has come for so long.
+pub(crate) const RETAINED_SILENCE: Duration = Duration::from_secs(3);
+/// Bytes of the retained messages that are sent again in one round.
+pub(crate) const RETAINED_BYTES_MAX: usize = 8 << 20;
 /// How much of a timer's lateness a rate makes up for.
 pub(crate) const RATE_SLACK: Duration = Duration::from_millis(5);
 
@@ -146,12 +144,14 @@ pub(crate) const HTTP_SUFFIX_BYTES_MAX: usize = 16 << 10;
 pub(crate) const HTTP_ANSWER_BYTES_MAX: (usize, usize) = (64 << 10, 400);
 /// Files are read again, and new connections opened, after so long.
 pub(crate) const HTTP_ENDPOINT_AGE_MAX: Duration = Duration::from_secs(60);
-/// How often an idle bridge opens a connection to see whether the server is there, and how long that may take.
+/// How often an idle bridge opens a connection to see whether the server is there.
 pub(crate) const HTTP_PROBE_INTERVAL: Duration = Duration::from_secs(10);
 /// The longest Retry-After that is obeyed.
 pub(crate) const HTTP_RETRY_AFTER_MAX: Duration = Duration::from_secs(300);
 /// Fields of a point in line protocol.
 pub(crate) const POINT_FIELDS_MAX: usize = 1_000;
+/// Measurements whose fields of numbers the bridge remembers.
+pub(crate) const MEASUREMENTS_MAX: usize = 1_000;
 /// Bytes of a field's name.
 pub(crate) const FIELD_NAME_BYTES_MAX: usize = 256;
 

@@ -1,6 +1,7 @@
 //! A connection to an MQTT broker that is made again after each failure, and publishes messages until each is acknowledged or
 //! rejected for its content. It reports what holds it up to the bridge's health.
 
+mod filters;
 mod pace;
 #[cfg(test)]
 mod tests;
@@ -15,24 +16,27 @@ use futures_util::FutureExt as _;
 use futures_util::future::LocalBoxFuture;
 use mqtt_admin_api::bridges::State;
 use mqtt_client::{
-    Connection, Error, Event, Message, Options, PublishError, QoS, Reason, ReasonCode, Receipt, Subscription,
-    Unreadable, Version,
+    Connection, Error, Event, Message, Options, PublishError, Reason, ReasonCode, Receipt, Subscription, Unreadable,
 };
 use mqtt_model::protocol::{PropertiesBuilder, PropertyId, PropertyValue};
 use mqtt_pages::WAITS_WHEN_FULL;
 use tokio::time::{Instant, sleep, sleep_until};
 
+use self::filters::Filters;
 use self::pace::Pace;
 use self::window::Window;
-pub(crate) use self::window::{Outcome, Outgoing};
+pub(crate) use self::window::{Outcome, Outgoing, Role};
 use crate::broker::Broker;
 use crate::evidence::{Cause, Refusal};
 use crate::health::{Health, Part};
 use crate::limits::{
     ACKNOWLEDGEMENT_DELAY_NOTED, ACKNOWLEDGEMENT_TIMEOUT, BACKOFF, FLOW_CHECK_INTERVAL, LINK_BYTES_IN_FLIGHT_MAX,
-    LINK_BYTES_PER_SECOND_MIN, SUBSCRIBE_FILTERS_MAX,
+    LINK_BYTES_PER_SECOND_MIN,
 };
 use crate::send_queue::SendQueue;
+
+/// The way past an inbound message that the broker cannot store.
+pub(crate) const DISCARD_REMEDY: &str = "to lose such messages instead, set `discardUnstorable: true`";
 
 /// `T` is the token by which the caller recognizes a message.
 pub(crate) struct Link<'a, T> {
@@ -43,8 +47,7 @@ pub(crate) struct Link<'a, T> {
     window: Window<T>,
     pace: Pace,
     phase: Phase<'a>,
-    /// The broker has granted the subscriptions, in this connection or an earlier one.
-    has_subscribed: bool,
+    filters: Filters<'a>,
     /// Connections that have failed since one has lasted.
     failures: u32,
     /// Failures and pauses since the broker has acknowledged a message.
@@ -65,6 +68,10 @@ pub(crate) enum Report<T> {
     Finished(Rc<Outgoing>, T, Outcome),
     /// A message has arrived.
     Received(Result<Message, Unreadable>, Receipt),
+    /// There is a new connection.
+    Connected { session_present: bool },
+    /// The broker has granted or refused each subscription.
+    Subscribed,
     /// The connection has ended or was not made. No receipt may be used from now on.
     Disconnected,
 }
@@ -83,8 +90,6 @@ struct Connected {
     /// The last answer or progress of the socket, or the last message that was sent while none was in flight.
     answered_at: Instant,
     flow_checked_at: Instant,
-    /// The SUBSCRIBE packets without an answer.
-    subscribes: usize,
     /// The last answer was a refusal. If the broker closes the connection now, that is the reason.
     has_refused: bool,
     /// The status says that the broker withholds its answers.
@@ -98,7 +103,8 @@ impl<'a, T> Link<'a, T> {
         settings.options.asks_about_problems = true;
         let (window, pace) = (Window::new(), Pace::new(settings.rate, Instant::now()));
         let phase = Phase::connecting(broker, &settings.options, Duration::ZERO);
-        Link { broker, settings, health, part, window, pace, phase, has_subscribed: false, failures: 0, setbacks: 0 }
+        let filters = Filters::new(std::mem::take(&mut settings.subscriptions), broker, health);
+        Link { broker, settings, health, part, window, pace, phase, filters, failures: 0, setbacks: 0 }
     }
 
     /// The memory of the messages that are not finished.
@@ -126,6 +132,10 @@ impl<'a, T> Link<'a, T> {
 
     pub(crate) fn skip_waiting(&mut self, is_unwanted: impl Fn(&T) -> bool) {
         self.window.skip_waiting(is_unwanted);
+    }
+
+    pub(crate) fn ask_for_retained(&mut self) {
+        self.filters.ask_for_retained();
     }
 
     pub(crate) fn acknowledge(&mut self, receipt: Receipt) {
@@ -175,17 +185,18 @@ impl<'a, T> Link<'a, T> {
         let connected = match &mut self.phase {
             Phase::Connecting(attempt) => {
                 let (connection, send_queue) = attempt.await?;
-                return self.begin(connection, send_queue).map(|()| None);
+                return Ok(Some(self.begin(connection, send_queue)));
             }
             Phase::Connected(connected) => connected,
         };
+        self.filters.send(&mut connected.connection)?;
         let Some(wake_at) = connected.send(&mut self.window, &mut self.pace, self.settings.in_flight_max)? else {
             return Ok(None);
         };
         let event = tokio::select! {
             biased;
             event = connected.connection.next() => event?,
-            () = sleep_until(wake_at) => {
+            () = sleep_until(self.filters.due_at.map_or(wake_at, |at| at.min(wake_at))) => {
                 if connected.check_silence(&self.window)? && !std::mem::replace(&mut connected.is_held_up, true) {
                     let error = anyhow!("the bridge waits for its acknowledgements; its store may be full");
                     self.health.failing(self.part, State::Waiting, &self.broker.blame(error));
@@ -199,39 +210,22 @@ impl<'a, T> Link<'a, T> {
             Event::Published(number, result) => {
                 (connected.answered_at, connected.has_refused) = (Instant::now(), result.is_err());
                 let was_held_up = std::mem::take(&mut connected.is_held_up);
-                self.answered(number, result);
+                self.answered(number, result)?;
                 if was_held_up {
                     self.recover_unless_set_back();
                 }
             }
-            Event::Subscribed { granted, .. } => {
-                let granted = granted.map_err(Error::from)?;
-                connected.subscribes = connected.subscribes.saturating_sub(1);
-                self.has_subscribed |= connected.subscribes == 0;
-                if granted.contains(&QoS::AtMostOnce) {
-                    self.health
-                        .note(&self.broker.blame(anyhow!("it grants only QoS 0, at which messages may be lost")));
-                }
-                self.recover_unless_set_back();
+            Event::Subscribed { packet_id, granted, .. } => {
+                return Ok(self.filters.answered(packet_id, granted).then_some(Report::Subscribed));
             }
             _ => {}
         }
         Ok(None)
     }
 
-    fn begin(&mut self, mut connection: Connection<u64>, send_queue: Option<SendQueue>) -> Result<()> {
-        let Settings { subscriptions, options, .. } = &self.settings;
+    fn begin(&mut self, connection: Connection<u64>, send_queue: Option<SendQueue>) -> Report<T> {
         let session_present = connection.accepted().session_present;
-        if self.has_subscribed && !session_present {
-            self.has_subscribed = false;
-            self.health.note(&self.broker.blame(anyhow!(
-                "it has lost the bridge's session, and with it the messages that have waited there; turn on its persistence"
-            )));
-        }
-        // Before 5.0, each SUBSCRIBE brings all retained messages again.
-        let is_subscribing = !subscriptions.is_empty() && (!self.has_subscribed || options.version == Version::V5);
-        let packets = Vec::from_iter(subscriptions.chunks(SUBSCRIBE_FILTERS_MAX).filter(|_| is_subscribing));
-        packets.iter().try_for_each(|filters| connection.subscribe(filters).map(drop))?;
+        self.filters.connected(session_present, self.settings.options.version);
         let now = Instant::now();
         self.phase = Phase::Connected(Box::new(Connected {
             connection,
@@ -239,12 +233,11 @@ impl<'a, T> Link<'a, T> {
             since: now,
             answered_at: now,
             flow_checked_at: now,
-            subscribes: packets.len(),
             has_refused: false,
             is_held_up: false,
         }));
         self.recover_unless_set_back();
-        Ok(())
+        Report::Connected { session_present }
     }
 
     /// A broker that accepts connections may still refuse every message, so only an acknowledgement ends a failure while some wait.
@@ -255,18 +248,29 @@ impl<'a, T> Link<'a, T> {
     }
 
     fn recover(&mut self) {
-        if matches!(&self.phase, Phase::Connected(connected) if connected.subscribes == 0) {
+        if matches!(self.phase, Phase::Connected(_)) {
             self.setbacks = 0;
             self.health.running(self.part);
         }
     }
 
-    fn answered(&mut self, number: u64, result: Result<ReasonCode, PublishError>) {
+    /// An error ends the connection.
+    fn answered(&mut self, number: u64, result: Result<ReasonCode, PublishError>) -> Result<()> {
         let outgoing = self.window.get(number);
         match result {
+            Ok(ReasonCode::NO_MATCHING_SUBSCRIBERS)
+                if outgoing.role == Role::DeadLetter && !outgoing.is_dispensable =>
+            {
+                let topic = &outgoing.message.topic;
+                self.repeat(
+                    number,
+                    anyhow!("nothing stores a rejected message: declare a queue for {topic}; {DISCARD_REMEDY}"),
+                );
+                return Ok(());
+            }
             Ok(_) => self.window.finish(number, Outcome::Acknowledged),
             Err(PublishError::Refused(reason))
-                if let Some(cause) = cause_of(&reason).filter(|_| outgoing.is_of_queue) =>
+                if let Some(cause) = cause_of(&reason).filter(|_| outgoing.role == Role::OfQueue) =>
             {
                 let words = match cause {
                     Cause::Content => format!("the broker refuses it: {reason}"),
@@ -277,19 +281,34 @@ impl<'a, T> Link<'a, T> {
             Err(PublishError::Refused(reason)) if rejects(&reason, outgoing) => {
                 self.window.finish(number, Outcome::Rejected(format!("the broker refuses it: {reason}")));
             }
+            Err(PublishError::Refused(reason)) if reason.code == ReasonCode::PACKET_TOO_LARGE => {
+                let topic = &outgoing.message.topic;
+                self.repeat(
+                    number,
+                    anyhow!("publishing on {topic}: {reason}; raise limits.packet_bytes_max; {DISCARD_REMEDY}"),
+                );
+                // Only a new connection learns of a new limit.
+                ensure!(self.window.in_flight() > 0, reason);
+                return Ok(());
+            }
             Err(error) => {
-                let error = anyhow!("publishing on {}: {error}", outgoing.message.topic);
-                // The refusals of messages that were in flight together are one setback.
-                if !self.window.is_draining() {
-                    self.pace.not_before = Instant::now() + BACKOFF.pause(self.setbacks);
-                    self.set_back(error);
-                }
-                return self.window.repeat(number);
+                self.repeat(number, anyhow!("publishing on {}: {error}", outgoing.message.topic));
+                return Ok(());
             }
         }
         if self.setbacks > 0 && self.window.in_flight() == 0 {
             self.recover();
         }
+        Ok(())
+    }
+
+    fn repeat(&mut self, number: u64, error: anyhow::Error) {
+        // The refusals of messages that were in flight together are one setback.
+        if !self.window.is_draining() {
+            self.pace.not_before = Instant::now() + BACKOFF.pause(self.setbacks);
+            self.set_back(error);
+        }
+        self.window.repeat(number);
     }
 
     fn reconnect(&mut self, mut error: anyhow::Error) {
@@ -304,7 +323,7 @@ impl<'a, T> Link<'a, T> {
                 error = error.context(format!("another client has the id {}", self.settings.options.client_id));
             }
             (Some(error), &[only])
-                if let Some(refusal) = refusal_by(error).filter(|_| self.window.get(only).is_of_queue) =>
+                if let Some(refusal) = refusal_by(error).filter(|_| self.window.get(only).role == Role::OfQueue) =>
             {
                 self.window.finish(only, Outcome::Refused(refusal.into()));
                 self.failures = 0;
@@ -437,11 +456,14 @@ fn refusal_by(error: &Error) -> Option<Refusal> {
     Some(Refusal { cause, words: format!("the broker disconnects for it: {words}") })
 }
 
-/// Whether a refusal is about the message, and not about the broker's state or the bridge's rights.
-fn rejects(reason: &Reason, message: &Outgoing) -> bool {
+/// Whether a refusal ends an inbound message or its dead letter. One that is too large would be so as a dead letter too.
+fn rejects(reason: &Reason, Outgoing { role, is_dispensable, .. }: &Outgoing) -> bool {
     match reason.code {
-        ReasonCode::TOPIC_NAME_INVALID | ReasonCode::PACKET_TOO_LARGE | ReasonCode::PAYLOAD_FORMAT_INVALID => true,
-        ReasonCode::NOT_AUTHORIZED => message.is_dispensable,
+        ReasonCode::TOPIC_NAME_INVALID | ReasonCode::PAYLOAD_FORMAT_INVALID => {
+            *role == Role::Inbound || *is_dispensable
+        }
+        ReasonCode::PACKET_TOO_LARGE => *is_dispensable,
+        ReasonCode::NOT_AUTHORIZED => *role == Role::DeadLetter && *is_dispensable,
         _ => false,
     }
 }

@@ -28,7 +28,7 @@ use crate::limits::EXPRESSION_BYTES_MAX;
 
 /// A compiled expression.
 pub(crate) struct Expression {
-    source: String,
+    pub source: String,
     form: Form,
 }
 
@@ -77,10 +77,24 @@ impl Expression {
         self.source.trim() == variable
     }
 
-    /// Whether it is a plain path to a field or an element that the message has, be it null.
-    pub(crate) fn is_present_field(&self, message: &Message<'_>) -> bool {
-        let Form::Path(path) = &self.form else { return false };
-        path.variable().is_none() && matches!(path.follow(message), Ok(Some(_)))
+    /// Whether it is nothing but a variable.
+    pub(crate) fn is_variable(&self) -> bool {
+        matches!(&self.form, Form::Path(path) if path.variable().is_some())
+    }
+
+    /// Whether it has a path into the payload.
+    pub(crate) fn reads_payload(&self) -> bool {
+        match &self.form {
+            Form::Path(path) => path.is_of_payload(),
+            Form::Program(program) => program.reads_payload(),
+        }
+    }
+
+    /// Whether it gives a value, or one of its paths finds something in the payload, be it null.
+    pub(crate) fn finds_value(&self, message: &Message<'_>) -> bool {
+        self.evaluate(message) != Ok(Value::Null)
+            || self.finds_failed_reading(message)
+            || matches!(&self.form, Form::Program(program) if program.finds_value(message))
     }
 
     /// Whether a null that it gives stands for a failed reading of the payload, rather than for something that is missing.
@@ -101,14 +115,6 @@ impl Expression {
     /// Whether it converts a value that this message does not have.
     pub(crate) fn converts_missing_value(&self, message: &Message<'_>) -> bool {
         matches!(&self.form, Form::Program(program) if program.converts_missing_value(message))
-    }
-
-    /// Whether it converts to a number or a truth value, and this message has a value of another type for that.
-    pub(crate) fn finds_unfit_value(&self, message: &Message<'_>) -> bool {
-        let Form::Program(program) = &self.form else { return false };
-        matches!(program.outermost_function(), Some("double" | "int" | "uint" | "bool"))
-            && program.converts_single_value(message)
-            && self.evaluate(message).is_err()
     }
 
     /// The function whose result is that of the whole expression, as `int` is of `int(json.count)`.

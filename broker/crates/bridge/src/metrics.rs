@@ -75,7 +75,7 @@ fn answer(path: &str, health: &Health) -> Response<Full<bytes::Bytes>> {
 }
 
 fn text(health: &Health) -> String {
-    let Counts { written, filtered, incomplete, skipped, rejected, failures, is_target_up } = *health.counts.borrow();
+    let Counts { written, filtered, skipped, rejected, failures, is_target_up } = *health.counts.borrow();
     let state = health.status.borrow().state;
     let metrics = [
         ("written_total", written, "Messages that the target has committed."),
@@ -84,7 +84,6 @@ fn text(health: &Health) -> String {
             filtered,
             "Messages for which the condition was false, that had nothing to write, or that would have made a loop.",
         ),
-        ("incomplete_total", incomplete, "Messages with a value that was left out because it did not fit its field."),
         ("rejected_total", rejected, "Messages that could not be mapped, or whose content the target has refused."),
         ("skipped_total", skipped, "Messages that came again and that the target already had."),
         (

@@ -1,8 +1,10 @@
 //! Another MQTT broker, as a target, as a source, or as both on one connection. Delivery is at least once, and in order per topic.
 
+mod debts;
 mod expiry;
 mod loops;
 mod relay;
+mod retained;
 mod route;
 
 use std::cell::{Cell, RefCell};
@@ -17,8 +19,10 @@ use mqtt_pages::Entry;
 use tokio::sync::{Semaphore, mpsc, oneshot};
 use tokio::time::{Instant, timeout, timeout_at};
 
+pub(crate) use self::debts::Debts;
 use self::expiry::QueueClock;
 use self::loops::Marks;
+pub(crate) use self::loops::user_properties;
 use self::relay::{Job, Relay};
 pub(crate) use self::route::{Filters, Route};
 use crate::batch::Batch;
@@ -27,8 +31,8 @@ use crate::broker::Broker;
 use crate::config::Config;
 use crate::delivery::{self, Answer, Bounds, Deliveries};
 use crate::inbound::Source;
-use crate::limits::{BROKER_TIMEOUT, DRY_RUN_TIMEOUT, MQTT_BATCHES_MAX, SUBSCRIBE_FILTERS_MAX};
-use crate::link::{Outcome, Outgoing};
+use crate::limits::{BROKER_TIMEOUT, DRY_RUN_TIMEOUT, MQTT_BATCHES_MAX};
+use crate::link::{Outcome, Outgoing, Role};
 use crate::mapping;
 use crate::position::Position;
 use crate::target::{Failure, Target};
@@ -106,8 +110,8 @@ impl Mqtt {
         Ok(Some(Message { retain: message.retain && route.retain, properties: properties.into(), ..local }))
     }
 
-    /// Has the relay publish messages. `None` is skipped.
-    async fn publish(&self, messages: Vec<Option<Rc<Outgoing>>>) -> Result<Answer, String> {
+    /// Has the relay publish messages. `None` is skipped. A message without an outcome has to be sent again.
+    async fn publish(&self, messages: Vec<Option<Rc<Outgoing>>>) -> Result<Vec<Option<delivery::Outcome>>, String> {
         let ((reply, answer), mut outcomes) =
             (oneshot::channel(), vec![Some(delivery::Outcome::Accepted); messages.len()]);
         self.jobs.send(Job { messages, reply }).map_err(|_| STOPS)?;
@@ -118,7 +122,7 @@ impl Mqtt {
                 _ => Some(delivery::Outcome::Skipped),
             };
         }
-        Ok(Answer::Each(outcomes))
+        Ok(outcomes)
     }
 
     /// What `--check` finds. Only a target has to take QoS 1.
@@ -142,7 +146,7 @@ impl Mqtt {
         let options = Options { version: *version, client_id: format!("{client_id}-check"), ..Options::default() };
         let (mut connection, mut early) = (broker.connect(options, |stream| stream).await?, Vec::new());
         let subscriptions = inbound.as_ref().map_or(Vec::new(), |(filters, _)| filters.unshared());
-        for filters in subscriptions.chunks(SUBSCRIBE_FILTERS_MAX) {
+        for filters in subscriptions.chunks(1) {
             connection.subscribe(filters)?;
             let answer = async {
                 loop {
@@ -156,7 +160,7 @@ impl Mqtt {
                     }
                 }
             };
-            timeout(BROKER_TIMEOUT, answer).await.map_err(|_| Error::Late("SUBACK", BROKER_TIMEOUT))??;
+            timeout(broker.patience(), answer).await.map_err(|_| Error::Late("SUBACK", broker.patience()))??;
         }
         Ok((connection, early))
     }
@@ -170,7 +174,7 @@ impl Target for Mqtt {
     }
 
     async fn serve(&self, bridge: &Bridge) {
-        Source::run(self, bridge).await;
+        tokio::join!(Source::run(self, bridge), bridge.unless_stopping(retained::resend_when_owed(self, bridge)));
     }
 
     /// The relay reports whether the broker answers.
@@ -186,17 +190,18 @@ impl Target for Mqtt {
             // A restart repeats the batch.
             batch.messages_max = batch.messages_max.min(rate.get() as usize);
         }
-        let (mut messages, partition) = (Vec::new(), batch.partition);
+        let (mut messages, partition, page_ms) = (Vec::new(), batch.partition, batch.made_at_ms());
         let tickets = batch.map(|message| {
-            let expires_at = self.clocks.borrow_mut().entry(partition).or_default().expiry(message.entry, arrived);
-            let outgoing = |message: Message| Rc::new(Outgoing { expires_at, is_of_queue: true, ..message.into() });
+            let expires_at =
+                self.clocks.borrow_mut().entry(partition).or_default().expiry(message.entry, page_ms, arrived);
+            let outgoing = |message: Message| Rc::new(Outgoing { expires_at, role: Role::OfQueue, ..message.into() });
             messages.push(self.outbound(message.entry)?.map(outgoing));
             Ok(())
         })?;
         let bounds =
             Bounds { messages_max: usize::MAX, bytes_max: usize::MAX, bytes_of: &|_| 0, timeout: BROKER_TIMEOUT };
         let send = async |indexes: &[usize]| {
-            self.publish(indexes.iter().map(|index| messages[*index].clone()).collect()).await
+            self.publish(indexes.iter().map(|index| messages[*index].clone()).collect()).await.map(Answer::Each)
         };
         self.deliveries.deliver(batch, &tickets, bounds, send).await
     }

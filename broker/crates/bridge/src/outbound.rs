@@ -36,7 +36,7 @@ pub(crate) struct Partitions {
 pub(crate) async fn run(config: Config, target: impl Target, signals: StopSignals) -> Result<()> {
     let partitions = Partitions { count: watch::Sender::new(1), is_known: Cell::new(false) };
     let large_page = Arc::new(Semaphore::new(1));
-    let evidence = Evidence::new(config.on_unknown_error, config.on_equal_refusals);
+    let evidence = Evidence::new(config.on_unknown_error);
     let outbound = Rc::new(Outbound { bridge: Bridge::new(config), target, partitions, evidence, large_page });
     let Outbound { bridge, target, .. } = &*outbound;
     let work = async { _ = join(keep_readers(&outbound), target.serve(bridge)).await };

@@ -125,7 +125,6 @@ impl<T: Target> Reader<T> {
             batch.end = end;
             // The write goes on if the broker fails. Otherwise a target that needs longer than the connection lasts would never get anything.
             let written = subscription.serve_during(pin!(target.write(&mut batch))).await;
-            batch.close(&written);
             self.has_failed_to_write = matches!(written, Err(Failure::Unavailable(_) | Failure::Refused(_)));
             match written {
                 // The messages before the one that waits need not.
@@ -134,11 +133,12 @@ impl<T: Target> Reader<T> {
                 Ok(()) => break batch,
             }
         };
+        batch.close();
         if std::mem::replace(&mut self.is_within_page, batch.tally.ends_within_page) {
             batch.tally.skipped = 0;
         }
         health.count(&batch.tally);
-        health.note_rejections_in_a_row(&batch.tally, evidence.has_dead_letters.get());
+        health.note_rejections_in_a_row(&batch.tally);
         subscription.acknowledge(batch.tally.pages, &batch.after)?;
         Ok(batch.after)
     }

@@ -12,6 +12,7 @@ use mqtt_runtime::terminal::print;
 
 use crate::batch::map_entry;
 use crate::config::{Config, OnMissingPosition};
+use crate::evidence::Rejections;
 use crate::limits::DRY_RUN_TIMEOUT;
 use crate::mapping::Message;
 use crate::metrics;
@@ -55,10 +56,10 @@ pub(crate) fn report(config: &Config, findings: [Result<String, String>; 2]) -> 
 async fn check_broker(config: &Config, target: &impl Target) -> Result<u16, String> {
     let Config { broker, group, .. } = config;
     let subscription = Subscription::check(config, 0, Start::OfGroup).await.map_err(|error| broker.blame(error))?;
-    if subscription.has_dead_letters == Some(false) {
+    if subscription.rejections == Rejections::Lost {
         note!(
-            "warning: the group {group} has no dead-letter queue, so a rejected message is discarded, and many of them, or one with an \
-             unknown error, hold up the bridge; declare the queue with --dead-letter-queue"
+            "warning: the group {group} has no dead letters, so a message that cannot be written holds up its partition; finalize \
+             the cluster's upgrade, or declare the queue with --dead-letter-queue"
         );
     }
     let partitions = subscription.partitions;

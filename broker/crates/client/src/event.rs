@@ -72,6 +72,13 @@ pub struct Receipt {
     pub(crate) number: Option<u64>,
 }
 
+impl Receipt {
+    /// Whether the broker keeps the message until it is acknowledged, which it does above QoS 0.
+    pub fn is_awaited(&self) -> bool {
+        self.number.is_some()
+    }
+}
+
 impl Message {
     /// A message without properties that is not retained.
     pub fn new(topic: impl Into<String>, payload: impl Into<Bytes>, qos: QoS) -> Message {

@@ -79,10 +79,13 @@ mod declaration {
         #[schemars(with = "OnUnknownError", extend("nullable" = true))]
         pub on_unknown_error: Option<OnUnknownError>,
 
-        /// What becomes of many messages that are refused alike, if the group has no dead-letter queue or the table no partition for them.
-        /// With `wait`, they wait for a repair. `reject` rejects each of them. Defaults to `wait`.
-        #[schemars(with = "OnEqualRefusals", extend("nullable" = true))]
-        pub on_equal_refusals: Option<OnEqualRefusals>,
+        /// Removed, and without an effect: delete it.
+        #[only(resource)]
+        pub on_equal_refusals: Option<String>,
+
+        /// Whether an inbound message is confirmed and lost if the broker stores neither it nor its dead letter. Defaults to false: it
+        /// waits at its source.
+        pub discard_unstorable: Option<bool>,
 
         /// Whether NaN and the infinities stay what they are, instead of being read as null. Defaults to false.
         pub keep_nan: Option<bool>,
@@ -179,22 +182,11 @@ pub enum OnMissingPosition {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub enum OnUnknownError {
-    /// The message becomes a dead letter if the target accepts a later one. Without a dead-letter queue it waits.
+    /// The message becomes a dead letter if the target accepts a later one. In a group that discards, it waits.
     #[default]
     Reject,
     /// The message waits, and its partition with it.
     Wait,
-}
-
-/// The key `onEqualRefusals`.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
-#[serde(rename_all = "camelCase")]
-pub enum OnEqualRefusals {
-    /// They point to the set-up, so they wait for a repair.
-    #[default]
-    Wait,
-    /// Each of them is rejected, as a single one would be.
-    Reject,
 }
 
 const PASSWORD_RULE: (&str, &str) =

@@ -65,7 +65,22 @@ fn the_specs_have_every_field() {
     let (crd, mut missing) = (json!(MqttBridge::crd()), BTreeSet::new());
     let schema = &crd["spec"]["versions"][0]["schema"]["openAPIV3Schema"]["properties"]["spec"];
     collect_missing(schema, "", &Vec::from_iter(specs().into_values()), &mut missing);
-    assert_eq!(Vec::from_iter(missing), ["/brokerRef", "/podTemplate", "/resources"], "add these fields to specs.yaml");
+    let expected = ["/brokerRef", "/podTemplate", "/resources", "/to/http/textFields", "/to/postgres/keepOmitted"];
+    assert_eq!(Vec::from_iter(missing), expected, "add these fields to specs.yaml");
+}
+
+#[test]
+fn a_removed_field_reaches_the_program_unless_it_has_no_effect() {
+    let mut specs = specs();
+    let content = config(&specs["postgres-full"]).content;
+    assert!(specs["postgres-full"].get("onEqualRefusals").is_some() && content.get("onEqualRefusals").is_none());
+    for (name, kind, key, value) in [
+        ("postgres-full", "postgres", "keepOmitted", json!(true)),
+        ("http-line-protocol", "http", "textFields", json!(["serial"])),
+    ] {
+        specs.get_mut(name).unwrap()["to"][kind][key] = value.clone();
+        assert_eq!(config(&specs[name]).content["to"][kind][key], value);
+    }
 }
 
 #[test]

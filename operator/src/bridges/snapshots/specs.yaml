@@ -20,7 +20,6 @@ postgres-full:
       onConflict: update
       conflictKey: [caSecret]
       latestBy: temp
-      keepOmitted: true
       url: postgres://app@db/plant
       passwordSecret: { name: db-app }
       caSecret: { name: db-ca }
@@ -47,6 +46,7 @@ to-mqtt-full:
       inbound: { filters: ["commands/7/#"], stripPrefix: commands/7/, addPrefix: commands/, rate: 1, retain: false }
 from-mqtt-least: { from: { mqtt: { url: "mqtt://old", filters: ["#"] } } }
 from-mqtt-full:
+  discardUnstorable: true
   from:
     mqtt:
       url: mqtts://old:8883
@@ -76,6 +76,7 @@ http-single:
       caSecret: { name: api-ca }
       certificateSecret: { name: api-tls }
       timeoutSeconds: 3600
+      successStatuses: [303]
       path: "levels[1]"
       query: { topic: topic }
       messageHeaders: { X-Topic: topic }
@@ -95,7 +96,6 @@ http-line-protocol:
       time: json.ts
       elementTag: ""
       typeSuffixes: false
-      textFields: [serial]
 to-kafka-least: { from: { filters: [a] }, to: { kafka: { brokers: ["kafka:9092"] } } }
 to-kafka-full:
   from: { filters: [a] }

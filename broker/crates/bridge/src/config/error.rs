@@ -1,5 +1,7 @@
 //! The errors of the YAML parser, with a remedy and without the values that it quotes: any of them may be a password.
 
+use mqtt_runtime::yaml_lines::{line_of, repeated_key};
+
 /// Keys of an `MqttBridge` that only the operator understands, and what to do without it.
 const OF_THE_RESOURCE: [(&str, &str); 3] = [
     ("filters", "declare the queue with `mqtt-broker ctl queue declare QUEUE --filter FILTER --group GROUP`"),
@@ -7,10 +9,33 @@ const OF_THE_RESOURCE: [(&str, &str); 3] = [
     ("apiVersion", "this is a resource for `kubectl apply`, not a configuration of the program"),
 ];
 
+/// Gives an error that names no line that of the key with which it begins. One about the whole file gets the first.
+pub(super) fn with_line(said: &str, text: &str) -> String {
+    if said.starts_with("line ") || said.contains(" at line ") {
+        return said.to_owned();
+    }
+    let key = said.split([':', ' ', ',']).next().unwrap_or_default();
+    format!("line {}: {said}", line_of(text, key).unwrap_or(1))
+}
+
 pub(super) fn explain(error: &serde_yaml::Error, text: &str) -> String {
     let said = error.to_string();
-    if let Some((line, what)) = mqtt_runtime::yaml_lines::repeated_key(text, &said) {
+    if let Some((line, what)) = repeated_key(text, &said) {
         return format!("line {line}: {what}");
+    }
+    if said.contains("more than one document") {
+        let content =
+            (1..).zip(text.lines()).filter(|(_, line)| !line.trim().is_empty() && !line.trim().starts_with(['#', '%']));
+        let end = content.skip(1).find(|(_, line)| line.starts_with("---") || line.starts_with("..."));
+        return format!(
+            "line {}: a second document begins, and a file is one bridge; remove it",
+            end.map_or(1, |end| end.0)
+        );
+    }
+    if let Some((what, position)) = said.rsplit_once(" at position ")
+        && let Some(before) = position.parse().ok().and_then(|end: usize| text.get(..end))
+    {
+        return format!("line {}: {what}; remove the character", before.split('\n').count());
     }
     if let Some((above, rest)) = said.split_once("unknown field `")
         && let Some((written, known)) = rest.rsplit_once("`, expected ")

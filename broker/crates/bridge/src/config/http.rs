@@ -10,7 +10,7 @@ use mqtt_settings::bridge::file::HttpTarget;
 use mqtt_settings::bridge::http::{Format, Method};
 
 use super::{Credential, compile_all, tls_files};
-use crate::http::{self, Login, Naming, Points, Settings, Single};
+use crate::http::{self, Login, Points, Settings, Single};
 use crate::limits::{BATCH_MESSAGES_MAX, HTTP_BATCH_SIZE, HTTP_TIMEOUT_SECONDS};
 use crate::mapping::{Expression, json};
 
@@ -30,13 +30,18 @@ pub(super) fn settings(mut section: HttpTarget, queue: &str, folder: &Path) -> R
         Method::Put => hyper::Method::PUT,
         Method::Patch => hyper::Method::PATCH,
     };
+    let success_statuses = section.success_statuses.take().unwrap_or_default();
+    ensure!(
+        success_statuses.iter().all(|status| (300..600).contains(status)),
+        "to.http.successStatuses: {success_statuses:?}: write statuses from 300 to 599"
+    );
     let (format, login) = (take_format(&mut section, queue)?, login(section, folder)?);
     refuse_repeated_headers(&login, &format)?;
     // A file may appear or be corrected later.
     if matches!(login.url, Credential::Written(_)) {
         login.url(&format)?;
     }
-    Ok(Settings { login, method, format, timeout: Duration::from_secs(seconds), batch_size })
+    Ok(Settings { login, method, format, timeout: Duration::from_secs(seconds), batch_size, success_statuses })
 }
 
 fn refuse_keys_of_other_formats(section: &HttpTarget) -> Result<()> {
@@ -54,7 +59,6 @@ fn refuse_keys_of_other_formats(section: &HttpTarget) -> Result<()> {
         ("time", section.time.is_some(), points),
         ("elementTag", section.element_tag.is_some(), points),
         ("typeSuffixes", section.type_suffixes.is_some(), points),
-        ("textFields", section.text_fields.is_some(), points),
     ] {
         ensure!(!is_set || fits, "to.http.{key} needs the format {formats}: set to.http.format, or remove the key");
     }
@@ -101,9 +105,9 @@ fn take_points(section: &mut HttpTarget, queue: &str) -> Result<Points> {
     let measurement = Expression::compile(&measurement)
         .context("to.http.measurement, in which a fixed name needs quotes of its own, as in '\"climate\"'")?;
     let time = expression("time", section.time.as_deref())?;
-    let text_fields = section.text_fields.take().into_iter().flatten().collect();
-    let naming = Naming { has_suffixes: section.type_suffixes.unwrap_or(true), text_fields };
-    Ok(Points { measurement, tags, fields, time, naming, element_tag: Some(element_tag).filter(|tag| !tag.is_empty()) })
+    let (has_suffixes, element_tag) =
+        (section.type_suffixes.unwrap_or(true), Some(element_tag).filter(|tag| !tag.is_empty()));
+    Ok(Points { measurement, tags, fields, time, has_suffixes, element_tag })
 }
 
 fn login(section: HttpTarget, folder: &Path) -> Result<Login> {

@@ -50,7 +50,7 @@ pub(super) fn outbound(section: KafkaTarget, queue: &str, folder: &Path) -> Resu
 }
 
 /// Relative paths begin at `folder`.
-pub(super) fn inbound(section: KafkaSource, name: &str, folder: &Path) -> Result<Inbound> {
+pub(super) fn inbound(section: KafkaSource, folder: &Path) -> Result<Inbound> {
     let access = access(section.cluster, "from.kafka", "from.kafka.sasl.password", folder)?;
     let access =
         Access { options: options::checked(section.options, OF_CONSUMERS).context("from.kafka.options")?, ..access };
@@ -65,8 +65,8 @@ pub(super) fn inbound(section: KafkaSource, name: &str, folder: &Path) -> Result
             && !has_control_character(prefix.as_bytes()),
         "from.kafka.addPrefix: {prefix:?}: write the beginning of a topic name, without $, + and #"
     );
-    let group = section.group.unwrap_or_else(|| format!("bridge-{name}"));
-    ensure!(!group.is_empty(), "from.kafka.group is empty: name a group, or remove the key");
+    let group = section.group.filter(|group| !group.is_empty());
+    let group = group.context("from.kafka.group: write a consumer group that no other bridge has")?;
     let (skips_old, route) = (section.start == Some(Start::Latest), Route { topic_from_key, prefix, retain });
     Ok(Inbound { access, topics, group, skips_old, route, rate })
 }

@@ -11,7 +11,7 @@ use crate::limits::MQTT_IN_FLIGHT_DEFAULT;
 use crate::mqtt::{Direction, Filters, Route, Settings};
 
 /// Relative paths begin at `folder`.
-pub(super) fn outbound(section: MqttTarget, name: &str, folder: &Path) -> Result<Settings> {
+pub(super) fn outbound(section: MqttTarget, folder: &Path) -> Result<Settings> {
     let remedy = "the queue's filters choose what goes out, and to.mqtt.inbound.filters what comes in";
     ensure!(section.filters.is_none(), "to.mqtt.filters: {remedy}");
     let settings = Settings {
@@ -19,7 +19,7 @@ pub(super) fn outbound(section: MqttTarget, name: &str, folder: &Path) -> Result
         inbound: section.inbound.map(|inbound| subscription(inbound, "to.mqtt.inbound")).transpose()?,
         in_flight_max: section.in_flight.map_or(MQTT_IN_FLIGHT_DEFAULT, |count| count.get().into()),
         payload_bytes_max: section.payload_bytes_max.unwrap_or(usize::MAX),
-        ..connection(section.broker, "to.mqtt", "to.mqtt.password", name, folder)?
+        ..connection(section.broker, "to.mqtt", "to.mqtt.password", folder)?
     };
     if let (Version::V3_1_1, Some((filters, _))) = (settings.version, &settings.inbound) {
         // No filter names a level with a control character, so only wildcards match this topic.
@@ -35,26 +35,21 @@ pub(super) fn outbound(section: MqttTarget, name: &str, folder: &Path) -> Result
 }
 
 /// Relative paths begin at `folder`.
-pub(super) fn inbound(section: MqttSource, name: &str, folder: &Path) -> Result<Settings> {
+pub(super) fn inbound(section: MqttSource, folder: &Path) -> Result<Settings> {
     let is_outbound = section.inbound.is_some() || section.in_flight.is_some() || section.payload_bytes_max.is_some();
     ensure!(!is_outbound, "from.mqtt: `inbound`, `inFlight` and `payloadBytesMax` are keys of to.mqtt: remove them");
     let written = Subscription { filters: section.filters.unwrap_or_default(), forwarding: section.forwarding };
     let inbound = Some(subscription(written, "from.mqtt")?);
-    Ok(Settings { inbound, ..connection(section.broker, "from.mqtt", "from.mqtt.password", name, folder)? })
+    Ok(Settings { inbound, ..connection(section.broker, "from.mqtt", "from.mqtt.password", folder)? })
 }
 
 /// Settings that carry no messages yet.
-fn connection(
-    remote: RemoteBroker,
-    key: &'static str,
-    password_key: &'static str,
-    name: &str,
-    folder: &Path,
-) -> Result<Settings> {
+fn connection(remote: RemoteBroker, key: &'static str, password_key: &'static str, folder: &Path) -> Result<Settings> {
     let RemoteBroker { url, user, password, password_file, ca_file, cert_file, key_file, version, client_id } = remote;
     let login = BridgeConnection { url, user, password, password_file, ca_file, cert_file, key_file };
-    let client_id = client_id.unwrap_or_else(|| format!("bridge-{name}"));
-    ensure!(!client_id.is_empty(), "{key}.clientId is empty: name one that no other client has, or remove the key");
+    let client_id = client_id.filter(|id| !id.is_empty());
+    let client_id =
+        client_id.with_context(|| format!("{key}.clientId: write one that no other client of that broker has"))?;
     Ok(Settings {
         broker: broker_settings(key, password_key, login, folder)?,
         version: match version.as_deref() {

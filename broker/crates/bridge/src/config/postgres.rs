@@ -28,17 +28,14 @@ pub(super) fn settings(section: PostgresTarget, queue: &str, folder: &Path) -> R
         !columns.as_ref().is_some_and(Vec::is_empty),
         "to.postgres.columns is empty: name a column, or remove the key"
     );
-    let PostgresTarget { on_conflict, conflict_key, latest_by, keep_omitted, .. } = section;
+    let PostgresTarget { on_conflict, conflict_key, latest_by, .. } = section;
     let on_conflict = match on_conflict {
-        Some(written::OnConflict::Update) => OnConflict::Update(Update {
-            key: conflict_key.unwrap_or_default(),
-            latest_by,
-            keeps_omitted: keep_omitted.unwrap_or_default(),
-        }),
+        Some(written::OnConflict::Update) => {
+            OnConflict::Update(Update { key: conflict_key.unwrap_or_default(), latest_by })
+        }
         _ if conflict_key.is_some() || latest_by.is_some() => {
             bail!("to.postgres: conflictKey and latestBy need `onConflict: update`")
         }
-        _ if keep_omitted == Some(true) => bail!("to.postgres: keepOmitted needs `onConflict: update`"),
         Some(written::OnConflict::Ignore) => OnConflict::Ignore,
         Some(written::OnConflict::Reject) | None => OnConflict::Reject,
     };

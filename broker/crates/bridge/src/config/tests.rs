@@ -47,7 +47,6 @@ fn a_mistake_is_named_and_no_secret_is() {
         ("has(json.temp)", "has(json.temp", "where: "),
         ("where:", "onMissingPosition: fill\nwhere:", "`stop` or `replay`"),
         ("where:", "onUnknownError: retry\nwhere:", "`reject` or `wait`"),
-        ("    columns:", "    keepOmitted: true\n    columns:", "keepOmitted needs `onConflict: update`"),
         ("postgres://", "mysql://", "to.postgres.url: write postgres://"),
         ("/plant", "/plant?sslmod=require", "sslmod is unknown"),
         ("  postgres:", "  postgresql:", "did you mean `postgres`?"),
@@ -58,10 +57,62 @@ fn a_mistake_is_named_and_no_secret_is() {
     }
 }
 
+fn load_error(text: &str) -> String {
+    let file = tempfile::NamedTempFile::new().unwrap();
+    std::fs::write(&file, text).unwrap();
+    format!("{:#}", Config::load(file.path()).err().expect(text))
+}
+
+#[test]
+fn every_mistake_names_a_line() {
+    for (text, place, words) in [
+        (format!("---\n{FILE}---\n{FILE}"), "line 9: ", "a second document"),
+        (format!("{FILE}---\n"), "line 8: ", "a second document"),
+        (format!("{FILE}name: {}", "[".repeat(200)), "line 8: ", "nesting"),
+        (format!("{FILE}name: &a [*a]"), "line 8: ", "nested in what it names"),
+        (FILE.replace("readings", "read\u{1}ings"), "line 2: ", "control characters"),
+        (format!("{FILE}to: {{ http: {{ url: 'http://a' }} }}"), "line 8: ", "duplicate key `to`"),
+        (FILE.replace("at: time", "at: tiem"), "line 7: ", "no variable `tiem`"),
+        (FILE.replace("mqtt://", "http://"), "line 1: ", "broker.url"),
+        (FILE.replace("group: sql", "group: a/b"), "line 2: ", "from.group"),
+        (FILE.replace("has(json.temp)", "has("), "line 3: ", "where"),
+        (FILE.replace("readings", "*readings"), "at line 2 ", "anchor"),
+        (FILE.lines().skip(1).collect::<Vec<_>>().join("\n"), "line 1", "missing key `broker`"),
+    ] {
+        let error = load_error(&text);
+        assert!(error.contains(place) && error.contains(words) && !error.contains("in quotes"), "{error}");
+    }
+}
+
+#[test]
+fn a_file_of_the_last_release_gets_all_its_steps() {
+    let broker = "broker: { url: 'mqtt://a' }\n";
+    for (sides, steps) in [
+        (
+            "from: { queue: q, group: g }\nonEqualRefusals: wait\nto: { mqtt: { url: 'mqtt://b' } }",
+            &[":3: onEqualRefusals: this key has been removed", ":4: to.mqtt.clientId: ", "`clientId: bridge-q.g`"][..],
+        ),
+        (
+            "name: n\nfrom: { mqtt: { url: 'mqtt://b', filters: [a] } }",
+            &[":3: from.mqtt.clientId: ", "`clientId: bridge-n`"],
+        ),
+        (
+            "name: n\nfrom: { kafka: { brokers: ['k:1'], topics: [a] } }",
+            &[":3: from.kafka.group: ", "`group: bridge-n`"],
+        ),
+        ("to: { postgres: { keepOmitted: true } }", &[":2: to.postgres.keepOmitted: this key has been removed"]),
+        ("to: { http: { textFields: [serial] } }", &["[\"serial\"]", "`NAME: string(json.NAME)`"]),
+    ] {
+        let error = load_error(&format!("{broker}{sides}"));
+        assert!(steps.iter().all(|step| error.contains(step)), "{error}");
+    }
+}
+
 #[test]
 fn a_mistake_about_another_broker_is_named() {
-    const OUT: &str = "from: { queue: q, group: g }\nto: { mqtt: { url: \"mqtt://hub\", password: secret, KEYS } }";
-    const IN: &str = "name: down\nfrom: { mqtt: { url: \"mqtt://hub\", filters: [a], KEYS } }";
+    const OUT: &str =
+        "from: { queue: q, group: g }\nto: { mqtt: { url: \"mqtt://hub\", clientId: a, password: secret, KEYS } }";
+    const IN: &str = "name: down\nfrom: { mqtt: { url: \"mqtt://hub\", clientId: a, filters: [a], KEYS } }";
     let parse = |form: &str, keys| {
         let text = format!("broker: {{ url: \"mqtt://127.0.0.1\" }}\n{}", form.replace("KEYS", keys));
         Config::parse(&text, Path::new("")).map(drop).map_err(|error| format!("{error:#}"))
@@ -80,7 +131,8 @@ fn a_mistake_about_another_broker_is_named() {
         (&IN.replace("from: {", "from: { queue: q,"), "", "one source"),
         (&IN.replace("filters: [a],", ""), "", "from.mqtt.filters"),
         (&format!("{IN}\nonUnknownError: wait"), "", "onUnknownError: only"),
-        (&format!("{IN}\nonEqualRefusals: reject"), "", "onEqualRefusals: only"),
+        (&format!("{OUT}\ndiscardUnstorable: true"), "", "discardUnstorable: it is about inbound"),
+        (&OUT.replace("clientId: a", "clientId: ''"), "", "to.mqtt.clientId: write one"),
         (&format!("{OUT}\nonMissingPosition: replay"), "", "onMissingPosition: only"),
         (IN, "inFlight: 5", "keys of to.mqtt"),
     ] {

@@ -4,11 +4,44 @@ use std::path::Path;
 
 use mqtt_runtime::upgrade_steps::{Changes, Step};
 
-use super::Config;
+use super::{Config, file};
 use crate::mapping::Selection;
 
 /// The rules get the folder at which relative paths begin.
-pub(super) const CHANGES: Changes<Path> = Changes { removed_keys: &[], rules: &[elements_need_each] };
+pub(super) const CHANGES: Changes<Path> = Changes {
+    removed_keys: &[
+        (
+            "onEqualRefusals",
+            "delete it, since rejected messages are dead letters unless their group declares that it discards them",
+        ),
+        ("to.postgres.keepOmitted", "delete it, since an update always keeps a column that a message omits"),
+        (
+            "to.http.textFields",
+            "delete it, since a text always stays a text. It goes into the field NAME_text, so to keep the names VALUE, list all \
+             fields in to.http.fields, and write these as `NAME: string(json.NAME)`",
+        ),
+    ],
+    rules: &[elements_need_each, remote_name_is_written],
+};
+
+/// Two sites with one file would share a session or a group, and take each other's messages.
+fn remote_name_is_written(text: &str, _: &Path) -> Vec<Step> {
+    let Ok(file::File { name, from, to, .. }) = serde_yaml::from_str(text) else { return Vec::new() };
+    let Some(name) = name.or_else(|| Some(format!("{}.{}", from.queue?, from.group?))) else { return Vec::new() };
+    let written = [
+        ("from.mqtt", "clientId", from.mqtt.map(|mqtt| mqtt.broker.client_id)),
+        ("to.mqtt", "clientId", to.and_then(|to| to.mqtt).map(|mqtt| mqtt.broker.client_id)),
+        ("from.kafka", "group", from.kafka.map(|kafka| kafka.group)),
+    ];
+    let step = |(section, key, _)| Step {
+        key: format!("{section}.{key}"),
+        remedy: format!(
+            "write one that no other site has. A bridge that has run without it keeps its place at the other side with \
+             `{key}: bridge-{name}`"
+        ),
+    };
+    written.into_iter().filter(|(.., value)| *value == Some(None)).map(step).collect()
+}
 
 /// Without `each`, `item` fails for every message, and `index` is always 0.
 fn elements_need_each(text: &str, folder: &Path) -> Vec<Step> {

@@ -5,7 +5,8 @@ use bytes::Bytes;
 use mqtt_pages::{Entry, Id, Page};
 
 use super::*;
-use crate::config::{OnEqualRefusals, OnUnknownError};
+use crate::config::OnUnknownError;
+use crate::evidence::Rejections;
 use crate::limits::REJECTIONS_IN_A_ROW_MAX;
 use crate::mapping::Selection;
 
@@ -28,7 +29,7 @@ struct Partition {
 impl Partition {
     fn new(batch_size: usize) -> Partition {
         let partition = Partition { batch_size, ..Partition::default() };
-        partition.evidence.has_dead_letters.set(Some(true));
+        partition.evidence.rejections.set(Rejections::Kept);
         partition
     }
 
@@ -68,8 +69,8 @@ impl Partition {
         let bounds =
             Bounds { messages_max: self.batch_size, bytes_max: 1_000_000, bytes_of: &|_| 100, timeout: TIMEOUT };
         let delivered = self.deliveries.deliver(&mut batch, &tickets, bounds, send).await;
-        batch.close(&delivered);
         delivered.map_err(|failure| failure.to_string())?;
+        batch.close();
         Ok(batch.tally.rejected.iter().map(|(id, _)| id.offset).collect())
     }
 
@@ -114,10 +115,10 @@ async fn an_unknown_refusal_of_some_messages_rejects_them_and_the_rest_arrives_o
 }
 
 #[tokio::test(start_paused = true)]
-async fn an_unknown_refusal_waits_if_it_is_of_all_messages_or_there_is_no_dead_letter_queue() {
-    for (has_dead_letters, bad_to) in [(true, 100), (false, 1)] {
+async fn an_unknown_refusal_waits_if_it_is_of_all_messages_or_the_group_discards() {
+    for (rejections, bad_to) in [(Rejections::Kept, 100), (Rejections::Discarded, 1)] {
         let mut partition = Partition::new(1000);
-        partition.evidence.has_dead_letters.set(Some(has_dead_letters));
+        partition.evidence.rejections.set(rejections);
         assert_eq!(partition.persist(0..100, refusing_as(unknown(), |offset| offset < bad_to)).await, None);
         assert_eq!(partition.persist(0..100, refusing(|_| false)).await.unwrap(), [0; 0]);
         assert_eq!(partition.accepted.take(), Vec::from_iter(0..100));
@@ -127,11 +128,8 @@ async fn an_unknown_refusal_waits_if_it_is_of_all_messages_or_there_is_no_dead_l
 #[tokio::test(start_paused = true)]
 async fn a_bridge_that_waits_at_unknown_errors_sends_nothing_later_and_still_rejects_for_the_content() {
     for batch_size in [1, 1000] {
-        let mut partition = Partition {
-            evidence: Evidence::new(OnUnknownError::Wait, OnEqualRefusals::Wait),
-            ..Partition::new(batch_size)
-        };
-        partition.evidence.has_dead_letters.set(Some(true));
+        let mut partition = Partition { evidence: Evidence::new(OnUnknownError::Wait), ..Partition::new(batch_size) };
+        partition.evidence.rejections.set(Rejections::Kept);
         assert_eq!(partition.persist(0..6, refusing_as(unknown(), |offset| offset == 2)).await, None);
         assert_eq!(partition.accepted.take(), [0, 1]);
         assert_eq!(partition.persist(0..6, refusing(|offset| offset == 4)).await.unwrap(), [4]);
@@ -232,22 +230,16 @@ async fn a_long_run_of_refusals_waits_for_an_acceptance_and_is_rejected_then() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn without_a_dead_letter_queue_many_equal_refusals_wait_and_single_ones_are_discarded() {
+async fn a_message_that_would_be_lost_waits_until_its_group_keeps_or_discards_rejections() {
     for (batch_size, cause) in [(1, Cause::Content), (1, Cause::LikelyContent), (1000, Cause::LikelyContent)] {
         let mut partition = Partition::new(batch_size);
-        partition.evidence.has_dead_letters.set(Some(false));
-        assert_eq!(
-            partition.persist(0..200, refusing_as(cause.clone(), |offset: u64| offset.is_multiple_of(2))).await,
-            None
-        );
-        let repaired = refusing_as(cause, |offset| offset == 0 || offset == 150);
-        assert_eq!(partition.persist(0..200, repaired).await.unwrap(), [0, 150]);
-        let mut accepted = partition.accepted.take();
-        // A message that has overtaken a refused one comes again, so the last arrivals are in order.
-        let mut seen = std::collections::HashSet::new();
-        accepted.reverse();
-        accepted.retain(|offset| seen.insert(*offset));
-        assert_eq!(accepted, Vec::from_iter((1..200).rev().filter(|offset| *offset != 150)));
+        partition.evidence.rejections.set(Rejections::Lost);
+        let server = refusing_as(cause, |offset| offset == 150);
+        assert_eq!(partition.persist(0..200, &server).await, None);
+        assert_eq!(partition.accepted.take(), Vec::from_iter(0..150));
+        partition.evidence.rejections.set(Rejections::Discarded);
+        assert_eq!(partition.persist(0..200, &server).await.unwrap(), [150]);
+        assert_eq!(partition.accepted.take(), Vec::from_iter(151..200));
     }
 }
 

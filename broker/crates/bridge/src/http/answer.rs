@@ -8,6 +8,7 @@ use hyper::Response;
 use hyper::header::RETRY_AFTER;
 use serde::Deserialize;
 
+use super::influxdb;
 use crate::delivery::{Answer, Outcome};
 use crate::evidence::{Cause, Refusal};
 use crate::limits::{HTTP_ANSWER_BYTES_MAX, HTTP_RETRY_AFTER_MAX};
@@ -25,7 +26,7 @@ struct RefusedLine {
     error_message: String,
 }
 
-/// `lines` has the number of lines of each message of the request.
+/// The meaning of an answer that is no success. `lines` has the number of lines of each message of the request.
 pub(super) fn meaning(response: &Response<Bytes>, lines: &[usize], without_secrets: impl Fn(&str) -> String) -> Answer {
     let words_of = |body: &str, remedy: &str| {
         let body = without_secrets(body).split_whitespace().collect::<Vec<_>>().join(" ");
@@ -37,13 +38,15 @@ pub(super) fn meaning(response: &Response<Bytes>, lines: &[usize], without_secre
     let refused = |cause, remedy| Answer::Refused(Refusal { cause, words: words(remedy) });
     let unknown = |remedy| refused(Cause::Unknown(status.to_string()), remedy);
     match status {
-        // 303 points to the result of a request that was processed.
-        200..=299 | 303 => Answer::Accepted,
+        _ if influxdb::reports_outage(response.body()) => Answer::Unavailable(words("")),
+        303 => Answer::Unavailable(words(
+            "; a login page answers so too, so check the credentials. If this means success, write `successStatuses: [303]` in to.http",
+        )),
         300..=399 => {
             Answer::Unavailable(words("; redirects are not followed, so write the final address in to.http.url"))
         }
         401 | 407 => Answer::Unavailable(words("; check the credentials of to.http")),
-        400 if let Some(outcomes) = of_lines(response.body(), lines, |reason| words_of(reason, "")) => {
+        400 | 422 if let Some(outcomes) = of_lines(response.body(), lines, |reason| words_of(reason, "")) => {
             Answer::Each(outcomes)
         }
         413 => refused(Cause::Content, ""),
@@ -95,15 +98,34 @@ mod tests {
     #[test]
     fn the_lines_that_an_answer_names_are_those_of_their_messages() {
         let body = r#"{"error": "partial write", "data": [{"line_number": 3, "error_message": "wrong type"}]}"#;
-        let response = Response::builder().status(400).body(body.into()).unwrap();
-        let words = "the server answers 400 Bad Request: wrong type".to_owned();
-        let refused = Some(Outcome::Refused(Refusal { cause: Cause::LikelyContent, words }.into()));
-        assert_eq!(meaning(&response, &[1, 2, 1], str::to_owned), Answer::Each(vec![None, refused, None]));
-        assert!(matches!(meaning(&response, &[1, 1], str::to_owned), Answer::Refused(_)));
+        for status in [400, 422] {
+            let response = Response::builder().status(status).body(body.into()).unwrap();
+            let words = format!("the server answers {}: wrong type", response.status());
+            let refused = Some(Outcome::Refused(Refusal { cause: Cause::LikelyContent, words }.into()));
+            assert_eq!(meaning(&response, &[1, 2, 1], str::to_owned), Answer::Each(vec![None, refused, None]));
+            assert!(matches!(meaning(&response, &[1, 1], str::to_owned), Answer::Refused(_)));
+        }
     }
 
     #[test]
-    fn an_outage_rejects_nothing_and_only_a_refusal_of_the_content_needs_no_dead_letter_queue() {
+    fn an_outage_of_influxdb_3_is_one_with_any_status_and_no_payload_passes_for_it() {
+        for (body, is_outage) in [
+            (r#"{"code":"invalid","message":"write buffer error: error from wal: wal is shutdown"}"#, true),
+            (r#"{"error":"write buffer error: cannot write to a read-only server"}"#, true),
+            ("error from wal: object store error", true),
+            (r#"{"error":"unable to parse 'a text=\"write buffer error: error from wal\"'"}"#, false),
+            (r#"{"message":"write buffer error: parsing for line protocol failed"}"#, false),
+        ] {
+            for status in [400, 404, 422, 500] {
+                let answer =
+                    meaning(&Response::builder().status(status).body(body.into()).unwrap(), &[1], str::to_owned);
+                assert_eq!(matches!(answer, Answer::Unavailable(_)), is_outage, "{status} {body}");
+            }
+        }
+    }
+
+    #[test]
+    fn an_outage_rejects_nothing_and_few_statuses_blame_the_content() {
         let with = |is_wanted: fn(&Answer) -> bool| {
             let response = |status: u16| Response::builder().status(status).body(Bytes::new()).unwrap();
             Vec::from_iter((400..600).filter(|status| is_wanted(&meaning(&response(*status), &[1], str::to_owned))))

@@ -8,15 +8,18 @@ use anyhow::{Context as _, Result, anyhow, ensure};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use bytes::Bytes;
+use futures_util::FutureExt as _;
 use hyper::header::{ACCEPT, AUTHORIZATION, CONTENT_TYPE, HeaderMap, HeaderName, HeaderValue, USER_AGENT};
 use hyper::{Method, Request, Response, Uri};
 use mqtt_http::{HttpClient, RequestSocket};
 use mqtt_runtime::bounded_file;
 use mqtt_runtime::limits::VALUE_FILE_BYTES_MAX;
 use percent_encoding::percent_decode_str;
+use tokio::time::sleep;
 use url::{Position, Url};
 
 use super::format::{Content, Format};
+use super::influxdb;
 use crate::broker::TlsFiles;
 use crate::config::Credential;
 use crate::limits::HTTP_ANSWER_BYTES_MAX;
@@ -44,7 +47,7 @@ pub(crate) struct Login {
 pub(super) struct Endpoint {
     client: HttpClient,
     /// Without a user and a password.
-    url: Url,
+    pub url: Url,
     headers: HeaderMap,
     /// The longest first.
     secrets: Vec<String>,
@@ -54,7 +57,7 @@ impl Login {
     /// The URL as it is now. No error quotes it.
     pub(crate) fn url(&self, format: &Format) -> Result<Url> {
         let form = "to.http.url: write http://HOST:PORT/PATH or https://HOST:PORT/PATH";
-        let url = Url::parse(&self.url.read()?).map_err(|error| anyhow!("{form}: {error}"))?;
+        let mut url = Url::parse(&self.url.read()?).map_err(|error| anyhow!("{form}: {error}"))?;
         ensure!(matches!(url.scheme(), "http" | "https"), form);
         ensure!(url.fragment().is_none(), "to.http.url has a #, and nothing after that would be sent: write %23");
         let has_files = self.tls.ca_file.is_some() || self.tls.client.is_some();
@@ -62,11 +65,9 @@ impl Login {
             url.scheme() == "https" || !has_files,
             "to.http.caFile and to.http.certFile need TLS: write https:// in to.http.url"
         );
-        let is_coarse = url.query_pairs().any(|(name, unit)| name == "precision" && !unit.starts_with('n'));
-        ensure!(
-            !is_coarse || !matches!(format, Format::LineProtocol(_)),
-            "to.http.url: the bridge writes times in nanoseconds, so remove the parameter `precision`"
-        );
+        if matches!(format, Format::LineProtocol(_)) {
+            influxdb::set_precision(&mut url)?;
+        }
         Ok(url)
     }
 
@@ -155,6 +156,16 @@ impl Endpoint {
             self.client.submit(request, HTTP_ANSWER_BYTES_MAX.0, timeout).await
         };
         sent.await.map_err(|error| self.explain(&error))
+    }
+
+    /// Asks for another address of the same server.
+    pub(super) async fn get(&self, url: &Url, timeout: Duration) -> Result<Response<Bytes>, String> {
+        let asked = async {
+            let mut request = Request::get(url.as_str()).header(USER_AGENT, AGENT).body(Bytes::new())?;
+            request.headers_mut().extend(self.headers.clone());
+            self.client.submit(request, HTTP_ANSWER_BYTES_MAX.0, sleep(timeout).map(|()| timeout)).await
+        };
+        asked.await.map_err(|error| self.explain(&error))
     }
 
     /// A server may quote the request in its answer.

@@ -10,6 +10,7 @@ use hyper::Method;
 use hyper::header::{CONTENT_TYPE, HeaderMap, HeaderName, HeaderValue};
 use mqtt_pages::{Entry, Id};
 
+use super::fields::Numeral;
 use super::json_lines;
 use super::line_protocol::Points;
 use super::single::Single;
@@ -26,13 +27,6 @@ pub(crate) enum Format {
     LineProtocol(Points),
 }
 
-/// What becomes of a value that a declared field of line protocol cannot take.
-#[derive(Clone, Copy, PartialEq)]
-pub(super) enum OnUnfit {
-    Reject,
-    LeaveOut,
-}
-
 /// What a message adds to a request. Only one that is sent alone has more than a body.
 #[derive(Default)]
 pub(super) struct Record {
@@ -47,6 +41,8 @@ pub(super) struct Record {
     pub body: Bytes,
     /// What the user should correct, although the message is written.
     pub warning: Option<&'static str>,
+    /// Its texts that read as numbers, each with its measurement.
+    pub numerals: Vec<(String, Numeral)>,
 }
 
 /// What a message or an element gives.
@@ -96,13 +92,13 @@ impl Record {
 
 impl Format {
     /// `None` for an empty list, or if there are only failed readings. The error is the reason of a dead letter.
-    pub(super) fn record(&self, message: &Message<'_>, on_unfit: OnUnfit) -> Result<Option<Record>, String> {
+    pub(super) fn record(&self, message: &Message<'_>) -> Result<Option<Record>, String> {
         let record = match self {
             Format::Single(single) => single.record(message)?,
             Format::JsonLines { body } => {
                 Record::of_lines(message, json_lines::NO_LINE, |message| json_lines::line(body.as_ref(), message))?
             }
-            Format::LineProtocol(points) => points.record(message, on_unfit)?,
+            Format::LineProtocol(points) => points.record(message)?,
         };
         let Some(record) = record else { return Ok(None) };
         let Entry { topic, client_id, properties, payload, .. } = message.entry;
@@ -135,7 +131,7 @@ impl Format {
 
     /// The record as one line, without what the configuration adds to it, which may be secret.
     pub(super) fn preview(&self, method: &Method, message: &Message<'_>) -> Result<String, String> {
-        let Some(record) = self.record(message, OnUnfit::Reject)? else {
+        let Some(record) = self.record(message)? else {
             return Ok("nothing, since it has no readings".to_owned());
         };
         let Record { path, query, headers, body, .. } = record;

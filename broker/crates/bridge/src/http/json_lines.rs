@@ -1,6 +1,5 @@
 //! A message as one line of JSON. Pure.
 
-use std::borrow::Cow;
 use std::sync::LazyLock;
 
 use super::format::Mapped;
@@ -37,14 +36,12 @@ fn whole_message(message: &Message<'_>) -> Result<String, String> {
     }
     let text = message.text().ok().filter(|text| !is_binary(text));
     line.push_str(",\"payload\":");
-    let json = text.and_then(json::of_document);
-    match (text, &json) {
+    match (text, text.and_then(json::as_sent)) {
         (None, _) => line.push_str("null"),
         (_, Some(json)) => line.push_str(json),
         (Some(text), None) => line.push_str(&Value::Document(text).to_bounded_json()?),
     }
-    let is_repaired = matches!(json, Some(Cow::Owned(_)));
-    if is_repaired || text.is_none_or(|text| text.as_bytes() != message.entry.payload) {
+    if text.is_none_or(|text| text.as_bytes() != message.entry.payload) {
         line.extend([",\"payloadBase64\":", &Value::Bytes(message.entry.payload.into()).to_json()]);
     }
     Ok(line + "}")

@@ -3,11 +3,12 @@
 //! A point replaces the fields of one with the same series and time. So the nanoseconds of the default time tell apart the messages of
 //! one millisecond, and a tag tells apart the elements of one message. Both depend only on the message, so a repeat hits the same points.
 
-use std::collections::{HashMap, HashSet};
+use std::borrow::Cow;
+use std::collections::HashSet;
 use std::fmt::Write as _;
 
-use super::fields::{Fields, Naming};
-use super::format::{Mapped, OnUnfit, Record, as_text};
+use super::fields::{Fields, Numeral};
+use super::format::{Mapped, Record, as_text};
 use crate::mapping::{Expression, Message, Value, time};
 
 /// Why a message is rejected if it has no line.
@@ -32,67 +33,63 @@ pub(crate) struct Points {
     /// Without any, the payload gives the fields.
     pub fields: Vec<(String, Expression)>,
     pub time: Option<Expression>,
-    pub naming: Naming,
-    /// The tag of an element that would replace an earlier one of its message.
+    /// The key `typeSuffixes`.
+    pub has_suffixes: bool,
+    /// The tag of an element with the series and the time of an earlier one of its message.
     pub element_tag: Option<String>,
 }
 
 impl Points {
-    pub(super) fn record(&self, message: &Message<'_>, on_unfit: OnUnfit) -> Result<Option<Record>, String> {
-        // The names of the fields that the elements so far have written, by series and time.
-        let mut written = HashMap::<(String, i64), HashSet<String>>::new();
-        let mut has_equal_points = false;
+    pub(super) fn record(&self, message: &Message<'_>) -> Result<Option<Record>, String> {
+        // An element without a value keeps its place here, so that no later one moves into its series.
+        let (mut points, mut has_equal_points) = (HashSet::new(), false);
+        let mut numerals = Vec::<(String, Numeral)>::new();
         let record = Record::of_lines(message, NO_LINE, |element| {
-            let (mut series, fields) = (self.series(element)?, self.fields(element, on_unfit)?);
+            let measurement = self.measurement(element).map_err(|error| format!("measurement: {error}"))?;
+            let (mut series, fields, nanos) =
+                (self.series(&measurement, element)?, self.fields(element)?, self.nanos(element));
+            let is_first = nanos.as_ref().is_ok_and(|nanos| points.insert((series.clone(), *nanos)));
             if fields.names.is_empty() {
                 let has_failed = self.fields.iter().any(|(_, field)| field.finds_failed_reading(element));
                 return Ok(if fields.has_failed || has_failed { Mapped::Failed } else { Mapped::Missing });
             }
-            let nanos = self.nanos(element).map_err(|error| format!("time: {error}"))?;
-            let earlier = written.entry((series.clone(), nanos)).or_default();
-            if earlier.is_disjoint(&fields.names) {
-                earlier.extend(fields.names);
-            } else {
-                has_equal_points = true;
-                if let Some(tag) = &self.element_tag {
-                    _ = write!(series, ",{}={}", escaped(tag, ",= "), element.element_index());
-                }
+            let nanos = nanos.map_err(|error| format!("time: {error}"))?;
+            has_equal_points |= !is_first;
+            if let Some(tag) = self.element_tag.as_ref().filter(|_| !is_first) {
+                _ = write!(series, ",{}={}", escaped(tag, ",= "), element.element_index());
             }
+            numerals.extend(fields.numerals.into_iter().map(|numeral| (measurement.to_string(), numeral)));
             Ok(Mapped::Line(format!("{series} {} {nanos}", fields.text)))
         })?;
         let warning = (has_equal_points && self.time.is_some()).then_some(EQUAL_POINTS);
-        Ok(record.map(|record| Record { warning, ..record }))
+        Ok(record.map(|record| Record { warning, numerals, ..record }))
+    }
+
+    fn measurement<'a>(&self, message: &Message<'a>) -> Result<Cow<'a, str>, String> {
+        Ok(text_of(&self.measurement, message)?.ok_or("the value is missing or empty")?)
     }
 
     /// The measurement and the tags.
-    fn series(&self, message: &Message<'_>) -> Result<String, String> {
-        let text_of = |expression: &Expression| {
-            expression.evaluate(message).map(|value| as_text(value).filter(|text| !text.is_empty()))
-        };
-        let measurement = text_of(&self.measurement).and_then(|name| Ok(name.ok_or("the value is missing or empty")?));
-        let mut series = escaped(&measurement.map_err(|error| format!("measurement: {error}"))?, ", ");
+    fn series(&self, measurement: &str, message: &Message<'_>) -> Result<String, String> {
+        let mut series = escaped(measurement, ", ");
         if series.starts_with('#') {
             // A server would skip the line as a comment.
             series.replace_range(..1, "%23");
         }
         for (name, expression) in &self.tags {
-            if let Some(value) = text_of(expression).map_err(|error| format!("tag {name}: {error}"))? {
+            if let Some(value) = text_of(expression, message).map_err(|error| format!("tag {name}: {error}"))? {
                 series.extend([",", &escaped(name, ",= "), "=", &escaped(&value, ",= ")]);
             }
         }
         Ok(series)
     }
 
-    fn fields(&self, message: &Message<'_>, on_unfit: OnUnfit) -> Result<Fields<'_>, String> {
-        let mut fields = Fields::new(&self.naming, &self.tags);
+    fn fields(&self, message: &Message<'_>) -> Result<Fields<'_>, String> {
+        let mut fields = Fields::new(self, message);
         if self.fields.is_empty() {
             fields.add_payload(message).map_err(|error| format!("fields: {error}"))?;
         }
         for (name, expression) in &self.fields {
-            if on_unfit == OnUnfit::LeaveOut && self.naming.has_suffixes && expression.finds_unfit_value(message) {
-                fields.has_failed = true;
-                continue;
-            }
             fields.add_mapped(name, expression, message).map_err(|error| format!("field {name}: {error}"))?;
         }
         Ok(fields)
@@ -120,6 +117,10 @@ impl Points {
         at.and_then(|at| at.timestamp_nanos_opt())
             .ok_or_else(|| format!("{value} is not a time between the years 1678 and 2261"))
     }
+}
+
+fn text_of<'a>(expression: &Expression, message: &Message<'a>) -> Result<Option<Cow<'a, str>>, String> {
+    expression.evaluate(message).map(|value| as_text(value).filter(|text| !text.is_empty()))
 }
 
 /// A name or a tag's value. No escape of a backslash or a line break is understood by all servers, so those are percent-encoded.

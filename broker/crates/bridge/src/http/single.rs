@@ -2,7 +2,6 @@
 //!
 //! Whatever comes from a message is percent-encoded, so that it can neither leave its place in the URL nor begin a header.
 
-use std::borrow::Cow;
 use std::sync::LazyLock;
 
 use bytes::Bytes;
@@ -103,21 +102,17 @@ fn header(text: &str) -> HeaderValue {
     HeaderValue::try_from(utf8_percent_encode(text, set).to_string()).expect("printable ASCII fits into a header")
 }
 
-/// JSON is sent without a byte order mark, a NUL and NaN, which parsers refuse. Everything else keeps its bytes.
+/// The payload keeps its bytes, so it has the type of JSON only if they are that.
 fn payload(message: &Message<'_>) -> (HeaderValue, Bytes) {
     let declared = Properties::built(message.entry.properties).text(PropertyId::ContentType);
     // Publishers also write words such as `json` there, which a server would refuse.
     let declared = declared.filter(|declared| declared.contains('/'));
-    let may_be_json = declared.is_none_or(|declared| declared.contains("json"));
-    let exact = message.entry.payload;
-    let json = message.text().ok().filter(|_| may_be_json).and_then(|text| Some((text, json::of_document(text)?)));
-    let (found, body) = match &json {
-        Some((text, Cow::Borrowed(_))) => (JSON, text.as_bytes()),
-        Some((_, Cow::Owned(repaired))) => (JSON, repaired.as_bytes()),
-        _ if str::from_utf8(exact).is_ok_and(|text| !is_binary(text)) => (PLAIN_TEXT, exact),
-        _ => (BINARY, exact),
+    let found = || match str::from_utf8(message.entry.payload) {
+        Ok(text) if json::as_sent(text).is_some() => JSON,
+        Ok(text) if !is_binary(text) => PLAIN_TEXT,
+        _ => BINARY,
     };
-    (declared.map_or(HeaderValue::from_static(found), header), Bytes::copy_from_slice(body))
+    (declared.map_or_else(|| HeaderValue::from_static(found()), header), Bytes::copy_from_slice(message.entry.payload))
 }
 
 fn mapped_body(body: &Expression, message: &Message<'_>) -> Result<Option<(HeaderValue, Bytes)>, String> {
@@ -126,7 +121,7 @@ fn mapped_body(body: &Expression, message: &Message<'_>) -> Result<Option<(Heade
         Value::Null => return Err("the value is missing or null".to_owned()),
         Value::Bytes(bytes) => (BINARY, bytes.into_owned()),
         Value::Text(text) => (PLAIN_TEXT, text.into_owned().into_bytes()),
-        Value::Document(text) => (if json::checked(text).is_ok() { JSON } else { PLAIN_TEXT }, text.into()),
+        Value::Document(text) => (if json::as_sent(text).is_some() { JSON } else { PLAIN_TEXT }, text.into()),
         other => (JSON, other.to_json().into_owned().into_bytes()),
     };
     Ok(Some((HeaderValue::from_static(content_type), body.into())))

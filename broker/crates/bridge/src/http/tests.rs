@@ -57,7 +57,8 @@ fn a_mistake_is_named_and_no_secret_is() {
         ("URL, format: lineProtocol, measurement: climate", "needs quotes of its own"),
         ("URL, format: lineProtocol, fields: { time: json.t }", "may have the name `time`"),
         ("URL, format: lineProtocol, elementTag: time", "may have the name `time`"),
-        ("URL, textFields: [a]", "to.http.textFields needs the format lineProtocol"),
+        ("URL, successStatuses: [303, 200]", "write statuses from 300 to 599"),
+        ("url: \"http://b/api/v2/write?precision=n\", format: lineProtocol", "remove the parameter `precision`"),
         ("URL, query: { a: tpoic }", "to.http.query.a: tpoic"),
         ("URL, path: '\"/devices/\" + levels[1]'", "write a list"),
         ("URL, headers: { Authorization:secret }", "write `NAME: VALUE`"),
@@ -79,7 +80,9 @@ fn a_single_request_has_the_payload_with_a_fitting_type() {
          mqtt-client-id: oven, mqtt-time: 2026-01-02T12:00:00Z] 21.5"
     );
     for (keys, payload, content_type, body) in [
-        ("", &b"\xef\xbb\xbf{\"t\":1}\0"[..], "application/json", "{\"t\":1}"),
+        ("", &b"\xef\xbb\xbf{\"t\":1}\0"[..], "application/octet-stream", "\u{feff}{\"t\":1}\0"),
+        ("", b" {\"t\": 1.10}\r\n", "application/json", " {\"t\": 1.10}\r\n"),
+        ("", b"12E3", "text/plain", "12E3"),
         ("", b"on\n", "text/plain", "on\n"),
         ("", b"\x01\0", "application/octet-stream", "\x01\0"),
         ("", b"\xff\0", "application/octet-stream", "(2 bytes)"),
@@ -115,6 +118,7 @@ fn a_json_line_has_any_payload_without_a_loss() {
     for (payload, rest) in [
         (&b"{\"a\":\r\n[1, 9007199254740993]}"[..], r#"{"a":  [1, 9007199254740993]}}"#),
         (b"21.5", "21.5}"),
+        (b"12E3", r#""12E3"}"#),
         (b"\"22\"", "\"22\"}"),
         (b"a\nb", r#""a\nb"}"#),
         (b"", r#"""}"#),
@@ -132,16 +136,20 @@ fn a_json_line_has_any_payload_without_a_loss() {
 fn a_point_has_the_fields_of_any_payload() {
     for (payload, fields) in [
         (&b"21"[..], "value=21"),
-        (b"\xef\xbb\xbf+21.50\0", "value=21.5"),
-        (b"\"100\"", "value=100"),
-        (b"1e300", "value=1e300"),
+        (b"\xef\xbb\xbf-21.50\0", "value=-21.5"),
+        (b"\"100\"", r#"text="100""#),
+        (b"12E3", r#"text="12E3""#),
+        (b"00E123", r#"text="00E123""#),
+        (b"5E1234", r#"text="5E1234""#),
+        (b"007", r#"text="007""#),
+        (b"+21.5", r#"text="+21.5""#),
         (b"true", "flag=true"),
         (b"say \"a\\\"\nb", r#"text="say \"a\\\"\nb""#),
         (b"\xff", "base64=\"/w==\""),
         (b"[1,2]", "value_0=1,value_1=2"),
         (
-            br#"{"a":{"b":[1.0,"2.5"]},"a_b_0":false,"a_b_1":3,"serial":"007","n":null,"x":"NaN","y":1e999}"#,
-            r#"a_b_0=1,a_b_1=2.5,a_b_0_bool=false,a_b_1_=3,serial_text="007""#,
+            br#"{"a":{"b":[1.0,"2.5"]},"a_b_0":false,"a_b_1":3,"serial":"007","n":null,"x":"NaN","y":1e300}"#,
+            r#"a_b_0=1,a_b_1_text="2.5",a_b_0_bool=false,a_b_1=3,serial_text="007",x_text="NaN",y=1e300"#,
         ),
         (br#"{"time":1,"topic":2,"":3,"a b,=\\\n":4}"#, r"time_=1,topic_=2,_=3,a\ b\,\=%5C%0A=4"),
     ] {
@@ -150,9 +158,13 @@ fn a_point_has_the_fields_of_any_payload() {
     }
     let (deep, wide) = ("[".repeat(40) + &"]".repeat(40), format!("[{}0]", "0,".repeat(1000)));
     let long_names = format!("{{\"{}\":[{}0]}}", "n".repeat(200), "0,".repeat(900));
-    for (payload, reason) in
-        [("{}", "none has a value"), (&deep, "32 levels"), (&wide, "1000 fields"), (&long_names, "16 times")]
-    {
+    for (payload, reason) in [
+        ("{}", "none has a value"),
+        ("[1e999]", "too large for a float"),
+        (&deep, "32 levels"),
+        (&wide, "1000 fields"),
+        (&long_names, "16 times"),
+    ] {
         let shown = shown("format: lineProtocol", "a", payload);
         assert!(shown.starts_with("dead letter") && shown.contains(reason), "{shown}");
     }
@@ -175,10 +187,8 @@ fn the_key_of_a_batch_is_equal_only_for_the_same_messages_and_lines() {
     let key = |body: &str, offset: u64| {
         let Settings { format, .. } = settings(&format!("{URL}, format: jsonLines, body: {body}")).unwrap();
         let entry = Entry { place: Id { offset, ..Id::default() }, ..entry("a", b"1") };
-        let record = map_entry(&entry, &Selection::default(), |message| format.record(message, OnUnfit::Reject))
-            .unwrap()
-            .flatten()
-            .unwrap();
+        let record =
+            map_entry(&entry, &Selection::default(), |message| format.record(message)).unwrap().flatten().unwrap();
         format.request(&[&record]).headers[IDEMPOTENCY_KEY].clone()
     };
     assert_eq!(key("json", 1), key("json", 1));
@@ -193,7 +203,7 @@ fn a_failed_sensor_costs_no_other_value() {
         map_entry(&entry("a", payload), &selection, |message| format.preview(&method, message)).map(Option::unwrap)
     };
     let (list, points) = (br#"[{"t":NaN},{"t":2}]"#, "format: lineProtocol, time: '1', fields: { t: int(item.t) }");
-    assert_eq!(shown_each(points, list).unwrap(), "readings,topic=a t=2i 1000000000");
+    assert_eq!(shown_each(points, list).unwrap(), "readings,topic=a,element=1 t=2i 1000000000");
     assert_eq!(shown_each(points, br#"[{"t":NaN}]"#).unwrap(), failed_sensors::NOTHING);
     assert_eq!(shown_each("format: jsonLines", list).unwrap(), "{\"t\":null}\n{\"t\":2}");
     assert_eq!(shown_each("format: jsonLines, body: item.t", list).unwrap(), "2");
@@ -201,12 +211,12 @@ fn a_failed_sensor_costs_no_other_value() {
         assert!(shown_each(keys, b"[{\"t\":1,\"u\":\"\xb0\"}]").unwrap_err().contains("not text in UTF-8"), "{keys}");
     }
     for (keys, payload, expected) in [
-        ("format: lineProtocol", &br#"{"a":-inf,"b":2,"c":"Infinity"}"#[..], " b=2 "),
+        ("format: lineProtocol", &br#"{"a":-inf,"b":2,"c":"Infinity"}"#[..], r#" b=2,c_text="Infinity" "#),
         ("format: lineProtocol", b"{\"b\":2,\"u\":\"\xb0\"}", " b=2,base64=\"eyJiIjoyLCJ1IjoisCJ9\" "),
-        ("format: jsonLines", b"[NaN]", r#""payload":[null],"payloadBase64":"W05hTl0="}"#),
+        ("format: jsonLines", b"[NaN]", r#""payload":"[NaN]"}"#),
         ("format: jsonLines, body: text", b"[1,nan]", "[1,null]"),
-        ("format: single", b"[1,nan]", "] [1,null]"),
-        ("format: single", b"[1,nan]", "application/json"),
+        ("format: single", b"[1,nan]", "] [1,nan]"),
+        ("format: single", b"[1,nan]", "text/plain"),
         ("format: single, body: text", b"[1,nan]", "] [1,nan]"),
     ] {
         let shown = shown(keys, "a", payload);
@@ -218,6 +228,15 @@ fn a_failed_sensor_costs_no_other_value() {
 fn a_message_without_its_list_is_rejected() {
     let Settings { format, .. } = settings(&format!("{URL}, format: lineProtocol")).unwrap();
     let selection = Selection { condition: None, each: Expression::compile("json.all").ok() };
-    let record = map_entry(&entry("a", b"{}"), &selection, |message| format.record(message, OnUnfit::Reject));
+    let record = map_entry(&entry("a", b"{}"), &selection, |message| format.record(message));
     assert_eq!(record.err().unwrap(), "each: null is not a list");
+}
+
+#[test]
+fn influxdb_3_is_told_the_precision() {
+    for (written, sent) in [("/api/v3/write_lp?db=a", "db=a&precision=nanosecond"), ("/write?db=a", "db=a")] {
+        let Settings { login, format, .. } =
+            settings(&format!("url: 'http://b{written}', format: lineProtocol")).unwrap();
+        assert_eq!(login.url(&format).unwrap().query(), Some(sent));
+    }
 }

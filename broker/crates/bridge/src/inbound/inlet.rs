@@ -1,22 +1,22 @@
-//! The way of inbound messages into the broker. One that the broker refuses for its content is published as a dead letter instead.
+//! The way of inbound messages into the broker. One that the broker refuses for its content is published as a dead letter instead,
+//! with all of its payload. If nothing stores that either, the message is not confirmed, and waits at its source.
 
 use std::num::NonZeroU32;
 
 use mqtt_admin_api::bridges::STATUS_TOPIC_PREFIX;
 use mqtt_client::{Message, Options, QoS};
-use mqtt_model::protocol::PropertiesBuilder;
+use mqtt_model::protocol::{PropertiesBuilder, PropertyValue};
 use mqtt_runtime::terminal::printable;
 
 use crate::bridge::Bridge;
 use crate::health::Part;
-use crate::limits::{DEAD_LETTER_BYTES_MAX, ERROR_BYTES_MAX, INBOUND_BYTES_MAX, INBOUND_IN_FLIGHT_MAX};
-use crate::link::{Link, Outcome, Outgoing, Report, Settings};
+use crate::limits::{ERROR_BYTES_MAX, INBOUND_BYTES_MAX, INBOUND_IN_FLIGHT_MAX};
+use crate::link::{Link, Outcome, Outgoing, Report, Role, Settings};
 
 /// `T` is the token by which the source recognizes a message.
 pub(crate) struct Inlet<'a, T> {
     bridge: &'a Bridge,
-    /// The flag says that the message is a dead letter.
-    link: Link<'a, (T, bool)>,
+    link: Link<'a, T>,
 }
 
 impl<'a, T> Inlet<'a, T> {
@@ -42,31 +42,34 @@ impl<'a, T> Inlet<'a, T> {
         self.link.is_settled()
     }
 
-    pub(crate) fn publish(&mut self, message: Outgoing, token: T) {
-        self.link.push(message, (token, false));
+    /// Whether a message may be lost if the broker cannot store it. Its source keeps none of QoS 0.
+    pub(crate) fn may_discard(&self, qos: QoS) -> bool {
+        self.bridge.config.discards_unstorable || qos == QoS::AtMostOnce
     }
 
-    /// Takes a message that cannot be published. `topic` says where it was, and need not be a valid topic name.
-    pub(crate) fn reject(&mut self, topic: &str, payload: &[u8], reason: &str, token: T) {
-        let letter = self.dead_letter(topic, payload, reason);
-        self.link.push(letter, (token, true));
+    pub(crate) fn publish(&mut self, outgoing: Outgoing, token: T) {
+        self.link.push(Outgoing { is_dispensable: self.may_discard(outgoing.message.qos), ..outgoing }, token);
+    }
+
+    /// Takes a message that cannot be published. Its topic says where it was, and need not be a valid topic name.
+    pub(crate) fn reject(&mut self, message: &Message, reason: &str, token: T) {
+        self.link.push(self.dead_letter(message, reason), token);
     }
 
     /// Does not publish the waiting messages that the source will get again. Their tokens still come back.
     pub(crate) fn skip_waiting(&mut self, comes_again: impl Fn(&T) -> bool) {
-        self.link.skip_waiting(|(token, _)| comes_again(token));
+        self.link.skip_waiting(comes_again);
     }
 
     /// Publishes, and returns the token of the oldest message once the source may confirm it. Nothing is sent unless this is awaited, so
     /// it must be also when the inlet is empty. It is cancel-safe.
     pub(crate) async fn next(&mut self) -> T {
         loop {
-            let Report::Finished(outgoing, (token, is_dead_letter), outcome) = self.link.next().await else { continue };
-            let message = &outgoing.message;
+            let Report::Finished(outgoing, token, outcome) = self.link.next().await else { continue };
+            let (message, is_dead_letter) = (&outgoing.message, outgoing.role == Role::DeadLetter);
             match outcome {
                 Outcome::Rejected(reason) if !is_dead_letter => {
-                    let letter = self.dead_letter(&message.topic, &message.payload, &reason);
-                    self.link.push_front(letter, (token, true));
+                    self.link.push_front(self.dead_letter(message, &reason), token);
                     continue;
                 }
                 Outcome::Rejected(reason) => {
@@ -85,18 +88,23 @@ impl<'a, T> Inlet<'a, T> {
         self.link.disconnect().await;
     }
 
-    fn dead_letter(&self, topic: &str, payload: &[u8], reason: &str) -> Outgoing {
-        let cut = |text: &str| printable(&text[..text.floor_char_boundary(ERROR_BYTES_MAX)]);
-        let (topic, reason) = (cut(topic), cut(reason));
+    fn dead_letter(&self, message: &Message, reason: &str) -> Outgoing {
+        let cut = |text: String, bytes_max| text[..text.floor_char_boundary(bytes_max)].to_owned();
+        let (topic, reason) =
+            (cut(printable(&message.topic), u16::MAX.into()), cut(printable(reason), ERROR_BYTES_MAX));
         self.bridge.health.counts.borrow_mut().rejected += 1;
         self.bridge.health.note(&format!("a message of {topic} is rejected: {reason}"));
-        let properties = PropertiesBuilder::new().user("topic", &topic).user("reason", &reason);
-        let message = Message::new(
-            format!("{STATUS_TOPIC_PREFIX}{}/rejected", self.bridge.config.name),
-            payload[..payload.len().min(DEAD_LETTER_BYTES_MAX)].to_vec(),
-            QoS::AtLeastOnce,
-        );
-        let message = Message { properties: properties.into_raw().into(), ..message };
-        Outgoing { is_dispensable: true, ..Outgoing::from(message) }
+        let own = PropertiesBuilder::new().user("topic", &topic).user("reason", &reason);
+        let properties = message.properties().iter().fold(own, |all, property| match property {
+            (_, PropertyValue::Pair(name, value)) => all.user(name, value),
+            (id, PropertyValue::Text(text)) => all.text(id, text),
+            (id, PropertyValue::Binary(bytes)) => all.binary(id, bytes),
+            // A dead letter does not expire, and its payload need not have the format that the message has claimed.
+            (_, PropertyValue::Int(_)) => all,
+        });
+        let topic = format!("{STATUS_TOPIC_PREFIX}{}/rejected", self.bridge.config.name);
+        let letter = Message::new(topic, message.payload.clone(), QoS::AtLeastOnce);
+        let letter = Message { properties: properties.into_raw().into(), ..letter };
+        Outgoing { role: Role::DeadLetter, is_dispensable: self.may_discard(message.qos), ..letter.into() }
     }
 }

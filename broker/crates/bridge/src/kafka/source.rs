@@ -2,6 +2,7 @@
 
 use anyhow::Result;
 use mqtt_admin_api::bridges::State;
+use mqtt_client::{Message, QoS};
 use tokio::sync::mpsc::{self, error::TrySendError};
 use tokio::time::{Instant, sleep};
 
@@ -122,7 +123,9 @@ async fn publish(
         for Arrival { message, receipt } in arrivals {
             match message {
                 Ok(message) => inlet.publish(message.into(), receipt),
-                Err(unfit) => inlet.reject(&unfit.place, &unfit.value, &unfit.reason, receipt),
+                Err(unfit) => {
+                    inlet.reject(&Message::new(unfit.place, unfit.value, QoS::AtLeastOnce), &unfit.reason, receipt)
+                }
             }
         }
     }

@@ -1,13 +1,13 @@
 //! A link against a broker that acknowledges nothing, on an in-process stream and in paused time.
 
-use mqtt_client::Credentials;
+use mqtt_client::{Credentials, QoS};
 use mqtt_test_support::wire::{PUBACK, V5, answer, packet, properties, user};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _, DuplexStream, duplex};
 use tokio::time::timeout;
 
 use super::*;
 use crate::broker::TlsFiles;
-use crate::limits::BROKER_SILENCE_MAX;
+use crate::limits::{BROKER_SILENCE_MAX, BROKER_TIMEOUT_MAX};
 
 const HOUR: Duration = Duration::from_secs(3_600);
 const PINGREQ: u8 = 0xc0;
@@ -20,12 +20,22 @@ fn broker() -> Broker {
 
 /// A link whose CONNACK had these properties, and the broker's end of its stream.
 async fn connected<'a>(broker: &'a Broker, health: &'a Health, stated: &[u8]) -> (Link<'a, ()>, DuplexStream) {
+    subscribing(broker, health, stated, &[]).await
+}
+
+async fn subscribing<'a>(
+    broker: &'a Broker,
+    health: &'a Health,
+    stated: &[u8],
+    filters: &[&str],
+) -> (Link<'a, ()>, DuplexStream) {
+    let subscriptions = filters.iter().map(|filter| Subscription::new(*filter, QoS::AtLeastOnce)).collect();
     let options = Options { silence_max: BROKER_SILENCE_MAX, ..Options::default() };
-    let settings = Settings { options, subscriptions: Vec::new(), in_flight_max: 1_024, rate: None };
+    let settings = Settings { options, subscriptions, in_flight_max: 1_024, rate: None };
     let (mut link, (near, mut far)) = (Link::new(broker, settings, health, Part::Inlet), duplex(1 << 16));
     far.write_all(&packet(0x20, &[&[0, 0][..], &properties(V5, stated)].concat())).await.unwrap();
     let connection = Connection::open(near, &link.settings.options, &Credentials::default()).await.unwrap();
-    link.begin(connection, None).unwrap();
+    link.begin(connection, None);
     read_packet(&mut far).await;
     (link, far)
 }
@@ -128,5 +138,41 @@ async fn a_link_without_room_for_messages_obeys_its_keep_alive() {
     tokio::select! {
         _ = link.next_if(false) => panic!("the link has given up"),
         () = expect_pings => {}
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_filter_that_is_refused_or_not_answered_is_reported_and_repeated_alone() {
+    for (first_answer, pause, words) in
+        [(Some(0x87), BACKOFF.max, "Not authorized"), (None, BROKER_TIMEOUT_MAX, "no SUBACK")]
+    {
+        let (broker, health, begun_at) = (broker(), Health::new(), Instant::now());
+        let (mut link, mut far) = subscribing(&broker, &health, &[], &["good", "late"]).await;
+        let serve = async {
+            let mut filters = Vec::new();
+            for code in [Some(1), first_answer, Some(1)] {
+                let body = loop {
+                    match read_packet(&mut far).await {
+                        (PINGREQ, _) => far.write_all(&[PINGRESP, 0]).await.unwrap(),
+                        (_, body) => break body,
+                    }
+                };
+                filters.push(String::from_utf8_lossy(&body[5..9]).into_owned());
+                if filters.len() == 3 {
+                    let error = health.status.borrow().error.clone().unwrap();
+                    assert!(error.contains("subscribing to late") && error.contains(words), "{error}");
+                }
+                if let Some(code) = code {
+                    far.write_all(&packet(0x90, &[body[0], body[1], 0, code])).await.unwrap();
+                }
+            }
+            assert_eq!((filters.join(" ").as_str(), begun_at.elapsed().as_secs()), ("good late late", pause.as_secs()));
+        };
+        let run = async {
+            while health.status.borrow().state != State::Running {
+                assert!(matches!(link.next().await, Report::Subscribed));
+            }
+        };
+        tokio::join!(serve, run);
     }
 }

@@ -18,10 +18,20 @@ pub(crate) struct Outgoing {
     /// Without a Message Expiry Interval, which is added when it is sent.
     pub message: Message,
     pub expires_at: Option<Instant>,
-    /// A missing right rejects it, instead of holding up the others.
+    pub role: Role,
+    /// It may be lost if the broker does not store it. Any other then holds up the later ones.
     pub is_dispensable: bool,
-    /// It is from a queue, whose reader decides about it after a refusal.
-    pub is_of_queue: bool,
+}
+
+/// What follows if the broker refuses a message for its content.
+#[derive(Clone, Copy, PartialEq)]
+pub(crate) enum Role {
+    /// The reader of its queue decides.
+    OfQueue,
+    /// It is rejected, and a dead letter takes its place.
+    Inbound,
+    /// Nothing can take its place.
+    DeadLetter,
 }
 
 /// What has become of a message.
@@ -67,7 +77,7 @@ enum State {
 
 impl From<Message> for Outgoing {
     fn from(message: Message) -> Outgoing {
-        Outgoing { message, expires_at: None, is_dispensable: false, is_of_queue: false }
+        Outgoing { message, expires_at: None, role: Role::Inbound, is_dispensable: false }
     }
 }
 

@@ -26,10 +26,21 @@ pub(crate) fn checked(text: &str) -> Result<&str, String> {
     serde_json::from_str(text).map(RawValue::get).map_err(|error| error.to_string())
 }
 
+/// Whether a bare payload reads as a number without being a plain decimal, as `12E3` and `007` do. It stays a text.
+pub(super) fn may_be_code(text: &str) -> bool {
+    let is_number = text.parse::<f64>().is_ok() && text.contains(|letter: char| letter.is_ascii_digit());
+    is_number && (text.contains(['e', 'E']) || checked(text).is_err())
+}
+
+/// A whole payload without the white space around it, if it is JSON as it is.
+pub(crate) fn as_sent(text: &str) -> Option<&str> {
+    checked(text).ok().filter(|json| !may_be_code(json))
+}
+
 /// A text as JSON in which failed readings are null, if it is that. It is borrowed unless it was repaired.
 pub(crate) fn of_document(text: &str) -> Option<Cow<'_, str>> {
     let is_json = |json: &String| !has_stray_byte(json) && checked(json).is_ok();
-    checked(text).ok().map(Cow::from).or_else(|| repair::repaired(text.as_bytes()).filter(is_json).map(Cow::from))
+    as_sent(text).map(Cow::from).or_else(|| repair::repaired(text.as_bytes()).filter(is_json).map(Cow::from))
 }
 
 /// Whether a part of a payload had a byte that is not UTF-8, or a control character in a string.

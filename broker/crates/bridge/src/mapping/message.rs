@@ -194,11 +194,11 @@ impl<'a> Message<'a> {
         })
     }
 
-    fn json_value(&self) -> Result<Value<'a>, String> {
-        self.json().map(json::value).unwrap_or_else(|error| match self.text()?.trim().parse::<f64>() {
-            // Devices also write `+21.5`, `021` and `.5`.
-            Ok(number) if number.is_finite() => Ok(Value::number(number)),
-            _ => Err(error),
-        })
+    /// The variable `json`.
+    pub(crate) fn json_value(&self) -> Result<Value<'a>, String> {
+        match self.text().map(str::trim) {
+            Ok(text) if json::may_be_code(text) => Ok(Value::Text(text.into())),
+            _ => self.json().and_then(json::value),
+        }
     }
 }

@@ -14,7 +14,7 @@ pub(super) struct Path {
     root: (&'static str, Variable),
     steps: Vec<Step>,
     /// It only asks whether there is something.
-    is_test: bool,
+    pub is_test: bool,
 }
 
 #[derive(Debug)]
@@ -59,10 +59,6 @@ impl Path {
 
     pub(super) fn is_of_payload(&self) -> bool {
         matches!(self.root.1, Variable::Payload | Variable::Text | Variable::Json | Variable::Item)
-    }
-
-    pub(super) fn is_of_json(&self) -> bool {
-        matches!(self.root.1, Variable::Json | Variable::Item)
     }
 
     /// `None` if it leads nowhere.

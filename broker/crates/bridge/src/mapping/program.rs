@@ -12,7 +12,7 @@ use cel::{Context, ExecutionError, IdedExpr};
 use super::functions::{ENVIRONMENT, is_absent};
 use super::message::Message;
 use super::path::Path;
-use super::value::{Value, number_in};
+use super::value::Value;
 use super::{conversion, invariants, syntax};
 
 pub(super) struct Program {
@@ -83,20 +83,15 @@ impl Program {
                 || !self.has_null && interpret(&self.tree, &values).is_ok_and(is_null))
     }
 
-    /// Whether the conversion around it gets a single value, or would get one but for a word in the JSON. A failure is then the fault of
-    /// that value, and not of the expression.
-    pub(super) fn converts_single_value(&self, message: &Message<'_>) -> bool {
-        let (Expr::Call(conversion), values) = (&self.tree.expr, self.operand_values(message)) else { return false };
-        let is_word = |operand: &Operand| match &operand.source {
-            Source::Path(path) if path.is_of_json() => {
-                matches!(path.follow(message), Ok(Some(Value::Text(text))) if number_in(&text).is_none())
-            }
-            _ => false,
-        };
-        match conversion.args.first().map(|argument| interpret(argument, &values)) {
-            Some(Ok(argument)) => !matches!(argument, cel::Value::List(_) | cel::Value::Map(_)),
-            _ => self.operands.iter().any(is_word),
-        }
+    pub(super) fn reads_payload(&self) -> bool {
+        self.operands.iter().any(|operand| matches!(&operand.source, Source::Path(path) if path.is_of_payload()))
+    }
+
+    /// Whether a path into the payload leads somewhere.
+    pub(super) fn finds_value(&self, message: &Message<'_>) -> bool {
+        self.operands.iter().zip(self.operand_values(message)).any(|(operand, value)| {
+            value.is_ok() && matches!(&operand.source, Source::Path(path) if path.is_of_payload() && !path.is_test)
+        })
     }
 
     /// Whether it only passes one path through functions, as `double(json.temp)` does, and that path leads nowhere.

@@ -31,11 +31,11 @@ impl Marks {
     /// The properties with which a message of the queue goes out. `None`: it has been at the other broker.
     pub(super) fn outbound(&self, publisher: &str, properties: Properties<'_>, payload: &[u8]) -> Option<Vec<u8>> {
         let is_inbound = publisher.starts_with("bridge-") && publisher.ends_with("-in");
-        if is_inbound && values(properties, ORIGIN).last() == Some(&self.remote_url) {
+        if is_inbound && user_properties(properties, ORIGIN).last() == Some(&self.remote_url) {
             return None;
         }
         let passage = self.passage(payload);
-        if values(properties, PASSAGE).any(|value| value == passage) {
+        if user_properties(properties, PASSAGE).any(|value| value == passage) {
             return None;
         }
         // Mosquitto and its clients close the connection for a control character.
@@ -49,7 +49,7 @@ impl Marks {
 
     /// The properties with which a message of the other broker comes in. `None`: this bridge has sent it.
     pub(super) fn inbound(&self, properties: Properties<'_>, payload: &[u8]) -> Option<Vec<u8>> {
-        let mut passages = values(properties, PASSAGE).peekable();
+        let mut passages = user_properties(properties, PASSAGE).peekable();
         if passages.peek().is_some() {
             let own = self.passage(payload);
             if passages.any(|value| value == own) {
@@ -69,7 +69,7 @@ impl Marks {
     }
 }
 
-fn values<'a>(properties: Properties<'a>, wanted: &'a str) -> impl Iterator<Item = &'a str> {
+pub(crate) fn user_properties<'a>(properties: Properties<'a>, wanted: &'a str) -> impl Iterator<Item = &'a str> {
     properties.iter().filter_map(move |(_, value)| match value {
         PropertyValue::Pair(name, value) if name == wanted => Some(value),
         _ => None,

@@ -3,21 +3,19 @@
 use std::collections::VecDeque;
 use std::pin::pin;
 use std::rc::Rc;
-use std::time::Duration;
 
 use futures_util::future::OptionFuture;
+use mqtt_admin_api::bridges::State;
 use mqtt_client::{Message, Options, QoS, Receipt, Unreadable, Version};
-use mqtt_model::protocol::PropertyId;
 use tokio::sync::{mpsc, oneshot};
-use tokio::time::Instant;
 
-use super::{Mqtt, Settings};
+use super::{Debts, Mqtt, Settings, expiry};
 use crate::bridge::Bridge;
 use crate::evidence::Cause;
 use crate::health::{Health, Part};
 use crate::inbound::Inlet;
 use crate::limits::{INBOUND_BYTES_MAX, INBOUND_IN_FLIGHT_MAX, MQTT_BATCHES_MAX};
-use crate::link::{self, Link, Outcome, Outgoing, Report};
+use crate::link::{self, DISCARD_REMEDY, Link, Outcome, Outgoing, Report};
 
 /// Messages of a reader's batch.
 pub(super) struct Job {
@@ -38,6 +36,10 @@ pub(super) struct Relay<'a> {
     inlet: Option<Inlet<'a, Arrival>>,
     /// Counts the connections to the other broker.
     connection: u64,
+    /// A message of this connection is unreadable, so it and the later ones stay at the other broker.
+    is_blocked: bool,
+    /// The link subscribes for the retained messages.
+    asks_for_retained: bool,
     has_warned_of_echoes: bool,
 }
 
@@ -60,8 +62,8 @@ impl<'a> Relay<'a> {
         let options = Options {
             version: *version,
             client_id: client_id.clone(),
-            // The session is the buffer of the inbound direction.
-            session_expiry_seconds: if inbound.is_some() { u32::MAX } else { 0 },
+            // The session is the buffer of the inbound direction, and its loss tells that retained messages may be lost too.
+            session_expiry_seconds: if inbound.is_some() || outbound.route.retain { u32::MAX } else { 0 },
             receive_maximum: INBOUND_IN_FLIGHT_MAX as u16,
             reports_unreadable: true,
             ..Options::default()
@@ -78,6 +80,8 @@ impl<'a> Relay<'a> {
             running: VecDeque::new(),
             inlet,
             connection: 0,
+            is_blocked: false,
+            asks_for_retained: false,
             has_warned_of_echoes: false,
         }
     }
@@ -85,14 +89,21 @@ impl<'a> Relay<'a> {
     /// Ends when the bridge stops, and what is on its way has arrived.
     pub(super) async fn run(mut self, mut jobs: mpsc::UnboundedReceiver<Job>) {
         let (mut stopping, mut is_stopping) = (pin!(self.bridge.stopping()), false);
+        let mut debts = self.bridge.debts.subscribe();
         while !(is_stopping && self.is_settled()) {
-            let may_read = self.may_read();
+            // How the link subscribes depends on the debts.
+            let owed = *debts.borrow_and_update();
+            if owed.is_some_and(|owed| owed.inbound) && !std::mem::replace(&mut self.asks_for_retained, true) {
+                self.link.ask_for_retained();
+            }
+            let may_read = owed.is_some() && self.may_read();
             // A batch may end without a further job.
             let idle = self.mqtt.batches.acquire_many(MQTT_BATCHES_MAX as u32);
             let awaits_batches = is_stopping && self.mqtt.batches.available_permits() < MQTT_BATCHES_MAX;
             tokio::select! {
                 biased;
                 () = &mut stopping, if !is_stopping => is_stopping = true,
+                _ = debts.changed() => {}
                 Some(job) = jobs.recv() => self.start(job),
                 _ = idle, if awaits_batches => {}
                 report = self.link.next_if(may_read) => match report {
@@ -100,6 +111,8 @@ impl<'a> Relay<'a> {
                     // Without its acknowledgement, the message comes again after the next start.
                     Report::Received(..) if is_stopping => {}
                     Report::Received(message, receipt) => self.receive(message, receipt),
+                    Report::Connected { session_present } => self.connected(session_present),
+                    Report::Subscribed => self.subscribed(),
                     Report::Disconnected => self.disconnected(),
                 },
                 Some(arrival) = OptionFuture::from(self.inlet.as_mut().map(Inlet::next)) => {
@@ -159,18 +172,20 @@ impl<'a> Relay<'a> {
 
     fn receive(&mut self, message: Result<Message, Unreadable>, receipt: Receipt) {
         let Some(inlet) = &mut self.inlet else { return self.link.acknowledge(receipt) };
-        let qos = message.as_ref().map_or(QoS::AtLeastOnce, |message| message.qos);
+        let qos = if receipt.is_awaited() { QoS::AtLeastOnce } else { QoS::AtMostOnce };
         let (arrival, health): (_, &Health) =
             (Arrival { connection: self.connection, receipt, qos }, &self.bridge.health);
         let message = match message {
+            _ if self.is_blocked && qos != QoS::AtMostOnce => return,
             Ok(message) => message,
             Err(Unreadable { topic, packet_bytes, error, .. }) => {
-                return inlet.reject(
-                    &topic,
-                    &[],
-                    &format!("its packet of {packet_bytes} bytes is unreadable: {error}"),
-                    arrival,
-                );
+                let reason = format!("its packet of {packet_bytes} bytes is unreadable: {error}");
+                if inlet.may_discard(qos) {
+                    return inlet.reject(&Message::new(topic, Vec::new(), qos), &reason, arrival);
+                }
+                self.is_blocked = true;
+                let error = format!("a message of {topic} waits at the other broker, since {reason}; {DISCARD_REMEDY}");
+                return health.failing(Part::Intake, State::Waiting, &error);
             }
         };
         match self.mqtt.inbound(&message) {
@@ -181,21 +196,38 @@ impl<'a> Relay<'a> {
                 );
             }
             Ok(Some(local)) => {
-                let interval = message.properties().int(PropertyId::MessageExpiryInterval);
-                // An interval of 0 would let the message expire before its first attempt.
-                let expires_at = interval.map(|seconds| Instant::now() + Duration::from_secs(seconds.max(1).into()));
-                inlet.publish(Outgoing { expires_at, ..local.into() }, arrival);
+                inlet.publish(Outgoing { expires_at: expiry::of_received(&message), ..local.into() }, arrival)
             }
             Ok(None) => {
                 health.counts.borrow_mut().filtered += 1;
                 self.link.acknowledge(arrival.receipt);
             }
-            Err(reason) => inlet.reject(&message.topic, &message.payload, &reason, arrival),
+            Err(reason) => inlet.reject(&message, &reason, arrival),
+        }
+    }
+
+    fn connected(&mut self, session_present: bool) {
+        let has_lost = !session_present && self.mqtt.settings.outbound.route.retain;
+        Debts::change(self.bridge, |debts| {
+            debts.outbound = debts.outbound.saturating_add((has_lost && !debts.is_new).into());
+            debts.is_new = false;
+        });
+        if self.inlet.is_none() {
+            self.subscribed();
+        }
+    }
+
+    fn subscribed(&mut self) {
+        if std::mem::take(&mut self.asks_for_retained) {
+            Debts::change(self.bridge, |debts| debts.inbound = false);
         }
     }
 
     /// The other broker sends again what was not acknowledged.
     fn disconnected(&mut self) {
+        if std::mem::take(&mut self.is_blocked) {
+            self.bridge.health.running(Part::Intake);
+        }
         self.connection += 1;
         if let Some(inlet) = &mut self.inlet {
             inlet.skip_waiting(|arrival| arrival.qos != QoS::AtMostOnce);

@@ -7,6 +7,7 @@ use mqtt_model::protocol::{has_control_character, parse_filter, valid_topic_name
 use mqtt_model::trie::Trie;
 
 use crate::inbound::ANY_LEVEL;
+use crate::limits::FILTERS_MAX;
 
 /// What one direction changes in a message.
 #[derive(Default)]
@@ -44,6 +45,7 @@ impl Route {
 impl Filters {
     pub(crate) fn new(filters: Vec<String>) -> Result<Filters> {
         ensure!(!filters.is_empty(), "name at least one topic filter, as in [\"commands/#\"]");
+        ensure!(filters.len() <= FILTERS_MAX, "there are {} filters; name at most {FILTERS_MAX}", filters.len());
         let (mut subscriptions, mut trie) = (Vec::new(), Trie::new());
         for filter in filters {
             let rule = "+ and # are whole levels, and # is the last";

@@ -8,8 +8,6 @@ use super::pace::Pace;
 use super::positions::Positions;
 use super::rows::{Array, Rows, insertion, parameters};
 use crate::batch::{Batch, Ticket};
-use crate::config::OnEqualRefusals;
-use crate::evidence::Cause;
 use crate::limits::{DATABASE_BYTES_PER_SECOND_MIN, DOUBTS_MAX, STATEMENTS_IN_FLIGHT_MAX};
 use crate::target::Failure;
 
@@ -71,8 +69,7 @@ impl Commit<'_> {
     /// A step that fails is halved, and after one that succeeds the next is twice as long. So a bad row among good ones costs a few
     /// statements, and one among bad ones costs one.
     ///
-    /// A message that a conflict skips has passed the mapping and the early checks of the server. It counts as accepted only while no
-    /// other check, such as a foreign key, has raised a doubt.
+    /// A step whose rows conflicts have all skipped is no evidence that the table takes any.
     async fn insert_in_steps<'a>(
         &self,
         batch: &mut Batch<'a>,
@@ -80,50 +77,30 @@ impl Commit<'_> {
     ) -> Result<&'static str, Failure> {
         let (mut from, mut length, mut before_step) = (0, tickets.len().div_ceil(2), KEEP);
         let (mut accepted, mut doubts_in_a_row, mut untried) = (Vec::new(), 0, None);
-        let (mut skipped, mut needs_rows, mut taken_to) = (Vec::new(), false, 0);
+        let mut taken_to = 0;
         while from < tickets.len() {
             length = length.clamp(1, tickets.len() - from);
             let step = from..from + length;
             let error = match self.insert(before_step, step.clone()).await {
-                // It does not tell which of the messages were skipped.
-                Ok(written) if needs_rows && length > 1 && (1..self.rows.of(step.clone()).len()).contains(&written) => {
-                    (length, before_step) = (length / 2, UNDO);
-                    continue;
-                }
                 Ok(written) => {
-                    match written {
-                        0 if needs_rows => tickets[step].iter().for_each(|ticket| batch.series.discount(ticket)),
-                        0 => skipped.extend(&tickets[step]),
-                        _ => accepted.extend(&tickets[step]),
-                    }
+                    accepted.extend(tickets[step].iter().filter(|_| written > 0));
                     (from, length, before_step, doubts_in_a_row) = (from + length, 2 * length, KEEP, 0);
                     taken_to = from;
                     continue;
                 }
                 Err(error) => error,
             };
-            let Some(mut refusal) = error.refusal() else { return Err(self.failure(error, from..from + length)) };
-            if refusal.cause == Cause::LikelySetUp && batch.evidence.on_equal_refusals == OnEqualRefusals::Reject {
-                refusal.cause = Cause::Content;
-            }
+            let Some(refusal) = error.refusal() else { return Err(self.failure(error, from..from + length)) };
             if length == 1 {
-                let (ticket, is_of_content) = (tickets[from], refusal.cause == Cause::Content);
+                let (ticket, is_of_content) = (tickets[from], batch.evidence.rejects_at_once(&refusal.cause));
                 let needs_evidence = batch.evidence.doubt(&ticket, &refusal.cause);
-                if needs_evidence && !error.precedes_conflicts() {
-                    needs_rows = true;
-                    skipped.drain(..).for_each(|ticket| batch.series.discount(ticket));
-                }
                 // The server has taken nothing since `taken_to`, perhaps for a limit of the transaction. So the rest gets one of its own.
                 let is_last = from + 1 == tickets.len().min(taken_to + DOUBTS_MAX);
-                if is_last && taken_to > 0 && is_of_content && !needs_evidence {
+                if is_last && taken_to > 0 && is_of_content {
                     self.connection.execute("ROLLBACK").await?;
-                    batch.end_before(&tickets[taken_to]);
-                    return Err(Failure::Refused(refusal.words));
+                    return Err(batch.wait_at(&tickets[taken_to], refusal.words));
                 }
                 batch.refuse(ticket, refusal);
-                if batch.series.is_dense_at(&ticket) {
-                    batch.conclude(accepted.iter().chain(&skipped).copied())?;
-                }
                 doubts_in_a_row += usize::from(batch.evidence.lacks_witness(&ticket));
                 from += 1;
                 if !needs_evidence && !is_of_content {
@@ -136,10 +113,9 @@ impl Commit<'_> {
             }
             (length, before_step) = (length / 2, UNDO);
         }
-        batch.conclude(accepted.into_iter().chain(skipped))?;
+        batch.conclude(accepted.into_iter())?;
         let Some(untried) = untried else { return Ok(before_step) };
-        batch.end_before(untried);
-        Err(Failure::Refused(format!("many messages before {untried} are refused")))
+        Err(batch.wait_at(untried, format!("many messages before {untried} are refused")))
     }
 
     fn may_skip(&self) -> bool {

@@ -30,7 +30,6 @@ pub(crate) struct Update {
     /// If it is empty, it is found in the catalog.
     pub key: Vec<String>,
     pub latest_by: Option<String>,
-    pub keeps_omitted: bool,
 }
 
 /// An update of one table. It names columns by their indexes in the mapping.
@@ -38,7 +37,6 @@ pub(crate) struct Update {
 pub(super) struct Upsert {
     key: Vec<usize>,
     latest_by: Option<usize>,
-    keeps_omitted: bool,
     /// The key is `NULLS NOT DISTINCT`.
     are_nulls_equal: bool,
 }
@@ -113,7 +111,7 @@ impl Update {
         let arbiters = Vec::from_iter(constraints.iter().filter(|one| one.key.as_ref().is_some_and(is_key)));
         arbiters.iter().try_for_each(|one| one.check_immediate())?;
         let are_nulls_equal = arbiters.iter().any(|one| one.are_nulls_equal);
-        Ok(Upsert { key, latest_by, keeps_omitted: self.keeps_omitted, are_nulls_equal })
+        Ok(Upsert { key, latest_by, are_nulls_equal })
     }
 }
 
@@ -145,7 +143,7 @@ impl Constraint {
 impl OnConflict<Upsert> {
     /// Whether a column keeps its stored value if a message omits it.
     pub(super) fn keeps(&self, index: usize) -> bool {
-        matches!(self, OnConflict::Update(Upsert { key, latest_by, keeps_omitted: true, .. })
+        matches!(self, OnConflict::Update(Upsert { key, latest_by, .. })
             if !key.contains(&index) && *latest_by != Some(index))
     }
 

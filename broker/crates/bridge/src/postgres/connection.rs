@@ -214,12 +214,6 @@ impl Error {
         Some(Refusal { cause, words: format!("PostgreSQL: {}", error.message()) })
     }
 
-    /// Whether the server makes the check that has failed before it looks for a conflict: that of a type, NOT NULL, CHECK or a partition.
-    pub(super) fn precedes_conflicts(&self) -> bool {
-        let Error::Database(error) = self else { return false };
-        error.code().map(SqlState::code).is_some_and(|code| code.starts_with("22") || matches!(code, "23502" | "23514"))
-    }
-
     /// Whether a statement has met one row twice.
     pub(super) fn is_repeated_key(&self) -> bool {
         matches!(self, Error::Database(error) if error.code() == Some(&SqlState::CARDINALITY_VIOLATION))

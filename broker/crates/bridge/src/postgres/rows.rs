@@ -149,7 +149,17 @@ impl Mapping {
             let shown = show(index, source).map_err(|error: String| format!("column {name}: {error}"));
             Some(shown.transpose()?.map(|shown| (name, shown)))
         });
-        Ok(json::object(members.collect::<Result<Vec<_>, _>>()?))
+        let row = json::object(members.collect::<Result<Vec<_>, _>>()?);
+        self.check_finds_value(message).map(|()| row)
+    }
+
+    /// Fails for a row that would have nothing of the payload, although columns are to be filled from that.
+    fn check_finds_value(&self, message: &Message<'_>) -> Result<(), String> {
+        let mut of_payload = self.0.iter().filter_map(|(_, source)| source.of_payload()).peekable();
+        match of_payload.peek().is_none() || of_payload.any(|expression| expression.finds_value(message)) {
+            true => Ok(()),
+            false => Err("columns: no path finds anything in the payload".to_owned()),
+        }
     }
 }
 
@@ -164,11 +174,16 @@ impl Source {
         })
     }
 
-    /// Whether a column keeps its stored value instead of getting this one. A null that the payload has is a value.
+    fn of_payload(&self) -> Option<&Expression> {
+        let Source::Expression(expression) = self else { return None };
+        expression.reads_payload().then_some(expression)
+    }
+
+    /// Whether a column keeps its stored value instead of getting this one. A null that the payload or a variable has is a value.
     fn omits(&self, column: &Column, value: &Value<'_>, message: &Message<'_>) -> bool {
         column.may_be_omitted
             && matches!(value, Value::Null)
-            && matches!(self, Source::Expression(expression) if !expression.is_present_field(message))
+            && matches!(self, Source::Expression(expression) if !expression.is_variable() && !expression.finds_failed_reading(message))
     }
 }
 
@@ -200,8 +215,10 @@ impl<'a> Rows<'a> {
         let (mut end, mut bytes) = (self.bounds[self.len()], 0);
         let pushed = message.for_each_element(|message| {
             let (mut omitted, columns) = (Vec::new(), self.mapping.0.iter().zip(self.columns).zip(&mut self.cells));
+            let mut has_value = false;
             for (index, (((name, source), column), cells)) in columns.enumerate() {
                 let pushed = source.evaluate(message).and_then(|value| {
+                    has_value = has_value || value != Value::Null && source.of_payload().is_some();
                     let is_omitted = source.omits(column, &value, message);
                     omitted.extend(is_omitted.then_some(index));
                     let input = if is_omitted { None } else { input(column, &value)? };
@@ -211,6 +228,9 @@ impl<'a> Rows<'a> {
                     Ok(())
                 });
                 pushed.map_err(|error| format!("column {name}: {error}"))?;
+            }
+            if !has_value {
+                self.mapping.check_finds_value(message)?;
             }
             self.omitted.push(omitted);
             end += 1;

@@ -91,7 +91,7 @@ impl<T: Target> Reader<T> {
         let Outbound { bridge, partitions, evidence, large_page, .. } = &*self.outbound;
         let subscription = Subscription::open(&bridge.config, self.index, start, large_page.clone()).await?;
         partitions.are(subscription.partitions);
-        evidence.has_dead_letters.set(subscription.has_dead_letters);
+        evidence.rejections.set(subscription.rejections);
         self.has_subscribed = true;
         Ok(subscription)
     }

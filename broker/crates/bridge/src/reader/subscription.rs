@@ -8,10 +8,10 @@ use anyhow::{Context as _, Result};
 use bytes::Bytes;
 use futures_util::FutureExt as _;
 use mqtt_client::{Connection, Error, Event, Options, QoS, ReasonCode, Receipt, RefusedFilter};
-use mqtt_model::protocol::{Properties, PropertiesBuilder, PropertyValue};
+use mqtt_model::protocol::{Properties, PropertiesBuilder};
 use mqtt_pages::{
-    BRIDGE_ID_PREFIX, CHECK_PROPERTY, DEAD_LETTERS_PROPERTY, PARTITIONS_PROPERTY, PEEK_PROPERTY, Page, Partition,
-    Resume, STRICT_PROPERTY,
+    BRIDGE_ID_PREFIX, CHECK_PROPERTY, DEAD_LETTERS_PROPERTY, DISCARDS_PROPERTY, FILTER_PROPERTY, PARTITIONS_PROPERTY,
+    PEEK_PROPERTY, Page, Partition, Resume, STRICT_PROPERTY,
 };
 use tokio::sync::Semaphore;
 use tokio::time::timeout;
@@ -19,15 +19,18 @@ use tokio::time::timeout;
 use super::acknowledgement;
 use super::intake::Intake;
 use crate::config::Config;
-use crate::limits::{BROKER_TIMEOUT, PAGE_BYTES_MAX, PAGES_IN_FLIGHT_MAX};
+use crate::evidence::Rejections;
+use crate::limits::{PAGE_BYTES_MAX, PAGES_IN_FLIGHT_MAX};
+use crate::mqtt::user_properties;
 use crate::position::Position;
 use crate::trial::rights;
 
 pub(crate) struct Subscription {
     /// The number of the queue's partitions.
     pub partitions: u16,
-    /// Whether the group has a dead-letter queue; `None` if the broker does not say.
-    pub has_dead_letters: Option<bool>,
+    pub rejections: Rejections,
+    /// The queue's topic filters. A broker of 0.7 names none.
+    pub filters: Vec<String>,
     /// Whether the broker has followed [`Start::IfProven`]. Otherwise it has begun where the group did.
     pub is_strict: bool,
     connection: Connection,
@@ -119,19 +122,20 @@ impl Subscription {
         let filter = Partition { queue: &config.queue, group: &config.group, index }.to_string();
         connection
             .subscribe_with(&[mqtt_client::Subscription::new(filter, QoS::AtLeastOnce)], properties.properties())?;
-        let answer = timeout(BROKER_TIMEOUT, suback(&mut connection)).await;
-        let answer = answer.map_err(|_| Error::Late("SUBACK", BROKER_TIMEOUT))??;
-        let property = |wanted: &str| {
-            Properties::built(&answer).iter().find_map(|(_, value)| match value {
-                PropertyValue::Pair(name, value) if name == wanted => Some(value),
-                _ => None,
-            })
-        };
+        let patience = config.broker.patience();
+        let answer =
+            timeout(patience, suback(&mut connection)).await.map_err(|_| Error::Late("SUBACK", patience))??;
+        let property = |name: &'static str| user_properties(Properties::built(&answer), name).next();
         let partitions =
             property(PARTITIONS_PROPERTY).and_then(|count| count.parse().ok()).filter(|count| *count > index);
         Ok(Subscription {
             partitions: partitions.context("it has no pages; a bridge needs mqtt-broker with cluster version 5")?,
-            has_dead_letters: property(DEAD_LETTERS_PROPERTY).and_then(|truth| truth.parse().ok()),
+            rejections: match (property(DEAD_LETTERS_PROPERTY), property(DISCARDS_PROPERTY)) {
+                (Some("true"), _) => Rejections::Kept,
+                (_, Some("true")) => Rejections::Discarded,
+                _ => Rejections::Lost,
+            },
+            filters: user_properties(Properties::built(&answer), FILTER_PROPERTY).map(str::to_owned).collect(),
             is_strict: property(STRICT_PROPERTY).is_some(),
             connection,
             intake,

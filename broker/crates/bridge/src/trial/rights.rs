@@ -32,8 +32,8 @@ pub(crate) async fn check(config: &Config, inbound: &[String]) -> Result<(), Str
         }
     }
     let rejected = format!("{status}/rejected");
-    if !inbound.is_empty() && !may_publish(config, &rejected).await? {
-        note!("warning: {}", denied(&rejected, "so a rejected inbound message is discarded"));
+    if !inbound.is_empty() && !config.discards_unstorable && !may_publish(config, &rejected).await? {
+        note!("warning: {}", denied(&rejected, "so a rejected inbound message holds up all others"));
     }
     Ok(())
 }

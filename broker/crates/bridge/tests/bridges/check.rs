@@ -129,9 +129,10 @@ fn a_user_who_may_not_publish_the_status_or_the_inbound_messages_fails() {
     );
     scene.kill_and_start_broker();
     let (queue, back) = ("from: { queue: readings, group: sql }", "filters: ['+/set'], addPrefix: hub/");
-    let outbound = format!("{queue}\nto: {{ mqtt: {{ url: 'mqtt://{remote}' }} }}");
-    let two_way = format!("{queue}\nto: {{ mqtt: {{ url: 'mqtt://{remote}', inbound: {{ {back} }} }} }}");
-    let inbound = format!("from: {{ mqtt: {{ url: 'mqtt://{remote}', {back} }} }}");
+    let outbound = format!("{queue}\nto: {{ mqtt: {{ url: 'mqtt://{remote}', clientId: site }} }}");
+    let two_way =
+        format!("{queue}\nto: {{ mqtt: {{ url: 'mqtt://{remote}', clientId: site, inbound: {{ {back} }} }} }}");
+    let inbound = format!("from: {{ mqtt: {{ url: 'mqtt://{remote}', clientId: site, {back} }} }}");
     let config = |user: &str, sides: &str| {
         format!("name: named\nbroker: {{ url: 'mqtt://{address}', user: {user}, passwordFile: password }}\n{sides}")
     };
@@ -159,7 +160,7 @@ fn a_check_publishes_nothing_and_passes_a_port_that_is_in_use() {
     expect(&scene.config(COLUMNS, &format!("metrics: {{ listen: '{}' }}", taken.local_addr().unwrap())), "");
     // No machine has an address that is reserved for documentation.
     expect(&scene.config(COLUMNS, "metrics: { listen: '192.0.2.1:9090' }"), "metrics.listen: cannot listen");
-    let from = format!("from: {{ mqtt: {{ url: 'mqtt://{}', filters: [plant/oven] }} }}", hub.address);
+    let from = format!("from: {{ mqtt: {{ url: 'mqtt://{}', clientId: site, filters: [plant/oven] }} }}", hub.address);
     expect(&format!("name: down\nbroker: {{ url: 'mqtt://{}' }}\n{from}", scene.address), "");
     scene.publish([("plant/last", "end")]);
     assert_eq!(watcher.message().payload, b"end");

@@ -98,6 +98,19 @@ fn an_outage_is_waited_out_and_repeats_nothing_that_was_accepted() {
 
 #[test]
 #[ignore = "e2e/test databases"]
+fn a_redirect_is_no_delivery_unless_it_is_declared() {
+    let scene = Scene::with(Server::start(), "--partitions 1");
+    scene.database.answer(|_| (303, "location: /login\r\n", String::new()));
+    scene.publish_numbers(0..5);
+    let bridge = start(&scene, "");
+    assert!(scene.until_state("waiting")["error"].as_str().unwrap().contains("successStatuses: [303]"));
+    bridge.stop();
+    assert_eq!(scene.backlog(), "5");
+    start(&scene, "successStatuses: [303]").until_metric("written_total 5");
+}
+
+#[test]
+#[ignore = "e2e/test databases"]
 fn no_request_times_out_while_its_bytes_flow() {
     let scene = Scene::with(Server::start(), "--partitions 1");
     let url = format!("url: \"http://{}\", timeoutSeconds: 2", slow_link(scene.database.address, 200_000));

@@ -9,6 +9,7 @@ use fastrand::Rng;
 use serde_json::{Value, json};
 
 use self::server::InfluxDb;
+use crate::commands::run;
 use crate::scene::{Bridge, Scene, until, variable};
 
 /// The span of a shard, in seconds.
@@ -25,20 +26,20 @@ struct Ledger {
     expected: Vec<String>,
 }
 
+fn config(scene: &Scene<InfluxDb>, keys: &str, lines: &str) -> String {
+    format!(
+        "broker: {{ url: 'mqtt://{}' }}\nfrom: {{ queue: readings, group: sql }}\n{lines}\n\
+         to: {{ http: {{ url: 'http://{}/write?db=plant', format: lineProtocol, {keys} }} }}\n",
+        scene.address, scene.database.address
+    )
+}
+
 impl Ledger {
     /// `keys` are further ones of `to.http`, and `lines` further ones of the configuration.
     fn start(keys: &str, lines: &str, seed: u64) -> Ledger {
-        Ledger::in_scene(Scene::with(InfluxDb::start(), "--partitions 4"), keys, lines, seed)
-    }
-
-    fn in_scene(scene: Scene<InfluxDb>, keys: &str, lines: &str, seed: u64) -> Ledger {
-        let config = format!(
-            "broker: {{ url: 'mqtt://{}' }}\nfrom: {{ queue: readings, group: sql }}\n{lines}\n\
-             to: {{ http: {{ url: 'http://{}/write?db=plant', format: lineProtocol, {keys} }} }}\n",
-            scene.address, scene.database.address
-        );
+        let scene = Scene::with(InfluxDb::start(), "--partitions 4");
         Ledger {
-            bridge: Bridge::start(&config, ""),
+            bridge: Bridge::start(&config(&scene, keys, lines), ""),
             scene,
             random: Rng::with_seed(seed),
             has_burst: false,
@@ -55,9 +56,8 @@ impl Ledger {
             0 => (json!(word), json!(word)),
             1 => (json!(true), json!(true)),
             2 => (json!(format!("00{}", self.serial)), json!(format!("00{}", self.serial))),
-            3 => (json!(number.to_string()), json!(number)),
-            4 => return json!("NaN"),
-            5 => return Value::Null,
+            3 => (json!("NaN"), json!("NaN")),
+            4 | 5 => return Value::Null,
             _ => (json!(number), json!(number)),
         };
         self.expected.push(stored.to_string());
@@ -175,20 +175,42 @@ fn elements_with_one_time_are_stored_and_the_status_names_the_tags() {
 
 #[test]
 #[ignore = "e2e/test databases"]
-fn words_in_a_declared_field_stop_no_bridge_without_dead_letters() {
-    let scene = Scene::with(InfluxDb::start(), "--partitions 4");
-    scene.ctl("queue declare readings --filter plant/# --group sql --partitions 4");
-    let mut ledger = Ledger::in_scene(scene, "fields: { temp: double(json.temp), rh: double(json.rh) }", "", 1);
-    let mut reading = |index| {
-        let temp = if index < 100 { json!("unavailable") } else { ledger.random_sample(false) };
-        json!({ "temp": temp, "rh": ledger.random_sample(false) })
-    };
-    let payloads = Vec::from_iter((0..110).map(|index| ("plant/hall", reading(index).to_string())));
-    ledger.scene.publish(payloads);
-    ledger.bridge.until_metric("written_total 110");
-    ledger.bridge.until_metric("incomplete_total 100");
-    ledger.bridge.until_logged("are left out");
-    ledger.balance();
+fn quoted_readings_of_a_field_of_numbers_wait_for_their_mapping_and_other_texts_stay_texts() {
+    let scene = Scene::with(InfluxDb::start(), "--partitions 1");
+    let start = |keys| Bridge::start(&config(&scene, keys, ""), "");
+    scene.publish([("plant/a", r#"{"air":{"temp":20.5},"version":"1.10"}"#)]);
+    let bridge = start("");
+    scene.until_drained();
+    bridge.stop();
+
+    scene.publish([r#"{"version":"1.20"}"#, r#"{"air":{"temp":"21.5"}}"#].map(|payload| ("plant/a", payload)));
+    for keys in ["", "typeSuffixes: false"] {
+        let bridge = start(keys);
+        bridge.until_logged("`air_temp: double(json.air.temp)`");
+        until(|| scene.backlog(), |backlog| backlog == "1");
+        bridge.until_metric("rejected_total 0");
+        bridge.stop();
+    }
+    start("fields: { air_temp: double(json.air.temp) }").until_metric("written_total 1");
+    let rows = scene.database.rows("SELECT air_temp, version_text FROM readings");
+    let values = Vec::from_iter(rows.iter().map(|row| json!([row[1], row[2]])));
+    assert_eq!(values, [json!([20.5, "1.10"]), json!([null, "1.20"]), json!([21.5, null])]);
+}
+
+#[test]
+#[ignore = "e2e/test databases"]
+fn a_check_finds_what_the_version_of_influxdb_does_not_take() {
+    let scene = Scene::with(InfluxDb::start(), "--partitions 1");
+    let right = config(&scene, "fields: { n: int(json.n) }", "");
+    for (config, words) in [
+        (right.clone(), ""),
+        (right.replace("int(", "uint("), "to.http.fields.n: InfluxDB 1 takes no uint"),
+        (right.replace("/write", "/api/v3/write_lp"), "only InfluxDB 3 has"),
+        (right.replace("db=", "bucket="), "add the parameter `db`"),
+    ] {
+        let (is_valid, said) = run("--check", &config);
+        assert!(is_valid == words.is_empty() && said.contains(words), "{config}: {said}");
+    }
 }
 
 #[test]

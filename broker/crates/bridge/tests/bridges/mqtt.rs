@@ -1,6 +1,9 @@
 //! Bridges to and from another broker: Debian's Mosquitto, or a second one of ours.
 
 mod proof;
+mod retained;
+mod sites;
+mod unstorable;
 
 use std::collections::BTreeSet;
 use std::net::{SocketAddr, TcpStream};
@@ -55,13 +58,13 @@ impl Mosquitto {
 pub(crate) fn outbound(local: SocketAddr, remote: SocketAddr, keys: &str) -> String {
     format!(
         "broker: {{ url: \"mqtt://{local}\" }}\nfrom: {{ queue: readings, group: sql }}\n\
-         to: {{ mqtt: {{ url: \"mqtt://{remote}\", {keys} }} }}\n"
+         to: {{ mqtt: {{ url: \"mqtt://{remote}\", clientId: up, {keys} }} }}\n"
     )
 }
 
 pub(crate) fn inbound(local: SocketAddr, remote: SocketAddr, keys: &str) -> String {
     format!(
-        "name: down\nbroker: {{ url: \"mqtt://{local}\" }}\nfrom: {{ mqtt: {{ url: \"mqtt://{remote}\", {keys} }} }}\n"
+        "name: down\nbroker: {{ url: \"mqtt://{local}\" }}\nfrom: {{ mqtt: {{ url: \"mqtt://{remote}\", clientId: down, {keys} }} }}\n"
     )
 }
 
@@ -232,11 +235,17 @@ fn inbound_messages_wait_at_the_other_broker_and_a_lost_session_or_message_is_to
     office.publishes(0x02, "plant/a", &[], &"x".repeat(17 << 20));
     office.publishes(0x02, "plant/a", &[], "2");
 
-    let bridge = running(&inbound(scene.address, hub.address, "filters: ['plant/#']"));
+    let config = inbound(scene.address, hub.address, "filters: ['plant/#']");
+    let bridge = Bridge::start(&config, "");
     gets(&mut here, "plant/a", "1");
+    bridge.until_logged("a message of plant/a waits at the other broker");
+    bridge.until_metric("filtered_total 1");
+    here.nothing();
+    bridge.stop();
+    let bridge = running(&format!("{config}discardUnstorable: true\n"));
     gets(&mut here, "plant/a", "2");
     assert!(has(&gets(&mut rejected, "$bridges/down/rejected", ""), &user("topic", "plant/a")));
-    ["written_total 2", "filtered_total 1", "rejected_total 1"].into_iter().for_each(|line| bridge.until_metric(line));
+    ["written_total 1", "rejected_total 1"].into_iter().for_each(|line| bridge.until_metric(line));
 
     hub.stop();
     std::fs::remove_file(hub.folder.path().join("mosquitto.db")).unwrap();
@@ -285,6 +294,45 @@ fn a_full_queue_at_the_receiving_broker_is_waited_out_in_either_direction() {
         bridge.stop();
         worker.disconnect();
     }
+}
+
+#[test]
+#[ignore = "e2e/test databases"]
+fn a_refused_filter_holds_up_nothing_and_is_granted_later() {
+    let (site, mut hub, folder) =
+        (Scene::with((), "--partitions 1"), Scene::with((), ""), tempfile::tempdir().unwrap());
+    let rules = folder.path().join("acl");
+    std::fs::write(&rules, "topic readwrite commands/#\ntopic readwrite plant/#\n").unwrap();
+    hub.listener = format!("{}\nauth: {{ acl_file: {} }}", hub.listener, rules.display());
+    hub.kill_and_start_broker();
+    let (mut here, mut there) = (listener(site.address, "+/a"), listener(hub.address, "plant/#"));
+    hub.client().publishes(0x03, "commands/a", &[], "retained");
+    let keys = "version: 3.1.1, inbound: { filters: ['firmware/#', 'commands/#'] }";
+    let bridge = Bridge::start(&outbound(site.address, hub.address, keys), "");
+    gets(&mut here, "commands/a", "retained");
+    assert!(site.until_state("waiting")["error"].as_str().unwrap().contains("subscribing to firmware/#"));
+    bridge.until_metric("failures_total 2");
+    site.publish([("plant/b", "reading")]);
+    gets(&mut there, "plant/b", "reading");
+
+    std::fs::write(&rules, "topic readwrite #\n").unwrap();
+    hub.ctl("reload");
+    site.until_state("running");
+    hub.publish([("firmware/a", "new")]);
+    gets(&mut here, "firmware/a", "new");
+    there.nothing();
+}
+
+#[test]
+#[ignore = "e2e/test databases"]
+fn a_message_that_has_waited_for_the_bridge_keeps_the_rest_of_its_expiry() {
+    let (site, hub) = (Scene::with((), "--partitions 1"), Scene::with((), ""));
+    let mut there = listener(hub.address, "plant/#");
+    site.client().publishes(0x02, "plant/a", &four(0x02, 600), "1");
+    std::thread::sleep(std::time::Duration::from_secs(5));
+    let _bridge = running(&outbound(site.address, hub.address, ""));
+    let seconds_left = u32::from_be_bytes(gets(&mut there, "plant/a", "1").property(0x02).unwrap().try_into().unwrap());
+    assert!((500..=596).contains(&seconds_left), "{seconds_left}");
 }
 
 #[test]

@@ -111,24 +111,21 @@ fn a_message_that_is_rejected_by_hand_while_it_is_written_is_no_dead_letter() {
 
 #[test]
 #[ignore = "e2e/test databases"]
-fn without_a_dead_letter_queue_nothing_is_discarded_while_every_message_is_refused() {
+fn a_group_keeps_what_is_rejected_unless_it_declares_discarding() {
     let scene = Scene::new("--partitions 1");
-    scene.ctl("queue declare readings --filter plant/# --group sql");
+    scene.ctl("queue declare readings --filter plant/# --group sql --partitions 1");
     scene.database.ask(TABLE);
-    let (is_valid, said) = run("--check", &scene.config(COLUMNS, ""));
-    assert!(is_valid && said.contains("has no dead-letter queue"), "{said}");
-    refuse(&scene, "NEW.n >= 2", "23514");
-    scene.publish_numbers(0..2);
-    let bridge = Bridge::start(&scene.config(COLUMNS, ""), "");
-    scene.until_numbers(2);
-    scene.publish_numbers(2..200);
-    bridge.until_logged("on plant/2; the target has accepted no later message");
-    assert_eq!(scene.backlog(), "198");
+    refuse(&scene, "NEW.n % 2 = 1", "23514");
+    let letters = || scene.ctl("queue peek readings:dead --limit 1000 --output json").matches("\"topic\"").count();
+    scene.publish_numbers(0..100);
+    let bridge = scene.bridge(COLUMNS);
+    until(letters, |count| *count == 50);
 
-    // Beside others that it takes, a few refused ones are discarded.
-    refuse(&scene, "NEW.n BETWEEN 2 AND 9", "23514");
-    scene.until_answer("SELECT count(*), max(n) FROM readings", "192|199");
-    bridge.until_metric("rejected_total 8");
+    bridge.stop();
+    scene.ctl("queue declare readings --filter plant/# --group sql --partitions 1 --discard-rejected");
+    scene.publish_numbers(100..200);
+    scene.bridge(COLUMNS).until_metric("rejected_total 50");
+    assert_eq!(scene.database.ask("SELECT count(*) FROM readings"), "100");
 }
 
 #[test]

@@ -71,6 +71,19 @@ fn what_cannot_be_mapped_or_stored_is_a_dead_letter_and_the_rest_flows() {
 
 #[test]
 #[ignore = "e2e/test databases"]
+fn a_row_for_which_no_path_finds_anything_is_a_dead_letter() {
+    let scene = Scene::new("--partitions 1");
+    scene.database.ask("CREATE TABLE readings (row serial, topic text, temp real, hot real)");
+    let payloads = [r#"{"temp":1}"#, r#"{"temperature":2}"#, r#"{"temp":null}"#, r#"{"t":4}"#, r#"{"t":500}"#];
+    scene.publish(payloads.map(|payload| ("plant/a", payload)));
+    let _bridge =
+        scene.bridge("columns: { topic: topic, temp: json.temp, hot: 'has(json.t) && json.t > 99 ? json.t : null' }");
+    scene.until_answer("SELECT string_agg(format('%s,%s', temp, hot), ' ' ORDER BY row) FROM readings", "1, , , ,500");
+    assert!(scene.dead_letters(1).contains("no path finds anything"));
+}
+
+#[test]
+#[ignore = "e2e/test databases"]
 fn behind_a_pooler_commits_are_durable_and_the_session_stays_as_it_was() {
     let mut scene = Scene::new("");
     scene.database.set("synchronous_commit", "off");

@@ -26,6 +26,7 @@ pub(crate) struct Scene<D = Postgres> {
     pub address: SocketAddr,
     /// The lines of the broker's configuration that admit clients.
     pub listener: String,
+    pub packet_bytes_max: u32,
     pub database: D,
     /// The bridges' way to the database.
     pub url: String,
@@ -100,7 +101,8 @@ impl<D> Scene<D> {
     pub(crate) fn with(database: D, flags: &str) -> Scene<D> {
         let address = free_address();
         let listener = format!("listeners: [{{ url: \"mqtt://{address}\", allow_anonymous: true }}]");
-        let mut scene = Scene { broker: None, address, listener, url: String::new(), database };
+        let mut scene =
+            Scene { broker: None, address, listener, packet_bytes_max: 16 << 20, url: String::new(), database };
         scene.start_broker(tempfile::tempdir().unwrap(), "");
         scene.ctl("queue declare failed --dead-letters --partitions 1 --group alarm --group later --metadata");
         scene.declare(flags);
@@ -115,9 +117,9 @@ impl<D> Scene<D> {
 
     fn start_broker(&mut self, folder: tempfile::TempDir, more: &str) {
         let config = format!(
-            "node: {{ name: only, workers: 1 }}\ndata_dir: FOLDER/data\nreplication: {{ shards: 2 }}\nlimits: {{ packet_bytes_max: 16777216 }}\n\
+            "node: {{ name: only, workers: 1 }}\ndata_dir: FOLDER/data\nreplication: {{ shards: 2 }}\nlimits: {{ packet_bytes_max: {} }}\n\
              {}\n{more}",
-            self.listener
+            self.packet_bytes_max, self.listener
         );
         self.broker = Some(Broker::start(folder, &config));
     }
@@ -129,6 +131,12 @@ impl<D> Scene<D> {
     pub(crate) fn kill_and_start_broker(&mut self) {
         let folder = self.broker.take().unwrap().kill();
         self.start_broker(folder, "");
+    }
+
+    /// Replaces the broker by an empty one at the same address.
+    pub(crate) fn replace_broker(&mut self) {
+        drop(self.broker.take().unwrap().kill());
+        self.start_broker(tempfile::tempdir().unwrap(), "");
     }
 
     pub(crate) fn back_up_broker(&self) {

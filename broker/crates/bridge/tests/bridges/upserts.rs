@@ -56,7 +56,7 @@ fn an_omitted_field_keeps_its_value_and_a_null_clears_it() {
         "CREATE TABLE readings (device text PRIMARY KEY, at integer, model text NOT NULL, relay boolean NOT NULL DEFAULT false,
              power real, temp real)",
     );
-    let keys = "onConflict: update, keepOmitted: true, latestBy: at, columns: { device: item.id, at: item.at, model: item.model, \
+    let keys = "onConflict: update, latestBy: at, columns: { device: item.id, at: item.at, model: item.model, \
                 relay: item.relay, power: item.power, temp: 'has(item.c) ? item.c + 273 : null' }";
     let config = scene.config(keys, "each: json");
     let publish = |lists: &[Value]| scene.publish(lists.iter().map(|list| ("plant/a", list.to_string())));
@@ -111,7 +111,7 @@ fn constraints_see_the_stored_values_of_omitted_fields() {
     ];
     scene.publish(messages.map(|message| ("plant/a", message.to_string())));
     let columns = ["k", "low", "high", "v", "name", "n"].map(|name| format!("{name}: json.{name}")).join(", ");
-    let bridge = scene.bridge(&format!("onConflict: update, keepOmitted: true, columns: {{ {columns} }}"));
+    let bridge = scene.bridge(&format!("onConflict: update, columns: {{ {columns} }}"));
     let row = "format('%s %s %s %s %s', k, low, high, twice, name)";
     scene.until_answer(&format!("SELECT string_agg({row}, '|' ORDER BY k) FROM readings"), "1 50 100 2 |2 60  4 none");
     bridge.until_metric("rejected_total 1");

@@ -67,6 +67,11 @@ mod declaration {
         #[schemars(range(min = 1, max = 3600))]
         pub timeout_seconds: Option<u64>,
 
+        /// The statuses beside 200 to 299 with which the server says that it has stored a request, such as 303.
+        #[serde(default, skip_serializing_if = "is_empty")]
+        #[schemars(with = "Vec<i32>", length(max = 16), inner(range(min = 300, max = 599)))]
+        pub success_statuses: Option<Vec<u64>>,
+
         /// The most messages in a request of `jsonLines` or `lineProtocol`. Defaults to 1000.
         #[schemars(range(min = 1, max = 8000))]
         pub batch_size: Option<usize>,
@@ -107,7 +112,7 @@ mod declaration {
         #[schemars(schema_with = "expression")]
         pub time: Option<String>,
 
-        /// For `lineProtocol`: the tag that has the index of an element of `each` which would replace an earlier one of its message. With an
+        /// For `lineProtocol`: the tag that has the index of an element of `each` with the tags and the time of an earlier one. With an
         /// empty name, elements can replace each other. Defaults to `element`.
         #[schemars(length(max = 256))]
         pub element_tag: Option<String>,
@@ -116,7 +121,8 @@ mod declaration {
         /// is declared. Defaults to true.
         pub type_suffixes: Option<bool>,
 
-        /// For `lineProtocol`: the fields that take every value as a text, such as serial numbers.
+        /// Removed, since a text always stays a text. When the brokers run release 0.8, write `string(…)` in `fields` instead.
+        #[only(resource)]
         #[serde(default, skip_serializing_if = "is_empty")]
         #[schemars(with = "Vec<String>", length(max = 1000), inner(length(min = 1, max = 256)))]
         pub text_fields: Option<Vec<String>>,
@@ -178,8 +184,8 @@ fn target_rules() -> Value {
             "measurement, tags, fields and time are for the format lineProtocol: set format, or remove them",
         ),
         (
-            &format!("{lines} || !(has(self.elementTag) || has(self.typeSuffixes) || has(self.textFields))"),
-            "elementTag, typeSuffixes and textFields are for the format lineProtocol: set format, or remove them",
+            &format!("{lines} || !(has(self.elementTag) || has(self.typeSuffixes))"),
+            "elementTag and typeSuffixes are for the format lineProtocol: set format, or remove them",
         ),
         ("!has(self.elementTag) || self.elementTag != 'time'", "elementTag can't be time: choose another name"),
     ])

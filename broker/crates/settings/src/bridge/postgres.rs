@@ -58,7 +58,8 @@ mod declaration {
         #[schemars(length(min = 1, max = 256))]
         pub latest_by: Option<String>,
 
-        /// With `update`: a column keeps its stored value if a message omits its field. A `null` in the payload still clears it. Defaults to `false`.
+        /// Removed, since an update always keeps a column that a message omits. Delete it when the brokers run release 0.8.
+        #[only(resource)]
         pub keep_omitted: Option<bool>,
     }
 }
@@ -90,10 +91,6 @@ fn target_rules() -> Value {
         (
             "!has(self.conflictKey) && !has(self.latestBy) || has(self.onConflict) && self.onConflict == 'update'",
             "to.postgres.conflictKey and latestBy need onConflict: update",
-        ),
-        (
-            "!has(self.keepOmitted) || !self.keepOmitted || has(self.onConflict) && self.onConflict == 'update'",
-            "to.postgres.keepOmitted needs onConflict: update",
         ),
     ])
 }

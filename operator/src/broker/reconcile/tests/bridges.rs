@@ -441,13 +441,12 @@ async fn nothing_is_made_for_a_stranger_or_while_the_broker_is_paused() {
 }
 
 #[tokio::test]
-async fn an_inbound_bridge_has_no_queue_may_only_publish_and_is_as_ready_as_it_reports() {
+async fn an_inbound_bridge_has_no_queue_may_only_read_its_status_and_is_as_ready_as_it_reports() {
     let mut stage = Stage::for_bridges().await;
     stage.bridge("ns/old", FROM_MQTT).await;
     assert!(stage.server.paths().iter().all(|path| !path.contains("/mqttqueues/")));
-    let rules = json!(
-        ["$bridges/old", "$bridges/old/rejected", "old/+"].map(|topic| json!({"topic": topic, "access": "Publish"}))
-    );
+    let rules = [("$bridges/old", "All"), ("$bridges/old/rejected", "Publish"), ("old/+", "Publish")];
+    let rules = json!(rules.map(|(topic, access)| json!({"topic": topic, "access": access})));
     assert_eq!(stage.object("ns/mqttusers/old-bridge")["spec"]["allow"], rules);
     stage.start_bridge("ns/old");
     stage.hear("{name: old, state: running, target: 'from mqtt://old:1883'}").await;

@@ -7,7 +7,7 @@ fn lines(keys: &str, list: &str) -> (Vec<String>, Option<&'static str>) {
     let Settings { format, .. } =
         settings_beside("each: json", &format!("{URL}, format: lineProtocol, {keys}")).unwrap();
     let selection = Selection { condition: None, each: Expression::compile("json").ok() };
-    let record = map_entry(&entry("a", list.as_bytes()), &selection, |message| format.record(message, OnUnfit::Reject));
+    let record = map_entry(&entry("a", list.as_bytes()), &selection, |message| format.record(message));
     let Record { body, warning, .. } = record.unwrap().flatten().unwrap();
     (str::from_utf8(&body).unwrap().replace("17673552000000", "T").lines().map(str::to_owned).collect(), warning)
 }
@@ -26,11 +26,10 @@ fn an_element_that_would_replace_another_gets_a_tag() {
 }
 
 #[test]
-fn elements_with_other_tags_times_or_fields_keep_their_series() {
+fn elements_with_other_tags_or_times_keep_their_series() {
     for (keys, list) in [
         ("tags: { n: item.n }", r#"[{"n":"in","v":1},{"n":"out","v":2}]"#),
         ("time: item.t", r#"[{"t":1,"v":1},{"t":2,"v":2}]"#),
-        ("time: '1'", r#"[{"temp":1},{"rpm":2}]"#),
     ] {
         let (lines, warning) = lines(keys, list);
         assert!(lines.len() == 2 && !lines.concat().contains("element") && warning.is_none(), "{lines:?}");
@@ -52,4 +51,22 @@ fn a_time_keeps_its_nanoseconds() {
     );
     assert_eq!(exact, ["readings,topic=a v=1 T00100", "readings,topic=a v=2 T00200"]);
     assert_eq!(lines("time: time", "[5]"), lines("", "[5]"));
+}
+
+#[test]
+fn the_series_of_an_element_does_not_depend_on_the_values_of_the_others() {
+    for first in ["null", "NaN", "{}", r#"{"v":null}"#, r#"{"rpm":1}"#, r#"{"v":"off"}"#, r#"{"v":7}"#] {
+        for keys in ["", "fields: { v: item.v }", "time: '1767355200000000113'"] {
+            let (lines, _) = lines(keys, &format!(r#"[{first},{{"v":91}}]"#));
+            assert_eq!(lines.last().unwrap(), "readings,topic=a,element=1 v=91 T00113", "{first} {keys}");
+        }
+    }
+    let (lines, _) = lines("time: item.t, fields: { v: item.v }", r#"[{"t":1,"v":null},{"t":1,"v":2}]"#);
+    assert_eq!(lines, ["readings,topic=a,element=1 v=2 1000000000"]);
+}
+
+#[test]
+fn no_field_has_the_name_of_the_tag_of_elements() {
+    let (lines, _) = lines("", r#"[{"element":1},{"element":2}]"#);
+    assert_eq!(lines, ["readings,topic=a element_=1 T00113", "readings,topic=a,element=1 element_=2 T00113"]);
 }

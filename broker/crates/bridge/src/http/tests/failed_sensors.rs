@@ -6,8 +6,7 @@ pub(super) const NOTHING: &str = "nothing, since it has no readings";
 
 #[test]
 fn a_payload_of_failed_readings_is_no_point() {
-    for payload in ["nan", "-inf", "null", r#""NaN""#, r#"{"t":NaN}"#, r#"{"t":"nan"}"#, r#"{"a":{"t":null}}"#, "[nan]"]
-    {
+    for payload in ["nan", "-inf", "null", r#"{"t":NaN}"#, r#"{"a":{"t":null}}"#, "[nan]"] {
         assert_eq!(shown("format: lineProtocol", "a", payload), NOTHING, "{payload}");
     }
 }
@@ -39,8 +38,7 @@ fn a_failed_reading_is_skipped_and_a_wrong_name_is_refused() {
 #[test]
 fn a_payload_that_is_not_text_keeps_its_bytes_and_its_failed_readings() {
     let (payload, Settings { format, .. }) = (b"{\"a\":nan,\"u\":\"\xb0\"}", settings(URL).unwrap());
-    let record =
-        map_entry(&entry("a", payload), &Selection::default(), |message| format.record(message, OnUnfit::Reject));
+    let record = map_entry(&entry("a", payload), &Selection::default(), |message| format.record(message));
     let Record { body, headers, .. } = record.unwrap().flatten().unwrap();
     assert_eq!((&body[..], headers["content-type"].as_bytes()), (&payload[..], &b"application/octet-stream"[..]));
 }

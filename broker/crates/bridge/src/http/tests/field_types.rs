@@ -9,14 +9,32 @@ fn fields(keys: &str, payload: &str) -> String {
 }
 
 #[test]
-fn a_number_in_quotes_is_a_float_unless_that_would_spoil_a_whole_number() {
-    let of_text = |text: &str| fields("", &format!(r#"{{"v":"{text}"}}"#));
-    let readings = ["21.53", "21.50", "21", "21.0", "0", "-0.50", "-7", "09.50", "+21.5", " 21.5", "1e-05", "1.5E3"];
-    for text in readings.into_iter().chain(["05", "00", "-05", "2.15E+01", "21.", ".5"]) {
-        assert_eq!(of_text(text), format!("v={}", text.trim().parse::<f64>().unwrap()).replace("0.00001", "1e-5"));
+fn a_text_stays_a_text() {
+    for text in ["21.50", "1.10", "12E3", "05", " 21.5", "007", "9007199254740993", "NaN", "1e999", ""] {
+        for keys in ["", "fields: { v: json.v }"] {
+            assert_eq!(fields(keys, &format!(r#"{{"v":"{text}"}}"#)), format!("v_text=\"{text}\""));
+        }
     }
-    for text in ["007", "+4930123", "9007199254740993", "89490200001234567891", "1.2.3", "0x1F", "1e999", ""] {
-        assert_eq!(of_text(text), format!("v_text=\"{text}\""));
+    assert_eq!(fields("fields: { v: json, n: double(json) }", "12E3"), r#"v_text="12E3",n=12000"#);
+}
+
+#[test]
+fn a_text_that_was_a_number_is_known_with_its_field_and_its_expression() {
+    for (keys, payload, expected) in [
+        (
+            "",
+            r#"{"air":{"t":"21.5"},"all":["1"],"a b":"2","id":"007","n":3}"#,
+            r#"air_t json.air.t|all_0 json.all[0]|a b json["a b"]"#,
+        ),
+        ("", "+21.5", "value json"),
+        ("fields: { t: 'levels[0] + json.x', u: double(json.x) }", r#"{"x":"1"}"#, "t levels[0] + json.x"),
+    ] {
+        let format = settings(&format!("{URL}, format: lineProtocol, {keys}")).unwrap().format;
+        let record =
+            map_entry(&entry("2", payload.as_bytes()), &Selection::default(), |message| format.record(message));
+        let numerals = record.unwrap().flatten().unwrap().numerals;
+        let found = Vec::from_iter(numerals.iter().map(|(_, numeral)| format!("{} {}", numeral.field, numeral.source)));
+        assert_eq!(found.join("|"), expected);
     }
 }
 
@@ -32,7 +50,7 @@ fn each_type_has_a_field_of_its_own() {
             assert_eq!(fields(keys, &format!(r#"{{"t":{value}}}"#)), expected, "{keys}");
         }
     }
-    let numbers = r#"{"t_text":1,"t_bool":"2","text":3,"flag":4}"#;
+    let numbers = r#"{"t_text":1,"t_bool":2,"text":3,"flag":4}"#;
     assert_eq!(fields("", numbers), "t_text_=1,t_bool_=2,text_=3,flag_=4");
 }
 
@@ -47,33 +65,7 @@ fn a_declared_field_keeps_its_name_and_takes_no_other_type() {
 }
 
 #[test]
-fn only_a_value_that_does_not_fit_is_left_out_and_a_wrong_expression_is_still_rejected() {
-    let line = |keys: &str, payload: &str| {
-        let format = settings(&format!("{URL}, format: lineProtocol, tags: {{}}, time: '0', {keys}")).unwrap().format;
-        let record = |message: &Message<'_>| format.record(message, OnUnfit::LeaveOut);
-        match map_entry(&entry("a", payload.as_bytes()), &Selection::default(), record).map(Option::flatten) {
-            Ok(record) => record.map_or("nothing".into(), |record| String::from_utf8(record.body.into()).unwrap()),
-            Err(_) => "rejected".to_owned(),
-        }
-    };
-    for field in ["double(json.t)", "int(json.t * 10)", "uint(json.t)", "bool(json.t)"] {
-        let keys = format!("fields: {{ t: '{field}', h: double(json.h) }}");
-        assert_eq!(line(&keys, r#"{"t":"unavailable","h":4}"#), "readings h=4 0\n", "{field}");
-        assert_eq!(line(&keys, r#"{"t":"ERR 5"}"#), "nothing", "{field}");
-        assert_eq!(line(&keys, r#"{"t":{"value":1},"h":4}"#), "rejected", "{field}");
-        assert_eq!(line(&format!("{keys}, typeSuffixes: false"), r#"{"t":"unavailable","h":4}"#), "rejected");
-    }
-    assert_eq!(line("fields: { t: double(text) }", "unavailable"), "nothing");
-    assert_eq!(line("fields: { t: double(json.t) }", r#"{"t":true}"#), "nothing");
-    assert_eq!(line("fields: { t: double(json.t) }", "t=21.5"), "rejected");
-}
-
-#[test]
-fn settings_give_the_fields_of_earlier_releases() {
-    let payload = r#"{"t":"21.5","state":"on","up":true,"flag":1,"version":"1.10","log":{"level":"INF"}}"#;
-    assert_eq!(fields("typeSuffixes: false", payload), r#"t=21.5,state="on",up=true,flag=1,version=1.1"#);
-    assert_eq!(
-        fields("textFields: [state, version, log_level]", payload),
-        r#"t=21.5,state="on",up_bool=true,flag_=1,version="1.10",log_level="INF""#
-    );
+fn without_suffixes_all_types_have_the_name_of_their_value() {
+    let payload = r#"{"t":21.5,"state":"on","up":true,"flag":1,"version":"1.10"}"#;
+    assert_eq!(fields("typeSuffixes: false", payload), r#"t=21.5,state="on",up=true,flag=1,version="1.10""#);
 }

@@ -11,7 +11,7 @@ use crate::scene::{Bridge, Scene, until};
 
 fn config(scene: &Scene<Kafka>, keys: &str) -> String {
     format!(
-        "name: back\nbroker: {{ url: \"mqtt://{}\" }}\nfrom: {{ kafka: {{ brokers: [\"{}\"], topicFromKey: true, {keys} }} }}\n",
+        "name: back\nbroker: {{ url: \"mqtt://{}\" }}\nfrom: {{ kafka: {{ brokers: [\"{}\"], group: bridge-back, topicFromKey: true, {keys} }} }}\n",
         scene.address,
         scene.database.address()
     )

@@ -117,7 +117,7 @@ fn each_login_carries_messages_and_a_check_names_each_wrong_one_and_each_missing
     bridge.stop();
 
     let inbound = sasl("PLAIN").replace("from: { queue: readings, group: sql }", "name: back");
-    let inbound = inbound.replace("to: { kafka: {", "from: { kafka: { topics: [readings],");
+    let inbound = inbound.replace("to: { kafka: {", "from: { kafka: { topics: [readings], group: bridge-back,");
     is_refused(&inbound, "lacks the right Read on the group bridge-back");
     grant("--group bridge-back --operation Read");
     Bridge::start(&inbound, "").until_metric("written_total 9");

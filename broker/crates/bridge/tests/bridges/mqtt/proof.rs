@@ -26,15 +26,16 @@ const FAULTS: [Fault; 5] =
 
 /// The numbers that the listener of one broker has got.
 #[derive(Default)]
-struct Ledger {
+pub(super) struct Ledger {
     seen: BTreeSet<u32>,
-    last: BTreeMap<String, u32>,
+    /// By topic.
+    pub last: BTreeMap<String, u32>,
     repeated: usize,
 }
 
 impl Ledger {
     /// Fails if a number below `end` does not come, or first comes after a later one of its topic.
-    fn receive(&mut self, address: SocketAddr, end: u32) {
+    pub(super) fn receive(&mut self, address: SocketAddr, end: u32) {
         let mut client = connected(address, &Connect::kept(V5, "listener")).0;
         while self.seen.len() < end as usize {
             let message = client.message();

@@ -1,0 +1,163 @@
+//! What the bridge knows about InfluxDB beyond its line protocol: its addresses, its errors, and the types of its fields.
+
+use std::cell::RefCell;
+use std::collections::{HashMap, HashSet};
+use std::time::Duration;
+
+use anyhow::{Result, ensure};
+use mqtt_runtime::note;
+use serde_json::Value;
+use url::Url;
+
+use super::endpoint::Endpoint;
+use super::fields::Numeral;
+use super::line_protocol::Points;
+use crate::limits::MEASUREMENTS_MAX;
+use crate::mapping::json;
+
+/// How the path ends at which a version takes lines, the parameter for the database, and the names of nanoseconds. Later versions also
+/// have the earlier paths.
+const APIS: [(&str, &str, &[&str]); 3] =
+    [(PATH_OF_3, "db", &["nanosecond", "ns"]), ("/api/v2/write", "bucket", &["ns"]), ("/write", "db", &["n", "ns"])];
+const PATH_OF_3: &str = "/api/v3/write_lp";
+/// How the errors begin with which InfluxDB 3 reports its own failure. On the paths of earlier versions, they have the status 400.
+const OUTAGES: [&str; 5] = [
+    "error from wal",
+    "error from persister",
+    "error from table buffer",
+    "catalog update error: object store",
+    "cannot write to a ",
+];
+
+/// The fields of floats that each measurement had when the bridge first needed to know. `None`: the server does not tell.
+#[derive(Default)]
+pub(super) struct Floats(RefCell<HashMap<String, Option<HashSet<String>>>>);
+
+impl Floats {
+    /// Whether a field has floats. The error says that the server is away.
+    pub(super) async fn include(
+        &self,
+        (measurement, Numeral { field, .. }): &(String, Numeral),
+        endpoint: &Endpoint,
+        timeout: Duration,
+    ) -> Result<Option<bool>, String> {
+        if let Some(known) = self.0.borrow().get(measurement) {
+            return Ok(known.as_ref().map(|floats| floats.contains(field)));
+        }
+        let floats = floats_of(measurement, endpoint, timeout).await?;
+        let (found, mut all) = (floats.as_ref().map(|floats| floats.contains(field)), self.0.borrow_mut());
+        if all.len() >= MEASUREMENTS_MAX {
+            all.clear();
+        }
+        all.insert(measurement.clone(), floats);
+        Ok(found)
+    }
+}
+
+impl Numeral {
+    /// Why its message waits.
+    pub(super) fn conflict(&self) -> String {
+        let Numeral { field, source } = self;
+        format!(
+            "the field {field} has numbers, and this message has a text for it; list the fields in to.http.fields, with \
+             `{field}: double({source})` for a number, or `{field}_text: string({source})` for a text"
+        )
+    }
+
+    /// Whether an answer refuses it for the type of its field.
+    pub(super) fn is_refused_in(&self, body: &[u8]) -> bool {
+        let (said, field) = (String::from_utf8_lossy(body).replace("\\\"", "\""), &self.field);
+        [format!("conflict: input field \"{field}\""), format!("column type for column '{field}'")]
+            .iter()
+            .any(|words| said.contains(words))
+    }
+}
+
+/// Refuses another unit than nanoseconds, and names them where InfluxDB 3 would guess.
+pub(super) fn set_precision(url: &mut Url) -> Result<()> {
+    let names = api_of(url).map_or(&["n", "ns", "nanosecond"][..], |(.., names)| names);
+    match parameter(url, "precision") {
+        Some(unit) => ensure!(
+            names.contains(&unit.as_str()),
+            "to.http.url: the bridge writes times in nanoseconds, so remove the parameter `precision`"
+        ),
+        None if url.path().ends_with(PATH_OF_3) => _ = url.query_pairs_mut().append_pair("precision", names[0]),
+        None => {}
+    }
+    Ok(())
+}
+
+/// Only the beginning of an error counts, since its rest may quote a payload.
+pub(super) fn reports_outage(body: &[u8]) -> bool {
+    let (json, text) = (serde_json::from_slice::<Value>(body).unwrap_or_default(), String::from_utf8_lossy(body));
+    let said = json["message"].as_str().or(json["error"].as_str()).unwrap_or(&text);
+    OUTAGES.iter().any(|outage| said.trim_start_matches("write buffer error: ").starts_with(outage))
+}
+
+/// Fails if the server says that it is a version of InfluxDB for which the URL or the fields are wrong.
+pub(super) async fn check(points: &Points, endpoint: &Endpoint, timeout: Duration) -> Result<(), String> {
+    let Some((ping, (path, database, _))) = beside(&endpoint.url, "ping").zip(api_of(&endpoint.url)) else {
+        return Ok(());
+    };
+    let answer = endpoint.get(&ping, timeout).await?;
+    let version = answer.headers().get("x-influxdb-version").and_then(|version| version.to_str().ok());
+    let unsigned = points.fields.iter().find(|(_, field)| field.outermost_function() == Some("uint"));
+    match (version.and_then(|version| version.trim_start_matches('v').chars().next()), unsigned) {
+        (None, _) => Ok(()),
+        _ if parameter(&endpoint.url, database).is_none() => {
+            Err(format!("to.http.url: add the parameter `{database}`"))
+        }
+        (Some('1' | '2'), _) if path == PATH_OF_3 => Err(format!(
+            "to.http.url: only InfluxDB 3 has {path}; write /write for version 1, and /api/v2/write for version 2"
+        )),
+        (Some('1'), Some((name, _))) => {
+            Err(format!("to.http.fields.{name}: InfluxDB 1 takes no uint(…); write int(…)"))
+        }
+        (Some('3'), _) if path != PATH_OF_3 => {
+            note!(
+                "warning: InfluxDB 3 names the lines that it refuses only at {PATH_OF_3}; write that path in to.http.url"
+            );
+            Ok(())
+        }
+        _ => Ok(()),
+    }
+}
+
+async fn floats_of(
+    measurement: &str,
+    endpoint: &Endpoint,
+    timeout: Duration,
+) -> Result<Option<HashSet<String>>, String> {
+    let Some(mut url) = beside(&endpoint.url, "query") else { return Ok(None) };
+    let database = parameter(&endpoint.url, "bucket").or_else(|| parameter(&endpoint.url, "db")).unwrap_or_default();
+    let login = endpoint.url.query_pairs().filter(|(name, _)| name == "u" || name == "p");
+    (url.query_pairs_mut().extend_pairs(login))
+        .append_pair("db", database.split('/').next().unwrap_or_default())
+        .append_pair("q", &format!("SHOW FIELD KEYS FROM {}", json::string(measurement)));
+    let answer = endpoint.get(&url, timeout).await?;
+    if matches!(answer.status().as_u16(), 429 | 502..=504) {
+        return Err(format!("the server answers {} to the question for its fields", answer.status()));
+    }
+    let said = serde_json::from_slice::<Value>(answer.body()).unwrap_or_default();
+    let result = said["results"].get(0).filter(|result| result.get("error").is_none());
+    Ok(result.map(|result| {
+        let floats = result["series"][0]["values"].as_array().into_iter().flatten().filter(|field| field[1] == "float");
+        floats.filter_map(|field| Some(field[0].as_str()?.to_owned())).collect()
+    }))
+}
+
+fn api_of(url: &Url) -> Option<(&'static str, &'static str, &'static [&'static str])> {
+    APIS.into_iter().find(|(path, ..)| url.path().ends_with(path))
+}
+
+/// Another address of the server, if this one is among those of InfluxDB.
+fn beside(url: &Url, name: &str) -> Option<Url> {
+    let mut other = url.clone();
+    other.set_path(&format!("{}/{name}", url.path().strip_suffix(api_of(url)?.0)?));
+    other.set_query(None);
+    Some(other)
+}
+
+fn parameter(url: &Url, wanted: &str) -> Option<String> {
+    url.query_pairs().find(|(name, _)| name == wanted).map(|(_, value)| value.into_owned())
+}
