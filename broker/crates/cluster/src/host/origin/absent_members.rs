@@ -19,10 +19,10 @@ pub(super) struct MemberCheck {
 }
 
 impl Origin {
-    /// Called at intervals. The flows take turns, and wait while the worker has not answered for the last ones.
-    pub(super) fn check_members(&mut self) {
+    /// Called at intervals. The flows take turns, and wait while the worker has not answered for the last ones. True if it has asked.
+    pub(super) fn check_members(&mut self) -> bool {
         if !self.waits.member_checks.is_empty() {
-            return;
+            return false;
         }
         for (key, first) in self.waits.held.next_in_lines(MEMBER_CHECKS_PER_TICK_MAX) {
             let copies = copies_for_members(&first.command);
@@ -33,14 +33,18 @@ impl Origin {
                 self.io.deps.workers.send(0, ToWorker::Choose { token, wanted });
             }
         }
+        !self.waits.member_checks.is_empty()
     }
 
     /// A worker has chosen a connected member for each absent one, where there is any.
-    pub(super) fn replace_members(
-        &mut self,
-        MemberCheck { key, members }: MemberCheck,
-        chosen: Vec<Option<Recipient>>,
-    ) {
+    pub(super) fn members_checked(&mut self, check: MemberCheck, chosen: Vec<Option<Recipient>>) {
+        self.replace_members(check, chosen);
+        if self.waits.member_checks.is_empty() {
+            self.try_next_lines();
+        }
+    }
+
+    fn replace_members(&mut self, MemberCheck { key, members }: MemberCheck, chosen: Vec<Option<Recipient>>) {
         for (absent, connected) in members.iter().zip(chosen) {
             let Some(connected) = connected else { continue };
             let Some(flow) = self.waits.held.flow(key).filter(|flow| flow.waits_for.is_some()) else { return };

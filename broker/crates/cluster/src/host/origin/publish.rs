@@ -200,7 +200,7 @@ impl Origin {
     /// A worker has chosen that member, or those for held messages.
     pub(crate) fn chosen(&mut self, token: u64, chosen: Vec<Option<Recipient>>) {
         if let Some(check) = self.waits.member_checks.remove(&token) {
-            return self.replace_members(check, chosen);
+            return self.members_checked(check, chosen);
         }
         let Some((key, message)) = self.selections.remove(&token) else { return };
         match chosen.into_iter().next() {

@@ -151,7 +151,13 @@ impl Origin {
     /// Called at intervals.
     pub(super) fn tick_waits(&mut self) {
         self.waits.waiting = self.waits.held.waiting();
-        self.check_members();
+        // A part that is in flight cannot go to another member, so the tries follow the worker's answers.
+        if !self.check_members() {
+            self.try_next_lines();
+        }
+    }
+
+    pub(super) fn try_next_lines(&mut self) {
         if !faults::has(Bug::NeverResume) {
             self.try_lines(LINES_PER_TICK_MAX);
         }
