@@ -191,7 +191,8 @@ async fn list(observed: &Observed, context: &Context) -> Result<(IpAddr, String,
     let (address, token) = observed.serving_broker().ok_or_else(|| Verdict::unknown("no broker is ready"))?;
     let held = context.brokers.list_queues(address, &token).await;
     let held = held.map_err(|error| Verdict::unknown(&error.words()))?;
-    Ok((address, token, held.into_iter().map(|queue| (queue.name.clone(), queue)).collect()))
+    let declared = held.into_iter().filter(|queue| !judge::is_default_dead_letters(&queue.name));
+    Ok((address, token, declared.map(|queue| (queue.name.clone(), judge::as_written(queue))).collect()))
 }
 
 /// Why nothing may change in the brokers, if that is so.

@@ -3,6 +3,7 @@
 //!
 //! - [`long`]: queues of sessions in segments, and their limits. [`settings`]: classes and the limits of a shard.
 //! - [`groups`] and [`administration`]: message queues, in the [`scene`] that they share. [`pages`]: their groups with a [`reader`].
+//! - [`defaults`]: no job is lost to a rejection, to a reader that joins by accident, or to a planned stop.
 //! - [`health`]: what each surface says of a broken consumer. [`flow`]: where a message has gone.
 //! - [`presence`]: its events in both kinds of queues, through a kill and a restore.
 //! - [`quotas`]: both kinds of queues, and retained messages, within the quota of a team. [`full_store`]: who is refused, and how.
@@ -22,6 +23,7 @@ mod backup_s3;
 mod backup_sent;
 mod bridges;
 mod client_events;
+mod defaults;
 mod flow;
 mod full_store;
 mod groups;

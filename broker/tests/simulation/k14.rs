@@ -25,7 +25,9 @@ pub(crate) const SNAPSHOT_ENTRIES: u64 = 40;
 async fn fill(world: &World, brokers: &Rc<Brokers>, backlog: Backlog, seed: u64) -> Load {
     HOSTS.iter().for_each(|host| brokers.boot(host));
     brokers.until_whole().await;
-    let groups = GROUPS.map(|name| GroupDeclaration { prefetch: PREFETCH, ..GroupDeclaration::named(name) }).into();
+    let groups = GROUPS
+        .map(|name| GroupDeclaration { prefetch: PREFETCH, deliveries_max: 1_000, ..GroupDeclaration::named(name) })
+        .into();
     let partitions = world.draw(1..3) as u16;
     brokers
         .declare(Declaration { filters: vec![FILTER.into()], partitions, groups, ..Declaration::named("long") })

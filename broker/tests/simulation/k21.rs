@@ -124,7 +124,7 @@ pub(crate) fn rights_under_faults(seed: u64) {
         let rights = Rights::boot(&world, kind, |brokers| brokers.queues.borrow_mut().overflow = overflow);
         let brokers = rights.brokers.clone();
         rights.create_users().await;
-        let groups = vec![GroupDeclaration::named("billing")];
+        let groups = vec![GroupDeclaration { deliveries_max: 1_000, ..GroupDeclaration::named("billing") }];
         brokers.declare(Declaration { filters: vec!["load/#".into()], groups, ..Declaration::named("load") }).await;
         let mut load = Load::start(HOSTS.map(|host| brokers.dial(host)).to_vec(), SHAPE, seed);
         READERS.into_iter().for_each(|reader| load.add_reader(reader, world.draw(0..u64::MAX)));

@@ -298,7 +298,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "group {{ $labels.group }} of queue {{ $labels.queue }} in {{ $labels.namespace }}/{{ $labels.mqttbroker_dev_broker }} gives up messages"
-          description: "They are in its dead-letter queue, or discarded if it has none. Mend the members, then redrive the dead letters."
+          description: "They are in its dead-letter queue, unless it declares discardRejected. Mend the members, then redrive the dead letters."
           runbook_url: "$DOCS/operating/monitoring.html#mqttdeadletters"
       - alert: MqttBridgeBehind
         expr: |

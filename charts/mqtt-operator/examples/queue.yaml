@@ -1,4 +1,5 @@
-# Stores every message below jobs/ until a worker has acknowledged it. Workers subscribe to $share/workers/jobs/#.
+# Stores every message below jobs/ until a worker has acknowledged it. Workers subscribe to $share/workers/jobs/#, which their
+# MqttUser must allow in these words.
 apiVersion: mqttbroker.dev/v1alpha1
 kind: MqttQueue
 metadata:

@@ -118,32 +118,6 @@ fn every_page_of_the_book_is_in_its_summary() {
 }
 
 #[test]
-fn every_group_of_an_example_has_a_dead_letter_queue() {
-    let mut files = pages();
-    files.retain(|page| page.starts_with(root().join("docs/src")));
-    for folder in ["broker/deploy", "charts/mqtt-operator/examples"] {
-        sources(root().join(folder), &[".yaml"], &mut files);
-    }
-    let mut count = 0;
-    for file in files {
-        let text = fs::read_to_string(&file).unwrap();
-        let is_page = file.extension().is_some_and(|extension| extension == "md");
-        let examples = if is_page { blocks(&text).into_iter().map(|block| block.text).collect() } else { vec![text] };
-        for example in &examples {
-            let commands = example.lines().filter(|line| line.contains("declare") && line.contains("--group"));
-            let declarations =
-                example.split("\n---").filter(|part| part.contains("filters:") && part.contains("groups:"));
-            for declaration in commands.chain(declarations) {
-                let spellings = ["--dead-letter-queue", "dead_letter_queue", "deadLetterQueue"];
-                assert!(spellings.iter().any(|key| declaration.contains(key)), "{}: {declaration}", file.display());
-                count += 1;
-            }
-        }
-    }
-    assert!(count > 12, "only {count} declarations were found");
-}
-
-#[test]
 fn every_path_of_this_tree_that_is_named_exists() {
     let folders = ["broker/", "operator/", "e2e/", "charts/", "crds/", "bench/", "docs/"];
     let mut missing = Vec::new();

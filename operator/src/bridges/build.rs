@@ -48,13 +48,17 @@ pub(super) struct Program<'a> {
     pub broker_ca: Option<String>,
 }
 
-/// The queue of a bridge with `from.filters`.
-pub(super) fn queue(spec: &MqttBridgeSpec, names: &BridgeNames) -> Value {
+/// The queue of a bridge with `from.filters`. Without a `dead_letter_queue`, it has the brokers' default one.
+pub(super) fn queue(spec: &MqttBridgeSpec, names: &BridgeNames, dead_letter_queue: Option<&str>) -> Value {
+    let mut group = json!({ "name": names.group });
+    if let Some(name) = dead_letter_queue {
+        group["deadLetterQueue"] = json!(name);
+    }
     json!({ "spec": {
         "brokerRef": spec.broker_ref,
         "filters": spec.from.filters,
         "keep": { "seconds": KEEP_SECONDS, "bytes": KEEP_BYTES },
-        "groups": [{ "name": names.group, "deadLetterQueue": names.dead_letter_queue() }],
+        "groups": [group],
     } })
 }
 

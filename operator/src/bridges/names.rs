@@ -62,7 +62,7 @@ impl BridgeNames {
         format!("{}-bridge", self.resource)
     }
 
-    /// The `MqttQueue` for the dead letters of its own queue.
+    /// The `MqttQueue` for the dead letters of its own queue, if it was made before the brokers had default ones.
     pub(super) fn dead_letter_queue(&self) -> String {
         format!("{}-dead", self.resource)
     }

@@ -25,6 +25,9 @@ use crate::{
     resources::{CA_KEY, MqttBridge, MqttBroker, MqttQueue, MqttUser, Side},
 };
 
+/// The first cluster version in which every group has dead letters.
+const DEFAULT_DEAD_LETTERS_VERSION: i64 = 9;
+
 /// A round with brokers that have answered.
 pub(super) struct Round<'a> {
     pub broker: &'a MqttBroker,
@@ -106,9 +109,19 @@ impl Round<'_> {
         let (Children { bridge, names, .. }, cache) = (children, &self.context.caches.mqtt_queues);
         let (name, for_dead) = (&names.queue, &names.dead_letter_queue());
         let queue = children.get(name, cache.beside(*bridge, name)).await?;
-        let dead = children.get(for_dead, cache.beside(*bridge, for_dead)).await?;
-        children.put(for_dead, dead, build::dead_letter_queue(&bridge.spec)).await?;
-        children.put(name, queue, build::queue(&bridge.spec, names)).await
+        // A bridge keeps such a queue until somebody deletes it, since it may have messages and readers.
+        let dead = cache.beside(*bridge, for_dead);
+        let is_kept = |dead: &MqttQueue| {
+            dead.metadata.deletion_timestamp.is_none() && dead.labels().get(BRIDGE_LABEL) == Some(&names.resource)
+        };
+        let version = self.broker.status.as_ref().and_then(|status| status.cluster_version);
+        let has_own =
+            dead.as_ref().is_some_and(is_kept) || version.is_some_and(|version| version < DEFAULT_DEAD_LETTERS_VERSION);
+        if has_own {
+            let dead = children.get(for_dead, dead).await?;
+            children.put(for_dead, dead, build::dead_letter_queue(&bridge.spec)).await?;
+        }
+        children.put(name, queue, build::queue(&bridge.spec, names, has_own.then_some(for_dead.as_str()))).await
     }
 
     async fn user(&self, children: &Children<'_>, queue: Option<&MqttQueue>) -> Result<MqttUser, Verdict> {

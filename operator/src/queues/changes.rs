@@ -11,7 +11,7 @@ use super::{
     Held, confined,
     deletions::{self, Deletion},
     finalizer, is_deleted,
-    judge::{Host, groups, stores, suspension},
+    judge::{Host, as_written, groups, stores, suspension},
     leave_queue,
     namespaces::{Namespaces, Phase},
     orphans,
@@ -199,7 +199,7 @@ impl<'a> Round<'a> {
         match self.context.brokers.declare(self.address, &self.token, name, wanted, discard).await {
             Ok(held) => {
                 self.held.remove(name);
-                Ok(self.held.entry(name.to_owned()).or_insert(held))
+                Ok(self.held.entry(name.to_owned()).or_insert(as_written(held)))
             }
             Err(error @ BrokerError::Refused(_, StatusCode::BAD_REQUEST | StatusCode::UNPROCESSABLE_ENTITY, _)) => {
                 Err(Verdict::no("Invalid", format!("nothing has changed: {}", error.words())))

@@ -25,6 +25,9 @@ use crate::{
 /// The only filter of a queue that is to store nothing new. A queue needs one, and keeps its messages when they change.
 const SUSPENDED_FILTER: &str = "$suspended";
 
+/// Ends the name of a dead-letter queue that the brokers declare and delete with its queue.
+const DEFAULT_DEAD_LETTERS_SUFFIX: &str = ":dead";
+
 /// The most queues that the brokers take.
 const QUEUES_MAX: usize = 128;
 
@@ -276,27 +279,36 @@ impl Host<'_> {
             self.groups_of_bridges.contains(&[namespace.to_owned(), queue.name_any(), name.clone()])
                 && own.is_none_or(|own| own.prefetch == Some(0))
         };
-        let group =
-            |Group { name, order, ack_timeout_seconds, prefetch, deliveries_max, dead_letter_queue, metadata }| {
-                let (prefetch, is_adaptive) = match prefetch {
-                    _ if is_reserved(&name) => (0, false),
-                    0 => (UNSET_PREFETCH, true),
-                    _ => (prefetch, false),
-                };
-                GroupDeclaration {
-                    name,
-                    order: Some(match order {
-                        Order::Topic => message_queues::Order::Topic,
-                        Order::None => message_queues::Order::None,
-                    }),
-                    ack_timeout_seconds: Some(ack_timeout_seconds.cast_unsigned()),
-                    prefetch: narrow(prefetch),
-                    adaptive_prefetch: is_adaptive.then_some(true),
-                    metadata: metadata.then_some(true),
-                    deliveries_max: narrow(deliveries_max),
-                    dead_letter_queue: dead_letter_queue.map(|name| self.queue_name(namespace, &name)),
-                }
+        let group = |Group {
+                         name,
+                         order,
+                         ack_timeout_seconds,
+                         prefetch,
+                         deliveries_max,
+                         dead_letter_queue,
+                         discard_rejected,
+                         metadata,
+                     }| {
+            let (prefetch, is_adaptive) = match prefetch {
+                _ if is_reserved(&name) => (0, false),
+                0 => (UNSET_PREFETCH, true),
+                _ => (prefetch, false),
             };
+            GroupDeclaration {
+                name,
+                order: Some(match order {
+                    Order::Topic => message_queues::Order::Topic,
+                    Order::None => message_queues::Order::None,
+                }),
+                ack_timeout_seconds: Some(ack_timeout_seconds.cast_unsigned()),
+                prefetch: narrow(prefetch),
+                adaptive_prefetch: is_adaptive.then_some(true),
+                discard_rejected: discard_rejected.then_some(true),
+                metadata: metadata.then_some(true),
+                deliveries_max: narrow(deliveries_max),
+                dead_letter_queue: dead_letter_queue.map(|name| self.queue_name(namespace, &name)),
+            }
+        };
         let [messages_max, bytes_max, seconds, bytes] =
             [messages_max, bytes_max, seconds, bytes].map(|limit| limit.map(i64::cast_unsigned));
         // Each key has the value that the brokers answer with, so that the two can be compared.
@@ -322,6 +334,19 @@ impl Host<'_> {
 /// The groups of a queue.
 pub(super) fn groups(declaration: &Declaration) -> &[GroupDeclaration] {
     declaration.groups.as_deref().unwrap_or_default()
+}
+
+/// Whether the brokers have declared the queue of this name. It has no resource, and counts for no share.
+pub(super) fn is_default_dead_letters(name: &str) -> bool {
+    name.ends_with(DEFAULT_DEAD_LETTERS_SUFFIX)
+}
+
+/// A queue whose groups leave out the default dead-letter queue, as those of its resource do.
+pub(super) fn as_written(mut held: MessageQueue) -> MessageQueue {
+    for group in held.declaration.groups.iter_mut().flatten() {
+        group.dead_letter_queue.take_if(|name| is_default_dead_letters(name));
+    }
+    held
 }
 
 /// The declaration that stops a queue from storing, if it stores.

@@ -126,8 +126,8 @@ pub(crate) struct MqttBridgeSpec {
     .message("from.queue and from.group can't change, come or go: make a new MqttBridge")
 )]
 pub(crate) struct BridgeSource {
-    /// Up to 16 topic filters. The operator makes an `MqttQueue` for them that is called like the bridge, and one for its dead letters,
-    /// `NAME-dead`.
+    /// Up to 16 topic filters. The operator makes an `MqttQueue` for them that is called like the bridge. Its dead letters are in the queue
+    /// `NAME:dead`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(schema_with = "super::queue::filters")]
     pub filters: Vec<String>,

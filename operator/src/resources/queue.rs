@@ -55,6 +55,8 @@ pub(crate) const OWNER_ANNOTATION: &str = "mqttbroker.dev/owner";
         .message("filters: a queue with deadLetters has none, remove them"),
     validation = Rule::new("!self.deadLetters || !has(self.groups) || self.groups.all(one, !has(one.deadLetterQueue))")
         .message("groups: a queue with deadLetters can't have a deadLetterQueue itself, remove it"),
+    validation = Rule::new("!has(self.groups) || self.groups.all(one, !has(one.deadLetterQueue) || !has(one.discardRejected) || !one.discardRejected)")
+        .message("groups: a group with discardRejected has no deadLetterQueue, remove one of them"),
     validation = Rule::new("!has(self.messagesMax) || self.messagesMax >= self.partitions")
         .message("messagesMax is below partitions: raise it, each partition gets an equal share")
 )]
@@ -110,7 +112,7 @@ pub(crate) struct MqttQueueSpec {
     #[x_kube(merge_strategy = ListMerge::Map(vec!["name".to_owned()]))]
     pub groups: Vec<Group>,
 
-    /// What deleting this resource does. `WhenEmpty` waits until the queue holds no messages, not even for replay. `Discard` deletes it
+    /// What deleting this resource does. `WhenEmpty` waits until the queue holds no messages, not even for replay or as default dead letters. `Discard` deletes it
     /// with its messages, and also allows removing a group that has a backlog. `Retain` leaves the queue in the broker, where it goes on
     /// storing. If the namespace is deleted, the resource goes at once, and a queue that remains stores nothing new.
     #[serde(default)]
@@ -154,15 +156,20 @@ pub(crate) struct Group {
     #[schemars(range(min = 1, max = 1024))]
     pub prefetch: i32,
 
-    /// After so many failed deliveries a message moves to the dead-letter queue, if there is one.
+    /// After so many failed deliveries a message moves to the dead-letter queue.
     #[serde(default = "default_deliveries_max")]
     #[schemars(range(min = 1, max = 1000))]
     pub deliveries_max: i32,
 
-    /// Name of an `MqttQueue` with `deadLetters`, in the same namespace and of the same broker.
+    /// Name of an `MqttQueue` with `deadLetters`, in the same namespace and of the same broker. Unset: the brokers keep the dead letters
+    /// in a queue of their own, `QUEUE:dead`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 253))]
     pub dead_letter_queue: Option<String>,
+
+    /// Keep no dead letters: rejected messages are discarded, and failed ones are retried forever.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub discard_rejected: bool,
 
     /// MQTT 5.0 members get the id, time, publisher and attempt of each message as user properties.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
@@ -336,6 +343,11 @@ mod tests {
             ("{filters: [$dead/#]}", None, "filters: none may begin"),
             ("{deadLetters: true, filters: [a]}", None, "filters: a queue with deadLetters"),
             ("{deadLetters: true, groups: [{name: a, deadLetterQueue: b}]}", None, "groups: a queue with deadLetters"),
+            (
+                "{filters: [a], groups: [{name: a, deadLetterQueue: b, discardRejected: true}]}",
+                None,
+                "groups: a group with discardRejected",
+            ),
             ("{filters: [a], messagesMax: 3}", None, "messagesMax is below partitions"),
             ("{filters: [a], groups: [{name: a/b}]}", None, "groups: a name"),
             ("{filters: [a], partitions: 5}", plain, "partitions can"),

@@ -193,7 +193,7 @@ pub(crate) enum SecretDeletionPolicy {
 /// What a user may do with some topics.
 #[derive(Serialize, Deserialize, KubeSchema, Clone, Debug, PartialEq)]
 pub(crate) struct Permission {
-    /// Topic filter, such as `home/+/light`.
+    /// Topic filter, such as `home/+/light`. An `MqttUser` that works for a message queue needs `$share/GROUP/FILTER`.
     #[schemars(length(min = 1, max = 1024))]
     pub topic: String,
     /// What is allowed.

@@ -2,7 +2,10 @@
 
 use kube::ResourceExt;
 
-use super::{Account, Refusal, judge::rules};
+use super::{
+    Account, Refusal,
+    judge::{rules, split_share},
+};
 use crate::{
     bridges::is_of_bridge,
     confinement::{Confinement, OUTSIDE},
@@ -22,7 +25,7 @@ pub(super) fn confine(all: &[Confinement<'_>], user: &MqttUser, account: Account
         let message = format!("username {}: set one such as \"{namespace}.{name}\"", confinement.excludes_name(name));
         return Err(Refusal { reason: OUTSIDE, message });
     }
-    let mut outside = user.spec.allow.iter().filter(|rule| !confinement.has_filter(&rule.topic));
+    let mut outside = user.spec.allow.iter().filter(|rule| !confinement.has_filter(split_share(&rule.topic).1));
     let Some(first) = outside.clone().next() else { return Ok(account) };
     // A bridge that can't log in leaves its messages at the other side. One that may not publish them would reject them.
     if let Some(rule) = outside.find(|rule| rule.access != Access::Subscribe).filter(|_| is_of_bridge(user)) {
@@ -30,8 +33,9 @@ pub(super) fn confine(all: &[Confinement<'_>], user: &MqttUser, account: Account
         return Err(Refusal { reason: OUTSIDE, message });
     }
     let narrow = |Permission { topic, access }: &Permission| {
-        let (parts, access) = (confinement.narrow(std::slice::from_ref(topic)), *access);
-        parts.into_iter().map(move |topic| Permission { topic, access })
+        let (group, filter) = split_share(topic);
+        let parts = confinement.narrow(&[filter.to_owned()]);
+        Vec::from_iter(parts.iter().map(|part| Permission { topic: format!("{group}{part}"), access: *access }))
     };
     let spec = MqttUserSpec { allow: user.spec.allow.iter().flat_map(narrow).collect(), ..user.spec.clone() };
     let narrowing = format!("the rules apply only inside: {}", confinement.exceeded_by(&first.topic));

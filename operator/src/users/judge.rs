@@ -248,7 +248,7 @@ pub(super) fn rules(spec: &MqttUserSpec) -> Result<String, Refusal> {
     let denied = spec.deny.iter().map(|filter| ("deny", filter));
     let mut lines = String::new();
     for (access, filter) in allowed.chain(denied) {
-        if !is_filter(filter) {
+        if !is_filter(split_share(filter).1) {
             let message =
                 format!("{filter:?} is not a topic filter: + stands for one whole level, # for the last ones");
             return Err(Refusal::new("Invalid", message));
@@ -274,6 +274,13 @@ pub(super) fn rules(spec: &MqttUserSpec) -> Result<String, Refusal> {
         return Err(Refusal::new("Invalid", message));
     }
     Ok(lines)
+}
+
+/// The beginning `$share/GROUP/` of a rule, which is empty if the rule names no group, and its topic filter.
+pub(super) fn split_share(rule: &str) -> (&str, &str) {
+    let shared = rule.strip_prefix("$share/").and_then(|rest| rest.split_once('/'));
+    let shared = shared.filter(|(group, _)| *group != "#" && is_filter(group));
+    rule.split_at(shared.map_or(0, |(_, filter)| rule.len() - filter.len()))
 }
 
 /// Whether the text is a topic filter that keeps its meaning in a line.
@@ -329,6 +336,8 @@ mod tests {
         let lines = "topic readwrite home/#\ntopic write a b\ntopic read +/c\ntopic deny home/safe\n";
         assert_eq!(verdicts("{}", &[user("ann", spec)]), [lines]);
         assert_eq!(verdicts("{}", &[user("ann", "{}")]), [""]);
+        let worker = "{allow: [{topic: $share/g/jobs/#, access: Subscribe}]}";
+        assert_eq!(verdicts("{}", &[user("ann", worker)]), ["topic read $share/g/jobs/#\n"]);
         let limits = "{limits: {messagesPerSecond: 200, connections: 10}}";
         assert_eq!(verdicts("{}", &[user("ann", limits)]), ["limit messages_per_second 200\nlimit connections 10\n"]);
         assert_eq!(verdicts("{}", &[user("ann", "{limits: {connections: 0}}")]), ["Invalid"]);
@@ -336,7 +345,18 @@ mod tests {
 
     #[test]
     fn nobody_writes_a_line_of_his_own() {
-        let filters = ["#\nuser mqtt", " home", "", "a#", "a/#/b", "+a", "$share/g/a"];
+        let filters = [
+            "#\nuser mqtt",
+            " home",
+            "",
+            "a#",
+            "a/#/b",
+            "+a",
+            "$share/g",
+            "$share/g\nuser mqtt/a",
+            "$share/#/a",
+            "$share/g/a#",
+        ];
         let names = ["a:b", "#a", " mqtt", "mqtt\u{a0}", "\u{feff}mqtt", "a\nb", "a\rb", ""];
         let rules =
             filters.iter().flat_map(|filter| [json!({"allow": [{"topic": filter}]}), json!({"deny": [filter]})]);

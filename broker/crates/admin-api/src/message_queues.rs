@@ -13,7 +13,7 @@ use crate::monitoring::Finding;
 const POSITION: &str = "^(earliest|latest|([0-9]{1,19}[smhd])+|[0-9a-f]{16}-(0|[1-9][0-9]{0,3})-(0|[1-9][0-9]{0,18}))$";
 
 schemas! {
-    QueueName: { "type": "string", "pattern": "^[A-Za-z0-9][A-Za-z0-9._-]{0,319}$", "examples": ["orders"] }
+    QueueName: { "type": "string", "pattern": "^[A-Za-z0-9][A-Za-z0-9._-]{0,319}(:dead)?$", "examples": ["orders"] }
     QueueMessageId: { "type": "string", "pattern": "^[0-9a-f]{16}-(0|[1-9][0-9]{0,3})-(0|[1-9][0-9]{0,18})$" }
     QueuePosition: { "type": "string", "anyOf": [{ "pattern": POSITION }, { "format": "date-time", "pattern": "^[0-8][0-9]{3}-" }, { "const": "current" }] }
 }
@@ -47,9 +47,9 @@ operations! {
         } } } },
     }
 
-    /// Deletes it.
+    /// Deletes it, and its default dead-letter queue.
     ///
-    /// 409 if it holds messages without `discard=true`, or is the dead-letter queue of a group.
+    /// 409 if one of them holds messages without `discard=true`, or is the dead-letter queue of a group.
     delete_message_queue: DELETE "/message-queues/{name}" {
         path: [name: QueueName],
         query: Discard,
@@ -198,7 +198,7 @@ pub struct GroupFigures {
     pub failed: Option<u64>,
     /// Messages that have moved to its dead-letter queue.
     pub dead_lettered: Option<u64>,
-    /// Messages that it has given up without a dead-letter queue.
+    /// Messages that it has discarded, because of `discard_rejected`.
     pub discarded: Option<u64>,
     /// The bridge that reads it, as known a few seconds ago.
     pub bridge: Option<String>,

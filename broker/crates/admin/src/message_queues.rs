@@ -132,8 +132,9 @@ pub(super) async fn end(
 ) -> Result<StatusCode, Failure> {
     let (Path(name), Query(Discard { discard }), access) = (name?, parameters?, Access::open(&shared).await?);
     let queue = access.queue(&name)?;
-    if !discard {
-        let held = messages(&access.settled_statuses(queue).await?);
+    let dead_letters = access.catalog.default_dead_letters(&queue.declaration).map(|queue| &**queue);
+    for queue in std::iter::once(queue).chain(dead_letters).filter(|_| !discard) {
+        let (name, held) = (&queue.declaration.name, messages(&access.settled_statuses(queue).await?));
         if held > 0 {
             let what = format!(
                 "queue {name} holds {held} messages; delete it when it is empty, or give them up with ?discard=true (ctl: --discard)"

@@ -108,7 +108,10 @@ pub(crate) struct ClientRules<'a> {
 /// The list of a broker whose only rules are roles. Clients other than stored users may use every topic, as without a list, except
 /// `$CONTROL`: dynamic security manages the stored users there, and its responses name them.
 pub fn open_acl() -> Acl {
-    Acl { open: Rules::allowing_all_but("$CONTROL").labelled("there are no rules but roles"), ..Acl::default() }
+    Acl {
+        open: Rules::allowing_all_but("$CONTROL").admitting().labelled("there are no rules but roles"),
+        ..Acl::default()
+    }
 }
 
 /// Whether a list is that of [`open_acl`].

@@ -7,7 +7,7 @@ use std::time::Duration;
 use mqtt_model::filters::{covers, intersection, overlaps};
 use mqtt_model::read_rules::{Restriction, RuleList, WHY_BYTES_MAX};
 
-use crate::rules::{Action, Requester, Rule, TopicRequest, evaluate};
+use crate::rules::{Action, Requester, Rule, TopicRequest, evaluate, names_group};
 use crate::{AclMode, Grant, PARTLY_READABLE};
 
 /// The result of all rules and sources.
@@ -24,6 +24,16 @@ pub struct Decision {
     pub(crate) valid_for: Duration,
     /// A server had a say.
     pub(crate) is_remote: bool,
+    naming: Naming,
+}
+
+/// Who has named the group of a shared subscription in allowing it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Naming {
+    Nobody,
+    Rule,
+    /// The answer of a server, which holds until that is asked again.
+    Server,
 }
 
 /// Who has decided.
@@ -57,6 +67,8 @@ pub struct Ruling {
     /// Its earlier rules about parts of the filter: whether each allows, the filter of its part, and its name.
     pub(crate) parts: Vec<(bool, String, Arc<str>)>,
     pub(crate) valid_for: Duration,
+    /// It allows the group of a shared subscription by its name.
+    pub(crate) names_group: bool,
 }
 
 /// A decision while its rulings are collected.
@@ -69,22 +81,36 @@ pub(crate) struct Draft<'a> {
     verdict: Option<(bool, Decider)>,
     pub(crate) valid_for: Duration,
     pub(crate) is_remote: bool,
+    pub(crate) naming: Naming,
 }
 
 impl Decision {
     /// The decision where there are no rules.
     pub(crate) fn unrestricted() -> Decision {
-        Decision::of_whole(true, Decider::Broker("there are no rules".into()))
+        Decision { naming: Naming::Rule, ..Decision::of_whole(true, Decider::Broker("there are no rules".into())) }
     }
 
     pub(crate) fn of_whole(allows: bool, by: Decider) -> Decision {
         let grant = if allows { Grant::All } else { Grant::Nothing };
-        Decision { grant, by, allows_rest: allows, parts: Vec::new(), valid_for: Duration::MAX, is_remote: false }
+        Decision {
+            grant,
+            by,
+            allows_rest: allows,
+            parts: Vec::new(),
+            valid_for: Duration::MAX,
+            is_remote: false,
+            naming: Naming::Nobody,
+        }
     }
 
     /// Whether the client may publish, or may have the subscription.
     pub fn allows(&self) -> bool {
         self.grant != Grant::Nothing
+    }
+
+    /// Whether the client may take the messages of a message queue with this shared subscription. The right to read them is not enough.
+    pub fn admits_member(&self) -> bool {
+        self.allows() && self.naming != Naming::Nobody
     }
 
     /// For how long it holds, if a server had a say. The server may then answer otherwise.
@@ -138,7 +164,13 @@ impl Decision {
         let own = |part: &Part| Some((part.allows, part.filter.clone(), rule_of(&part.by)??));
         let (parts, rule) = (self.parts.iter().filter_map(own).collect(), rule_of(&self.by));
         let allows = rule.is_some().then_some(self.allows() && self.allows_rest);
-        Ruling { allows, rule: rule.flatten(), parts, valid_for: self.valid_for }
+        Ruling {
+            allows,
+            rule: rule.flatten(),
+            parts,
+            valid_for: self.valid_for,
+            names_group: self.naming == Naming::Server,
+        }
     }
 
     /// Whether the rules allow some of its topics, also if that is not enough for a subscription.
@@ -177,7 +209,8 @@ impl fmt::Display for Decision {
 
 impl Ruling {
     /// The next source decides.
-    pub const NO_MATCH: Ruling = Ruling { allows: None, rule: None, parts: Vec::new(), valid_for: Duration::MAX };
+    pub const NO_MATCH: Ruling =
+        Ruling { allows: None, rule: None, parts: Vec::new(), valid_for: Duration::MAX, names_group: false };
 
     /// The same ruling of a server, which holds for so long.
     #[must_use]
@@ -202,21 +235,36 @@ impl Ruling {
         {
             return denial;
         }
-        let mut parts = Vec::new();
+        let (mut parts, names_group) = (Vec::new(), names_group(rules.clone(), requester, request));
         let rule = evaluate(rules, requester, request, |rule, part| parts.push((rule.allows, part, rule.label())));
-        Ruling { parts, ..rule.map_or(Ruling::NO_MATCH, |rule| Ruling::by_rule(rule.allows, rule.label())) }
+        Ruling {
+            parts,
+            names_group,
+            ..rule.map_or(Ruling::NO_MATCH, |rule| Ruling::by_rule(rule.allows, rule.label()))
+        }
     }
 }
 
 impl<'a> Draft<'a> {
     pub(crate) fn new(request: TopicRequest<'a>) -> Draft<'a> {
         let (vetoes, parts) = Default::default();
-        Draft { request, vetoes, parts, verdict: None, valid_for: Duration::MAX, is_remote: false }
+        Draft {
+            request,
+            vetoes,
+            parts,
+            verdict: None,
+            valid_for: Duration::MAX,
+            is_remote: false,
+            naming: Naming::Nobody,
+        }
     }
 
     /// Takes the next ruling, and returns whether it allows. `by` names its rules.
     pub(crate) fn add(&mut self, ruling: Ruling, by: impl Fn(Option<Arc<str>>) -> Decider) -> Option<bool> {
         self.valid_for = self.valid_for.min(ruling.valid_for);
+        if ruling.names_group {
+            self.naming = self.naming.max(Naming::Rule);
+        }
         for (allows, filter, rule) in ruling.parts {
             if allows {
                 self.apply_vetoes(&filter);
@@ -254,8 +302,8 @@ impl<'a> Draft<'a> {
         } else if self.parts.iter().all(|part| part.allows) {
             self.parts.clear();
         }
-        let (parts, valid_for, is_remote) = (self.parts, self.valid_for, self.is_remote);
-        let mut decision = Decision { parts, valid_for, is_remote, ..Decision::of_whole(allows, by) };
+        let (parts, valid_for, is_remote, naming) = (self.parts, self.valid_for, self.is_remote, self.naming);
+        let mut decision = Decision { parts, valid_for, is_remote, naming, ..Decision::of_whole(allows, by) };
         if decision.parts.is_empty() || !decision.has_readable_part() {
             return decision;
         }

@@ -108,6 +108,8 @@ const PUBLISH: u8 = 1;
 const SUBSCRIBE: u8 = 2;
 const RECEIVE: u8 = 4;
 const JOIN: u8 = 8;
+/// The rule admits members to the group of a message queue.
+const ADMIT: u8 = 16;
 
 const SHARE: &str = "$share/";
 
@@ -131,16 +133,31 @@ pub(crate) fn evaluate<'r>(
     })
 }
 
+/// Whether a rule allows a shared subscription by naming its group. Other rules may still deny it.
+pub(crate) fn names_group<'r>(
+    rules: impl IntoIterator<Item = &'r Rule>,
+    requester: Requester<'_>,
+    request: TopicRequest<'_>,
+) -> bool {
+    let admitting = rules.into_iter().filter(|rule| rule.allows && rule.actions & ADMIT != 0);
+    request.is_shared() && evaluate(admitting, requester, request.to(Action::Join), |_, _| {}).is_some()
+}
+
 impl Rules {
     /// One rule that allows every action on every topic.
     pub(crate) fn of_superuser() -> Rules {
-        Rules(vec![Rule::for_all_topics(true, PUBLISH | SUBSCRIBE).labelled("superuser".into())])
+        Rules(vec![Rule::for_all_topics(true, PUBLISH | SUBSCRIBE | ADMIT).labelled("superuser".into())])
     }
 
     /// Rules that allow every topic except those below one level, such as `$dead`.
     pub(crate) fn allowing_all_but(level: &str) -> Rules {
         let denial = Rule::new(false, PUBLISH | SUBSCRIBE, Topics::Filter(format!("{level}/#").into()));
         Rules(vec![denial, Rule::for_all_topics(true, PUBLISH | SUBSCRIBE)])
+    }
+
+    /// The same rules, which also admit members to the groups of message queues.
+    pub(crate) fn admitting(self) -> Rules {
+        Rules(self.0.into_iter().map(|rule| Rule { actions: rule.actions | ADMIT, ..rule }).collect())
     }
 
     pub(crate) fn as_slice(&self) -> &[Rule] {
@@ -194,7 +211,7 @@ impl Rule {
     fn new(allows: bool, actions: u8, topics: Topics) -> Rule {
         let rule = Rule { allows, actions, topics, matching: Matching::AsInMqtt, conditions: None, label: None };
         match rule.names_group() && actions & SUBSCRIBE != 0 {
-            true if allows => Rule { actions: actions | JOIN, ..rule },
+            true if allows => Rule { actions: actions | JOIN | ADMIT, ..rule },
             true => Rule { actions: actions & !SUBSCRIBE | JOIN, ..rule },
             false => rule,
         }

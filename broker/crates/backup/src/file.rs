@@ -192,12 +192,13 @@ impl Records {
         ensure!(FORMATS.contains(&format), "format {format} is not 1 or 2; use the release that wrote it");
         header.queues.as_ref().map(QueuePolicy::check).transpose()?;
         ensure!(
-            header.message_queues.len() <= MESSAGE_QUEUES_MAX,
+            header.message_queues.iter().filter(|queue| queue.source().is_none()).count() <= MESSAGE_QUEUES_MAX,
             "it has more than {MESSAGE_QUEUES_MAX} message queues"
         );
         let mut catalog = Catalog::default();
-        let (dead_letters, others) = header.message_queues.iter().partition::<Vec<_>, _>(|queue| queue.dead_letters);
-        for queue in dead_letters.into_iter().chain(others) {
+        let mut queues = Vec::from_iter(&header.message_queues);
+        queues.sort_by_key(|queue| queue.rank());
+        for queue in queues {
             catalog.declare(queue.clone(), 0, 0).with_context(|| format!("message queue {:?}", queue.name))?;
         }
         header.bans = header.bans.drain(..).map(Ban::checked).collect::<Result<_, _>>().context("a ban")?;

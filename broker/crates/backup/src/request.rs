@@ -16,7 +16,8 @@ pub fn decode_request(body: &[u8]) -> Result<RestoreRequest> {
     let mut request: RestoreRequest = BOUNDS.postcard(body)?;
     match &mut request {
         RestoreRequest::Begin { queues, message_queues, .. } => {
-            ensure!(message_queues.len() <= MESSAGE_QUEUES_MAX, "it has more than {MESSAGE_QUEUES_MAX} message queues");
+            let count = message_queues.iter().filter(|queue| queue.source().is_none()).count();
+            ensure!(count <= MESSAGE_QUEUES_MAX, "it has more than {MESSAGE_QUEUES_MAX} message queues");
             queues.as_ref().map(|queues| queues.check()).transpose()?;
         }
         RestoreRequest::Store(_, batch) => {

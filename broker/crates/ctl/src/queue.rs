@@ -99,6 +99,7 @@ fn declaration(flags: &DeclarationFlags) -> Result<Declaration> {
     let group = |name: &String| GroupDeclaration {
         name: name.clone(),
         dead_letter_queue: flags.dead_letter_queue.clone(),
+        discard_rejected: flags.discard_rejected.then_some(true),
         metadata: flags.metadata.then_some(true),
         ..GroupDeclaration::default()
     };

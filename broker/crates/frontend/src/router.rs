@@ -128,7 +128,12 @@ impl Router {
 
     /// Whether a subscription would be a member of a group that is read in pages.
     pub(crate) fn is_read_in_pages(&self, subscription: &str) -> bool {
-        self.queues.is_read_in_pages(subscription)
+        self.queues.has_group(subscription, QueueRoute::paged_mark)
+    }
+
+    /// Whether a subscription would be a member of a group of a message queue.
+    pub(crate) fn is_declared_group(&self, subscription: &str) -> bool {
+        self.queues.has_group(subscription, str::to_owned)
     }
 
     /// The slots and the shared subscriptions of this worker whose groups have got a route since the last call.

@@ -540,8 +540,8 @@ pub enum ToWorker {
     /// end.
     Fenced,
     /// Disconnects clients, at most this many per second, and ignores them from then on (DISCONNECT 0x9D or 0x9C;
-    /// before 5.0: close).
-    Drain { rate: u32 },
+    /// before 5.0: close). `has_peers`: the cluster has other nodes, to which they can go.
+    Drain { rate: u32, has_peers: bool },
     /// The answer to [`ToCluster::CountOlder`]; without a count if the shard could not be asked.
     CountedOlder { connection: ConnectionId, count: Option<u32> },
     /// The cluster suspended this node, and these connections have lost their client ids meanwhile. Counts as a fence of the clock, as

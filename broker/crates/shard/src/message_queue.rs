@@ -48,7 +48,7 @@ use self::partition::{Admission, Partition};
 pub(crate) use self::record::{PartitionRecord, QueuesRecord, SweepRecord};
 use crate::backlog::sealing::Candidates;
 use crate::backup::StoredRecord;
-use crate::command::{Effect, Outcome, Refusal};
+use crate::command::{Command, Effect, Outcome, Refusal};
 use crate::legacy::Capabilities;
 use crate::outbox::Requester;
 use crate::queue::stored::{Outline, Stored};
@@ -167,6 +167,9 @@ impl MessageQueues {
         for queue in catalog.queues.values() {
             for (id, _) in queue.partitions(shards).filter(|(_, of)| *of == shard) {
                 let mut partition = old.remove(&id).unwrap_or_else(|| Partition::new(id, queue.clone()));
+                if context.step.version.has_default_dead_letters() {
+                    partition.fence_misinformed_readers(&queue.declaration);
+                }
                 partition.declare(queue.clone(), &mut self.totals);
                 self.partitions.insert(id, partition);
             }
@@ -317,6 +320,15 @@ impl Shard {
     /// The revision of the catalog that the shard has.
     pub fn catalog_revision(&self) -> u64 {
         self.message_queues.catalog.revision
+    }
+
+    /// Changes a command before it is proposed, so that no rejection discards a message by default. Groups have no default dead
+    /// letters before cluster version 9, so the message is delivered again until then.
+    #[inline]
+    pub fn keep_rejected(&self, origin: NodeIncarnation, command: &mut Command) {
+        if let Command::MessageQueues(QueueCommand::Member(_, MemberCommand::Settle(verdicts))) = command {
+            self.message_queues.keep_rejected(origin, verdicts);
+        }
     }
 
     /// The shard's partitions.

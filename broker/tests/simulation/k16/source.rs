@@ -78,7 +78,9 @@ impl Source {
         HOSTS.iter().for_each(|host| brokers.boot(host));
         brokers.until_whole().await;
         let (filter, dials) = (format!("{root}/#"), HOSTS.map(|host| brokers.dial(host)).to_vec());
-        let groups = GROUPS.map(|name| GroupDeclaration { prefetch: PREFETCH, ..GroupDeclaration::named(name) }).into();
+        let groups = GROUPS
+            .map(|name| GroupDeclaration { prefetch: PREFETCH, deliveries_max: 1_000, ..GroupDeclaration::named(name) })
+            .into();
         let (filters, partitions) = (vec![filter.as_str().into()], world.draw(1..4) as u16);
         brokers.declare(Declaration { filters, partitions, groups, ..Declaration::named(root) }).await;
 

@@ -154,9 +154,10 @@ fn settings(rules: Vec<RuleSettings>) -> SourceSettings {
     SourceSettings { name: "rights".into(), options, kind: Kind::Rules(rules) }
 }
 
-/// Lets anonymous clients publish, and adds these lines of an access control list and this source to the stored users.
+/// Lets anonymous clients publish and readers join groups, and adds these lines of an access control list and this source to the stored users.
 fn configure(policy: &mut Policy, acl: &str, source: Option<Arc<Entry>>) {
-    policy.acl = Some(Arc::new(Acl::parse(&format!("topic write load/#\n{acl}")).expect("a valid list")));
+    policy.acl =
+        Some(Arc::new(Acl::parse(&format!("topic write load/#\npattern read $share/#\n{acl}")).expect("a valid list")));
     policy.sources.access =
         AccessSettings { checks_topics: source.is_some(), suspension: GRACE, ..AccessSettings::default() }.with_roles();
     policy.sources.entries = policy.sources.entries.iter().take(1).cloned().chain(source).collect();

@@ -243,6 +243,9 @@ impl Nodes {
         let catalog =
             self.brokers.ask_host(host, |answer| ClusterRequest::MessageQueues(QueueRequest::Catalog(answer)));
         for (name, queue) in catalog.await?.ok()?.queues {
+            if queue.declaration.source().is_some() {
+                continue;
+            }
             let report = reports.entry(name.to_string()).or_default();
             for (partition, _) in queue.partitions(self.shape.shards) {
                 let query =

@@ -156,7 +156,7 @@ impl Queue {
             partitions: shape.partitions,
             overflow: self.overflow(),
             keep_seconds: (self == ARCHIVE).then_some(7 * 24 * 60 * 60),
-            groups: vec![group.clone()],
+            groups: vec![GroupDeclaration { deliveries_max: 1_000, ..group.clone() }],
             ..Declaration::named(&name)
         };
         match self {

@@ -27,7 +27,7 @@ schemas! {
         "properties": {
             "dead_letters": { "const": true },
             "filters": { "maxItems": 0 },
-            "groups": { "items": { "properties": { "dead_letter_queue": { "type": "null" } } } },
+            "groups": { "items": { "properties": { "dead_letter_queue": { "pattern": ":dead$" } } } },
         },
         "anyOf": [
             { "properties": { "messages_max": { "type": "null" }, "bytes_max": { "type": "null" } } },
@@ -99,8 +99,12 @@ pub struct GroupDeclaration {
     /// Failed deliveries until a message moves to the dead-letter queue.
     #[schemars(range(min = 1, max = 1000), extend("default" = 5))]
     pub deliveries_max: Option<u16>,
-    /// A queue with `dead_letters`.
+    /// A queue with `dead_letters`. If left out: `QUEUE:dead`, which the broker declares.
     pub dead_letter_queue: Option<String>,
+    /// The group has no dead-letter queue: rejected messages are discarded, and failed ones are retried forever.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(extend("default" = false))]
+    pub discard_rejected: Option<bool>,
     /// MQTT 5.0 members get the user properties `queue-message-id`, `queue-stored-at-ms`, `queue-publisher` and `queue-attempt`.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(extend("default" = false))]

@@ -142,7 +142,9 @@ pub(crate) async fn redrive(
     let until = until.map(|until| Cursor::parse("until", &until)).transpose()?;
     let queue = until.as_ref().map_or_else(|| access.queue(&name), |until| until.queue(&access, &name))?;
     if !queue.declaration.dead_letters {
-        let what = format!("queue {name} has no dead letters; name the dead_letter_queue of its group");
+        let default = queue.declaration.default_dead_letters().name;
+        let what =
+            format!("queue {name} has no dead letters; name the dead_letter_queue of its group, by default {default}");
         return Err(Failure(StatusCode::CONFLICT, what));
     }
     let statuses = access.statuses(queue).await?;

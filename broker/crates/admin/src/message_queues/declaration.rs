@@ -61,6 +61,7 @@ fn group_with_defaults(given: api::GroupDeclaration) -> Result<GroupDeclaration,
         prefetch: given.prefetch.unwrap_or(default.prefetch),
         deliveries_max: given.deliveries_max.unwrap_or(default.deliveries_max),
         dead_letter_queue: given.dead_letter_queue.map(Arc::from),
+        discard_rejected: given.discard_rejected.unwrap_or(default.discard_rejected),
         metadata: given.metadata.unwrap_or(default.metadata),
         adaptive_prefetch: has_default_prefetch && given.adaptive_prefetch.unwrap_or(given.prefetch.is_none()),
     })
@@ -77,6 +78,7 @@ fn shown_group(group: &GroupDeclaration) -> api::GroupDeclaration {
         prefetch: Some(group.prefetch),
         deliveries_max: Some(group.deliveries_max),
         dead_letter_queue: group.dead_letter_queue.as_deref().map(str::to_owned),
+        discard_rejected: group.discard_rejected.then_some(true),
         metadata: group.metadata.then_some(true),
         adaptive_prefetch: group.adaptive_prefetch.then_some(true),
     }

@@ -47,7 +47,7 @@ const OF_GROUP: [Metric<GroupStatus>; 8] = [
     ("group_acknowledged", Counter, "Messages that were acknowledged", |of, _| Some(of.acknowledged)),
     ("group_failed", Counter, "Deliveries that have failed", |of, _| Some(of.failed)),
     ("group_dead_lettered", Counter, "Messages that went to the dead-letter queue", |of, _| Some(of.dead_lettered)),
-    ("group_discarded", Counter, "Messages that were rejected without a dead-letter queue", |of, _| Some(of.discarded)),
+    ("group_discarded", Counter, "Rejected messages that the group has discarded", |of, _| Some(of.discarded)),
 ];
 
 #[derive(Debug)]

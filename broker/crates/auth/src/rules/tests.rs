@@ -290,3 +290,29 @@ proptest! {
         }
     }
 }
+
+#[test]
+fn only_a_rule_that_names_the_group_admits_a_member() {
+    let allow = |topic: &str| json!([{"permission": "allow", "topics": [topic]}]);
+    for (acl, list, is_admitted) in [
+        ("pattern jobs/#", json!([]), false),
+        ("pattern #", json!([]), false),
+        ("", json!([]), false),
+        ("", json!([{"permission": "allow"}]), false),
+        ("pattern jobs/#\npattern $share/other/#", json!([]), false),
+        ("pattern jobs/#\npattern $share/g/jobs/a", json!([]), false),
+        ("pattern $share/g/jobs/#\npattern deny $share/#", json!([]), false),
+        ("pattern read $share/g/jobs/#", json!([]), true),
+        ("pattern read $share/+/jobs/#", json!([]), true),
+        ("pattern read $share/#", allow("jobs/#"), true),
+        ("pattern jobs/#", allow("$share/g/#"), true),
+    ] {
+        let policy = policy(acl, &[(true, list.clone())], true);
+        let decision =
+            rights(&policy, "door").decide(&policy, TopicRequest::subscribe("$share/g/jobs/#", QoS::AtLeastOnce));
+        assert_eq!(decision.unwrap().admits_member(), is_admitted, "{acl} {list}");
+    }
+    let client = crate::Client { user: None, client_id: "door", granted: None };
+    let without_rules = crate::open_acl().decide(client, TopicRequest::subscribe("$share/g/#", QoS::AtLeastOnce));
+    assert!(without_rules.admits_member());
+}

@@ -146,11 +146,13 @@ impl Http {
         let is_go_auth = *check_read || matches!(format, Format::GoAuthJson | Format::GoAuthText);
         let values = if is_go_auth { check.values_with_group() } else { check.values() };
         let ruling = self.ask("topics", topics.as_ref(), values, check, gate).await?;
+        let names_group = ruling.names_group || (is_go_auth && ruling.allows == Some(true));
         if !(*check_read && check.request.action == Action::Subscribe && ruling.allows == Some(true)) {
-            return Ok(ruling);
+            return Ok(Ruling { names_group, ..ruling });
         }
         let example = example_of(check.request.without_share());
-        self.ask("topics", topics.as_ref(), check.to_read(&example).values(), check, gate).await
+        let reading = self.ask("topics", topics.as_ref(), check.to_read(&example).values(), check, gate).await?;
+        Ok(Ruling { names_group, ..reading })
     }
 
     async fn ask(

@@ -144,7 +144,7 @@ impl Postgres {
             reading.parts.push((false, filter.to_owned(), "no row allows reading it".into()));
             (reading.allows, reading.rule) = (ruling.allows, ruling.rule);
         }
-        Ok(reading)
+        Ok(Ruling { names_group: ruling.names_group, ..reading })
     }
 
     /// The rows are cached, not the ruling, so one query serves all topics of a client unless it has `${topic}`.

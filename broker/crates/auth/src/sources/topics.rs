@@ -14,8 +14,9 @@ use tokio::time::{Instant, sleep};
 use super::gate::{Caller, Class};
 use super::{Entry, Subject, Unavailable, Values, executor};
 use crate::acl::{ClientRules, no_rule_of};
-use crate::decision::Draft;
+use crate::decision::{Draft, Naming};
 use crate::limits::{TOPIC_CHECK_RETRY_PAUSE, TOPIC_CHECK_RETRY_TIME, TOPIC_CHECKS_PER_CLIENT_MAX};
+use crate::rules::names_group;
 use crate::{Action, Decider, Decision, Login, Policy, Rules, Ruling, TopicRequest, refuse_reserved, wall_time};
 
 /// What `auth.no_match: allow` means. Dead letters have the messages of all topics, so only a rule opens them.
@@ -120,6 +121,9 @@ impl Policy {
         if let Some(refusal) = refusal.or_else(|| self.refuse_group(subject, &of_acl, request)) {
             return Ok(refusal);
         }
+        if request.is_shared() && self.names_group_later(subject, request) {
+            draft.naming = Naming::Rule;
+        }
         let is_decided = of_acl.add_to(&mut draft, request)
             || self.add_login(&mut draft, subject, request)
             || self.add_sources(&mut draft, subject, request, remote).await?;
@@ -155,6 +159,18 @@ impl Policy {
         (allows == Some(false)).then(|| Decision::of_whole(false, by))
     }
 
+    /// Whether the login or a list of rules names the group of a shared subscription. That counts also if an earlier list allows the topics.
+    fn names_group_later(&self, subject: &Subject, request: TopicRequest<'_>) -> bool {
+        let granted = subject.login.as_ref().and_then(|login| login.granted.as_ref());
+        let in_list = |entry: &Arc<Entry>| {
+            let seen = subject.seen_by(Some(&entry.settings.name));
+            entry.source.rules().is_some_and(|rules| names_group(rules.as_slice(), seen.requester(), request))
+        };
+        self.superuser_source(subject).is_some()
+            || granted.is_some_and(|granted| names_group(granted.later_rules(), subject.requester(), request))
+            || self.sources.entries.iter().any(in_list)
+    }
+
     /// Adds what the rules of the login say. True if that decides.
     fn add_login(&self, draft: &mut Draft<'_>, subject: &Subject, request: TopicRequest<'_>) -> bool {
         if let Some(name) = self.superuser_source(subject) {
@@ -185,6 +201,9 @@ impl Policy {
             let (name, stops) = (&entry.settings.name, entry.settings.options.stops_at_denial);
             draft.is_remote |= entry.role().is_remote;
             let ruling = entry.authorize(&subject.seen_by(Some(name)), request, remote).await;
+            if entry.role().is_remote && ruling.as_ref().is_ok_and(|ruling| ruling.names_group) {
+                draft.naming = Naming::Server;
+            }
             // A later source may allow what this one denies in part.
             let keeps_parts = |ruling: &Ruling| stops || ruling.allows == Some(true);
             let ruling = ruling.map(|one| if keeps_parts(&one) { one } else { Ruling { parts: Vec::new(), ..one } });
@@ -266,7 +285,7 @@ impl<'a> Check<'a> {
 
 impl Ruling {
     pub(super) fn superuser() -> Ruling {
-        Ruling::by_rule(true, "superuser")
+        Ruling { names_group: true, ..Ruling::by_rule(true, "superuser") }
     }
 
     /// Asks a server whether the client is a superuser, and otherwise about the topic.

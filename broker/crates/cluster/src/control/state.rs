@@ -329,8 +329,10 @@ impl Control {
             ControlCommand::Recover { number, at_ms, given_up } => self.recover(*number, *at_ms, given_up),
             ControlCommand::GoOnFrom { number, survivors } => self.go_on_from(*number, survivors),
             ControlCommand::SetVersion { version, checked } => self.set_cluster_version(*version, *checked),
-            ControlCommand::DeclareQueue { declaration, history } => self
-                .change_catalog(|catalog, recoveries| catalog.declare((**declaration).clone(), *history, recoveries)),
+            ControlCommand::DeclareQueue { declaration, history } => {
+                let declaration = (**declaration).clone().at_version(self.cluster_version);
+                self.change_catalog(|catalog, recoveries| catalog.declare(declaration?, *history, recoveries))
+            }
             ControlCommand::DeleteQueue(id) => {
                 self.change_catalog(|catalog, recoveries| catalog.delete(*id, recoveries))
             }
@@ -479,6 +481,7 @@ impl Control {
             return Err(ControlAnswer::Outdated);
         }
         self.cluster_version = version;
+        self.catalog.raise(version, self.recovery_number());
         Ok(true)
     }
 

@@ -149,7 +149,8 @@ impl ClusterNode {
     /// each worker. Ready when this node leads nothing, or after `longest`.
     pub(super) async fn drain(&self, rate: u32, longest: Duration) {
         if self.membership.borrow_mut().begin_drain(Instant::now()) {
-            self.to_all_workers(|| ToWorker::Drain { rate });
+            let has_peers = self.control().is_some_and(|control| control.members.len() > 1);
+            self.to_all_workers(|| ToWorker::Drain { rate, has_peers });
         }
         let deadline = Instant::now() + longest;
         // When all nodes stop, the last one has nobody to hand over to.

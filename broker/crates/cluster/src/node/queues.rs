@@ -117,6 +117,9 @@ impl ClusterNode {
     }
 
     pub(super) async fn declare(&self, declaration: Box<Declaration>) -> Result<Arc<DeclaredQueue>, QueueError> {
+        // A node of the previous release could not decode what only a later version has.
+        let version = self.control_from(0).await.ok_or(QueueError::Unavailable)?.cluster_version;
+        let declaration = Box::new(declaration.at_version(version).map_err(CatalogError::Invalid)?);
         let request = ControlRequest::DeclareQueue {
             declaration: declaration.clone(),
             history: self.random_history(&declaration.name),

@@ -120,8 +120,7 @@ impl ClusterNode {
         if let Some(queues) = queues {
             self.set_queue_policy(without_former_defaults(queues)).await?;
         }
-        // Dead-letter queues come before those that name them.
-        declarations.sort_by_key(|declaration| !declaration.dead_letters);
+        declarations.sort_by_key(Declaration::rank);
         for declaration in declarations {
             self.declare(Box::new(declaration)).await?;
         }

@@ -44,7 +44,7 @@ pub enum QueueQuestion {
     },
     /// Move dead letters back to the groups where they have failed; those whose group is gone stay
     Redrive {
-        /// Name of the dead-letter queue
+        /// Name of the dead-letter queue, such as orders:dead
         name: String,
     },
     /// Set a group back or forward
@@ -102,9 +102,12 @@ pub struct DeclarationFlags {
     /// A group, whose members subscribe to $share/GROUP/FILTER; repeat it for others
     #[arg(long)]
     pub group: Vec<String>,
-    /// Where the groups put messages that have failed too often
+    /// Where the groups put messages that were rejected or have failed too often [default: QUEUE:dead]
     #[arg(long, value_name = "NAME", requires = "group")]
     pub dead_letter_queue: Option<String>,
+    /// Keep no dead letters: discard rejected messages, and retry failed ones forever
+    #[arg(long, requires = "group", conflicts_with = "dead_letter_queue")]
+    pub discard_rejected: bool,
     /// Give MQTT 5.0 members the id, time, publisher and attempt of each message as user properties
     #[arg(long, requires = "group")]
     pub metadata: bool,

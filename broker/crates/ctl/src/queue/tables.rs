@@ -94,7 +94,14 @@ fn group_declarations(groups: &[GroupDeclaration]) -> String {
         ("TIMEOUT (S)", group.ack_timeout_seconds),
         ("PREFETCH", if group.adaptive_prefetch == Some(true) { "adaptive".to_owned() } else { group.prefetch.text() }),
         ("DELIVERIES", group.deliveries_max),
-        ("DEAD-LETTER QUEUE", group.dead_letter_queue),
+        (
+            "DEAD-LETTER QUEUE",
+            if group.discard_rejected == Some(true) {
+                "none, discards".to_owned()
+            } else {
+                group.dead_letter_queue.text()
+            }
+        ),
         ("METADATA", group.metadata),
     ])
 }

@@ -138,13 +138,12 @@ impl QueueRoutes {
         shards.into_iter().flat_map(|shards| shards.keys().copied())
     }
 
-    /// Whether a queue that may have messages for this shared subscription has a group of its name that is read in pages.
-    pub(super) fn is_read_in_pages(&self, subscription: &str) -> bool {
+    /// Whether a queue that may have messages for this shared subscription has a group of its name, as `announced` writes that.
+    pub(super) fn has_group(&self, subscription: &str, announced: impl Fn(&str) -> String) -> bool {
         let Some((name, filter)) = subscription.strip_prefix("$share/").and_then(|rest| rest.split_once('/')) else {
             return false;
         };
-        let (mark, mut routes) =
-            (QueueRoute::paged_mark(name), self.known.iter().filter_map(|(_, text)| QueueRoute::parse(text)));
+        let (mark, mut routes) = (announced(name), self.known.iter().filter_map(|(_, text)| QueueRoute::parse(text)));
         self.groups.contains_key(&*mark) && routes.any(|route| route.groups.contains(&&*mark) && route.concerns(filter))
     }
 

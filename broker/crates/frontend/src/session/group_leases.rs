@@ -171,13 +171,10 @@ impl Session {
         if self.may_send_lease() { self.group_leases()?.waiting.pop_front() } else { None }
     }
 
-    /// The lease from [`Session::next_lease`] is sent. Returns its packet id above QoS 0.
-    pub(crate) fn send_lease(&mut self, lease: GroupLease, qos: QoS, now: u32) -> Option<u16> {
+    /// The lease from [`Session::next_lease`] is sent. Returns its packet id.
+    pub(crate) fn send_lease(&mut self, lease: GroupLease, now: u32) -> Option<u16> {
         let leases = self.extras.if_any()?.group_leases.as_mut()?;
         leases.has_turn = false;
-        if qos == QoS::AtMostOnce {
-            return None;
-        }
         let first = self.window.sent_to() + 1 + LEASE_IDS_DISTANCE;
         // Fewer than `LEASE_IDS` messages are in flight, so one of these ids is free.
         let packet_id = loop {

@@ -176,7 +176,7 @@ fn lease(session: &mut Session) -> Option<u16> {
     let options = SubscriptionOptions { qos: QoS::AtLeastOnce, ..Default::default() };
     session.add_lease(WaitingLease { lease, message: Message::default(), options });
     let next = session.next_lease()?;
-    session.send_lease(next.lease, next.options.qos, 0)
+    session.send_lease(next.lease, 0)
 }
 
 #[test]

@@ -105,7 +105,7 @@ impl Core {
             }
             ToWorker::CutOffAfter { ms } => self.availability.set_cut_off_ms(ms),
             ToWorker::Reader { connection, number, answer } => self.reader_answered(connection.into(), number, *answer),
-            ToWorker::Drain { rate } => self.begin_drain(rate),
+            ToWorker::Drain { rate, has_peers } => self.begin_drain(rate, has_peers),
         }
         None
     }

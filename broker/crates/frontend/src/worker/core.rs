@@ -166,7 +166,9 @@ impl Core {
         self.check_admission();
         self.retry_retained();
         self.continue_drain();
-        self.cluster.report_sessions(self.connections.counters.sessions as u32, &mut self.connections.turn);
+        // The node stops when it has no session left, so the messages that a drain still passes on count as one.
+        let sessions = (self.connections.counters.sessions as u32).max(self.is_passing_on().into());
+        self.cluster.report_sessions(sessions, &mut self.connections.turn);
         self.observers.publish(&self.connections.counters);
     }
 }

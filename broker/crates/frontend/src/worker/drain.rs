@@ -1,18 +1,20 @@
 //! A worker's part of a drain: it disconnects its clients at a steady rate.
 //!
 //! What a member of a message queue or a shared subscription has not acknowledged goes to another member, and its work is then done twice.
-//! So members get no new messages, and are disconnected when they have acknowledged what they hold.
+//! So members get no new messages, and are disconnected when they have acknowledged what they hold. A message for which there is no
+//! other member waits here until one has joined on another node.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use mqtt_model::message::{Message, QoS};
 use mqtt_model::protocol::ReasonCode;
 use mqtt_model::shared_subscription::shared_filter;
 
 use super::{Connections, Core, ticks};
 use crate::connection::Connection;
-use crate::limits::{MEMBER_DRAIN_MS, TICK_MS};
-use crate::router::Router;
+use crate::limits::{MEMBER_DRAIN_MS, PASSING_ON_MS, TICK_MS};
+use crate::router::{Mark, Router};
 use crate::session::Session;
 
 /// Reason String for clients of a node that is about to stop.
@@ -30,33 +32,85 @@ pub(super) struct Drain {
     members: BTreeSet<u32>,
     /// The tick from which they are disconnected whatever they hold.
     members_until: u32,
+    /// The cluster has other nodes, on which members can join.
+    has_peers: bool,
+    /// The messages that wait for a member, by shared subscription. Members here have no routes any more, so these are only the
+    /// messages that they had and those that were on their way.
+    unassigned: BTreeMap<Box<str>, Vec<Message>>,
+    /// The tick until which messages may be on their way to another member.
+    passing_until: u32,
 }
 
 impl Core {
     /// Begins to disconnect `rate` clients per second.
-    pub(super) fn begin_drain(&mut self, rate: u32) {
+    pub(super) fn begin_drain(&mut self, rate: u32, has_peers: bool) {
         let is_member = |session: &Session| shared_subscriptions(session).next().is_some();
         let members = self.connections.sessions().filter(|(.., session)| is_member(session));
-        let members: BTreeSet<u32> = members.map(|(slot, ..)| slot).collect();
-        members.iter().for_each(|slot| self.withdraw_member(*slot));
+        let slots: Vec<u32> = members.map(|(slot, ..)| slot).collect();
+        self.availability.drain = Some(Drain {
+            rate: rate.max(1),
+            credit: 0,
+            next: 0,
+            members: slots.iter().copied().collect(),
+            members_until: self.now() + ticks(MEMBER_DRAIN_MS),
+            has_peers,
+            unassigned: BTreeMap::new(),
+            passing_until: 0,
+        });
+        slots.iter().for_each(|slot| self.withdraw_member(*slot));
         // Only now, so that no message passes to another member of this worker.
-        for &slot in &members {
+        for slot in slots {
             let session = self.connections.at_mut(slot).and_then(Connection::session_mut);
+            // On the only node, nobody else could do the work that waits for an ephemeral session.
+            let session = session.filter(|session| has_peers || session.params.persistent);
             let waiting = session.map(Session::stop_shared_messages).unwrap_or_default();
             self.pass_on_unfinished(waiting);
             self.connections.mark_dirty(slot);
         }
-        let members_until = self.now() + ticks(MEMBER_DRAIN_MS);
-        self.availability.drain = Some(Drain { rate: rate.max(1), credit: 0, next: 0, members, members_until });
     }
 
     /// Called at every tick.
     pub(super) fn continue_drain(&mut self) {
         let now = self.now();
         let Some(drain) = &mut self.availability.drain else { return };
-        for slot in drain.next_slots(&self.connections, &self.router, now) {
+        let slots = drain.next_slots(&self.connections, &self.router, now);
+        let is_time_up = now >= drain.members_until;
+        let is_due = |subscription: &str| is_time_up || self.router.group(subscription).is_some();
+        let due = Vec::from_iter(drain.unassigned.extract_if(.., |subscription, _| is_due(subscription)));
+        due.into_iter().flat_map(|(_, messages)| messages).for_each(|message| self.pass_on(message));
+        for slot in slots {
             self.disconnect(slot, ReasonCode::USE_ANOTHER_SERVER.with_reason(DRAINED));
         }
+    }
+
+    /// A message of a shared subscription has no member. During a drain it waits for one, and otherwise it has ended with the last.
+    pub(super) fn await_member(&mut self, subscription: &str, message: Message) {
+        let now = self.now();
+        match &mut self.availability.drain {
+            Some(drain) if drain.has_peers && now < drain.members_until && message.qos > QoS::AtMostOnce => {
+                drain.unassigned.entry(subscription.into()).or_default().push(message);
+            }
+            _ => self.connections.counters.dropped_without_member += 1,
+        }
+    }
+
+    /// A message is about to go to another member.
+    pub(super) fn note_passing_on(&mut self) {
+        let until = self.now() + ticks(PASSING_ON_MS);
+        self.availability.drain.iter_mut().for_each(|drain| drain.passing_until = until);
+    }
+
+    /// Whether messages would be lost if the node stopped now.
+    pub(super) fn is_passing_on(&self) -> bool {
+        let drain = self.availability.drain.as_ref();
+        drain.is_some_and(|drain| !drain.unassigned.is_empty() || self.now() < drain.passing_until)
+    }
+
+    /// The shard of a persistent member announces it for as long as it is connected. These marks take it out of the rotation.
+    pub(super) fn marks_of_draining_members(&self) -> impl Iterator<Item = Mark> {
+        let slots = self.availability.drain.iter().flat_map(|drain| &drain.members);
+        let sessions = slots.filter_map(|slot| self.connections.session_at(*slot));
+        sessions.filter(|session| session.params.persistent).map(|session| Mark::of_member(&session.params.client_id))
     }
 
     /// Takes the client at `slot` out of its groups. It keeps its subscriptions.
@@ -76,7 +130,9 @@ impl Drain {
         self.credit = (self.credit + u64::from(self.rate) * TICK_MS).min(1000 * u64::from(self.rate));
         let (count, is_time_up) = ((self.credit / 1000) as usize, now >= self.members_until);
         self.members.retain(|slot| connections.session_at(*slot).is_some());
-        let is_working = |slot: &u32| connections.session_at(*slot).is_some_and(|session| holds_work(session, router));
+        let is_working = |slot: &u32| {
+            connections.session_at(*slot).is_some_and(|session| holds_work(session, router, self.has_peers))
+        };
         let finished = self.members.iter().filter(|slot| is_time_up || !is_working(slot));
         let mut slots: Vec<u32> = finished.take(count).copied().collect();
         let capacity = connections.slab.capacity();
@@ -95,11 +151,12 @@ impl Drain {
     }
 }
 
-/// Whether a disconnect would have a message of this client sent again. The only member of a shared subscription has nobody to leave
-/// messages to, unless its session is persistent, and misses fewer new ones if it reconnects at once.
-fn holds_work(session: &Session, router: &Router) -> bool {
+/// Whether a disconnect would have a message of this client sent again. The only member of a shared subscription, unless its session is
+/// persistent, misses fewer new messages if it reconnects to another node at once.
+fn holds_work(session: &Session, router: &Router, has_peers: bool) -> bool {
     let has_other_member = || shared_subscriptions(session).any(|subscription| router.group(subscription).is_some());
-    session.has_stored_messages_in_flight() || (session.has_shared_messages_in_flight() && has_other_member())
+    session.has_stored_messages_in_flight()
+        || (session.has_shared_messages_in_flight() && (!has_peers || has_other_member()))
 }
 
 fn shared_subscriptions(session: &Session) -> impl Iterator<Item = &Arc<str>> {

@@ -1,8 +1,10 @@
 //! The members of the groups of message queues: shared subscriptions of connected clients that have the name of a declared group.
 //!
-//! This file begins and ends memberships. [`table`] has their state and the reports for shards, and [`leases`] delivers their messages.
+//! This file begins and ends memberships. [`admission`] says who may be a member, [`table`] has their state and the reports for shards,
+//! and [`leases`] delivers their messages.
 //! A member joins when its client gets SUBACK or CONNACK, so that no message comes before those.
 
+mod admission;
 mod credit;
 mod handover;
 mod leases;
@@ -10,36 +12,53 @@ mod table;
 
 use std::sync::Arc;
 
+use mqtt_auth::TopicRequest;
+
 pub(super) use self::handover::HANDOVER_TOKEN;
 pub(crate) use self::table::Members;
 use super::Core;
 use crate::session::{HandoverQuestion, Session};
 
 impl Core {
-    /// Registers a subscription of the client at `slot` in each shard that has its group and does not know the member yet.
+    /// Registers a subscription of the client at `slot` in each shard that has its group and does not know the member yet. If the
+    /// subscription may not be a member any more, it leaves instead.
     pub(crate) fn join_group(&mut self, slot: u32, subscription: &Arc<str>) {
-        let mut shards = self.router.shards_of_group(subscription).peekable();
-        if shards.peek().is_none() || self.connections.at(slot).is_some_and(|one| one.is_suspended(subscription)) {
+        if self.router.shards_of_group(subscription).next().is_none()
+            || self.availability.drain.is_some()
+            || self.connections.at(slot).is_some_and(|one| one.is_suspended(subscription))
+        {
             return;
         }
-        let is_subscribed = |session: &&Session| !session.is_held() && session.subscriptions.contains(subscription);
-        let Some(session) = self.connections.session_at(slot).filter(is_subscribed) else { return };
+        let Some(session) = self.connections.session_at(slot).filter(|session| !session.is_held()) else { return };
+        let Some(qos) = session.subscriptions.get(subscription).map(|options| options.qos) else { return };
         let receive_maximum = session.params.receive_maximum;
+        if !self.admit_member(slot, TopicRequest::subscribe(subscription, qos)) {
+            return self.leave_group(slot, subscription);
+        }
+        let shards = self.router.shards_of_group(subscription);
         self.connections.work += self.connections.members.join(slot, subscription, receive_maximum, shards);
         self.connections.turn.ask();
     }
 
     /// The same for all subscriptions of a session that was resumed.
     pub(crate) fn join_groups(&mut self, slot: u32) {
+        for filter in &self.subscriptions_of_groups(slot) {
+            self.join_group(slot, filter);
+            self.begin_handover(slot, HandoverQuestion::Count);
+        }
+    }
+
+    /// The same for all subscriptions of a client whose rights have changed.
+    pub(crate) fn review_memberships(&mut self, slot: u32) {
+        self.subscriptions_of_groups(slot).iter().for_each(|filter| self.join_group(slot, filter));
+    }
+
+    fn subscriptions_of_groups(&self, slot: u32) -> Vec<Arc<str>> {
         let subscriptions =
             self.connections.session_at(slot).into_iter().flat_map(|session| session.subscriptions.iter());
         let of_groups =
             subscriptions.filter(|subscription| self.router.shards_of_group(&subscription.filter).next().is_some());
-        let filters: Vec<_> = of_groups.map(|subscription| subscription.filter.clone()).collect();
-        for filter in &filters {
-            self.join_group(slot, filter);
-            self.begin_handover(slot, HandoverQuestion::Count);
-        }
+        of_groups.map(|subscription| subscription.filter.clone()).collect()
     }
 
     /// The same for the subscriptions of all clients whose groups have got a new route.

@@ -196,6 +196,10 @@ impl Core {
                 return Err(ReasonCode::UNSPECIFIED_ERROR);
             }
         };
+        // A group that takes no members at all is refused for that reason.
+        if !self.router.is_read_in_pages(filter) {
+            self.check_member(key, wanted, decision.as_ref())?;
+        }
         self.check_room_for_filter(key, filter, request).map(|()| decision)
     }
 

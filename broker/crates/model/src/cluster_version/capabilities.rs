@@ -44,6 +44,8 @@ capabilities! {
     has_lossless_space: V9..;
     /// A resumed session gets the retained messages that it is owed, also of topics that have changed since it subscribed.
     has_fresh_retained_reads: V9..;
+    /// A group of a message queue that names no dead-letter queue has a default one, unless it declares `discard_rejected`.
+    has_default_dead_letters: V9..;
 }
 
 impl ClusterVersion {

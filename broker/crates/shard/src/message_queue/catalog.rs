@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use mqtt_model::cluster_version::ClusterVersion;
 use mqtt_model::identity::{ShardId, stable_hash};
 use serde::{Deserialize, Serialize};
 
@@ -76,7 +77,7 @@ impl Catalog {
     }
 
     /// Adds a queue, or changes the one of that name; true if anything has changed. A new queue gets `history`. `recoveries` counts
-    /// those of the cluster.
+    /// those of the cluster. If a group names the queue's default dead-letter queue, that is added too.
     ///
     /// # Errors
     /// The first reason against it. Nothing has changed then.
@@ -84,17 +85,24 @@ impl Catalog {
         declaration.check()?;
         self.check_dead_letter_queues(&declaration)?;
         self.check_replacement(&declaration).map_err(CatalogError::Conflict)?;
-        let known = self.queues.get(&declaration.name).cloned();
-        if known.as_ref().is_some_and(|known| known.declaration == declaration) {
-            return Ok(false);
-        }
-        let revision = self.next_revision(recoveries);
-        let (id, history) = known.map_or((QueueId(revision), history), |known| (known.id, known.history));
-        self.queues.insert(declaration.name.clone(), Arc::new(DeclaredQueue { id, history, revision, declaration }));
-        Ok(true)
+        Ok(self.put(declaration, history, recoveries))
     }
 
-    /// Deletes a queue; true if it was there.
+    /// The cluster has reached this version: stores each declaration as that version has it.
+    pub fn raise(&mut self, version: ClusterVersion, recoveries: u32) {
+        for queue in self.queues.clone().into_values() {
+            if let Ok(declaration) = queue.declaration.clone().at_version(version) {
+                self.put(declaration, queue.history, recoveries);
+            }
+        }
+    }
+
+    /// The default dead-letter queue of a queue. It stays when no group names it any more, since it may have messages.
+    pub fn default_dead_letters(&self, queue: &Declaration) -> Option<&Arc<DeclaredQueue>> {
+        self.queues.get(&queue.default_dead_letters().name)
+    }
+
+    /// Deletes a queue and its default dead-letter queue; true if it was there.
     ///
     /// # Errors
     /// If a group sends its dead letters to it.
@@ -108,7 +116,23 @@ impl Catalog {
             }
         }
         self.next_revision(recoveries);
-        Ok(self.queues.remove(&name).is_some())
+        self.queues.retain(|_, queue| queue.id != id && queue.declaration.source() != Some(&*name));
+        Ok(true)
+    }
+
+    fn put(&mut self, declaration: Declaration, history: u64, recoveries: u32) -> bool {
+        let known = self.queues.get(&declaration.name).cloned();
+        if known.as_ref().is_some_and(|known| known.declaration == declaration) {
+            return false;
+        }
+        let default = declaration.default_dead_letters();
+        if declaration.groups.iter().any(|group| group.dead_letter_queue.as_ref() == Some(&default.name)) {
+            self.put(default, stable_hash(&(history ^ self.revision).to_le_bytes()), recoveries);
+        }
+        let revision = self.next_revision(recoveries);
+        let (id, history) = known.map_or((QueueId(revision), history), |known| (known.id, known.history));
+        self.queues.insert(declaration.name.clone(), Arc::new(DeclaredQueue { id, history, revision, declaration }));
+        true
     }
 
     /// A recovered control group may have forgotten revisions that shards know.
@@ -118,9 +142,14 @@ impl Catalog {
     }
 
     fn check_dead_letter_queues(&self, declaration: &Declaration) -> Result<(), PolicyError> {
+        let is_plain = |name: &str| self.queues.get(name).is_some_and(|queue| queue.declaration.source().is_none());
+        if declaration.source().is_some_and(|source| !is_plain(source)) {
+            return wrong("name", &declaration.name, "first declare the queue whose dead letters it is to keep");
+        }
+        let default = declaration.default_dead_letters().name;
         for (index, group) in declaration.groups.iter().enumerate() {
-            if let Some(name) = &group.dead_letter_queue
-                && !self.queues.get(name).is_some_and(|queue| queue.declaration.dead_letters)
+            if let Some(name) = group.dead_letter_queue.as_ref().filter(|name| **name != default)
+                && !(is_plain(name) && self.queues[name].declaration.dead_letters)
             {
                 let key = format!("groups[{index}].dead_letter_queue");
                 return wrong(&key, name, "first declare a queue of this name with dead_letters");
@@ -131,8 +160,9 @@ impl Catalog {
 
     fn check_replacement(&self, new: &Declaration) -> Result<(), PolicyError> {
         let Some(DeclaredQueue { declaration: old, .. }) = self.queues.get(&new.name).map(|queue| &**queue) else {
-            if self.queues.len() >= limits::MESSAGE_QUEUES_MAX {
-                return wrong("name", &new.name, format!("the cluster has {} queues; delete one", self.queues.len()));
+            let count = self.queues.values().filter(|queue| queue.declaration.source().is_none()).count();
+            if count >= limits::MESSAGE_QUEUES_MAX && new.source().is_none() {
+                return wrong("name", &new.name, format!("the cluster has {count} queues; delete one"));
             }
             return Ok(());
         };

@@ -71,12 +71,12 @@ pub enum MemberCommand {
 /// The result of a lease.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Verdict {
-    /// The client has acknowledged the message, or has subscribed at QoS 0. Before cluster version 6, also if the message has expired.
+    /// The client has acknowledged the message. Before cluster version 6, also if the message has expired.
     Done,
     /// The delivery has failed. The message is delivered again, or has failed too often.
     Failed,
     /// The client has answered with an error, so no other member may get the message ([MQTT-4.8.2-6]). It becomes a dead letter, or is
-    /// dropped if the group has no queue for those.
+    /// discarded if the group has no queue for those.
     Rejected,
     /// The member may not read the message, or it has expired. Unless it has, it is delivered again, and this counts as no failure.
     Denied,

@@ -5,6 +5,7 @@ mod encoding;
 use std::ops::RangeInclusive;
 use std::sync::Arc;
 
+use mqtt_model::cluster_version::ClusterVersion;
 use mqtt_model::protocol::parse_filter;
 use serde::{Deserialize, Serialize};
 
@@ -13,6 +14,10 @@ use crate::queue_policy::{Overflow, PolicyError};
 
 /// Begins the topic under which a member gets a dead letter: `$dead/QUEUE/GROUP/TOPIC`.
 pub(super) const DEAD_LETTER_PREFIX: &str = "$dead/";
+
+/// Follows the name of a queue in that of its default dead-letter queue. No other name has a colon, and the prefixes of quotas and
+/// confinements match both.
+const DEFAULT_DEAD_LETTERS_SUFFIX: &str = ":dead";
 
 /// A message queue as its author wants it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -56,12 +61,14 @@ pub struct GroupDeclaration {
     pub prefetch: u16,
     /// After so many failed deliveries a message moves to the dead-letter queue, if there is one.
     pub deliveries_max: u16,
-    /// Name of a queue with [`Declaration::dead_letters`].
+    /// Name of a queue with [`Declaration::dead_letters`]. From cluster version 9 on, the catalog has one unless the group discards.
     pub dead_letter_queue: Option<Arc<str>>,
     /// Members get the id, time, publisher and attempt of each message as user properties. From cluster version 5 on.
     pub metadata: bool,
     /// The author has not set `prefetch`, so it follows the pace of each member. From cluster version 5 on.
     pub adaptive_prefetch: bool,
+    /// It has no dead-letter queue: rejected messages are discarded, and failed ones are retried forever. From cluster version 9 on.
+    pub discard_rejected: bool,
 }
 
 /// The order in which a group gets its messages.
@@ -99,11 +106,57 @@ impl Declaration {
         self.groups.iter().find(|group| *group.name == *name)
     }
 
+    /// The default dead-letter queue of this one. It has no limit, and no group by which a client could read it.
+    pub fn default_dead_letters(&self) -> Declaration {
+        let name = format!("{}{DEFAULT_DEAD_LETTERS_SUFFIX}", self.name);
+        Declaration { dead_letters: true, partitions: 1, ..Declaration::named(&name) }
+    }
+
+    /// If this is a default dead-letter queue, the name of the queue to which it belongs.
+    pub fn source(&self) -> Option<&str> {
+        self.name.strip_suffix(DEFAULT_DEAD_LETTERS_SUFFIX)
+    }
+
+    /// Sorts declarations so that each comes after those that it needs.
+    pub fn rank(&self) -> impl Ord + use<> {
+        (self.source().is_some(), !self.dead_letters)
+    }
+
+    /// The declaration as a cluster of this version stores it.
+    ///
+    /// # Errors
+    /// If it needs a later version.
+    pub fn at_version(mut self, version: ClusterVersion) -> Result<Declaration, PolicyError> {
+        let default = self.default_dead_letters().name;
+        if version.has_default_dead_letters() {
+            for group in self.groups.iter_mut().filter(|group| !group.discard_rejected) {
+                group.dead_letter_queue.get_or_insert_with(|| default.clone());
+            }
+            return Ok(self);
+        }
+        let is_new =
+            |group: &GroupDeclaration| group.discard_rejected || group.dead_letter_queue.as_ref() == Some(&default);
+        if self.source().is_some() || self.groups.iter().any(is_new) {
+            let needed = ClusterVersion::first_with(ClusterVersion::has_default_dead_letters);
+            let remedy = format!(
+                "default dead letters and discard_rejected need cluster version {needed}, and this cluster has {version}; \
+                 once all nodes have this release, run `mqtt-broker ctl finalize`"
+            );
+            wrong("name", &self.name, remedy)?;
+        }
+        Ok(self)
+    }
+
     /// Checks all values that do not depend on other queues.
     ///
     /// # Errors
     /// The first wrong value, by its key in the admin API.
     pub fn check(&self) -> Result<(), PolicyError> {
+        if let Some(source) = self.source() {
+            let remedy = "the broker declares this queue; for limits or groups, declare another one with dead_letters";
+            let is_unchanged = *self == Declaration::named(source).default_dead_letters();
+            return if is_unchanged { Ok(()) } else { wrong("name", &self.name, remedy) };
+        }
         let is_plain = |letter: char| letter.is_ascii_alphanumeric() || "-_.".contains(letter);
         let starts_plainly = self.name.starts_with(|letter: char| letter.is_ascii_alphanumeric());
         if self.name.len() > limits::QUEUE_NAME_BYTES_MAX || !starts_plainly || !self.name.chars().all(is_plain) {
@@ -125,14 +178,19 @@ impl Declaration {
         if self.groups.len() > limits::QUEUE_GROUPS_MAX {
             return wrong("groups", self.groups.len(), format!("list at most {} groups", limits::QUEUE_GROUPS_MAX));
         }
+        let default = self.default_dead_letters().name;
         for (index, group) in self.groups.iter().enumerate() {
             let key = |name: &str| format!("groups[{index}].{name}");
             group.check(key)?;
             if self.groups.iter().take(index).any(|earlier| earlier.name == group.name) {
                 return wrong(&key("name"), &group.name, "give each group a name of its own");
             }
-            if let Some(name) = group.dead_letter_queue.as_ref().filter(|_| self.dead_letters) {
-                return wrong(&key("dead_letter_queue"), name, "a dead-letter queue cannot have one itself; remove it");
+            if let Some(name) = group.dead_letter_queue.as_ref().filter(|name| self.dead_letters && **name != default) {
+                return wrong(
+                    &key("dead_letter_queue"),
+                    name,
+                    "a dead-letter queue has only its default one; remove it",
+                );
             }
         }
         Ok(())
@@ -178,6 +236,7 @@ impl GroupDeclaration {
             dead_letter_queue: None,
             metadata: false,
             adaptive_prefetch: false,
+            discard_rejected: false,
         }
     }
 
@@ -187,6 +246,13 @@ impl GroupDeclaration {
             let remedy =
                 format!("use 1 to {} bytes without /, +, # and control characters", limits::GROUP_NAME_BYTES_MAX);
             return wrong(&key("name"), &self.name, remedy);
+        }
+        if let Some(name) = self.dead_letter_queue.as_ref().filter(|_| self.discard_rejected) {
+            return wrong(
+                &key("dead_letter_queue"),
+                name,
+                "a group with discard_rejected has none; remove one of them",
+            );
         }
         within(
             &key("ack_timeout_seconds"),

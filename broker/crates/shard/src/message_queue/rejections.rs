@@ -100,7 +100,7 @@ impl MessageQueues {
         let MessageQueues { partitions, totals, .. } = self;
         let partition = partitions.get_mut(&id).filter(|partition| !partition.sweep.removed.contains(offset))?;
         let (queue, message_id) = (partition.queue.clone(), partition.message_id(offset));
-        let to = queue.declaration.group(name)?.dead_letter_queue.as_ref()?;
+        queue.declaration.group(name)?.dead_letter_queue.as_ref()?;
         let group = partition.groups.get_mut(name).filter(|group| group.pages_have(offset))?;
         let items = context.step.segment_io.read(partition.log.part_from(Start::Offset(offset)), totals.segments())?;
         context.step.work += items.len();
@@ -110,8 +110,7 @@ impl MessageQueues {
         group.end(Cause::DeadLettered, 1, totals);
         let message = item.message.decode();
         let origin = Origin::of(&message, message_id, item.at_ms);
-        self.send_to_queue(to, message, origin, (&queue.declaration.name, name), Some(REASON), context);
-        Some(())
+        self.send_dead_letter((&queue.declaration, name), message, origin, Some(REASON), context)
     }
 }
 

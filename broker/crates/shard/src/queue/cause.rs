@@ -14,7 +14,7 @@ pub(crate) enum Cause {
     /// Its receiver has acknowledged it. For a session, the log has the same [`Ack`](crate::Ack) if the client has answered with an
     /// error, and if the broker has passed over a message that had expired or was too large for the client.
     Acknowledged,
-    /// A reader of a group without a dead-letter queue has refused it.
+    /// A reader has refused it, and its group declares `discard_rejected`. Before cluster version 9, any group without a dead-letter queue.
     Rejected,
     /// It goes to the dead-letter queue of its group: it was refused, has failed too often, or an administrator has rejected it.
     DeadLettered,

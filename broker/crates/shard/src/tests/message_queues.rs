@@ -1,5 +1,6 @@
 //! Message queues in a cluster of one shard.
 
+mod default_dead_letters;
 mod gaps;
 mod metadata;
 mod mixes;

@@ -54,13 +54,21 @@ fn path(object: &str) -> String {
 impl Stage {
     /// Brokers that have bridges, and a Secret `db` in both of their namespaces.
     pub(super) async fn for_bridges() -> Self {
-        let stage = Self::with_catalog().await;
+        let mut stage = Self::with_catalog().await;
+        stage.set_cluster_version(9);
         // They don't say which users they have read, so they know all.
         *stage.reload.lock().unwrap() = json!({"failed": []});
         for namespace in ["ns", "team"] {
             stage.make(&format!("{namespace}/secrets/db"), "Secret", json!({"data": {"uri": "c2VjcmV0"}}));
         }
         stage
+    }
+
+    fn set_cluster_version(&mut self, version: i64) {
+        for key in ["cluster_version", "cluster_version_max"] {
+            self.cluster.lock().unwrap()[key] = json!(version);
+        }
+        std::sync::Arc::make_mut(&mut self.broker).status.get_or_insert_default().cluster_version = Some(version);
     }
 
     /// The same with the bridge `ns/readings`, which runs.
@@ -153,7 +161,10 @@ async fn one_resource_becomes_queues_a_user_with_the_least_rights_and_a_pod() {
     let queue = stage.declared("team.readings");
     assert_eq!((&queue["filters"], &queue["keep"]["seconds"]), (&json!(["plant/#"]), &json!(3600)));
     assert_eq!(queue["groups"][0]["name"], "bridge-team.readings");
-    assert_eq!(queue["groups"][0]["dead_letter_queue"], "team.readings-dead");
+    assert_eq!(
+        (&queue["groups"][0]["dead_letter_queue"], stage.declared("team.readings-dead")),
+        (&Value::Null, Value::Null)
+    );
     let rules =
         json!([{"topic": "$bridges/team.readings", "access": "Publish"}, {"topic": "plant/#", "access": "Subscribe"}]);
     assert_eq!(stage.object("team/mqttusers/readings-bridge")["spec"]["allow"], rules);
@@ -183,9 +194,7 @@ async fn one_resource_becomes_queues_a_user_with_the_least_rights_and_a_pod() {
     ]);
     assert_eq!((&pod["volumes"][0]["projected"]["sources"], &pod["containers"][0]["image"]), (&sources, &json!("i")));
     let uid = stage.object("team/mqttbridges/readings")["metadata"]["uid"].take();
-    for child in
-        ["mqttqueues/readings", "mqttqueues/readings-dead", "mqttusers/readings-bridge", "deployments/readings-bridge"]
-    {
+    for child in ["mqttqueues/readings", "mqttusers/readings-bridge", "deployments/readings-bridge"] {
         assert_eq!(stage.object(&format!("team/{child}"))["metadata"]["ownerReferences"][0]["uid"], uid, "{child}");
     }
 }
@@ -301,13 +310,10 @@ async fn a_deleted_bridge_leaves_its_messages_and_stores_no_more_until_it_comes_
     ] {
         stage.server.remove(&path(&format!("ns/{child}")));
     }
-    let queues = ["ns/readings", "ns/readings-dead"];
-    queues.iter().for_each(|queue| stage.delete(queue));
+    stage.delete("ns/readings");
     stage.round().await;
-    for queue in queues.map(|queue| queue.replace('/', "/mqttqueues/")) {
-        assert_eq!(stage.object(&queue)["metadata"]["finalizers"], json!([]), "{queue}");
-        stage.server.remove(&path(&queue));
-    }
+    assert_eq!(stage.object("ns/mqttqueues/readings")["metadata"]["finalizers"], json!([]));
+    stage.server.remove(&path("ns/mqttqueues/readings"));
     stage.rounds().await;
     assert_eq!(stage.declared("readings")["filters"], json!(["$suspended"]));
     assert_eq!(stage.condition("OrphanedQueues").0, "True");
@@ -326,7 +332,7 @@ async fn the_uninstall_hook_records_the_queues_of_a_bridge_that_helm_deletes() {
         let hook =
             crate::kubernetes::lease::Candidate::new(client.clone(), "ns", "lease".to_owned(), "hook".to_owned());
         crate::release_queues(&client, &hook, &crate::controller::Scope::All, "ns/all").await;
-        for object in ["mqttbridges/readings", "mqttqueues/readings", "mqttqueues/readings-dead"] {
+        for object in ["mqttbridges/readings", "mqttqueues/readings"] {
             stage.server.remove(&path(&format!("ns/{object}")));
         }
         stage.rounds().await;
@@ -561,4 +567,18 @@ async fn an_operator_that_cannot_list_bridges_deletes_no_status() {
         stage.round().await;
         assert_eq!(stage.retained.lock().unwrap().reports.len(), statuses);
     }
+}
+
+#[tokio::test]
+async fn a_bridge_from_before_default_dead_letters_keeps_its_dead_letter_queue_until_that_is_deleted() {
+    let mut stage = Stage::for_bridges().await;
+    let dead_letter_queue = |stage: &Stage| stage.declared("readings")["groups"][0]["dead_letter_queue"].take();
+    for version in [8, 9] {
+        stage.set_cluster_version(version);
+        stage.bridge("ns/readings", READINGS).await;
+        assert_eq!(dead_letter_queue(&stage), "readings-dead");
+    }
+    stage.delete("ns/readings-dead");
+    stage.rounds().await;
+    assert_eq!((dead_letter_queue(&stage), stage.declared("readings-dead")), (Value::Null, Value::Null));
 }

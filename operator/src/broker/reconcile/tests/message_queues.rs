@@ -480,3 +480,20 @@ async fn a_queue_repeats_the_finding_about_a_group_and_stays_ready_for_workers_t
         stage.says("ns/jobs", ready, reason, "It fails.");
     }
 }
+
+#[tokio::test]
+async fn default_dead_letters_are_neither_a_change_nor_an_orphan() {
+    let mut stage = Stage::with_catalog().await;
+    stage.queue("ns/jobs", "{filters: [a], groups: [{name: g}, {name: h, discardRejected: true}]}");
+    assert_eq!(stage.round().await, ["put jobs"]);
+    assert_eq!(stage.declared("jobs")["groups"][1]["discard_rejected"], true);
+    {
+        let declarations = &mut stage.catalog.lock().unwrap().declarations;
+        declarations.get_mut("jobs").unwrap()["groups"][0]["dead_letter_queue"] = json!("jobs:dead");
+        declarations.insert("jobs:dead".to_owned(), json!({"dead_letters": true, "groups": []}));
+    }
+    for _ in 0..2 {
+        assert_eq!(stage.round().await, [""; 0]);
+    }
+    assert!(crate::queues::condition(&stage.broker, &stage.context).is_none());
+}

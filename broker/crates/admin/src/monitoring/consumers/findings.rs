@@ -58,7 +58,7 @@ impl Consumer<'_> {
             None if self.group.is_none() => ("rejected", "Its log has the reasons.".to_owned()),
             None => (
                 "discarded",
-                "Its log has the reasons. Give the group a dead-letter queue to keep such messages.".to_owned(),
+                "Its log has the reasons. To keep such messages, remove discard_rejected, or give the group a dead-letter queue.".to_owned(),
             ),
         };
         self.finding(CONSUMER_REJECTING, &format!("has {fate} {given_up} of its last {finished} messages."), next_step)

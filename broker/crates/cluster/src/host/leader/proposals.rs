@@ -63,7 +63,7 @@ impl Proposals {
         let Expected::Next(applied_next) = shard.expected(origin) else {
             return Accepted::Refused(commands.into_iter().map(|(seq, _)| seq).collect());
         };
-        for (seq, command) in commands {
+        for (seq, mut command) in commands {
             let last = self.accepted.get(&origin).copied().unwrap_or(0).max(applied_next - 1);
             if seq > last + 1 && !faults::has(Bug::ApplyAcrossGaps) {
                 return Accepted::Expects(last + 1);
@@ -78,6 +78,7 @@ impl Proposals {
             } else if seq >= applied_next {
                 continue;
             }
+            shard.keep_rejected(origin, &mut command);
             let (command, bytes) = carried(self.pages.shorten(shard, (origin, seq), command));
             self.propose_by(deadline(&command));
             self.has_settlements |= is_settlement(&command);

@@ -134,6 +134,7 @@ impl Core {
                 _ => {}
             }
         }
+        self.review_memberships(key.slot);
         if !self.is_restoring(key) {
             self.report_rights_in_turn(key);
         }

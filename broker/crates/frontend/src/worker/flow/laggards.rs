@@ -60,6 +60,7 @@ impl Core {
         let may_be_left_behind = !laggards.is_empty() && !self.connections.limits.wait_for_slow_subscribers;
         self.connections.slow.laggards.may_be_left_behind = may_be_left_behind;
         let mut marks = self.marks_of_stalled_members();
+        marks.extend(self.marks_of_draining_members());
         marks.extend(may_be_left_behind.then(|| self.marks_of(&laggards)).into_iter().flatten());
         let mut named_topics = std::mem::take(&mut self.connections.slow.laggards.named_topics);
         self.name_topics(&mut named_topics);

@@ -27,11 +27,13 @@ impl Core {
         let member = self.connections.members.subscription(lease.member).filter(|_| membership.worker == self.index);
         let Some((slot, subscription)) = member else { return };
         let session = self.connections.session_at(slot);
-        let Some(&options) = session.and_then(|session| session.subscriptions.get(subscription)) else { return };
+        // A subscription that was replaced by one at QoS 0 leaves with its SUBACK.
+        let options = session.and_then(|session| session.subscriptions.get(subscription));
+        let Some(&options) = options.filter(|options| options.qos > QoS::AtMostOnce) else { return };
         self.connections.members.take(lease);
         let Some(message) = self.sendable(message) else {
-            self.connections.members.settle(lease, Verdict::Done);
-            return self.connections.turn.ask();
+            let later = self.now() + ticks(UNSENDABLE_LEASE_MS);
+            return self.connections.members.settle_at(later, lease, Verdict::Rejected);
         };
         let has_keep_alive = self.connections.at(slot).is_some_and(|connection| connection.keep_alive_seconds > 0);
         if let Some(session) = self.connections.at_mut(slot).and_then(Connection::session_mut) {
@@ -85,7 +87,7 @@ impl Core {
             let State::Open(session) = &mut connection.state else { return };
             let mut form = Form {
                 version: session.params.version,
-                qos: options.qos.min(QoS::AtLeastOnce),
+                qos: QoS::AtLeastOnce,
                 packet_id: 0,
                 retain: options.retain_as_published && message.retain,
                 dup: false,
@@ -98,13 +100,9 @@ impl Core {
                 members.settle_at(later, lease, Verdict::Failed);
                 continue;
             }
-            match session.send_lease(lease, form.qos, now) {
-                Some(packet_id) => {
-                    form.packet_id = packet_id;
-                    members.sent(lease);
-                }
-                None => members.settle(lease, Verdict::Done),
-            }
+            let Some(packet_id) = session.send_lease(lease, now) else { return };
+            form.packet_id = packet_id;
+            members.sent(lease);
             name_topic(session, &content, &mut form);
             layouts.begin();
             layouts.append(&content, &form, &mut connection.output, buffer_pool);

@@ -110,8 +110,9 @@ impl Core {
         let subscription = Member::parse(&text).map_or("", |member| member.subscription);
         let (topic, publisher) = (&message.topic, &message.publisher);
         let (index, node) = (self.index, self.node);
+        self.note_passing_on();
         match self.choose_one(subscription, topic, publisher, message.qos, false) {
-            None => self.connections.counters.dropped_without_member += 1,
+            None => self.await_member(subscription, message),
             Some(Chosen { owner: RouteOwner::Worker(worker), text, fallback: None }) if worker == index => {
                 let text = text.clone();
                 if let Some(member) = self.router.member(&text).copied() {

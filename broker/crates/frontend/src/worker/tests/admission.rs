@@ -131,7 +131,7 @@ fn k3_a_drain_refuses_the_clients_that_wait() {
     run_test(async {
         let node = Node::start(1);
         let (_first, mut others) = storm(&node).await;
-        node.command(0, ToWorker::Drain { rate: 1 });
+        node.command(0, ToWorker::Drain { rate: 1, has_peers: true });
         for client in &mut others {
             assert_eq!(client.receive().await[3], 0x88);
         }

@@ -309,7 +309,7 @@ fn a_drain_asks_clients_to_go_at_its_rate() {
             clients.push(node.connect(0, Version::V5, &number.to_string()).await);
         }
         let before = tokio::time::Instant::now();
-        node.command(0, ToWorker::Drain { rate: 10 });
+        node.command(0, ToWorker::Drain { rate: 10, has_peers: true });
         for client in &mut clients {
             client.expect_disconnect(0x9c).await;
         }

@@ -1,4 +1,4 @@
-//! The encodings of a group's declaration. A group without the options of cluster version 5 has the bytes of version 4.
+//! The encodings of a group's declaration. A group without the options of cluster versions 5 and 9 has the bytes of version 4.
 
 use std::ops::Not;
 use std::sync::Arc;
@@ -21,6 +21,8 @@ struct GroupObject {
     metadata: bool,
     #[serde(default, skip_serializing_if = "Not::not")]
     adaptive_prefetch: bool,
+    #[serde(default, skip_serializing_if = "Not::not")]
+    discard_rejected: bool,
 }
 
 /// In postcard only an enum can grow, so the options are a variant of the order.
@@ -40,6 +42,7 @@ enum OrderRecord {
     Topic,
     None,
     WithOptions { order: Order, metadata: bool, adaptive_prefetch: bool },
+    Discarding { order: Order, metadata: bool, adaptive_prefetch: bool },
 }
 
 impl Serialize for GroupDeclaration {
@@ -56,8 +59,10 @@ impl Serialize for GroupDeclaration {
             dead_letter_queue,
             metadata,
             adaptive_prefetch,
+            discard_rejected,
         } = self.clone();
         let order = match order {
+            _ if discard_rejected => OrderRecord::Discarding { order, metadata, adaptive_prefetch },
             _ if metadata || adaptive_prefetch => OrderRecord::WithOptions { order, metadata, adaptive_prefetch },
             Order::Topic => OrderRecord::Topic,
             Order::None => OrderRecord::None,
@@ -74,10 +79,12 @@ impl<'de> Deserialize<'de> for GroupDeclaration {
         }
         let GroupRecord { name, order, ack_timeout_seconds, prefetch, deliveries_max, dead_letter_queue } =
             GroupRecord::deserialize(deserializer)?;
+        let discard_rejected = matches!(order, OrderRecord::Discarding { .. });
         let (order, metadata, adaptive_prefetch) = match order {
             OrderRecord::Topic => (Order::Topic, false, false),
             OrderRecord::None => (Order::None, false, false),
-            OrderRecord::WithOptions { order, metadata, adaptive_prefetch } => (order, metadata, adaptive_prefetch),
+            OrderRecord::WithOptions { order, metadata, adaptive_prefetch }
+            | OrderRecord::Discarding { order, metadata, adaptive_prefetch } => (order, metadata, adaptive_prefetch),
         };
         Ok(GroupDeclaration {
             name,
@@ -88,6 +95,7 @@ impl<'de> Deserialize<'de> for GroupDeclaration {
             dead_letter_queue,
             metadata,
             adaptive_prefetch,
+            discard_rejected,
         })
     }
 }

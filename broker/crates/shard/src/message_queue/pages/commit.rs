@@ -82,14 +82,14 @@ impl MessageQueues {
         let MessageQueues { partitions, totals, .. } = self;
         let partition = partitions.get_mut(id)?;
         let queue = partition.queue.clone();
-        let Some(to) = &queue.declaration.group(name)?.dead_letter_queue else {
+        if queue.declaration.group(name)?.dead_letter_queue.is_none() {
             partition.groups.get_mut(name)?.end(
                 Cause::Rejected,
                 std::mem::take(&mut commit.unread).len() as u64,
                 totals,
             );
             return Some(());
-        };
+        }
         let items = context.step.segment_io.read(partition.log.part_from(Start::Offset(from)), totals.segments())?;
         context.step.work += items.len();
         let later = commit.unread.split_off(&items.last().map_or(u64::MAX, |last| last.offset + 1));
@@ -105,7 +105,7 @@ impl MessageQueues {
         }
         partition.groups.get_mut(name)?.end(Cause::DeadLettered, letters.len() as u64, totals);
         for (origin, message, reason) in letters {
-            self.send_to_queue(to, message, origin, (&queue.declaration.name, name), Some(reason), context);
+            self.send_dead_letter((&queue.declaration, name), message, origin, Some(reason), context);
         }
         Some(())
     }

@@ -15,7 +15,7 @@ const DRAINED: u8 = 0x9c;
 /// Begins a drain, and waits until a client that is no member has gone.
 async fn drain(node: &Node) {
     let mut bystander = node.connect(0, Version::V5, "bystander").await;
-    node.command(0, ToWorker::Drain { rate: 100 });
+    node.command(0, ToWorker::Drain { rate: 100, has_peers: true });
     bystander.expect_disconnect(DRAINED).await;
     sleep(Duration::from_secs(1)).await;
 }
@@ -69,38 +69,80 @@ fn a_member_that_never_acknowledges_goes_when_the_time_is_up_and_fails_nothing()
     });
 }
 
+/// An ephemeral member with the packet id of the job `running`. The job `waiting` is behind that.
+async fn busy_member(node: &Node) -> (Client, u16) {
+    let mut client = node.open(0).await;
+    client.connect_with(Version::V5, "member", true, &receive_maximum(1)).await;
+    client.receive().await;
+    client.subscribe(GROUP, Q1, 1).await;
+    let mut publisher = node.connect(0, Version::V5, "publisher").await;
+    publisher.publish(Q1, 1, "jobs", "running").await;
+    publisher.publish(Q1, 2, "jobs", "waiting").await;
+    let (packet_id, _) = client.expect_publish().await;
+    (client, packet_id)
+}
+
+fn join_elsewhere(node: &Node) {
+    let other = Member { subscription: GROUP, kind: Kind::Ephemeral, client_id: "other" };
+    node.route(RouteOwner::Node(NodeId(2)), &other.text());
+}
+
+/// The payloads that went to members on other nodes, sorted.
+fn passed_on(node: &Node) -> Vec<String> {
+    let payload = |told: &ToCluster| match told {
+        ToCluster::Publish { message, recipients, .. } if !recipients.is_empty() => {
+            Some(String::from_utf8_lossy(&message.payload).into_owned())
+        }
+        _ => None,
+    };
+    let mut payloads = Vec::from_iter(node.cluster.borrow().told.iter().filter_map(payload));
+    payloads.sort();
+    payloads
+}
+
 #[test]
-fn a_member_of_a_shared_subscription_is_waited_for_only_if_another_would_get_its_messages() {
-    for has_other_member in [true, false] {
+fn a_member_of_a_shared_subscription_finishes_its_job_and_leaves_the_rest_to_another() {
+    run_test(async {
+        let node = Node::start(1);
+        let (mut client, packet_id) = busy_member(&node).await;
+        join_elsewhere(&node);
+        drain(&node).await;
+        client.expect_nothing().await;
+        client.send(puback(packet_id)).await;
+        client.expect_disconnect(DRAINED).await;
+        assert_eq!(passed_on(&node), ["waiting"]);
+    });
+}
+
+#[test]
+fn the_jobs_of_the_only_member_wait_for_another_until_the_time_is_up() {
+    for (wait_ms, passed, dropped) in [(1_000, vec!["running", "waiting"], 0), (MEMBER_DRAIN_MS, vec![], 2)] {
         run_test(async {
             let node = Node::start(1);
-            let mut client = node.open(0).await;
-            client.connect_with(Version::V5, "member", true, &receive_maximum(1)).await;
-            client.receive().await;
-            client.subscribe(GROUP, Q1, 1).await;
-            let mut publisher = node.connect(0, Version::V5, "publisher").await;
-            publisher.publish(Q1, 1, "jobs", "running").await;
-            publisher.publish(Q1, 2, "jobs", "waiting").await;
-            let (packet_id, _) = client.expect_publish().await;
-            if has_other_member {
-                let other = Member { subscription: GROUP, kind: Kind::Ephemeral, client_id: "other" };
-                node.route(RouteOwner::Node(NodeId(2)), &other.text());
-            }
+            let (mut client, _) = busy_member(&node).await;
             drain(&node).await;
-            if has_other_member {
-                client.expect_nothing().await;
-                client.send(puback(packet_id)).await;
-            }
-            assert!(has_other_member || client.has_data().await, "it is disconnected at once");
+            assert!(client.has_data().await, "it is disconnected at once");
             client.expect_disconnect(DRAINED).await;
-            let passed_on = |told: &ToCluster| match told {
-                ToCluster::Publish { message, recipients, .. } if !recipients.is_empty() => {
-                    Some(message.payload.clone())
-                }
-                _ => None,
-            };
-            let passed_on = Vec::from_iter(node.cluster.borrow().told.iter().filter_map(passed_on));
-            assert_eq!(passed_on, Vec::from_iter(has_other_member.then_some("waiting")));
+            sleep(Duration::from_millis(wait_ms)).await;
+            join_elsewhere(&node);
+            sleep(Duration::from_secs(1)).await;
+            assert_eq!(passed_on(&node), passed);
+            assert_eq!(node.counters(0).await.dropped_without_member, dropped);
         });
     }
+}
+
+#[test]
+fn a_member_on_the_only_node_finishes_all_its_jobs() {
+    run_test(async {
+        let node = Node::start(1);
+        let (mut client, packet_id) = busy_member(&node).await;
+        node.command(0, ToWorker::Drain { rate: 100, has_peers: false });
+        sleep(Duration::from_secs(1)).await;
+        client.send(puback(packet_id)).await;
+        let (packet_id, payload) = client.expect_publish().await;
+        assert_eq!(payload, "waiting");
+        client.send(puback(packet_id)).await;
+        client.expect_disconnect(DRAINED).await;
+    });
 }

@@ -1,5 +1,8 @@
 //! The beginning and the end of a membership.
 
+use std::sync::Arc;
+
+use mqtt_auth::{Acl, Policy};
 use mqtt_model::message::{Subscription, SubscriptionOptions};
 use mqtt_shard::Outcome;
 
@@ -12,7 +15,7 @@ fn a_member_joins_each_shard_once_and_leaves_all_that_were_told() {
         let mut client = node.open(0).await;
         client.connect_with(Version::V5, "member", true, &receive_maximum(9)).await;
         client.receive().await;
-        client.subscribe(GROUP, Q0, 0).await;
+        client.subscribe(GROUP, Q1, 1).await;
         client.subscribe("$share/other/#", Q1, 1).await;
         assert_eq!(commands(&node).await, []);
         QUEUE.announce(&node, true).await;
@@ -134,5 +137,45 @@ fn a_fenced_worker_reports_that_its_members_leave_and_gives_no_number_twice() {
         assert_eq!(commands(&node).await, [MemberCommand::Leave]);
         let (_client, second) = member(&node, receive_maximum(5)).await;
         assert_ne!(second, membership);
+    });
+}
+
+#[test]
+fn k15_a_subscription_at_qos_0_is_no_member_even_if_it_is_older_than_the_group() {
+    run_test(async {
+        let node = Node::start(1);
+        let mut client = node.open(0).await;
+        client.connect_with(Version::V5, "member", true, &receive_maximum(9)).await;
+        client.receive().await;
+        client.subscribe(GROUP, Q0, 0).await;
+        Queue { partitions: 1, ..QUEUE }.announce(&node, true).await;
+        client.subscribe(GROUP, Q0, 0x80).await;
+        client.subscribe("$share/undeclared/#", Q0, 0).await;
+        assert_eq!(commands(&node).await, []);
+        client.subscribe(GROUP, Q1, 1).await;
+        assert_eq!(commands(&node).await, [join(9)]);
+    });
+}
+
+#[test]
+fn k15_a_subscription_is_a_member_for_as_long_as_a_rule_names_its_group() {
+    run_test(async {
+        let node = node_with_queue().await;
+        let set_rules = async |more: &str| {
+            let acl = Some(Arc::new(Acl::parse(&format!("topic read #\n{more}")).unwrap()));
+            node.policy.send_replace(Arc::new(Policy { acl, ..Policy::default() }));
+            tokio::time::sleep(Duration::from_secs(1)).await;
+        };
+        let (mut client, _) = member(&node, receive_maximum(9)).await;
+        set_rules("").await;
+        assert_eq!(commands(&node).await, [LEAVE]);
+        client.subscribe(GROUP, Q1, 0x87).await;
+        client.subscribe("$share/undeclared/#", Q1, 1).await;
+        for rule in ["topic read $share/g/#", "topic read $share/#"] {
+            set_rules(rule).await;
+            assert_eq!(commands(&node).await, [join(9)], "{rule}");
+            set_rules("topic read $share/other/#").await;
+            assert_eq!(commands(&node).await, [LEAVE], "{rule}");
+        }
     });
 }

@@ -44,28 +44,29 @@ fn a_lease_is_sent_with_the_options_of_its_subscription() {
         };
         node.command(0, retained(1));
         assert_eq!(client.receive().await[0], 0x32);
-        let options = SubscriptionOptions { retain_as_published: true, identifier: Some(8), ..Default::default() };
-        client.subscribe_with(GROUP, options, 0).await;
+        let options =
+            SubscriptionOptions { qos: Q1, retain_as_published: true, identifier: Some(8), ..Default::default() };
+        client.subscribe_with(GROUP, options, 1).await;
         node.command(0, retained(2));
         let received = client.receive().await;
         let Ok(Some((Packet::Publish(publish), _))) = decode(&received, Version::V5, 1000) else { panic!() };
-        assert_eq!((publish.qos, publish.retain), (Q0, true));
+        assert_eq!((publish.qos, publish.retain), (Q1, true));
         assert_eq!(publish.properties.int(PropertyId::SubscriptionIdentifier), Some(8));
         assert_eq!(publish.properties.int(PropertyId::TopicAlias), Some(1));
         assert!(publish.properties.int(PropertyId::MessageExpiryInterval).is_some_and(|seconds| seconds <= 100));
-        assert_eq!(commands(&node).await, [settle(2, Verdict::Done)]);
     });
 }
 
 #[test]
-fn an_expired_message_is_denied_and_one_that_nobody_may_get_is_done() {
+fn an_expired_message_is_denied_and_one_that_nobody_may_get_is_rejected() {
     run_test(async {
         let node = node_with_queue().await;
         let (mut client, membership) = member(&node, receive_maximum(9)).await;
         node.command(0, lease_with(membership, 0, 1, |fields| fields.expires_at_ms = Some(0)));
         assert_eq!(commands(&node).await, [settle(1, Verdict::Denied)]);
         node.command(0, lease_with(membership, 0, 2, |fields| fields.topic = "a/\u{1}".into()));
-        assert_eq!(commands(&node).await, [settle(2, Verdict::Done)]);
+        sleep(Duration::from_millis(1_300)).await;
+        assert_eq!(commands(&node).await, [settle(2, Verdict::Rejected)]);
         client.expect_nothing().await;
     });
 }
@@ -74,7 +75,7 @@ fn an_expired_message_is_denied_and_one_that_nobody_may_get_is_done() {
 fn a_message_that_this_member_cannot_get_returns_after_a_second() {
     run_test(async {
         let node = node_with_queue().await;
-        let acl = Some(Arc::new(Acl::parse("topic read #\n").unwrap()));
+        let acl = Some(Arc::new(Acl::parse("topic read #\ntopic read $share/#\n").unwrap()));
         node.policy.send_replace(Arc::new(Policy { acl, ..Policy::default() }));
         node.counters(0).await;
         let (mut client, membership) =

@@ -157,27 +157,19 @@ fn leases_wait_for_a_full_socket_and_none_is_dropped() {
         let node = node_with_queue().await;
         let mut client = node.open_with_capacity(0, 4096).await;
         client.connect(Version::V3_1_1, "member").await;
-        client.subscribe(GROUP, Q0, 0).await;
+        client.subscribe(GROUP, Q1, 1).await;
         let membership = joined(&node).await;
         let payload = |number| format!("{number:10000}");
         let large = |number| lease_with(membership, 0, number, |fields| fields.payload = payload(number).into());
         node.commands(0, (0..300).map(large).collect());
-        let count_done = async || {
-            let counts = commands(&node).await.into_iter().map(|command| match command {
-                MemberCommand::Settle(verdicts) => {
-                    verdicts.iter().filter(|(_, verdict)| *verdict == Verdict::Done).count()
-                }
-                other => panic!("{other:?}"),
-            });
-            counts.sum::<usize>()
-        };
         tokio::time::sleep(Duration::from_secs(2)).await;
-        let written = count_done().await;
+        let written = node.counters(0).await.messages_sent;
         assert!((1..20).contains(&written), "{written}");
         for number in 0..300 {
-            client.expect_payload(&payload(number)).await;
+            let (packet_id, received) = client.expect_publish().await;
+            assert_eq!(received, payload(number));
+            client.send(puback(packet_id)).await;
         }
-        assert_eq!(written + count_done().await, 300);
         let counters = node.counters(0).await;
         assert_eq!((counters.dropped_slow_client, counters.disconnected_slow_client), (0, 0));
     });
