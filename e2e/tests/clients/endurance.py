@@ -148,7 +148,7 @@ async def test(cluster, tasks):
     url = f"http://127.0.0.1:{server.sockets[0].getsockname()[1]}"
     (cluster.folder / "storage-size").write_text(str(STORE_BYTES))
     acl = cluster.folder / "acl"
-    acl.write_text("user service\ntopic readwrite #\ntopic write $bridges/#\n")
+    acl.write_text("pattern read $share/#\nuser service\ntopic readwrite #\ntopic write $bridges/#\n")
     for node in cluster.nodes:
         node.environment["MQTT_BROKER_WORKERS"] = "1"
         node.config.write_text(node.config.read_text() + SETTINGS.format(url=url, acl=acl))

@@ -32,6 +32,9 @@ pub(super) const ACLS_KEY: &str = "acls";
 /// Free access for anonymous clients. A filter that begins with a wildcard covers no topic that begins with `$`.
 const ANONYMOUS_RULES: &str = "topic readwrite #\ntopic read $SYS/#\n";
 
+/// Lets those who may use every topic also work for every message queue.
+const EVERY_GROUP: &str = "topic read $share/#\n";
+
 /// Stands between a hash and `UNTIL:HASH` of the previous password.
 pub(crate) const PREVIOUS_SEPARATOR: &str = ":previous:";
 
@@ -110,9 +113,9 @@ fn first_user(input: &UsersInput<'_>) -> (String, String) {
     // The same in each reconcile, so that the file is.
     let salt = Salt::from_digest(digest(&SHA256, format!("{}/{user}", broker.uid).as_bytes()).as_ref());
     let hash = input.password.map(|password| Password::generated(password.as_bytes()).hash(salt));
-    let everybody = if has_anonymous_rules(input) { ANONYMOUS_RULES } else { "" };
+    let everybody = if has_anonymous_rules(input) { [ANONYMOUS_RULES, EVERY_GROUP].concat() } else { String::new() };
     let acls = format!(
-        "{everybody}user {user}\ntopic readwrite #\ntopic read $SYS/#\ntopic write $SYS/broker/connection/+/state\n"
+        "{everybody}user {user}\ntopic readwrite #\ntopic read $SYS/#\ntopic write $SYS/broker/connection/+/state\n{EVERY_GROUP}"
     );
     (acls, hash.map(|hash| format!("{user}:{hash}\n")).unwrap_or_default())
 }
