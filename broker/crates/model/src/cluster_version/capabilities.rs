@@ -54,6 +54,8 @@ capabilities! {
     has_set_aside_messages: V9..;
     /// A queued message expires on time unless a connection has reported it as sent, and the log says why one was not delivered.
     has_exact_expiry: V9..;
+    /// A group of a message queue that names no dead-letter queue has a default one, unless it declares `discard_rejected`.
+    has_default_dead_letters: V9..;
 }
 
 impl ClusterVersion {

@@ -21,7 +21,7 @@ pub(crate) enum Cause {
     Unsendable,
     /// The client of a session has got it by a subscription at QoS 0, without an acknowledgement.
     SentAtMostOnce,
-    /// A reader of a group without a dead-letter queue has refused it.
+    /// A reader has refused it, and its group declares `discard_rejected`. Before cluster version 9, any group without a dead-letter queue.
     Rejected,
     /// It goes to the dead-letter queue of its group: it was refused, has failed too often, or an administrator has rejected it.
     DeadLettered,
