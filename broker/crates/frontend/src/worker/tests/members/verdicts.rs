@@ -58,16 +58,15 @@ fn a_lease_is_sent_with_the_options_of_its_subscription() {
 }
 
 #[test]
-fn an_expired_message_is_denied_and_one_that_nobody_may_get_is_rejected() {
+fn an_expired_message_is_denied_and_one_with_a_control_character_is_delivered() {
     run_test(async {
         let node = node_with_queue().await;
         let (mut client, membership) = member(&node, receive_maximum(9)).await;
         node.command(0, lease_with(membership, 0, 1, |fields| fields.expires_at_ms = Some(0)));
         assert_eq!(commands(&node).await, [settle(1, Verdict::Denied)]);
         node.command(0, lease_with(membership, 0, 2, |fields| fields.topic = "a/\u{1}".into()));
-        sleep(Duration::from_millis(1_300)).await;
-        assert_eq!(commands(&node).await, [settle(2, Verdict::Rejected)]);
-        client.expect_nothing().await;
+        expect_lease(&mut client, 2).await;
+        assert_eq!(commands(&node).await, []);
     });
 }
 
