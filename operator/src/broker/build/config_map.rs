@@ -71,8 +71,9 @@ pub(super) fn build(input: &BuildInput<'_>) -> ConfigMap {
     let nodes = nodes.map(|names| (NODES_FILE.to_owned(), names));
     let size = store_bytes(input).map(|bytes| (SIZE_FILE.to_owned(), format!("{bytes}\n")));
     let spec = &input.broker.spec;
-    let awaited = spec.replicas.min(spec.replication.factor.unwrap_or(3));
-    let awaited = (awaited > 0).then(|| (CLUSTER_SIZE_FILE.to_owned(), format!("{awaited}\n")));
+    let factor = spec.replication.factor.unwrap_or(3);
+    let awaited = if spec.replicas == 0 { factor } else { factor.min(spec.replicas) };
+    let awaited = [(CLUSTER_SIZE_FILE.to_owned(), format!("{awaited}\n"))];
     let files = config_files::all(file, input.plan, input.observed).into_iter();
     ConfigMap {
         metadata: metadata(input.broker, input.broker.names.config_map()),
