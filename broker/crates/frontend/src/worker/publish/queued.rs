@@ -16,7 +16,7 @@ use crate::limits::{BURST_BYTES, BURST_SHARED_BYTES_MIN};
 use crate::session::{Session, Source};
 use crate::worker::control_characters::{clean_properties, clean_topic};
 use crate::worker::flow::congestion::backlog_bounds;
-use crate::worker::{Connections, Core, Counters};
+use crate::worker::{Connections, Core};
 
 impl Core {
     /// Sends messages from a persistent session's queue to its client.
@@ -89,8 +89,7 @@ impl Core {
                 continue;
             }
             let (mut handles, mut payload) = ((None, None, None), None);
-            let Some(mut content) = content_of_queued(delivery, &message, now_ms, &self.policy, counters, &mut handles)
-            else {
+            let Some(mut content) = content_of_queued(delivery, &message, now_ms, &self.policy, &mut handles) else {
                 session.give_up(packet_id, Skip::Expired);
                 continue;
             };
@@ -173,7 +172,6 @@ fn content_of_queued<'m>(
     message: &MessageView<'m>,
     now_ms: u64,
     policy: &Policy,
-    counters: &mut Counters,
     handles: &'m mut (Option<Bytes>, Option<Bytes>, Option<String>),
 ) -> Option<Content<'m>> {
     let expiry_seconds = message.expires_at_ms.map(|at_ms| seconds_left(at_ms, now_ms));
