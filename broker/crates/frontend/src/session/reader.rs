@@ -43,6 +43,8 @@ pub(crate) struct ReaderSource {
     pub filters: Vec<Arc<str>>,
     /// Whether the group has a dead-letter queue.
     pub has_dead_letters: bool,
+    /// Whether it has declared that rejected messages are discarded.
+    pub discards: bool,
 }
 
 /// The pages that were sent and are not committed.

@@ -7,8 +7,8 @@ use mqtt_model::protocol::{
     PacketType, Properties, PropertiesBuilder, PropertyId, ReasonCode, SubAck, Subscribe, Version,
 };
 use mqtt_pages::{
-    BRIDGE_ID_PREFIX, CHECK_PROPERTY, DEAD_LETTERS_PROPERTY, FILTER_PROPERTY, HISTORIES_MAX, PARTITIONS_PROPERTY,
-    PEEK_PROPERTY, Partition, Resume, STRICT_PROPERTY, TOPIC_PREFIX,
+    BRIDGE_ID_PREFIX, CHECK_PROPERTY, DEAD_LETTERS_PROPERTY, DISCARDS_PROPERTY, FILTER_PROPERTY, HISTORIES_MAX,
+    PARTITIONS_PROPERTY, PEEK_PROPERTY, Partition, Resume, STRICT_PROPERTY, TOPIC_PREFIX,
 };
 use mqtt_runtime::memory::Pressure;
 use mqtt_shard::Outcome;
@@ -145,6 +145,7 @@ impl Core {
                 *pages = Some(Pages::beginning_at(offset));
                 let properties = PropertiesBuilder::new().user(PARTITIONS_PROPERTY, &source.partitions.to_string());
                 let properties = properties.user(DEAD_LETTERS_PROPERTY, &source.has_dead_letters.to_string());
+                let properties = if source.discards { properties.user(DISCARDS_PROPERTY, "true") } else { properties };
                 let properties = if terms.is_strict { properties.user(STRICT_PROPERTY, "true") } else { properties };
                 let properties = source.filters.iter().fold(properties, |all, one| all.user(FILTER_PROPERTY, one));
                 let packet_id = *packet_id;
@@ -273,6 +274,6 @@ fn find(catalog: &Catalog, shards: u16, topic: &str, membership: Membership) -> 
     }
     let (partition, group) = (PartitionId { queue: queue.id, index }, Arc::from(group));
     let (reader, filters) = (pages::Reader { partition, group, membership }, catalog.delivered_filters(declaration));
-    let has_dead_letters = declared.dead_letter_queue.is_some();
-    Ok(ReaderSource { shard: queue.shard(index, shards), reader, partitions, filters, has_dead_letters })
+    let (has_dead_letters, discards) = (declared.dead_letter_queue.is_some(), declared.discard_rejected);
+    Ok(ReaderSource { shard: queue.shard(index, shards), reader, partitions, filters, has_dead_letters, discards })
 }
