@@ -78,6 +78,8 @@ pub(crate) const JSON_DEPTH_MAX: usize = 32;
 
 /// Connections to a database, and so batches that are written at the same time.
 pub(crate) const DATABASE_CONNECTIONS_MAX: usize = 4;
+/// How far the timeout for a connection to a database grows on a slow link.
+pub(crate) const DATABASE_CONNECT_TIMEOUT_MAX: Duration = Duration::from_secs(60);
 /// How long the bridge keeps to the connections that it has, after the database has refused a further one.
 pub(crate) const DATABASE_GROWTH_PAUSE: Duration = Duration::from_secs(60);
 /// A connection is closed after a statement with so many bytes, since the driver keeps buffers of that size.

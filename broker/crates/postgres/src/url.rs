@@ -58,7 +58,7 @@ pub struct Url {
     pub(crate) encryption: Encryption,
     pub(crate) tls: TlsSettings,
     /// For each address of each host.
-    pub(crate) connect_timeout: Duration,
+    pub connect_timeout: Duration,
     pub(crate) balances_load: bool,
 }
 

@@ -3,6 +3,7 @@
 use std::cell::{Cell, RefCell};
 use std::path::PathBuf;
 use std::rc::Rc;
+use std::time::Duration;
 
 use anyhow::{Result, anyhow, ensure};
 use mqtt_postgres::{Connector, Keys, Url};
@@ -11,7 +12,7 @@ use tokio::time::{Instant, timeout};
 
 use super::connection::Connection;
 use crate::config::Credential;
-use crate::limits::{BACKOFF, DATABASE_CONNECTIONS_MAX, DATABASE_GROWTH_PAUSE};
+use crate::limits::{BACKOFF, DATABASE_CONNECT_TIMEOUT_MAX, DATABASE_CONNECTIONS_MAX, DATABASE_GROWTH_PAUSE};
 use crate::target::Failure;
 
 const KEYS: Keys = Keys { url: "to.postgres.url", ca_file: "to.postgres.caFile", schema: "to.postgres.table" };
@@ -35,6 +36,8 @@ pub(super) struct Pool {
     /// When the database has last refused a connection while it served another.
     refused_at: Cell<Option<Instant>>,
     is_link_slow: Rc<Cell<bool>>,
+    /// How long the last failed attempt to connect has taken, or a faster one since. The next may take twice as long, if the URL allows less.
+    connecting_took: Cell<Duration>,
 }
 
 /// Counts a connection as lent, also until the future that uses it is dropped.
@@ -60,9 +63,9 @@ impl Login {
 
 impl Pool {
     pub(super) fn new(login: Login) -> Pool {
-        let (idle, lent, returned, connector, refused_at, is_link_slow) = Default::default();
+        let (idle, lent, returned, connector, refused_at, is_link_slow, connecting_took) = Default::default();
         let seats = Semaphore::new(DATABASE_CONNECTIONS_MAX);
-        Pool { login, seats, idle, lent, returned, connector, refused_at, is_link_slow }
+        Pool { login, seats, idle, lent, returned, connector, refused_at, is_link_slow, connecting_took }
     }
 
     /// `HOST/DATABASE` and a space; empty while the URL cannot be read.
@@ -114,11 +117,16 @@ impl Pool {
     }
 
     async fn connect(&self, connector: &mut Option<Connector>) -> Result<Connection, Failure> {
-        let url = self.login.url().map_err(|error| Failure::Unavailable(format!("{error:#}")))?;
+        let mut url = self.login.url().map_err(|error| Failure::Unavailable(format!("{error:#}")))?;
+        let begun_at = Instant::now();
+        url.connect_timeout = url.connect_timeout.max(DATABASE_CONNECT_TIMEOUT_MAX.min(2 * self.connecting_took.get()));
         connector.take_if(|connector| *connector.url() != url);
         let connector = connector.get_or_insert_with(|| Connector::new(url, fastrand::u16(..).into()));
         let examine = async |login| Connection::examine(login, self.is_link_slow.clone()).await;
-        connector.connect(examine).await.map_err(|error| Failure::Unavailable(error.to_string()))
+        let connected = connector.connect(examine).await;
+        let took = begun_at.elapsed();
+        self.connecting_took.update(|before| if connected.is_ok() { before.min(took) } else { took });
+        connected.map_err(|error| Failure::Unavailable(error.to_string()))
     }
 }
 
