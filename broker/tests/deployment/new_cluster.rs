@@ -6,7 +6,8 @@ use mqtt_test_support::cluster::Plan;
 #[test]
 #[ignore = "e2e/test processes"]
 fn k1_a_new_cluster_waits_for_its_factor_unless_the_file_of_its_size_names_fewer_nodes() {
-    let config = Plan::new(1).config(0, 1) + "data_dir: FOLDER/data\nreplication: { shards: 2, factor: 3 }";
+    let plan = Plan::new(1);
+    let config = plan.config(0, 1) + "data_dir: FOLDER/data\nreplication: { shards: 2, factor: 3 }";
     let broker = Broker::spawn(tempfile::tempdir().unwrap(), &config);
     for (words, size) in [("has 1 of 3 nodes", "2\n"), ("has 1 of 2 nodes", "1\n")] {
         broker.until(words, || broker.ask("GET /readyz").contains(words));
