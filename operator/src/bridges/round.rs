@@ -26,7 +26,7 @@ use crate::{
 };
 
 /// The first cluster version in which every group has dead letters.
-const DEFAULT_DEAD_LETTERS_VERSION: i64 = 9;
+const DEFAULT_DEAD_LETTERS_VERSION: u32 = 9;
 
 /// A round with brokers that have answered.
 pub(super) struct Round<'a> {
@@ -114,9 +114,8 @@ impl Round<'_> {
         let is_kept = |dead: &MqttQueue| {
             dead.metadata.deletion_timestamp.is_none() && dead.labels().get(BRIDGE_LABEL) == Some(&names.resource)
         };
-        let version = self.broker.status.as_ref().and_then(|status| status.cluster_version);
-        let has_own =
-            dead.as_ref().is_some_and(is_kept) || version.is_some_and(|version| version < DEFAULT_DEAD_LETTERS_VERSION);
+        let is_old = self.observed.known_cluster().is_ok_and(|one| one.cluster_version < DEFAULT_DEAD_LETTERS_VERSION);
+        let has_own = is_old || dead.as_ref().is_some_and(is_kept);
         if has_own {
             let dead = children.get(for_dead, dead).await?;
             children.put(for_dead, dead, build::dead_letter_queue(&bridge.spec)).await?;

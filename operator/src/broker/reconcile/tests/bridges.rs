@@ -54,7 +54,7 @@ fn path(object: &str) -> String {
 impl Stage {
     /// Brokers that have bridges, and a Secret `db` in both of their namespaces.
     pub(super) async fn for_bridges() -> Self {
-        let mut stage = Self::with_catalog().await;
+        let stage = Self::with_catalog().await;
         stage.set_cluster_version(9);
         // They don't say which users they have read, so they know all.
         *stage.reload.lock().unwrap() = json!({"failed": []});
@@ -64,11 +64,10 @@ impl Stage {
         stage
     }
 
-    fn set_cluster_version(&mut self, version: i64) {
+    fn set_cluster_version(&self, version: i64) {
         for key in ["cluster_version", "cluster_version_max"] {
             self.cluster.lock().unwrap()[key] = json!(version);
         }
-        std::sync::Arc::make_mut(&mut self.broker).status.get_or_insert_default().cluster_version = Some(version);
     }
 
     /// The same with the bridge `ns/readings`, which runs.
