@@ -74,6 +74,7 @@ from-mqtt-full:
     passwordFile: /etc/mqtt-bridge/broker-password
     url: mqtt://mqtt.ns.svc.local:1883
     user: bridge-plant
+  discardUnstorable: true
   from:
     mqtt:
       addPrefix: old/
@@ -160,8 +161,6 @@ http-line-protocol:
       measurement: '''readings'''
       tags:
         device: levels[1]
-      textFields:
-      - serial
       time: json.ts
       typeSuffixes: false
       url: http://influx:8086/api/v2/write?bucket=plant
@@ -211,6 +210,8 @@ http-single:
       path: levels[1]
       query:
         topic: topic
+      successStatuses:
+      - 303
       timeoutSeconds: 3600
       url: https://api/devices
       user: plant
@@ -230,7 +231,6 @@ postgres-full:
   metrics:
     listen: 0.0.0.0:9090
   name: plant_site-7
-  onEqualRefusals: reject
   onMissingPosition: replay
   onUnknownError: wait
   to:
@@ -241,7 +241,6 @@ postgres-full:
         temp: json.temp
       conflictKey:
       - caSecret
-      keepOmitted: true
       latestBy: temp
       onConflict: update
       passwordFile: /etc/mqtt-bridge/postgres-password
