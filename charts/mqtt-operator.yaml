@@ -1366,6 +1366,12 @@ spec:
                 required:
                 - name
                 type: object
+              discardUnstorable:
+                description: |-
+                  Whether an inbound message is confirmed and lost if the broker stores neither it nor its dead letter. Defaults to false: it
+                  waits at its source.
+                nullable: true
+                type: boolean
               each:
                 description: 'A CEL expression that gives a list, such as `json.readings`. Each element becomes a row, a record or a line, and is the variable `item`. Unset: each message becomes one.'
                 maxLength: 4096
@@ -1376,8 +1382,8 @@ spec:
                 properties:
                   filters:
                     description: |-
-                      Up to 16 topic filters. The operator makes an `MqttQueue` for them that is called like the bridge, and one for its dead letters,
-                      `NAME-dead`.
+                      Up to 16 topic filters. The operator makes an `MqttQueue` for them that is called like the bridge. Its dead letters are in the queue
+                      `NAME:dead`.
                     items:
                       maxLength: 512
                       minLength: 1
@@ -1728,12 +1734,7 @@ spec:
                 nullable: true
                 type: boolean
               onEqualRefusals:
-                description: |-
-                  What becomes of many messages that are refused alike, if the group has no dead-letter queue or the table no partition for them.
-                  With `wait`, they wait for a repair. `reject` rejects each of them. Defaults to `wait`.
-                enum:
-                - wait
-                - reject
+                description: 'Removed, and without an effect: delete it.'
                 nullable: true
                 type: string
               onMissingPosition:
@@ -2067,7 +2068,7 @@ spec:
                         type: object
                       elementTag:
                         description: |-
-                          For `lineProtocol`: the tag that has the index of an element of `each` which would replace an earlier one of its message. With an
+                          For `lineProtocol`: the tag that has the index of an element of `each` with the tags and the time of an earlier one. With an
                           empty name, elements can replace each other. Defaults to `element`.
                         maxLength: 256
                         nullable: true
@@ -2175,6 +2176,15 @@ spec:
                         description: 'For `single`: a CEL expression for each parameter of the query, by its name.'
                         maxProperties: 200
                         type: object
+                      successStatuses:
+                        description: The statuses beside 200 to 299 with which the server says that it has stored a request, such as 303.
+                        items:
+                          format: int32
+                          maximum: 599.0
+                          minimum: 300.0
+                          type: integer
+                        maxItems: 16
+                        type: array
                       tags:
                         additionalProperties:
                           maxLength: 4096
@@ -2184,7 +2194,7 @@ spec:
                         maxProperties: 200
                         type: object
                       textFields:
-                        description: 'For `lineProtocol`: the fields that take every value as a text, such as serial numbers.'
+                        description: Removed, since a text always stays a text. When the brokers run release 0.8, write `string(…)` in `fields` instead.
                         items:
                           maxLength: 256
                           minLength: 1
@@ -2259,8 +2269,8 @@ spec:
                       rule: '!(has(self.format) && self.format == ''lineProtocol'') || !has(self.body)'
                     - message: 'measurement, tags, fields and time are for the format lineProtocol: set format, or remove them'
                       rule: (has(self.format) && self.format == 'lineProtocol') || !(has(self.measurement) || has(self.tags) || has(self.fields) || has(self.time))
-                    - message: 'elementTag, typeSuffixes and textFields are for the format lineProtocol: set format, or remove them'
-                      rule: (has(self.format) && self.format == 'lineProtocol') || !(has(self.elementTag) || has(self.typeSuffixes) || has(self.textFields))
+                    - message: 'elementTag and typeSuffixes are for the format lineProtocol: set format, or remove them'
+                      rule: (has(self.format) && self.format == 'lineProtocol') || !(has(self.elementTag) || has(self.typeSuffixes))
                     - message: 'elementTag can''t be time: choose another name'
                       rule: '!has(self.elementTag) || self.elementTag != ''time'''
                   kafka:
@@ -2654,7 +2664,7 @@ spec:
                         maxItems: 32
                         type: array
                       keepOmitted:
-                        description: 'With `update`: a column keeps its stored value if a message omits its field. A `null` in the payload still clears it. Defaults to `false`.'
+                        description: Removed, since an update always keeps a column that a message omits. Delete it when the brokers run release 0.8.
                         nullable: true
                         type: boolean
                       latestBy:
@@ -2735,8 +2745,6 @@ spec:
                       rule: '!has(self.url) || !self.url.matches(''[?&]ssl(cert=|key=|rootcert=[^&]*[./%])'')'
                     - message: 'to.postgres.conflictKey and latestBy need onConflict: update'
                       rule: '!has(self.conflictKey) && !has(self.latestBy) || has(self.onConflict) && self.onConflict == ''update'''
-                    - message: 'to.postgres.keepOmitted needs onConflict: update'
-                      rule: '!has(self.keepOmitted) || !self.keepOmitted || has(self.onConflict) && self.onConflict == ''update'''
                 type: object
                 x-kubernetes-validations:
                 - message: to needs exactly one of postgres, mqtt, http and kafka
@@ -2766,8 +2774,8 @@ spec:
               rule: '!has(self.onMissingPosition) || has(self.to) && (has(self.to.postgres) || has(self.to.kafka))'
             - message: 'onUnknownError is about the target: remove it from a bridge with from.mqtt or from.kafka'
               rule: '!has(self.onUnknownError) || has(self.to)'
-            - message: 'onEqualRefusals is about the target: remove it from a bridge with from.mqtt or from.kafka'
-              rule: '!has(self.onEqualRefusals) || has(self.to)'
+            - message: 'discardUnstorable is about inbound messages: remove it'
+              rule: '!has(self.discardUnstorable) || !has(self.to) || has(self.to.mqtt) && has(self.to.mqtt.inbound)'
           status:
             default:
               observedGeneration: -1
@@ -3090,7 +3098,7 @@ spec:
                               - Subscribe
                               type: string
                             topic:
-                              description: Topic filter, such as `home/+/light`.
+                              description: Topic filter, such as `home/+/light`. An `MqttUser` that works for a message queue needs `$share/GROUP/FILTER`.
                               maxLength: 1024
                               minLength: 1
                               type: string
@@ -4528,8 +4536,8 @@ spec:
                     type: boolean
                   suspensionSeconds:
                     description: |-
-                      For how long a stored subscription that has lost its right keeps its messages, so that a revert loses nothing. With 0, it ends at
-                      once. Defaults to 86400.
+                      For how long a stored subscription goes on collecting the topics that it has lost, so that a revert loses nothing. What it has
+                      collected stays. Defaults to 86400.
                     format: int32
                     maximum: 31536000.0
                     minimum: 0.0
@@ -7217,7 +7225,7 @@ spec:
               deletionPolicy:
                 default: WhenEmpty
                 description: |-
-                  What deleting this resource does. `WhenEmpty` waits until the queue holds no messages, not even for replay. `Discard` deletes it
+                  What deleting this resource does. `WhenEmpty` waits until the queue holds no messages, not even for replay or as default dead letters. `Discard` deletes it
                   with its messages, and also allows removing a group that has a backlog. `Retain` leaves the queue in the broker, where it goes on
                   storing. If the namespace is deleted, the resource goes at once, and a queue that remains stores nothing new.
                 enum:
@@ -7251,18 +7259,23 @@ spec:
                       minimum: 1.0
                       type: integer
                     deadLetterQueue:
-                      description: Name of an `MqttQueue` with `deadLetters`, in the same namespace and of the same broker.
+                      description: |-
+                        Name of an `MqttQueue` with `deadLetters`, in the same namespace and of the same broker. Unset: the brokers keep the dead letters
+                        in a queue of their own, `QUEUE:dead`.
                       maxLength: 253
                       minLength: 1
                       nullable: true
                       type: string
                     deliveriesMax:
                       default: 5
-                      description: After so many failed deliveries a message moves to the dead-letter queue, if there is one.
+                      description: After so many failed deliveries a message moves to the dead-letter queue.
                       format: int32
                       maximum: 1000.0
                       minimum: 1.0
                       type: integer
+                    discardRejected:
+                      description: 'Keep no dead letters: rejected messages are discarded, and failed ones are retried forever.'
+                      type: boolean
                     metadata:
                       description: MQTT 5.0 members get the id, time, publisher and attempt of each message as user properties.
                       type: boolean
@@ -7354,6 +7367,8 @@ spec:
               rule: '!self.deadLetters || !has(self.filters) || size(self.filters) == 0'
             - message: 'groups: a queue with deadLetters can''t have a deadLetterQueue itself, remove it'
               rule: '!self.deadLetters || !has(self.groups) || self.groups.all(one, !has(one.deadLetterQueue))'
+            - message: 'groups: a group with discardRejected has no deadLetterQueue, remove one of them'
+              rule: '!has(self.groups) || self.groups.all(one, !has(one.deadLetterQueue) || !has(one.discardRejected) || !one.discardRejected)'
             - message: 'messagesMax is below partitions: raise it, each partition gets an equal share'
               rule: '!has(self.messagesMax) || self.messagesMax >= self.partitions'
           status:
@@ -7538,7 +7553,7 @@ spec:
                       - Subscribe
                       type: string
                     topic:
-                      description: Topic filter, such as `home/+/light`.
+                      description: Topic filter, such as `home/+/light`. An `MqttUser` that works for a message queue needs `$share/GROUP/FILTER`.
                       maxLength: 1024
                       minLength: 1
                       type: string

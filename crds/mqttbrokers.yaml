@@ -199,7 +199,7 @@ spec:
                               - Subscribe
                               type: string
                             topic:
-                              description: Topic filter, such as `home/+/light`.
+                              description: Topic filter, such as `home/+/light`. An `MqttUser` that works for a message queue needs `$share/GROUP/FILTER`.
                               maxLength: 1024
                               minLength: 1
                               type: string
@@ -1637,8 +1637,8 @@ spec:
                     type: boolean
                   suspensionSeconds:
                     description: |-
-                      For how long a stored subscription that has lost its right keeps its messages, so that a revert loses nothing. With 0, it ends at
-                      once. Defaults to 86400.
+                      For how long a stored subscription goes on collecting the topics that it has lost, so that a revert loses nothing. What it has
+                      collected stays. Defaults to 86400.
                     format: int32
                     maximum: 31536000.0
                     minimum: 0.0

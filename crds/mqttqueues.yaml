@@ -81,7 +81,7 @@ spec:
               deletionPolicy:
                 default: WhenEmpty
                 description: |-
-                  What deleting this resource does. `WhenEmpty` waits until the queue holds no messages, not even for replay. `Discard` deletes it
+                  What deleting this resource does. `WhenEmpty` waits until the queue holds no messages, not even for replay or as default dead letters. `Discard` deletes it
                   with its messages, and also allows removing a group that has a backlog. `Retain` leaves the queue in the broker, where it goes on
                   storing. If the namespace is deleted, the resource goes at once, and a queue that remains stores nothing new.
                 enum:
@@ -115,18 +115,23 @@ spec:
                       minimum: 1.0
                       type: integer
                     deadLetterQueue:
-                      description: Name of an `MqttQueue` with `deadLetters`, in the same namespace and of the same broker.
+                      description: |-
+                        Name of an `MqttQueue` with `deadLetters`, in the same namespace and of the same broker. Unset: the brokers keep the dead letters
+                        in a queue of their own, `QUEUE:dead`.
                       maxLength: 253
                       minLength: 1
                       nullable: true
                       type: string
                     deliveriesMax:
                       default: 5
-                      description: After so many failed deliveries a message moves to the dead-letter queue, if there is one.
+                      description: After so many failed deliveries a message moves to the dead-letter queue.
                       format: int32
                       maximum: 1000.0
                       minimum: 1.0
                       type: integer
+                    discardRejected:
+                      description: 'Keep no dead letters: rejected messages are discarded, and failed ones are retried forever.'
+                      type: boolean
                     metadata:
                       description: MQTT 5.0 members get the id, time, publisher and attempt of each message as user properties.
                       type: boolean
@@ -218,6 +223,8 @@ spec:
               rule: '!self.deadLetters || !has(self.filters) || size(self.filters) == 0'
             - message: 'groups: a queue with deadLetters can''t have a deadLetterQueue itself, remove it'
               rule: '!self.deadLetters || !has(self.groups) || self.groups.all(one, !has(one.deadLetterQueue))'
+            - message: 'groups: a group with discardRejected has no deadLetterQueue, remove one of them'
+              rule: '!has(self.groups) || self.groups.all(one, !has(one.deadLetterQueue) || !has(one.discardRejected) || !one.discardRejected)'
             - message: 'messagesMax is below partitions: raise it, each partition gets an equal share'
               rule: '!has(self.messagesMax) || self.messagesMax >= self.partitions'
           status:

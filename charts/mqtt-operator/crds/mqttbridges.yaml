@@ -152,6 +152,12 @@ spec:
                 required:
                 - name
                 type: object
+              discardUnstorable:
+                description: |-
+                  Whether an inbound message is confirmed and lost if the broker stores neither it nor its dead letter. Defaults to false: it
+                  waits at its source.
+                nullable: true
+                type: boolean
               each:
                 description: 'A CEL expression that gives a list, such as `json.readings`. Each element becomes a row, a record or a line, and is the variable `item`. Unset: each message becomes one.'
                 maxLength: 4096
@@ -162,8 +168,8 @@ spec:
                 properties:
                   filters:
                     description: |-
-                      Up to 16 topic filters. The operator makes an `MqttQueue` for them that is called like the bridge, and one for its dead letters,
-                      `NAME-dead`.
+                      Up to 16 topic filters. The operator makes an `MqttQueue` for them that is called like the bridge. Its dead letters are in the queue
+                      `NAME:dead`.
                     items:
                       maxLength: 512
                       minLength: 1
@@ -514,12 +520,7 @@ spec:
                 nullable: true
                 type: boolean
               onEqualRefusals:
-                description: |-
-                  What becomes of many messages that are refused alike, if the group has no dead-letter queue or the table no partition for them.
-                  With `wait`, they wait for a repair. `reject` rejects each of them. Defaults to `wait`.
-                enum:
-                - wait
-                - reject
+                description: 'Removed, and without an effect: delete it.'
                 nullable: true
                 type: string
               onMissingPosition:
@@ -853,7 +854,7 @@ spec:
                         type: object
                       elementTag:
                         description: |-
-                          For `lineProtocol`: the tag that has the index of an element of `each` which would replace an earlier one of its message. With an
+                          For `lineProtocol`: the tag that has the index of an element of `each` with the tags and the time of an earlier one. With an
                           empty name, elements can replace each other. Defaults to `element`.
                         maxLength: 256
                         nullable: true
@@ -961,6 +962,15 @@ spec:
                         description: 'For `single`: a CEL expression for each parameter of the query, by its name.'
                         maxProperties: 200
                         type: object
+                      successStatuses:
+                        description: The statuses beside 200 to 299 with which the server says that it has stored a request, such as 303.
+                        items:
+                          format: int32
+                          maximum: 599.0
+                          minimum: 300.0
+                          type: integer
+                        maxItems: 16
+                        type: array
                       tags:
                         additionalProperties:
                           maxLength: 4096
@@ -970,7 +980,7 @@ spec:
                         maxProperties: 200
                         type: object
                       textFields:
-                        description: 'For `lineProtocol`: the fields that take every value as a text, such as serial numbers.'
+                        description: Removed, since a text always stays a text. When the brokers run release 0.8, write `string(…)` in `fields` instead.
                         items:
                           maxLength: 256
                           minLength: 1
@@ -1045,8 +1055,8 @@ spec:
                       rule: '!(has(self.format) && self.format == ''lineProtocol'') || !has(self.body)'
                     - message: 'measurement, tags, fields and time are for the format lineProtocol: set format, or remove them'
                       rule: (has(self.format) && self.format == 'lineProtocol') || !(has(self.measurement) || has(self.tags) || has(self.fields) || has(self.time))
-                    - message: 'elementTag, typeSuffixes and textFields are for the format lineProtocol: set format, or remove them'
-                      rule: (has(self.format) && self.format == 'lineProtocol') || !(has(self.elementTag) || has(self.typeSuffixes) || has(self.textFields))
+                    - message: 'elementTag and typeSuffixes are for the format lineProtocol: set format, or remove them'
+                      rule: (has(self.format) && self.format == 'lineProtocol') || !(has(self.elementTag) || has(self.typeSuffixes))
                     - message: 'elementTag can''t be time: choose another name'
                       rule: '!has(self.elementTag) || self.elementTag != ''time'''
                   kafka:
@@ -1440,7 +1450,7 @@ spec:
                         maxItems: 32
                         type: array
                       keepOmitted:
-                        description: 'With `update`: a column keeps its stored value if a message omits its field. A `null` in the payload still clears it. Defaults to `false`.'
+                        description: Removed, since an update always keeps a column that a message omits. Delete it when the brokers run release 0.8.
                         nullable: true
                         type: boolean
                       latestBy:
@@ -1521,8 +1531,6 @@ spec:
                       rule: '!has(self.url) || !self.url.matches(''[?&]ssl(cert=|key=|rootcert=[^&]*[./%])'')'
                     - message: 'to.postgres.conflictKey and latestBy need onConflict: update'
                       rule: '!has(self.conflictKey) && !has(self.latestBy) || has(self.onConflict) && self.onConflict == ''update'''
-                    - message: 'to.postgres.keepOmitted needs onConflict: update'
-                      rule: '!has(self.keepOmitted) || !self.keepOmitted || has(self.onConflict) && self.onConflict == ''update'''
                 type: object
                 x-kubernetes-validations:
                 - message: to needs exactly one of postgres, mqtt, http and kafka
@@ -1552,8 +1560,8 @@ spec:
               rule: '!has(self.onMissingPosition) || has(self.to) && (has(self.to.postgres) || has(self.to.kafka))'
             - message: 'onUnknownError is about the target: remove it from a bridge with from.mqtt or from.kafka'
               rule: '!has(self.onUnknownError) || has(self.to)'
-            - message: 'onEqualRefusals is about the target: remove it from a bridge with from.mqtt or from.kafka'
-              rule: '!has(self.onEqualRefusals) || has(self.to)'
+            - message: 'discardUnstorable is about inbound messages: remove it'
+              rule: '!has(self.discardUnstorable) || !has(self.to) || has(self.to.mqtt) && has(self.to.mqtt.inbound)'
           status:
             default:
               observedGeneration: -1

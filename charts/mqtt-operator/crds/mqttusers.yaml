@@ -54,7 +54,7 @@ spec:
                       - Subscribe
                       type: string
                     topic:
-                      description: Topic filter, such as `home/+/light`.
+                      description: Topic filter, such as `home/+/light`. An `MqttUser` that works for a message queue needs `$share/GROUP/FILTER`.
                       maxLength: 1024
                       minLength: 1
                       type: string
