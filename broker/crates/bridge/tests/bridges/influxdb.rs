@@ -187,7 +187,8 @@ fn quoted_readings_of_a_field_of_numbers_wait_for_their_mapping_and_other_texts_
     for keys in ["", "typeSuffixes: false"] {
         let bridge = start(keys);
         bridge.until_logged("`air_temp: double(json.air.temp)`");
-        until(|| scene.backlog(), |backlog| backlog == "1");
+        // The two are one page, which is acknowledged as a whole.
+        until(|| scene.backlog(), |backlog| backlog == "2");
         bridge.until_metric("rejected_total 0");
         bridge.stop();
     }

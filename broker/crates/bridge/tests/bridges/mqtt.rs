@@ -316,7 +316,6 @@ fn a_refused_filter_holds_up_nothing_and_is_granted_later() {
     gets(&mut there, "plant/b", "reading");
 
     std::fs::write(&rules, "topic readwrite #\n").unwrap();
-    hub.ctl("reload");
     site.until_state("running");
     hub.publish([("firmware/a", "new")]);
     gets(&mut here, "firmware/a", "new");
