@@ -291,6 +291,7 @@ async fn a_new_image_reaches_a_bridge_when_all_brokers_have_it() {
     stage.rounds().await;
     assert_eq!(stage.template()["spec"]["containers"][0]["image"], "i");
     stage.start_brokers(3);
+    stage.set_cluster_version(9);
     stage.round().await;
     assert_eq!(stage.template()["spec"]["containers"][0]["image"], "new");
 }
