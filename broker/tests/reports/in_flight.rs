@@ -69,12 +69,11 @@ fn what_was_never_sent_expires_also_across_a_takeover() {
     for (flags, payload) in [(2, "sent"), (2, "never sent"), (4, "never sent")] {
         publisher.publishes(flags, "commands", &four(MESSAGE_EXPIRY, 2), payload);
     }
-    silent.gets("sent");
+    assert_eq!(silent.message().payload, b"sent");
     let shown = || broker.ask("GET /api/v1/session/messages?client_id=charger").matches("\"in_flight\"").count();
     broker.until("only the one in flight is shown", || shown() == 1);
     let mut returned = charger();
-    let again = returned.gets("sent");
-    returned.send(&answer(PUBACK, again.id));
+    assert!(returned.gets("sent").dup());
     returned.nothing();
     broker.until("both are counted", || broker.ask("GET /metrics").contains("reason=\"queue_expired\"} 2"));
 }

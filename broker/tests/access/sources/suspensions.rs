@@ -102,8 +102,7 @@ fn a_withheld_message_holds_up_nothing_and_outlasts_the_grace_period() {
         stage.send(&["plant/1", "own"]);
         stage.edit("broker.yaml", "plant/#", "plants/#", false);
         let mut ann = stage.resume();
-        let id = ann.gets("own").id;
-        ann.send(&answer(PUBACK, id));
+        ann.gets("own");
         let has_stopped = || stage.broker.ask("GET /api/v1/suspensions").contains("\"stopped\":true");
         stage.broker.until("the grace period is over", has_stopped);
         stage.send(&["plant/2"]);

@@ -12,6 +12,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
 use mqtt_model::flow::Amount;
+use mqtt_model::message::QoS;
 use mqtt_model::sparse::EmptyValue;
 use serde::{Deserialize, Serialize};
 
@@ -45,7 +46,7 @@ pub(crate) struct Aside {
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) struct Held {
     pub queued: Queued,
-    /// Set if the client may have got it at QoS 2. Only under this packet id would it recognize the message again.
+    /// Set if it may have been sent. It is sent again with DUP, under this packet id ([MQTT-4.4.0-1]).
     pub packet_id: Option<u16>,
 }
 
@@ -71,7 +72,12 @@ impl EmptyValue for Aside {
 impl Held {
     /// Whether another member of a shared subscription may get it ([MQTT-4.8.2-5]).
     fn may_move(&self) -> bool {
-        self.queued.message.is_for_one() && self.packet_id.is_none()
+        self.queued.message.is_for_one() && !self.needs_release()
+    }
+
+    /// Whether the client may be waiting for its PUBREL.
+    fn needs_release(&self) -> bool {
+        self.packet_id.is_some() && self.queued.qos == QoS::ExactlyOnce
     }
 }
 
@@ -98,7 +104,7 @@ impl Aside {
     /// The same without stubs.
     pub(crate) fn waiting(&self) -> Amount {
         let mut waiting = self.amount();
-        if !self.reserved.is_empty() {
+        if self.has_reserved() {
             self.front(0)
                 .filter(|(_, held)| held.queued.is_stub())
                 .for_each(|(_, stub)| waiting -= stub.queued.amount());
@@ -139,10 +145,14 @@ impl Aside {
         self.movable.items > 0 || self.backlog.has_addressed()
     }
 
+    pub(super) fn has_reserved(&self) -> bool {
+        !self.reserved.is_empty()
+    }
+
     /// Whether the packet id of a queue number is taken.
     #[inline]
     pub(super) fn reserves(&self, number: u64) -> bool {
-        !self.reserved.is_empty() && self.reserved.contains(&Delivery::packet_id(number))
+        self.has_reserved() && self.reserved.contains(&Delivery::packet_id(number))
     }
 
     /// Whether the front has room for messages of shared subscriptions that are in the backlog. A return would miss them there.

@@ -97,8 +97,11 @@ impl Editor<'_> {
 impl Session {
     /// Whether the head lacks messages that may be sent before the log has more acknowledgements.
     fn has_head_room(&self, bytes_max: usize) -> bool {
-        let head = self.durable.queue.head();
-        head.items < usize::from(self.receive_maximum) + limits::SESSION_ACKS_AHEAD_MAX as usize
+        let (queue, head) = (&self.durable.queue, self.durable.queue.head());
+        // The numbers whose packet ids are reserved take memory too.
+        let is_sparse = queue.aside().has_reserved() && queue.next() - queue.first() >= limits::SESSION_SPAN_MAX;
+        !is_sparse
+            && head.items < usize::from(self.receive_maximum) + limits::SESSION_ACKS_AHEAD_MAX as usize
             && head.bytes < bytes_max
     }
 

@@ -274,20 +274,25 @@ fn k21_in_a_half_full_store_only_readable_messages_are_collected_and_a_suspended
 }
 
 #[test]
-fn k21_a_message_that_may_have_been_sent_at_qos_2_keeps_its_packet_id_while_it_is_set_aside() {
+fn k21_a_message_that_may_have_been_sent_keeps_its_packet_id_while_it_is_set_aside() {
     let mut reader = Reader::of(&["a", "b"]);
-    (0..2).for_each(|_| reader.publish_at(QoS::ExactlyOnce, "a", None));
-    reader.leave(1);
+    [QoS::ExactlyOnce, QoS::AtLeastOnce, QoS::ExactlyOnce]
+        .into_iter()
+        .for_each(|qos| reader.publish_at(qos, "a", None));
+    reader.leave(2);
     reader.connect();
     reader.report(&[("a", "")]);
+    let ids = [1, 2, 3].map(Delivery::packet_id);
     for _ in 0..66 {
         reader.replicas.say_all(NODE_A, vec![Command::Publish(message("b", "x").into()); 1_000]);
         let sent = reader.take(usize::MAX);
-        assert!(sent.len() == 1_000 && sent.iter().all(|delivery| Delivery::packet_id(delivery.seq) != 1));
+        assert!(
+            sent.len() == 1_000 && sent.iter().all(|delivery| !ids[..2].contains(&Delivery::packet_id(delivery.seq)))
+        );
     }
     reader.report(&[]);
     let sent = Vec::from_iter(reader.take(9).iter().map(|one| (Delivery::packet_id(one.seq), one.dup)));
-    assert_eq!(sent, [(1, true), (2, false)]);
+    assert_eq!(sent, [(ids[0], true), (ids[1], true), (ids[2], false)]);
 }
 
 #[test]
@@ -307,7 +312,7 @@ fn an_administrator_ends_a_subscription_without_a_disconnect_and_the_client_gets
     );
     assert_eq!(
         Vec::from_iter(reader.take(9).iter().map(|one| (Delivery::packet_id(one.seq), one.received))),
-        [(1, true)]
+        [(Delivery::packet_id(1), true)]
     );
 }
 

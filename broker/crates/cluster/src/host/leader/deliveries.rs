@@ -486,6 +486,8 @@ mod tests {
     fn after_the_death_of_a_node_an_expired_message_is_not_sent_and_at_qos_2_it_is_released() {
         let (mut given, mut deliveries) = (Given::session_with(0), Deliveries::default());
         given.submit(Command::SetVersion(ClusterVersion::NEWEST));
+        // Live messages would wait for the retained ones of that subscription.
+        given.submit(Command::Unsubscribe { client_id: "c".into(), epoch: 1, filters: vec!["t".into()] });
         let options = SubscriptionOptions { qos: QoS::ExactlyOnce, retain_handling: 2, ..Default::default() };
         let subscriptions = vec![Subscription { filter: "t".into(), options }];
         given.submit(Command::Subscribe { client_id: "c".into(), epoch: 1, subscriptions });

@@ -5,7 +5,7 @@ use mqtt_model::identity::ConnectionId;
 use mqtt_model::message::{Message, MessageFields, QoS};
 use mqtt_model::protocol::{Acknowledgement, Packet, Properties, PropertiesBuilder, PropertyId, ReasonCode, Version};
 use mqtt_shard::bus::{ToCluster, ToWorker};
-use mqtt_shard::{Ack, Delivery, Outcome};
+use mqtt_shard::{Ack, Delivery, Outcome, Skip};
 
 use super::fixture::*;
 
@@ -233,7 +233,7 @@ fn pubrel_waits_until_it_is_stored_that_the_client_has_the_message() {
         client.send(pubcomp(Delivery::packet_id(1), 0)).await;
         client.send(pubrec(Delivery::packet_id(3), 0x83)).await;
         client.expect_nothing().await;
-        assert_eq!(acks(&node), [Ack::Received(2), Ack::Completed(1), Ack::Done(3)]);
+        assert_eq!(acks(&node), [Ack::Received(2), Ack::Completed(1), Ack::Skipped(3, Skip::Refused)]);
         let stored = |epoch| ToWorker::Acknowledged { connection, epoch, received: vec![2] };
         node.command(0, stored(epoch + 1));
         client.expect_nothing().await;

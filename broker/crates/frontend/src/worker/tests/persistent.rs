@@ -3,7 +3,7 @@ use mqtt_model::protocol::{
     Packet, Properties, PropertiesBuilder, PropertyId, Publish, Unsubscribe, UnsubscribeFilters, Version, decode,
 };
 use mqtt_shard::bus::{ToCluster, ToWorker};
-use mqtt_shard::{Ack, Delivery, Outcome};
+use mqtt_shard::{Ack, Delivery, Outcome, Skip};
 
 use super::fixture::*;
 use crate::limits::UNKNOWN_FILTERS_MAX;
@@ -287,7 +287,7 @@ fn while_a_subscription_moves_to_the_shard_each_message_is_sent_once_by_the_way_
         let (packet_id, payload) = client.expect_publish().await;
         assert_eq!((packet_id, payload.as_str()), (Delivery::packet_id(2), "queued first"));
         client.expect_nothing().await;
-        assert_eq!(acks(&node.cluster.borrow().told), [Ack::Done(1)], "it was sent already");
+        assert_eq!(acks(&node.cluster.borrow().told), [Ack::Skipped(1, Skip::Duplicate)], "it was sent already");
         node.command(0, ToWorker::Arrived { connection, token });
         assert_eq!(client.receive().await[0], 0x90);
         publish("the shard's").await;
@@ -325,7 +325,7 @@ fn while_a_subscription_moves_to_the_worker_the_shard_is_told_when_all_before_ha
         let delivery = Delivery { message: published(&node).into(), ..delivery(1, false) };
         node.command(0, ToWorker::Deliver { connection, epoch, deliveries: vec![delivery] });
         client.expect_nothing().await;
-        assert_eq!(acks(&node.cluster.borrow().told), [Ack::Done(1)], "it was sent already");
+        assert_eq!(acks(&node.cluster.borrow().told), [Ack::Skipped(1, Skip::Duplicate)], "it was sent already");
         let subscribes =
             |cluster: &Cluster| cluster.told.iter().filter(|what| matches!(what, ToCluster::Subscribe { .. })).count();
         assert_eq!(subscribes(&node.cluster.borrow()), 1, "the shard goes on");

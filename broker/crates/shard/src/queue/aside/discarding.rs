@@ -32,7 +32,7 @@ impl Discarding {
 impl Aside {
     /// The messages of the front that can leave without a PUBREL.
     pub(in crate::queue) fn droppable(&self) -> impl Iterator<Item = (u64, &Queued)> {
-        self.front(0).filter(|(_, held)| held.packet_id.is_none()).map(|(place, held)| (place, &held.queued))
+        self.front(0).filter(|(_, held)| !held.needs_release()).map(|(place, held)| (place, &held.queued))
     }
 }
 
@@ -89,9 +89,10 @@ impl Editor<'_> {
         Some(queued)
     }
 
-    /// An administrator drops a message of the front. One that keeps its packet id leaves a stub, whose PUBREL frees that id at the client.
+    /// An administrator drops a message of the front. One that may have been sent at QoS 2 leaves a stub, for its PUBREL.
     pub(in crate::queue) fn drop_held(&mut self, place: u64) {
-        let packet_id = self.queue().aside().front.get(&place).and_then(|held| held.packet_id);
+        let packet_id =
+            self.queue().aside().front.get(&place).filter(|held| held.needs_release()).and_then(|held| held.packet_id);
         let taken = self.take_held(place, Cause::Administrator);
         if let Some(old) = taken.filter(|_| packet_id.is_some()) {
             let queued = old.into_stub(&self.step.spill_buffer);

@@ -13,7 +13,6 @@ use crate::backlog::Part;
 use crate::backlog::sealing::Sealing;
 use crate::command::{Ack, Delivery, Effect};
 use crate::limits;
-use crate::queue::overflow::may_drop;
 use crate::queue::refill::{count_reaching, into_memory};
 use crate::queue::{Cause, Editor, Lane, Queued};
 use crate::restrictions::Restricted;
@@ -219,7 +218,7 @@ impl Editor<'_> {
         // As if acknowledged: the gap must not count as in flight.
         let Some(queued) = queue.acknowledge(Ack::Done(number)) else { return false };
         let aside = queue.aside_mut();
-        let keeps_id = !may_drop(&queued, number, *sent_to) && (aside.reserved.len() as u64) < limits::SESSION_SPAN_MAX;
+        let keeps_id = number <= *sent_to && (aside.reserved.len() as u64) < limits::SESSION_SPAN_MAX;
         aside.prepend(Held { queued, packet_id: keeps_id.then(|| Delivery::packet_id(number)) });
         true
     }

@@ -124,7 +124,9 @@ proptest! {
             prop_assert!(some.iter().all(|number| !is_denied(number % 3)));
             got.extend(some);
             if leaves {
-                reader.leave(0);
+                // It was sent the next few messages, and has not acknowledged them.
+                let sent = reader.replicas.leader.deliveries("c", 1, 5, usize::MAX);
+                reader.leave(sent.last().map_or(0, |last| last.seq));
             }
             reader.publish_numbers(published..published + count, |number| TOPICS[number % 3]);
             published += count;
