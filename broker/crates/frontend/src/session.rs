@@ -522,6 +522,11 @@ impl Session {
         self.extras.leased.is_some()
     }
 
+    /// Whether a QoS 2 message is in flight. No other member of a shared subscription may get it ([MQTT-4.8.2-5]).
+    pub(crate) fn has_open_exchange(&self) -> bool {
+        (0..self.window.span()).any(|back| self.awaits_pubrec(Delivery::packet_id(self.window.sent_to() - back)))
+    }
+
     /// Whether a QoS 1 message with this packet id waits for PUBACK.
     pub(crate) fn awaits_puback(&self, packet_id: u16) -> bool {
         self.window.qos_of(packet_id) == Some(QoS::AtLeastOnce)

@@ -151,11 +151,12 @@ impl Drain {
     }
 }
 
-/// Whether a disconnect would have a message of this client sent again. The only member of a shared subscription, unless its session is
+/// Whether a disconnect would have a message of this client lost or sent again. The only member of a shared subscription, unless its session is
 /// persistent, misses fewer new messages if it reconnects to another node at once.
 fn holds_work(session: &Session, router: &Router, has_peers: bool) -> bool {
     let has_other_member = || shared_subscriptions(session).any(|subscription| router.group(subscription).is_some());
     session.has_stored_messages_in_flight()
+        || session.has_open_exchange()
         || (session.has_shared_messages_in_flight() && (!has_peers || has_other_member()))
 }
 

@@ -146,3 +146,26 @@ fn a_member_on_the_only_node_finishes_all_its_jobs() {
         client.expect_disconnect(DRAINED).await;
     });
 }
+
+#[test]
+fn a_member_finishes_a_job_of_qos_2_which_nobody_else_may_get() {
+    for has_peers in [true, false] {
+        run_test(async {
+            let node = Node::start(1);
+            let mut client = node.connect(0, Version::V5, "member").await;
+            client.subscribe(GROUP, QoS::ExactlyOnce, 2).await;
+            let mut publisher = node.connect(0, Version::V5, "publisher").await;
+            publisher.publish(QoS::ExactlyOnce, 1, "jobs", "running").await;
+            let id = client.expect_publish().await.0.to_be_bytes();
+            node.command(0, ToWorker::Drain { rate: 100, has_peers });
+            sleep(Duration::from_secs(1)).await;
+            client.expect_nothing().await;
+            client.send_bytes(&[0x50, 2, id[0], id[1]]).await;
+            client.receive().await;
+            sleep(Duration::from_secs(1)).await;
+            client.expect_nothing().await;
+            client.send_bytes(&[0x70, 2, id[0], id[1]]).await;
+            client.expect_disconnect(DRAINED).await;
+        });
+    }
+}
