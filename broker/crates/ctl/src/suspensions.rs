@@ -73,7 +73,9 @@ fn end(broker: &AdminClient, of: &SuspensionsOf, yes: bool) -> Result<u64> {
         (None, None) => bail!("name a session with --client-id, or a user with --user; `ctl suspensions` lists them"),
     };
     confirm(
-        &printable(&format!("end the suspended subscriptions of {whose}, and delete their withheld messages")),
+        &printable(&format!(
+            "end the suspended subscriptions of {whose}, and delete their withheld messages, also shared ones"
+        )),
         yes,
     )?;
     let mut sessions = 0;

@@ -9,7 +9,9 @@ fn taken_over() -> (Given, u64) {
     let mut given = Given::fleet(0);
     let will = Will { message: message("w", ""), delay_seconds: 0, expiry_seconds: None, author: Principal::default() };
     let (old, _) = given.open(NODE_A, Open { will: Some(will.into()), ..durable("c", 1) });
-    given.subscribe("c", old, "t", QoS::AtLeastOnce);
+    let options = SubscriptionOptions { qos: QoS::AtLeastOnce, retain_handling: 2, ..Default::default() };
+    let subscriptions = vec![Subscription { filter: "t".into(), options }];
+    given.say(NODE_A, Command::Subscribe { client_id: "c".into(), epoch: old, subscriptions });
     given.publish("t", "first");
     given.publish("t", "second");
     assert_eq!(given.connect(NODE_B, durable("c", 2)), None);
