@@ -11,7 +11,7 @@ mod upgrade_steps;
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 
-use anyhow::{Context as _, Result, anyhow, ensure};
+use anyhow::{Context as _, Result, anyhow, bail, ensure};
 use mqtt_runtime::limits::CONFIG_BYTES_MAX;
 use mqtt_runtime::{bounded_file, yaml_limits};
 pub(crate) use mqtt_settings::bridge::{OnMissingPosition, OnUnknownError};
@@ -105,10 +105,14 @@ impl Config {
             discard_unstorable.is_none() || has_inbound,
             "discardUnstorable: it is about inbound messages: remove it"
         );
+        let condition = compile("where", condition)?;
+        if let Some(Err(error)) = condition.as_ref().map(Expression::check_as_condition) {
+            bail!("where: {error}: write a condition, such as json.temp > 20");
+        }
         let config = Config {
             name,
             broker: broker_settings("broker", "broker.password", broker, folder)?,
-            selection: Selection { condition: compile("where", condition)?, each: compile("each", each)? },
+            selection: Selection { condition, each: compile("each", each)? },
             on_missing_position: on_missing_position.unwrap_or_default(),
             on_unknown_error: on_unknown_error.unwrap_or_default(),
             discards_unstorable: discard_unstorable.unwrap_or_default(),

@@ -13,6 +13,7 @@ mod line_protocol;
 mod single;
 
 use std::cell::{Cell, RefCell};
+use std::collections::HashSet;
 use std::rc::Rc;
 use std::time::Duration;
 
@@ -132,6 +133,12 @@ impl Http {
             Ok(response) => response,
             Err(error) => return Ok(Answer::Missing(error)),
         };
+        if response.status().is_success()
+            && matches!(format, Format::LineProtocol(_))
+            && let Some(answer) = answer::of_web_page(&response)
+        {
+            return Ok(answer);
+        }
         if response.status().is_success() || success_statuses.contains(&response.status().as_u16().into()) {
             return Ok(Answer::Accepted);
         }
@@ -154,12 +161,17 @@ impl Http {
         tickets: &[Ticket<'_>],
         records: &[Record],
     ) -> Result<(), Failure> {
+        if records.iter().all(|record| record.numerals.is_empty()) {
+            return Ok(());
+        }
+        let mut of_batch = HashSet::new();
         for (ticket, record) in tickets.iter().zip(records) {
+            of_batch.extend(record.floats.iter().copied());
             for numeral in &record.numerals {
                 let endpoint = self.endpoint().map_err(Failure::Unavailable)?;
                 match self
                     .floats
-                    .include(numeral, &endpoint, self.settings.timeout)
+                    .include(numeral, &of_batch, &endpoint, self.settings.timeout)
                     .await
                     .map_err(|error| self.fail(error))?
                 {
@@ -205,7 +217,9 @@ impl Target for Http {
         };
         let send =
             async |indexes: &[usize]| self.send(&Vec::from_iter(indexes.iter().map(|index| &records[*index]))).await;
-        self.deliveries.deliver(batch, &tickets, bounds, send).await.inspect_err(|_| _ = self.endpoint.take())
+        self.deliveries.deliver(batch, &tickets, bounds, send).await.inspect_err(|_| _ = self.endpoint.take())?;
+        self.floats.note_written(records.iter().flat_map(|record| &record.floats));
+        Ok(())
     }
 
     async fn check(&self) -> Result<String, Failure> {

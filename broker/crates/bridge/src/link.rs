@@ -377,7 +377,12 @@ impl Connected {
             self.answered_at = now;
         }
         while let Some(number) = window.due(in_flight_max).filter(|_| self.connection.has_room()) {
-            let Outgoing { message, expires_at, .. } = window.get(number);
+            let Outgoing { message, expires_at, role, .. } = window.get(number);
+            // The connection refuses it at once. It goes alone, so that no later one passes it.
+            let goes_alone = *role != Role::OfQueue && message.size() > self.connection.accepted().packet_bytes_max;
+            if goes_alone && window.in_flight() > 0 {
+                break;
+            }
             if expires_at.is_some_and(|at| at <= now) {
                 window.finish(number, Outcome::Skipped);
                 return Ok(None);
@@ -394,6 +399,9 @@ impl Connected {
             }
             self.connection.publish(message, number)?;
             window.sent(number);
+            if goes_alone {
+                break;
+            }
         }
         let check_at = (window.in_flight() > 0).then(|| self.flow_checked_at + FLOW_CHECK_INTERVAL);
         Ok(Some(check_at.unwrap_or_else(|| self.answer_deadline(window))))

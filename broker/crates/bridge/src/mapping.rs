@@ -3,6 +3,7 @@
 //! Most expressions are a plain [`Path`], such as `json.temp`, and are evaluated without the interpreter. The others are a [`Program`].
 
 mod conversion;
+mod exact;
 mod functions;
 mod invariants;
 pub(crate) mod json;
@@ -17,6 +18,7 @@ pub(crate) mod time;
 mod value;
 
 use anyhow::{Result, anyhow, ensure};
+use mqtt_pages::Entry;
 
 use self::functions::ENVIRONMENT;
 pub(crate) use self::message::Message;
@@ -128,6 +130,17 @@ impl Expression {
         match &self.form {
             Form::Path(path) => path.is_of_element(),
             Form::Program(program) => program.needs_element(),
+        }
+    }
+
+    /// Fails for a condition that is a constant, and no truth value.
+    pub(crate) fn check_as_condition(&self) -> Result<(), String> {
+        let (entry, payload) = (Entry::default(), Payload::new(&[]));
+        match &self.form {
+            Form::Program(program) if program.is_constant() => {
+                self.holds(&Message::new(&entry, &payload, None)).map(drop)
+            }
+            _ => Ok(()),
         }
     }
 

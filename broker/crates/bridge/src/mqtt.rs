@@ -1,11 +1,13 @@
 //! Another MQTT broker, as a target, as a source, or as both on one connection. Delivery is at least once, and in order per topic.
 
+mod conflicts;
 mod debts;
 mod expiry;
 mod loops;
 mod relay;
 mod retained;
 mod route;
+mod survey;
 
 use std::cell::{Cell, RefCell};
 use std::collections::HashMap;

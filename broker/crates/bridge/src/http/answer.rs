@@ -5,7 +5,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use chrono::DateTime;
 use hyper::Response;
-use hyper::header::RETRY_AFTER;
+use hyper::header::{CONTENT_TYPE, RETRY_AFTER};
 use serde::Deserialize;
 
 use super::influxdb;
@@ -60,6 +60,18 @@ pub(super) fn meaning(response: &Response<Bytes>, lines: &[usize], without_secre
         415 => unknown("; check to.http.format, or set Content-Type in to.http.headers"),
         _ => unknown(""),
     }
+}
+
+/// Why a success is none for line protocol, whose servers answer no write with a page.
+pub(super) fn of_web_page(response: &Response<Bytes>) -> Option<Answer> {
+    let media_type = response.headers().get(CONTENT_TYPE)?.to_str().ok()?.split(';').next()?.trim();
+    // A proxy may give its default type to an answer without content.
+    (media_type.eq_ignore_ascii_case("text/html") && response.status() != 204).then(|| {
+        Answer::Unavailable(format!(
+            "the server answers {} with a web page, as a login page does; check to.http.url and the credentials",
+            response.status()
+        ))
+    })
 }
 
 /// The messages whose lines an answer names are refused. The list may be incomplete, so the others are sent again.
@@ -141,6 +153,16 @@ mod tests {
         let busy = Response::builder().status(409).header(RETRY_AFTER, "1").body("a\r\n é".repeat(999).into()).unwrap();
         let Answer::Unavailable(words) = meaning(&busy, &[1], str::to_owned) else { panic!("it rejects") };
         assert!(words.starts_with("the server answers 409 Conflict: a éa é") && words.len() < 450, "{words}");
+    }
+
+    #[test]
+    fn a_web_page_is_no_delivery_of_lines() {
+        for (status, media_type, waits) in
+            [(200, "Text/HTML; charset=utf-8", true), (200, "application/json", false), (204, "text/html", false)]
+        {
+            let response = Response::builder().status(status).header(CONTENT_TYPE, media_type).body(Bytes::new());
+            assert_eq!(of_web_page(&response.unwrap()).is_some(), waits, "{status} {media_type}");
+        }
     }
 
     #[test]

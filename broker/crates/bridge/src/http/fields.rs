@@ -8,6 +8,7 @@ use std::borrow::Cow;
 use std::collections::HashSet;
 
 use super::format::as_text;
+use super::influxdb::Floats;
 use super::json_lines::is_binary;
 use super::line_protocol::{Points, escaped};
 use crate::limits::{FIELD_NAME_BYTES_MAX, JSON_DEPTH_MAX, POINT_FIELDS_MAX};
@@ -31,6 +32,7 @@ pub(super) struct Numeral {
 /// The fields of a line that is being written.
 pub(super) struct Fields<'a> {
     points: &'a Points,
+    measurement: &'a str,
     /// It is a tag in some lines of the message, and InfluxDB 3 takes no field of that name.
     element_tag: Option<&'a str>,
     /// A further field has the whole payload, so a value with a stray byte can be left out.
@@ -40,13 +42,15 @@ pub(super) struct Fields<'a> {
     pub text: String,
     pub names: HashSet<String>,
     pub numerals: Vec<Numeral>,
+    /// The keys of the fields with numbers whose type is not declared.
+    pub floats: Vec<u64>,
 }
 
 impl<'a> Fields<'a> {
-    pub(super) fn new(points: &'a Points, message: &Message<'_>) -> Fields<'a> {
-        let (element_tag, (text, names, numerals)) =
+    pub(super) fn new(points: &'a Points, measurement: &'a str, message: &Message<'_>) -> Fields<'a> {
+        let (element_tag, (text, names, numerals, floats)) =
             (message.element().and(points.element_tag.as_deref()), Default::default());
-        Fields { points, element_tag, has_base64: false, has_failed: false, text, names, numerals }
+        Fields { points, measurement, element_tag, has_base64: false, has_failed: false, text, names, numerals, floats }
     }
 
     /// Adds an entry of the key `fields`. A conversion around its expression declares its type.
@@ -129,7 +133,11 @@ impl<'a> Fields<'a> {
             Value::Json(json) => self.add_members(name, &json, depth),
             Value::Times(_) => self.add_members(name, &value.to_json(), depth),
             Value::Bool(truth) => self.push(&with(BOOL_SUFFIX), &truth.to_string()),
-            Value::Number(digits) if !loses_digits(&digits) => self.add_float(&of_number(), &digits),
+            Value::Number(digits) if !loses_digits(&digits) => {
+                let name = of_number();
+                self.floats.push(Floats::key(self.measurement, &name));
+                self.add_float(&name, &digits)
+            }
             Value::Bytes(_) => self.push(&with(TEXT_SUFFIX), &value.to_json()),
             _ => {
                 let text = as_text(value).unwrap_or_default();

@@ -43,6 +43,8 @@ pub(super) struct Record {
     pub warning: Option<&'static str>,
     /// Its texts that read as numbers, each with its measurement.
     pub numerals: Vec<(String, Numeral)>,
+    /// The keys of the fields that get its numbers, unless their type is declared.
+    pub floats: Vec<u64>,
 }
 
 /// What a message or an element gives.

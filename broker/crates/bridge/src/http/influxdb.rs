@@ -2,6 +2,7 @@
 
 use std::cell::RefCell;
 use std::collections::{HashMap, HashSet};
+use std::hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher};
 use std::time::Duration;
 
 use anyhow::{Result, ensure};
@@ -12,7 +13,7 @@ use url::Url;
 use super::endpoint::Endpoint;
 use super::fields::Numeral;
 use super::line_protocol::Points;
-use crate::limits::MEASUREMENTS_MAX;
+use crate::limits::{MEASUREMENTS_MAX, WRITTEN_FIELDS_MAX};
 use crate::mapping::json;
 
 /// How the path ends at which a version takes lines, the parameter for the database, and the names of nanoseconds. Later versions also
@@ -29,23 +30,48 @@ const OUTAGES: [&str; 5] = [
     "cannot write to a ",
 ];
 
-/// The fields of floats that each measurement had when the bridge first needed to know. `None`: the server does not tell.
+/// The fields of floats.
 #[derive(Default)]
-pub(super) struct Floats(RefCell<HashMap<String, Option<HashSet<String>>>>);
+pub(super) struct Floats {
+    /// Those that each measurement had when the bridge first needed to know. `None`: the server does not tell.
+    told: RefCell<HashMap<String, Option<HashSet<String>>>>,
+    /// The keys of those that the bridge has written.
+    written: RefCell<HashSet<u64>>,
+}
 
 impl Floats {
-    /// Whether a field has floats. The error says that the server is away.
+    /// What stands for a field.
+    pub(super) fn key(measurement: &str, field: &str) -> u64 {
+        BuildHasherDefault::<DefaultHasher>::new().hash_one((measurement, field))
+    }
+
+    pub(super) fn note_written<'a>(&self, keys: impl Iterator<Item = &'a u64>) {
+        let mut written = self.written.borrow_mut();
+        for key in keys {
+            if written.len() >= WRITTEN_FIELDS_MAX {
+                written.clear();
+            }
+            written.insert(*key);
+        }
+    }
+
+    /// Whether a field has floats, or gets them before with the keys `of_batch`. The error says that the server is away.
     pub(super) async fn include(
         &self,
         (measurement, Numeral { field, .. }): &(String, Numeral),
+        of_batch: &HashSet<u64>,
         endpoint: &Endpoint,
         timeout: Duration,
     ) -> Result<Option<bool>, String> {
-        if let Some(known) = self.0.borrow().get(measurement) {
+        let key = Floats::key(measurement, field);
+        if of_batch.contains(&key) || self.written.borrow().contains(&key) {
+            return Ok(Some(true));
+        }
+        if let Some(known) = self.told.borrow().get(measurement) {
             return Ok(known.as_ref().map(|floats| floats.contains(field)));
         }
         let floats = floats_of(measurement, endpoint, timeout).await?;
-        let (found, mut all) = (floats.as_ref().map(|floats| floats.contains(field)), self.0.borrow_mut());
+        let (found, mut all) = (floats.as_ref().map(|floats| floats.contains(field)), self.told.borrow_mut());
         if all.len() >= MEASUREMENTS_MAX {
             all.clear();
         }

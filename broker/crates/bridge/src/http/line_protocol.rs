@@ -43,11 +43,11 @@ impl Points {
     pub(super) fn record(&self, message: &Message<'_>) -> Result<Option<Record>, String> {
         // An element without a value keeps its place here, so that no later one moves into its series.
         let (mut points, mut has_equal_points) = (HashSet::new(), false);
-        let mut numerals = Vec::<(String, Numeral)>::new();
+        let (mut numerals, mut floats) = (Vec::<(String, Numeral)>::new(), Vec::new());
         let record = Record::of_lines(message, NO_LINE, |element| {
             let measurement = self.measurement(element).map_err(|error| format!("measurement: {error}"))?;
             let (mut series, fields, nanos) =
-                (self.series(&measurement, element)?, self.fields(element)?, self.nanos(element));
+                (self.series(&measurement, element)?, self.fields(&measurement, element)?, self.nanos(element));
             let is_first = nanos.as_ref().is_ok_and(|nanos| points.insert((series.clone(), *nanos)));
             if fields.names.is_empty() {
                 let has_failed = self.fields.iter().any(|(_, field)| field.finds_failed_reading(element));
@@ -58,11 +58,12 @@ impl Points {
             if let Some(tag) = self.element_tag.as_ref().filter(|_| !is_first) {
                 _ = write!(series, ",{}={}", escaped(tag, ",= "), element.element_index());
             }
+            floats.extend(fields.floats);
             numerals.extend(fields.numerals.into_iter().map(|numeral| (measurement.to_string(), numeral)));
             Ok(Mapped::Line(format!("{series} {} {nanos}", fields.text)))
         })?;
         let warning = (has_equal_points && self.time.is_some()).then_some(EQUAL_POINTS);
-        Ok(record.map(|record| Record { warning, numerals, ..record }))
+        Ok(record.map(|record| Record { warning, numerals, floats, ..record }))
     }
 
     fn measurement<'a>(&self, message: &Message<'a>) -> Result<Cow<'a, str>, String> {
@@ -84,8 +85,8 @@ impl Points {
         Ok(series)
     }
 
-    fn fields(&self, message: &Message<'_>) -> Result<Fields<'_>, String> {
-        let mut fields = Fields::new(self, message);
+    fn fields<'a>(&'a self, measurement: &'a str, message: &Message<'_>) -> Result<Fields<'a>, String> {
+        let mut fields = Fields::new(self, measurement, message);
         if self.fields.is_empty() {
             fields.add_payload(message).map_err(|error| format!("fields: {error}"))?;
         }

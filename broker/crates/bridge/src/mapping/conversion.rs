@@ -3,18 +3,14 @@
 use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
 
-use cel::common::types::{
-    CelBool, CelBytes, CelDouble, CelInt, CelList, CelMap, CelMapKey, CelNull, CelString, CelTimestamp, CelUInt,
-};
+use cel::common::types::{CelBool, CelBytes, CelList, CelMap, CelMapKey, CelNull, CelString, CelTimestamp};
 use cel::common::value::Val;
 use cel::objects::{Opaque, OptionalValue};
 
+use super::exact::{self, Written};
 use super::json;
 use super::value::Value;
 use crate::limits::{JSON_DEPTH_MAX, JSON_VALUES_MAX};
-
-/// Up to this, a double has every integer.
-const EXACT_MAX: u64 = 1 << 53;
 
 /// The JSON of a string that is no text. A list or a map may hold it, but no function takes it.
 #[derive(Debug, PartialEq, Eq)]
@@ -47,16 +43,7 @@ fn convert(value: Value<'_>, depth: usize, count: &mut usize) -> Result<Box<dyn 
     Ok(match value {
         Value::Null => Box::new(CelNull),
         Value::Bool(truth) => Box::new(CelBool::from(truth)),
-        // 21 and 21.5 must have one type.
-        Value::Number(text) => match (text.parse::<i64>(), text.parse::<u64>()) {
-            (Ok(large), _) if large.unsigned_abs() > EXACT_MAX => Box::new(CelInt::from(large)),
-            (Err(_), Ok(larger)) => Box::new(CelUInt::from(larger)),
-            // As a text it keeps its digits, and operators still take it for a number.
-            (Err(_), Err(_)) if text.len() > 18 && text.bytes().all(|digit| digit.is_ascii_digit()) => {
-                Box::new(CelString::from(text.into_owned()))
-            }
-            _ => Box::new(CelDouble::from(text.parse::<f64>().map_err(|error| error.to_string())?)),
-        },
+        Value::Number(text) => boxed(exact::number(&text))?,
         Value::Text(text) => Box::new(CelString::from(text.into_owned())),
         Value::Document(text) => Box::new(CelString::from(text.to_owned())),
         Value::Bytes(bytes) => Box::new(CelBytes::from(bytes.into_owned())),
@@ -96,6 +83,9 @@ pub(super) fn from_cel(value: cel::Value) -> Result<Value<'static>, String> {
         cel::Value::UInt(number) => Value::number(number),
         // A whole one has no fraction.
         cel::Value::Float(number) => Value::number(number),
+        cel::Value::Opaque(ref opaque) if let Some(Written(text)) = opaque.downcast_ref::<Written>() => {
+            Value::number(text)
+        }
         cel::Value::String(text) => Value::Text(Arc::unwrap_or_clone(text).into()),
         cel::Value::Bytes(bytes) => Value::Bytes(Arc::unwrap_or_clone(bytes).into()),
         cel::Value::Timestamp(at) => Value::Time(at),

@@ -18,9 +18,9 @@ use cel::common::value::{CowVal, Val};
 use cel::{DeclarationError, Env, ExecutionError, RuntimeOptions, extensions};
 use chrono::{DateTime, Utc};
 
-use super::conversion;
 use super::time::{self, strptime};
 use super::value::{is_failed_reading, number_in};
+use super::{conversion, exact};
 use crate::limits::ITERATIONS_MAX;
 
 pub(super) static ENVIRONMENT: LazyLock<Arc<Env>> =
@@ -46,6 +46,10 @@ pub(super) const SUGGESTED: [&str; 12] = [
 const READING: &str = "@reading";
 /// As [`READING`], but gives the number in a text. A list gives its numbers, or null if one has failed.
 const NUMBER: &str = "@number";
+/// Gives a value whose numbers a function can take.
+pub(super) const PLAIN: &str = "@plain";
+/// The functions that only pass on or count their arguments.
+pub(super) const CARRIERS: [&str; 7] = ["size", "dyn", "or", "orValue", "value", "hasValue", "optional.of"];
 /// Gives a timestamp without its offset, and any other value as it is.
 pub(super) const IN_UTC: &str = "@inUtc";
 
@@ -111,6 +115,7 @@ fn environment() -> Result<Env, DeclarationError> {
     add_unary(&mut env, &format!("@{}", op::NEGATE), negate)?;
     add_unary(&mut env, READING, |value| Ok(if is_absent(value.as_ref()) { CowVal::owned(CelNull) } else { value }))?;
     add_unary(&mut env, NUMBER, number)?;
+    add_unary(&mut env, PLAIN, |value| Ok(plain(value)))?;
     add_unary(&mut env, IN_UTC, |value| {
         let at = value.as_ref().downcast_ref::<CelTimestamp>().map(|at| at.inner().to_utc());
         Ok(at.map_or(value, |at| CowVal::owned(CelTimestamp::from(at.fixed_offset()))))
@@ -179,11 +184,19 @@ fn parse_time<'b, 'v>(arguments: &[CowVal<'b, 'v>]) -> Outcome<'b, 'v> {
     Ok(CowVal::owned(CelTimestamp::from(at)))
 }
 
+fn plain<'b, 'v>(value: CowVal<'b, 'v>) -> CowVal<'b, 'v> {
+    match exact::plain(value.as_ref()) {
+        Some(plain) => CowVal::Owned(plain),
+        None => value,
+    }
+}
+
 fn number<'b, 'v>(value: CowVal<'b, 'v>) -> Outcome<'b, 'v> {
     fn read(value: cel::Value) -> cel::Value {
         match &value {
             cel::Value::String(text) if is_failed_reading(text) => cel::Value::Null,
-            cel::Value::String(text) if let Some((_, number)) = number_in(text) => cel::Value::Float(number),
+            // One that stays a text has too many digits for any function.
+            cel::Value::String(text) if let Some((digits, _)) = number_in(text) => exact::calculable(digits),
             cel::Value::List(elements) => {
                 let numbers = Vec::from_iter(elements.iter().cloned().map(read));
                 if numbers.contains(&cel::Value::Null) { cel::Value::Null } else { cel::Value::List(numbers.into()) }
@@ -197,6 +210,7 @@ fn number<'b, 'v>(value: CowVal<'b, 'v>) -> Outcome<'b, 'v> {
 }
 
 fn negate<'b, 'v>(value: CowVal<'b, 'v>) -> Outcome<'b, 'v> {
+    let value = plain(value);
     let value = if value.as_ref().downcast_ref::<CelString<'_>>().is_some() { number(value)? } else { value };
     if is_absent(value.as_ref()) {
         return Ok(CowVal::owned(CelNull));
@@ -208,6 +222,13 @@ fn negate<'b, 'v>(value: CowVal<'b, 'v>) -> Outcome<'b, 'v> {
 fn apply<'b, 'v>(operator: &str, operands: &[CowVal<'b, 'v>]) -> Outcome<'b, 'v> {
     let [left, right] = operands else { return Err(ExecutionError::invalid_argument_count(2, operands.len())) };
     let (left, right) = (left.as_ref(), right.as_ref());
+    let has_written = exact::is_written(left) || exact::is_written(right);
+    // Lists that are joined keep their numbers as they are.
+    let is_joined = operator == op::ADD && !has_written;
+    let plain_left = if is_joined { None } else { exact::plain(left) };
+    let plain_right = if is_joined { None } else { exact::plain(right) };
+    let (left, right) = (plain_left.as_deref().unwrap_or(left), plain_right.as_deref().unwrap_or(right));
+    let inexact = |error: &str| ExecutionError::function_error(operator.trim_matches('_'), error);
     let types = [left, right].map(|operand| operand.get_type().name());
     let unfit = || {
         ExecutionError::function_error(operator.trim_matches('_'), format!("it takes no {} and {}", types[0], types[1]))
@@ -215,7 +236,7 @@ fn apply<'b, 'v>(operator: &str, operands: &[CowVal<'b, 'v>]) -> Outcome<'b, 'v>
     // Two integers keep all their digits. Two texts are joined, and are equal only letter by letter.
     let are_texts =
         left.downcast_ref::<CelString<'_>>().is_some() && ![op::ADD, op::EQUALS, op::NOT_EQUALS].contains(&operator);
-    let are_numbers = types[0] != types[1] || types[0] == DOUBLE_TYPE.name() || are_texts;
+    let are_numbers = types[0] != types[1] || types[0] == DOUBLE_TYPE.name() || are_texts || has_written;
     let is_null = |operand: &dyn Val| operand.downcast_ref::<CelNull>().is_some();
     let is_failed = |operand: &dyn Val, other: &dyn Val| {
         is_null(operand) || are_numbers && is_absent(operand) && (is_absent(other) || as_number(other).is_some())
@@ -227,14 +248,20 @@ fn apply<'b, 'v>(operator: &str, operands: &[CowVal<'b, 'v>]) -> Outcome<'b, 'v>
     let numbers = as_number(left).zip(as_number(right)).filter(|_| are_numbers);
     if COMPARISONS.contains(&operator) {
         let order = match numbers {
-            Some((left, right)) => left.partial_cmp(&right),
+            Some(doubles) => exact::compare([left, right], doubles).map_err(inexact)?,
             None if [op::EQUALS, op::NOT_EQUALS].contains(&operator) => left.equals(right).then_some(Ordering::Equal),
             None => Some(left.as_comparer().and_then(|left| left.compare(right).ok()).ok_or_else(unfit)?),
         };
         return Ok(CowVal::owned(CelBool::from(satisfies(operator, order))));
     }
     let result = match (operator, numbers) {
-        (_, Some((left, right))) => return Ok(CowVal::owned(CelDouble::from(calculate(operator, left, right)))),
+        (_, Some(doubles)) => {
+            let rounded = calculate(operator, doubles.0, doubles.1);
+            return Ok(match exact::calculate(operator, [left, right], doubles, rounded).map_err(inexact)? {
+                Some(whole) => CowVal::Owned(conversion::boxed(whole).map_err(|error| inexact(&error))?),
+                None => CowVal::owned(CelDouble::from(rounded)),
+            });
+        }
         (op::ADD, None) => left.as_adder().map(|left| left.add(right)),
         (op::SUBSTRACT, None) => left.as_subtractor().map(|left| left.sub(right)),
         (op::MULTIPLY, None) => left.as_multiplier().map(|left| left.mul(right)),

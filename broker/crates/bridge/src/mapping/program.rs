@@ -83,6 +83,10 @@ impl Program {
                 || !self.has_null && interpret(&self.tree, &values).is_ok_and(is_null))
     }
 
+    pub(super) fn is_constant(&self) -> bool {
+        self.operands.is_empty()
+    }
+
     pub(super) fn reads_payload(&self) -> bool {
         self.operands.iter().any(|operand| matches!(&operand.source, Source::Path(path) if path.is_of_payload()))
     }

@@ -126,6 +126,10 @@ impl Walk {
             call.args.last().map_or(Ok(()), check_pattern)?;
         }
         let reader = functions::reader_of(qualified.as_deref().unwrap_or(name));
+        let takes_values = name == operators::IN
+            || name.starts_with(char::is_alphabetic)
+                && !functions::CARRIERS.contains(&qualified.as_deref().unwrap_or(name));
+        let is_index = name == operators::INDEX || name == operators::OPT_INDEX;
         // The interpreter builds the result of a loop in place only with its own `+`.
         let accumulates =
             matches!(call.args.first(), Some(IdedExpr { expr: Expr::Ident(first), .. }) if first.starts_with('@'));
@@ -134,6 +138,12 @@ impl Walk {
         }
         let target = call.target.as_deref_mut().filter(|_| !has_namespace);
         target.into_iter().chain(&mut call.args).try_for_each(|operand| self.visit(operand))?;
+        if takes_values {
+            let target = call.target.as_deref_mut().filter(|_| !has_namespace);
+            target.into_iter().chain(&mut call.args).for_each(make_plain);
+        } else if is_index {
+            call.args.iter_mut().skip(1).for_each(make_plain);
+        }
         if let Some(reader) = reader {
             call.args.iter_mut().for_each(|argument| pass_through(reader, argument));
         }
@@ -155,6 +165,7 @@ impl Walk {
         };
         strptime::check(literal(1), literal(2)).map_err(|error| format!("parseTime: {error}"))?;
         call.args.iter_mut().try_for_each(|argument| self.visit(argument))?;
+        call.args.iter_mut().for_each(make_plain);
         let time = Path::of(&Expr::Ident("time".to_owned()), &[]).expect("a variable");
         call.args.insert(0, IdedExpr { id: 0, expr: self.operand_of(time) });
         self.has_parsed_time = true;
@@ -185,6 +196,12 @@ fn check_pattern(pattern: &IdedExpr) -> Result<(), String> {
         let reason = error.lines().last().unwrap_or_default().trim_start_matches("error: ");
         format!("matches: {:?} is not a regular expression: {reason}", text.inner())
     })
+}
+
+fn make_plain(argument: &mut IdedExpr) {
+    if !matches!(argument.expr, Expr::Literal(_)) {
+        pass_through(functions::PLAIN, argument);
+    }
 }
 
 /// Makes an expression the argument of a function.

@@ -1,5 +1,6 @@
 mod elements;
 mod failed_sensors;
+mod numbers;
 mod times;
 
 use mqtt_model::protocol::PropertiesBuilder;

@@ -31,7 +31,7 @@ impl Marks {
     /// The properties with which a message of the queue goes out. `None`: it has been at the other broker.
     pub(super) fn outbound(&self, publisher: &str, properties: Properties<'_>, payload: &[u8]) -> Option<Vec<u8>> {
         let is_inbound = publisher.starts_with("bridge-") && publisher.ends_with("-in");
-        if is_inbound && user_properties(properties, ORIGIN).last() == Some(&self.remote_url) {
+        if is_inbound && self.has_come_in(properties) {
             return None;
         }
         let passage = self.passage(payload);
@@ -60,6 +60,25 @@ impl Marks {
         properties.forwarded_into(&mut marked);
         marked.extend_from_slice(&self.origin);
         Some(marked)
+    }
+
+    /// Whether a bridge has brought a message from the other broker.
+    pub(super) fn has_come_in(&self, properties: Properties<'_>) -> bool {
+        user_properties(properties, ORIGIN).last() == Some(&self.remote_url)
+    }
+
+    /// The properties without the marks of this bridge, for a retained message that goes back to a broker that has lost it.
+    pub(super) fn removed(&self, properties: Properties<'_>, payload: &[u8]) -> Vec<u8> {
+        let passage = self.passage(payload);
+        let rest = properties.iter().fold(PropertiesBuilder::new(), |all, property| match property {
+            (_, PropertyValue::Pair(ORIGIN, value)) if value == self.remote_url => all,
+            (_, PropertyValue::Pair(PASSAGE, value)) if value == passage => all,
+            (_, PropertyValue::Pair(name, value)) => all.user(name, value),
+            (id, PropertyValue::Text(text)) => all.text(id, text),
+            (id, PropertyValue::Binary(bytes)) => all.binary(id, bytes),
+            (id, PropertyValue::Int(number)) => all.int(id, number),
+        });
+        rest.into_raw()
     }
 
     fn passage(&self, payload: &[u8]) -> String {

@@ -4,11 +4,13 @@ use std::collections::VecDeque;
 use std::pin::pin;
 use std::rc::Rc;
 
-use futures_util::future::OptionFuture;
+use futures_util::FutureExt as _;
+use futures_util::future::{LocalBoxFuture, OptionFuture};
 use mqtt_admin_api::bridges::State;
 use mqtt_client::{Message, Options, QoS, Receipt, Unreadable, Version};
 use tokio::sync::{mpsc, oneshot};
 
+use super::conflicts::{Conflicts, Findings};
 use super::{Debts, Mqtt, Settings, expiry};
 use crate::bridge::Bridge;
 use crate::evidence::Cause;
@@ -40,7 +42,19 @@ pub(super) struct Relay<'a> {
     is_blocked: bool,
     /// The link subscribes for the retained messages.
     asks_for_retained: bool,
+    retained: Retained<'a>,
     has_warned_of_echoes: bool,
+}
+
+/// What the relay knows about the retained messages that its subscriptions bring.
+#[derive(Default)]
+struct Retained<'a> {
+    /// `None` without a connection.
+    has_session: Option<bool>,
+    has_subscribed: bool,
+    conflicts: Conflicts,
+    /// The link waits for it.
+    search: Option<LocalBoxFuture<'a, Findings>>,
 }
 
 struct Running {
@@ -52,7 +66,8 @@ struct Running {
 /// An inbound message that the other broker has to be told about.
 struct Arrival {
     connection: u64,
-    receipt: Receipt,
+    /// `None` if it has come on another connection.
+    receipt: Option<Receipt>,
     qos: QoS,
 }
 
@@ -82,6 +97,7 @@ impl<'a> Relay<'a> {
             connection: 0,
             is_blocked: false,
             asks_for_retained: false,
+            retained: Retained::default(),
             has_warned_of_echoes: false,
         }
     }
@@ -95,8 +111,9 @@ impl<'a> Relay<'a> {
             let owed = *debts.borrow_and_update();
             if owed.is_some_and(|owed| owed.inbound) && !std::mem::replace(&mut self.asks_for_retained, true) {
                 self.link.ask_for_retained();
+                self.find_conflicts();
             }
-            let may_read = owed.is_some() && self.may_read();
+            let may_read = owed.is_some() && self.retained.search.is_none() && self.may_read();
             // A batch may end without a further job.
             let idle = self.mqtt.batches.acquire_many(MQTT_BATCHES_MAX as u32);
             let awaits_batches = is_stopping && self.mqtt.batches.available_permits() < MQTT_BATCHES_MAX;
@@ -106,6 +123,7 @@ impl<'a> Relay<'a> {
                 _ = debts.changed() => {}
                 Some(job) = jobs.recv() => self.start(job),
                 _ = idle, if awaits_batches => {}
+                Some(findings) = OptionFuture::from(self.retained.search.as_mut()) => self.take_findings(findings),
                 report = self.link.next_if(may_read) => match report {
                     Report::Finished(_, token, outcome) => self.finish(token, outcome),
                     // Without its acknowledgement, the message comes again after the next start.
@@ -116,8 +134,8 @@ impl<'a> Relay<'a> {
                     Report::Disconnected => self.disconnected(),
                 },
                 Some(arrival) = OptionFuture::from(self.inlet.as_mut().map(Inlet::next)) => {
-                    if arrival.connection == self.connection {
-                        self.link.acknowledge(arrival.receipt);
+                    if let Some(receipt) = arrival.receipt.filter(|_| arrival.connection == self.connection) {
+                        self.link.acknowledge(receipt);
                     }
                 }
             }
@@ -174,7 +192,7 @@ impl<'a> Relay<'a> {
         let Some(inlet) = &mut self.inlet else { return self.link.acknowledge(receipt) };
         let qos = if receipt.is_awaited() { QoS::AtLeastOnce } else { QoS::AtMostOnce };
         let (arrival, health): (_, &Health) =
-            (Arrival { connection: self.connection, receipt, qos }, &self.bridge.health);
+            (Arrival { connection: self.connection, receipt: Some(receipt), qos }, &self.bridge.health);
         let message = match message {
             _ if self.is_blocked && qos != QoS::AtMostOnce => return,
             Ok(message) => message,
@@ -188,7 +206,7 @@ impl<'a> Relay<'a> {
                 return health.failing(Part::Intake, State::Waiting, &error);
             }
         };
-        match self.mqtt.inbound(&message) {
+        match self.mqtt.inbound(&message).map(|local| local.filter(|local| !self.retained.conflicts.exclude(local))) {
             Ok(Some(_)) if qos == QoS::AtMostOnce && !inlet.has_room() => {
                 health.counts.borrow_mut().rejected += 1;
                 health.note(
@@ -200,16 +218,24 @@ impl<'a> Relay<'a> {
             }
             Ok(None) => {
                 health.counts.borrow_mut().filtered += 1;
-                self.link.acknowledge(arrival.receipt);
+                arrival.receipt.into_iter().for_each(|receipt| self.link.acknowledge(receipt));
             }
             Err(reason) => inlet.reject(&message, &reason, arrival),
         }
     }
 
     fn connected(&mut self, session_present: bool) {
-        let has_lost = !session_present && self.mqtt.settings.outbound.route.retain;
+        let has_lost = !session_present && self.bridge.debts.borrow().is_some_and(|debts| !debts.is_new);
+        self.retained.has_session = Some(session_present);
+        if has_lost {
+            // What a new broker has was published after this one's had gone to the old.
+            self.retained.conflicts = Conflicts::default();
+        } else if self.asks_for_retained || self.mqtt.settings.version < Version::V5 && !self.retained.has_subscribed {
+            self.find_conflicts();
+        }
+        let is_owed = has_lost && self.mqtt.settings.outbound.route.retain;
         Debts::change(self.bridge, |debts| {
-            debts.outbound = debts.outbound.saturating_add((has_lost && !debts.is_new).into());
+            debts.outbound = debts.outbound.saturating_add(is_owed.into());
             debts.is_new = false;
         });
         if self.inlet.is_none() {
@@ -217,7 +243,24 @@ impl<'a> Relay<'a> {
         }
     }
 
+    /// Does nothing without a connection, since the next one does it.
+    fn find_conflicts(&mut self) {
+        let (mqtt, bridge) = (self.mqtt, self.bridge);
+        let has_session = self.retained.has_session.filter(|_| self.inlet.is_some());
+        self.retained.search = has_session.map(|has_session| Conflicts::find(mqtt, bridge, has_session).boxed_local());
+    }
+
+    fn take_findings(&mut self, (conflicts, own): Findings) {
+        (self.retained.conflicts, self.retained.search) = (conflicts, None);
+        let Some(inlet) = &mut self.inlet else { return };
+        for outgoing in own {
+            // As with one of QoS 0, the other broker does not repeat it.
+            inlet.publish(outgoing, Arrival { connection: self.connection, receipt: None, qos: QoS::AtMostOnce });
+        }
+    }
+
     fn subscribed(&mut self) {
+        self.retained.has_subscribed = true;
         if std::mem::take(&mut self.asks_for_retained) {
             Debts::change(self.bridge, |debts| debts.inbound = false);
         }
@@ -229,6 +272,7 @@ impl<'a> Relay<'a> {
             self.bridge.health.running(Part::Intake);
         }
         self.connection += 1;
+        self.retained.has_session = None;
         if let Some(inlet) = &mut self.inlet {
             inlet.skip_waiting(|arrival| arrival.qos != QoS::AtMostOnce);
         }

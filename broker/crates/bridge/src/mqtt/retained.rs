@@ -1,14 +1,16 @@
-//! Sends the retained messages of the queue's topics again, after the other broker has lost the bridge's session.
+//! Sends the retained messages of the queue's topics again, after the other broker has lost the bridge's session. A topic that has one
+//! there keeps it.
 
 use std::collections::HashSet;
-use std::hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher};
 use std::rc::Rc;
 
 use anyhow::{Result, anyhow, ensure};
 use mqtt_client::{Event, Message, Options, QoS, ReasonCode, Subscription};
+use mqtt_model::protocol::Properties;
 use mqtt_pages::Entry;
 use tokio::time::{Instant, sleep, timeout_at};
 
+use super::survey::{Survey, hash_of};
 use super::{Debts, Mqtt, expiry};
 use crate::batch::map_entry;
 use crate::bridge::Bridge;
@@ -19,7 +21,8 @@ use crate::link::{Outgoing, Role};
 use crate::reader::subscription;
 use crate::trial::rights;
 
-/// A retained message does not name its publisher. With this one, none goes back to the broker from which it has come.
+/// A retained message does not name its publisher. With this one, one that has come from the other broker goes back only if its marks are
+/// removed.
 const PUBLISHER: &str = "bridge-retained-in";
 
 /// Never ends.
@@ -49,8 +52,11 @@ async fn resend(mqtt: &Mqtt, Bridge { config, health, .. }: &Bridge) -> Result<(
     while !is_complete {
         // No newer message of the queue may pass one that is read here.
         let _turn = mqtt.batches.acquire_many(MQTT_BATCHES_MAX as u32).await;
-        let mut messages;
-        (messages, is_complete) = read(mqtt, config, &filters, &mut seen).await?;
+        let there = filters.iter().map(|one| mqtt.settings.outbound.route.filter(&one.filter)).collect();
+        let survey = Survey::of_other_broker(&mqtt.settings, there, RETAINED_SILENCE).run(drop);
+        let (mut messages, occupied);
+        ((messages, is_complete), occupied) = tokio::try_join!(read(mqtt, config, &filters, &mut seen), survey)?;
+        messages.retain(|one| one.as_ref().is_some_and(|one| !occupied.contains(&hash_of(&one.message.topic))));
         while !messages.is_empty() {
             let outcomes = mqtt.publish(messages.clone()).await.map_err(|error| anyhow!(error))?;
             for outcome in outcomes.iter().flatten() {
@@ -91,7 +97,7 @@ async fn read(
                 connection.acknowledge(receipt, ReasonCode::SUCCESS);
                 if message.retain {
                     deadline = Instant::now() + RETAINED_SILENCE;
-                    if seen.insert(BuildHasherDefault::<DefaultHasher>::new().hash_one(&message.topic)) {
+                    if seen.insert(hash_of(&message.topic)) {
                         bytes += message.size() + MESSAGE_OVERHEAD_BYTES;
                         messages.push(outgoing(mqtt, config, &message));
                     }
@@ -110,6 +116,9 @@ async fn read(
 fn outgoing(mqtt: &Mqtt, config: &Config, message: &Message) -> Option<Rc<Outgoing>> {
     let mut properties = Vec::new();
     message.properties().forwarded_into(&mut properties);
+    if is_two_way(mqtt, &message.topic) {
+        properties = mqtt.marks.removed(Properties::built(&properties), &message.payload);
+    }
     let entry = Entry {
         topic: &message.topic,
         client_id: PUBLISHER,
@@ -121,4 +130,12 @@ fn outgoing(mqtt: &Mqtt, config: &Config, message: &Message) -> Option<Rc<Outgoi
     };
     let mapped = map_entry(&entry, &config.selection, |_| mqtt.outbound(&entry)).ok()???;
     Some(Rc::new(Outgoing { expires_at: expiry::of_received(message), role: Role::OfQueue, ..mapped.into() }))
+}
+
+/// Whether the bridge connects a topic with the same one of the other broker in both directions.
+fn is_two_way(mqtt: &Mqtt, topic: &str) -> bool {
+    let (Some((filters, back)), Ok(there)) = (&mqtt.settings.inbound, mqtt.settings.outbound.route.topic(topic)) else {
+        return false;
+    };
+    filters.matches(&there) && back.route.topic(&there).is_ok_and(|here| here == topic)
 }

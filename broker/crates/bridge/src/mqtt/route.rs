@@ -40,6 +40,19 @@ impl Route {
         }
         Ok(topic)
     }
+
+    /// A filter that matches what the topics of this one become, and perhaps more.
+    pub(super) fn filter(&self, filter: &str) -> String {
+        let Route { strip_prefix, add_prefix, .. } = self;
+        let is_partly_stripped = filter
+            .split_once(['+', '#'])
+            .is_some_and(|(start, _)| start.len() < strip_prefix.len() && strip_prefix.starts_with(start));
+        let changed = [add_prefix, filter.strip_prefix(strip_prefix).unwrap_or(filter)].concat();
+        if !is_partly_stripped && parse_filter(&changed).is_some() {
+            return changed;
+        }
+        format!("{}#", &add_prefix[..add_prefix.rfind('/').map_or(0, |slash| slash + 1)])
+    }
 }
 
 impl Filters {
@@ -78,5 +91,24 @@ impl Filters {
 
     pub(super) fn unshared(&self) -> Vec<Subscription> {
         self.subscriptions.iter().filter(|subscription| !subscription.filter.starts_with("$share/")).cloned().collect()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_filter_covers_what_its_topics_become() {
+        for (strip, add, filter, expected) in [
+            ("", "", "plant/+", "plant/+"),
+            ("plant/", "sites/7/", "plant/+/t", "sites/7/+/t"),
+            ("plant/", "sites/7/", "office/#", "sites/7/office/#"),
+            ("plant/", "sites/7/", "+/oven", "sites/7/#"),
+            ("", "sites/7-", "+/oven", "sites/#"),
+        ] {
+            let route = Route { strip_prefix: strip.to_owned(), add_prefix: add.to_owned(), retain: true };
+            assert_eq!(route.filter(filter), expected);
+        }
     }
 }

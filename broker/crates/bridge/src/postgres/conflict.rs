@@ -147,6 +147,10 @@ impl OnConflict<Upsert> {
             if !key.contains(&index) && *latest_by != Some(index))
     }
 
+    pub(super) fn is_latest_by(&self, index: usize) -> bool {
+        matches!(self, OnConflict::Update(upsert) if upsert.latest_by == Some(index))
+    }
+
     /// Whether a conflict can leave a row unwritten. The statement then returns a row for each that it writes.
     pub(super) fn may_skip(&self) -> bool {
         matches!(self, OnConflict::Ignore | OnConflict::Update(Upsert { latest_by: Some(_), .. }))
@@ -188,7 +192,7 @@ impl Upsert {
         let others = Vec::from_iter((0..columns.len()).filter(|at| !self.key.contains(at) && !omitted.contains(at)));
         let changed = if others.is_empty() { &self.key } else { &others };
         let changes = list(changed.iter().copied(), |index| format!("{0} = excluded.{0}", name(index)), ", ");
-        let order = self.latest_by.map(|index| format!("v{index} DESC NULLS LAST, ")).unwrap_or_default();
+        let order = self.latest_by.map(|index| format!("v{index} DESC, ")).unwrap_or_default();
         let is_later = |index| format!("WHERE existing.{0} IS NULL OR existing.{0} <= excluded.{0}", name(index));
         format!(
             "INSERT INTO {table} AS existing ({}) SELECT DISTINCT ON ({distinct}) {}

@@ -190,6 +190,7 @@ impl Source {
 fn input<'v>(column: &Column, value: &'v Value<'_>) -> Result<Option<std::borrow::Cow<'v, [u8]>>, String> {
     match column.kind.input(value)? {
         None if column.needs_value => Err("the value is missing or null, and the column is NOT NULL".to_owned()),
+        None if column.is_latest_by => Err("the value is missing or null, and latestBy needs it".to_owned()),
         input => Ok(input),
     }
 }

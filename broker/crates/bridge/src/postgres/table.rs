@@ -66,6 +66,8 @@ pub(super) struct Column {
     pub needs_value: bool,
     /// It keeps its stored value if a message omits it.
     pub may_be_omitted: bool,
+    /// Its value decides whether a row replaces the stored one.
+    pub is_latest_by: bool,
     /// The expression for its value in a new row that omits it. `None` if only the server can fill it, as with an identity.
     pub default: Option<String>,
     has_default: bool,
@@ -105,6 +107,7 @@ impl Table {
         table.on_conflict = on_conflict.resolve(connection, &table.beside(&table.name), &table.columns).await?;
         for (index, column) in table.columns.iter_mut().enumerate() {
             column.may_be_omitted = table.on_conflict.keeps(index);
+            column.is_latest_by = table.on_conflict.is_latest_by(index);
         }
         Ok(Some(table))
     }
@@ -132,6 +135,7 @@ impl Column {
             kind: Kind::of(row.try_get(5)?),
             needs_value: row.try_get(6)?,
             may_be_omitted: false,
+            is_latest_by: false,
             has_default: row.try_get(7)?,
             default: row.try_get(8)?,
         })

@@ -116,3 +116,14 @@ fn constraints_see_the_stored_values_of_omitted_fields() {
     scene.until_answer(&format!("SELECT string_agg({row}, '|' ORDER BY k) FROM readings"), "1 50 100 2 |2 60  4 none");
     bridge.until_metric("rejected_total 1");
 }
+
+#[test]
+#[ignore = "e2e/test databases"]
+fn a_message_without_the_value_of_latest_by_is_rejected() {
+    let scene = Scene::new("--partitions 1");
+    scene.database.ask("CREATE TABLE readings (k text PRIMARY KEY, v integer, at integer)");
+    scene.publish([json!({"v": 1, "at": 1}), json!({"v": 2, "time": 2})].map(|one| ("plant/a", one.to_string())));
+    let _bridge = scene.bridge("onConflict: update, latestBy: at, columns: { k: topic, v: json.v, at: json.at }");
+    assert!(scene.dead_letters(1).contains("column at: the value is missing or null, and latestBy needs it"));
+    scene.until_answer("SELECT v FROM readings", "1");
+}

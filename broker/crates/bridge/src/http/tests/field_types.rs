@@ -69,3 +69,19 @@ fn without_suffixes_all_types_have_the_name_of_their_value() {
     let payload = r#"{"t":21.5,"state":"on","up":true,"flag":1,"version":"1.10"}"#;
     assert_eq!(fields("typeSuffixes: false", payload), r#"t=21.5,state="on",up=true,flag=1,version="1.10""#);
 }
+
+#[tokio::test]
+async fn a_field_into_which_the_bridge_writes_numbers_has_numbers() {
+    let http = Http::new(settings(&format!("{URL}, format: lineProtocol")).unwrap());
+    let [number, text] = [("a", r#"{"t":2}"#), ("a", r#"{"t":"3"}"#)].map(|(topic, payload)| {
+        let (format, entry) = (&http.settings.format, entry(topic, payload.as_bytes()));
+        map_entry(&entry, &Selection::default(), |message| format.record(message)).unwrap().flatten().unwrap()
+    });
+    let has_numbers = async |record: &Record, of_batch: &[u64]| {
+        let (endpoint, of_batch) = (http.endpoint().unwrap(), HashSet::from_iter(of_batch.iter().copied()));
+        http.floats.include(&record.numerals[0], &of_batch, &endpoint, Duration::ZERO).await.unwrap()
+    };
+    assert_eq!((has_numbers(&text, &[]).await, has_numbers(&text, &number.floats).await), (None, Some(true)));
+    http.floats.note_written(number.floats.iter());
+    assert_eq!(has_numbers(&text, &[]).await, Some(true));
+}

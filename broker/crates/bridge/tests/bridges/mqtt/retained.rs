@@ -63,3 +63,51 @@ fn a_new_hub_gets_those_of_the_site_that_the_bridge_selects() {
     assert!(gets(&mut there, "plant/mode", "auto").retain());
     there.nothing();
 }
+
+#[test]
+#[ignore = "e2e/test databases"]
+fn what_is_sent_again_fills_topics_and_replaces_nothing_newer() {
+    for version in ["5.0", "3.1.1"] {
+        let (mut site, mut hub) = (Scene::with((), "--partitions 1"), Scene::with((), ""));
+        let keys = format!("version: '{version}', inbound: {{ filters: ['plant/both/#', 'commands/#'] }}");
+        let config = outbound(site.address, hub.address, &keys);
+        let retain = |scene: &Scene<()>, topics: &[&str], payload: &str| {
+            topics.iter().for_each(|topic| scene.client().publishes(0x03, topic, &[], payload));
+        };
+        retain(&hub, &["plant/both/of-hub"], "old");
+        let bridge = running(&config);
+        retain(&site, &["plant/up", "plant/both/changed", "plant/both/of-site"], "old");
+        retains(hub.address, "plant/both/of-site", "old");
+        retains(site.address, "plant/both/of-hub", "old");
+        site.until_drained();
+
+        bridge.stop();
+        hub.replace_broker();
+        retain(&hub, &["plant/up", "plant/both/changed", "commands/a", "commands/b"], "new");
+        let bridge = running(&config);
+        retains(hub.address, "plant/both/of-hub", "old");
+        retains(hub.address, "plant/both/of-site", "old");
+        retains(hub.address, "plant/up", "new");
+        [&site, &hub].into_iter().for_each(|scene| retains(scene.address, "plant/both/changed", "new"));
+
+        bridge.stop();
+        site.replace_broker();
+        retain(&site, &["commands/a"], "newer");
+        let bridge = running(&config);
+        retains(site.address, "plant/both/of-site", "old");
+        retains(site.address, "commands/b", "new");
+        let bridge = restart_and_wait(bridge, &config, (&hub, &site));
+        retains(site.address, "commands/a", "newer");
+        bridge.stop();
+    }
+}
+
+/// A message that is sent through the bridge shows that what its subscriptions bring has arrived.
+fn restart_and_wait(bridge: Bridge, config: &str, (from, to): (&Scene<()>, &Scene<()>)) -> Bridge {
+    let mut watcher = listener(to.address, "commands/last");
+    bridge.stop();
+    let bridge = running(config);
+    from.publish([("commands/last", "1")]);
+    gets(&mut watcher, "commands/last", "1");
+    bridge
+}

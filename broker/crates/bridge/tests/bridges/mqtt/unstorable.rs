@@ -32,12 +32,16 @@ fn a_message_that_is_too_large_waits_until_the_limit_is_raised() {
     listener(site.address, "down/#").disconnect();
     let (bridge, large) = (running(&inbound(site.address, hub.address, "filters: ['down/#']")), "x".repeat(3_000));
     let mut office = client(hub.address, "office");
+    // Its acknowledgement lets two messages be in flight.
+    office.publishes(0x02, "down/a", &[], "before");
+    bridge.until_metric("written_total 1");
     [&large, "after"].into_iter().for_each(|payload| office.publishes(0x02, "down/a", &[], payload));
     bridge.until_logged("raise limits.packet_bytes_max");
 
     site.packet_bytes_max = 4_000;
     site.kill_and_start_broker();
     let mut here = connected(site.address, &Connect::kept(V5, "listener")).0;
+    gets(&mut here, "down/a", "before");
     gets(&mut here, "down/a", &large);
     gets(&mut here, "down/a", "after");
     bridge.until_metric("rejected_total 0");
