@@ -12,7 +12,7 @@ use mqtt_auth::{entries, generated};
 use mqtt_model::users::DEFAULT_ROLE;
 
 use crate::emqx::hash::{Hashing, convert};
-use crate::user_table::{Password, Record, Table, cells, csv as csv_rows, is_json};
+use crate::user_table::{self, Password, Record, Table, cells, csv as csv_rows, is_json};
 
 /// The header of a file with generated passwords.
 pub const PASSWORDS_HEADER: [&str; 2] = ["name", "password"];
@@ -195,7 +195,7 @@ fn of_password_file(text: &str) -> Result<Contents> {
 
 fn of_table(table: Table, options: &Options) -> Result<Contents> {
     let unknown = table.unknown_columns(&options.ignored_columns, "name it with --ignore-column")?;
-    let notes = unknown.into_iter().map(|heading| format!("the column {heading:?} is ignored")).collect();
+    let notes = user_table::notes_on_ignored(&unknown);
     let mut contents = Contents { notes, counts_users: !table.has_lines, ..Contents::default() };
     // Other hashes are as a password file has them.
     let is_of_emqx = |hash: &str| options.hashing.algorithm.is_some() || (table.is_of_emqx && !hash.starts_with('$'));

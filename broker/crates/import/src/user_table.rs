@@ -17,7 +17,7 @@ use serde_json::Value;
 
 use self::header::{Column, Header, plain};
 use self::unknown::Tally;
-use crate::limits::ROWS_MAX;
+use crate::limits::{IGNORED_COLUMNS_NAMED_MAX, ROWS_MAX};
 
 /// The users of a file.
 #[derive(Default)]
@@ -61,6 +61,13 @@ pub(crate) enum Password {
     },
     /// Of EMQX 4: four bytes of salt or none, and the hash in hexadecimal digits.
     Joined(Vec<u8>),
+}
+
+/// What the user is told about the columns with these headings.
+pub(crate) fn notes_on_ignored(headings: &[&str]) -> Vec<String> {
+    let (named, others) = headings.split_at(headings.len().min(IGNORED_COLUMNS_NAMED_MAX));
+    let rest = (!others.is_empty()).then(|| format!("further columns that are ignored: {}", others.len()));
+    named.iter().map(|heading| format!("the column {heading:?} is ignored")).chain(rest).collect()
 }
 
 impl Table {

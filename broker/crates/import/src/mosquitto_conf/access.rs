@@ -29,7 +29,7 @@ pub(super) struct Access {
     stores_users: bool,
     has_rules: bool,
     /// The operator finds no way for a bridge without one.
-    has_plain_listener: bool,
+    pub has_plain_listener: bool,
 }
 
 impl Access {

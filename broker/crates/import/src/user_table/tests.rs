@@ -104,3 +104,9 @@ fn too_many_columns_or_rows_are_refused() {
         assert!(error.starts_with(why), "{error}");
     }
 }
+
+#[test]
+fn only_the_first_ignored_columns_are_named() {
+    assert_eq!(notes_on_ignored(&["site"]), ["the column \"site\" is ignored"]);
+    assert_eq!(notes_on_ignored(&["site"; 1_020])[20..], ["further columns that are ignored: 1000"]);
+}
