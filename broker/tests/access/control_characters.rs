@@ -82,6 +82,9 @@ fn messages_that_were_stored_while_they_were_allowed_trap_no_subscriber() {
         let said = end(mosquitto("sub", &broker, address, &format!("-V mqttv5 -q 1 {how} -F %t,%P,%p -W 20")));
         assert_eq!(said, (true, gets.to_owned()), "{how}");
     }
-    let log = std::fs::read_to_string(broker.path("log")).unwrap();
-    assert!(log.contains("a stored message is not delivered"), "{log}");
+    // This reader stays until all shards have given their retained messages.
+    let mut reader = connected(address, &Connect::clean(V5, "reader"));
+    assert_eq!(reader.subscribe("p/#", 1), 1);
+    let log = || std::fs::read_to_string(broker.path("log")).unwrap();
+    broker.until("the retained message is logged", || log().contains("a stored message is not delivered"));
 }

@@ -72,7 +72,7 @@ pub(super) async fn as_process(
 
     let (url, file) = (format!("mqtt://{}", endpoint.address), tempfile::NamedTempFile::new()?);
     let config = format!(
-        "broker: {{ url: \"{url}\" }}\nfrom: {{ queue: meters, group: archive }}\nto: {{ mqtt: {{ url: \"{url}\", addPrefix: archive/ }} }}\n"
+        "broker: {{ url: \"{url}\" }}\nfrom: {{ queue: meters, group: archive }}\nto: {{ mqtt: {{ url: \"{url}\", clientId: archive-out, addPrefix: archive/ }} }}\n"
     );
     std::fs::write(&file, &config)?;
     progress.say("mqtt-bridge --config bridge.yaml, with:");
