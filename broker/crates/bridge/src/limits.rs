@@ -129,6 +129,8 @@ pub(crate) const EARLIER_STATUS_TIMEOUT: Duration = Duration::from_millis(500);
 pub(crate) const RETAINED_SILENCE: Duration = Duration::from_secs(3);
 /// Topics with a retained message that the bridge notes of one broker.
 pub(crate) const SURVEYED_TOPICS_MAX: usize = 500_000;
+/// The same as [`RETAINED_SILENCE`], while all messages wait for the answer of the other broker.
+pub(crate) const SURVEY_SILENCE: Duration = Duration::from_millis(1_500);
 /// How often the bridge tries to compare the retained messages of two brokers before it subscribes.
 pub(crate) const SURVEY_ATTEMPTS: u32 = 3;
 /// Fields of InfluxDB of which the bridge remembers that it has written numbers into them.

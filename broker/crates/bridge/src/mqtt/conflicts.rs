@@ -6,13 +6,16 @@
 use std::collections::{HashMap, HashSet};
 
 use anyhow::Result;
+use mqtt_admin_api::bridges::STATUS_TOPIC_PREFIX;
 use mqtt_client::{Message, Options, Version};
 use tokio::time::sleep;
 
 use super::survey::{Survey, hash_of};
 use super::{Direction, Mqtt, expiry};
 use crate::bridge::Bridge;
-use crate::limits::{BACKOFF, EARLIER_STATUS_TIMEOUT, MESSAGE_OVERHEAD_BYTES, RETAINED_BYTES_MAX, SURVEY_ATTEMPTS};
+use crate::limits::{
+    BACKOFF, EARLIER_STATUS_TIMEOUT, MESSAGE_OVERHEAD_BYTES, RETAINED_BYTES_MAX, SURVEY_ATTEMPTS, SURVEY_SILENCE,
+};
 use crate::link::Outgoing;
 use crate::trial::rights;
 
@@ -58,6 +61,7 @@ async fn compare(mqtt: &Mqtt, Bridge { config, health, .. }: &Bridge, has_sessio
         options,
         filters: filters.iter().map(|filter| route.filter(filter)).collect(),
         silence: EARLIER_STATUS_TIMEOUT,
+        last_topic: Some(format!("{STATUS_TOPIC_PREFIX}{}", config.name)),
     };
     // A copy of the other broker's message may be brought up to date.
     let mut kept = HashSet::new();
@@ -80,7 +84,7 @@ async fn compare(mqtt: &Mqtt, Bridge { config, health, .. }: &Bridge, has_sessio
             _ => {}
         }
     };
-    Survey::of_other_broker(&mqtt.settings, filters, EARLIER_STATUS_TIMEOUT).run(visit).await?;
+    Survey::of_other_broker(&mqtt.settings, filters, SURVEY_SILENCE).run(visit).await?;
     if bytes > RETAINED_BYTES_MAX {
         health.note(&format!("only {RETAINED_BYTES_MAX} bytes of this broker's own retained messages come back"));
     }

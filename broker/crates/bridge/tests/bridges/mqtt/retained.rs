@@ -92,6 +92,7 @@ fn what_is_sent_again_fills_topics_and_replaces_nothing_newer() {
 
         bridge.stop();
         site.replace_broker();
+        site.ctl("queue declare readings --filter plant/# --group sql --partitions 1");
         retain(&site, &["commands/a"], "newer");
         let bridge = running(&config);
         retains(site.address, "plant/both/of-site", "old");
