@@ -12,7 +12,7 @@ use crate::deployment::shell::Shell;
 
 /// What the notes and errors have between backticks, as the source writes it, and a script that uses it. Those without one have their
 /// arguments in the note, and are run as they are printed.
-const MENTIONS: [(&str, &str); 14] = [
+const MENTIONS: [(&str, &str); 15] = [
     ("mqtt-broker --config {file}", ""),
     ("mqtt-broker ctl {words} --config {file}", ""),
     ("mqtt-bridge --config {}", ""),
@@ -38,6 +38,10 @@ const MENTIONS: [(&str, &str); 14] = [
         "openssl genpkey -algorithm ed25519 -aes128 -pass pass:secret | openssl pkey -passin pass:secret | grep 'BEGIN PRIVATE KEY'",
     ),
     ("openssl rehash", "mkdir empty; openssl rehash empty"),
+    (
+        "openssl req -x509 -addext basicConstraints=CA:FALSE -addext subjectAltName=DNS:HOST",
+        "openssl req -x509 -addext basicConstraints=CA:FALSE -addext subjectAltName=DNS:hub -newkey ed25519 -nodes -subj /CN=hub -keyout hub.key",
+    ),
 ];
 
 fn commands_in(text: &str) -> impl Iterator<Item = &str> {
@@ -93,6 +97,8 @@ fn the_printed_commands_bring_users_and_bridges_up() {
     assert_eq!(std::mem::replace(&mut config["admin"]["listen"], json!(admin)), "127.0.0.1:2883");
     fs::write(shell.path(file), config.to_string()).unwrap();
 
+    // With MQTT 3.1.1, only a message that is there before the bridge subscribes is retained at the site.
+    shell.until(&format!("mosquitto_pub -p {} -q 1 -t orders/1 -m down -r", hub.address.port()));
     let mut done = BTreeSet::new();
     for command in commands_in(&notes).filter(|command| done.insert(*command)) {
         if command.starts_with("mqtt-broker ctl ") {
@@ -103,9 +109,7 @@ fn the_printed_commands_bring_users_and_bridges_up() {
     }
     assert_eq!(done.len(), 5, "{notes}");
     let (at_site, at_hub) = (format!("-p {site} -u pump -P secret -q 1"), format!("-p {} -q 1", hub.address.port()));
-    shell.until(&format!(
-        "mosquitto_pub {at_site} -t \"it's/on\" -m up -r; mosquitto_pub {at_hub} -t orders/1 -m down -r"
-    ));
+    shell.until(&format!("mosquitto_pub {at_site} -t \"it's/on\" -m up -r"));
     assert_eq!(
         shell.until(&format!("mosquitto_sub {at_hub} -t 'sites/#' -v -C 1 -W 2")),
         "sites/site-7.up/it's/on up\n"
