@@ -28,7 +28,7 @@ use crate::limits::{CROWDED_FILTER_BYTES, FILTER_COPIES, FILTER_WORK, UNKNOWN_FI
 use crate::router::{InterestChange, Subscriber};
 use crate::session::{Awaited, AwaitedKind, Change, Deferred, Interrupted, Request, RetainedRead, Session};
 
-/// Reason String for a member of a group that takes none.
+/// Why a group takes no members.
 const READ_IN_PAGES: &str =
     "the group of this shared subscription is read in pages by a bridge, and takes no members; use another group";
 

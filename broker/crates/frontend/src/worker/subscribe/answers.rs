@@ -13,7 +13,7 @@ use mqtt_shard::limits::SESSION_SUBSCRIPTIONS_MAX;
 use mqtt_shard::refusal_cause::NO_MEMORY;
 use mqtt_shard::{Outcome, Refusal};
 
-use super::{READ_IN_PAGES, upgrading};
+use super::upgrading;
 use crate::client_log::Happened;
 use crate::connection::{ConnectionKey, Pause};
 use crate::limits::AWAITED_FILTERS_MAX;
@@ -273,7 +273,9 @@ fn reason_string_of(reason: ReasonCode, subscriptions_max: usize) -> ReasonStrin
              messages, or the user has more than is left for others",
             subscriptions_max as u64,
         ),
-        ReasonCode::UNSPECIFIED_ERROR => READ_IN_PAGES.into(),
+        ReasonCode::UNSPECIFIED_ERROR => {
+            "the group of a message queue needs QoS 1, and takes no members if it is read in pages by a bridge".into()
+        }
         _ => ReasonString::default(),
     }
 }

@@ -132,7 +132,7 @@ fn a_shared_subscription_with_the_name_of_a_group_gets_only_other_topics_directl
         let node = Node::start(1);
         Queue { store_qos0: false, ..QUEUE }.announce(&node, true).await;
         let mut member = node.connect(0, Version::V5, "member").await;
-        member.subscribe("$share/g/#", Q0, 0).await;
+        member.subscribe("$share/g/#", Q1, 1).await;
         let mut stranger = node.connect(0, Version::V5, "stranger").await;
         stranger.subscribe("$share/gg/#", Q0, 0).await;
         let mut publisher = node.connect(0, Version::V5, "publisher").await;

@@ -89,7 +89,8 @@ fn a_newer_connection_takes_the_client_id_over() {
             publisher.expect(puback_with(1, 0x10)).await;
             kept.extend([new, publisher]);
         }
-        assert_eq!(closes(&node.cluster.borrow().told), [], "its shard knows already");
+        let ended = Vec::from_iter(closes(&node.cluster.borrow().told).iter().map(|close| (close.epoch, close.cause)));
+        assert_eq!(ended, [1, 2, 4, 3].map(|epoch| (epoch, CloseCause::WithWill)), "each reports its end");
     });
 }
 
