@@ -12,7 +12,7 @@ use crate::deployment::shell::Shell;
 
 /// What the notes and errors have between backticks, as the source writes it, and a script that uses it. Those without one have their
 /// arguments in the note, and are run as they are printed.
-const MENTIONS: [(&str, &str); 15] = [
+const MENTIONS: [(&str, &str); 14] = [
     ("mqtt-broker --config {file}", ""),
     ("mqtt-broker ctl {words} --config {file}", ""),
     ("mqtt-bridge --config {}", ""),
@@ -38,10 +38,6 @@ const MENTIONS: [(&str, &str); 15] = [
         "openssl genpkey -algorithm ed25519 -aes128 -pass pass:secret | openssl pkey -passin pass:secret | grep 'BEGIN PRIVATE KEY'",
     ),
     ("openssl rehash", "mkdir empty; openssl rehash empty"),
-    (
-        "openssl req -x509 -addext basicConstraints=CA:FALSE -addext subjectAltName=DNS:HOST",
-        "openssl req -x509 -addext basicConstraints=CA:FALSE -addext subjectAltName=DNS:hub -newkey ed25519 -nodes -subj /CN=hub -keyout hub.key",
-    ),
 ];
 
 fn commands_in(text: &str) -> impl Iterator<Item = &str> {

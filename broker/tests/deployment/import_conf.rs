@@ -152,7 +152,8 @@ fn listeners_limits_files_and_bridges_come_along() {
     assert!(passwords.proofs_of(user).verify(password.as_bytes()));
     let rights = ["sensors/1", "state/1", "$bridges/the-cloud", "home/door"]
         .map(|topic| (acl.may_receive(client(user), topic), acl.may_publish(client(user), topic)));
-    assert_eq!(rights, [(true, false), (true, true), (false, true), (false, false)]);
+    assert_eq!(rights, [(true, false), (true, true), (true, true), (false, false)]);
+    assert!(acl.may_receive(client("weather-bridge"), "weather/rain"), "it looks for newer retained messages");
     let may_reject = |user, bridge: &str| acl.may_publish(client(user), &format!("$bridges/{bridge}/rejected"));
     assert!(may_reject(user, "the-cloud") && may_reject("weather-bridge", "weather"), "both have an inbound direction");
     assert!(!may_reject("weather-2-bridge", "weather-2") && !may_reject(user, "weather"));

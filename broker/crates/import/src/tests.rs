@@ -118,30 +118,3 @@ fn a_bridge_that_could_not_reach_the_imported_broker_is_left_out() {
         assert_eq!((has_bridge, notes.contains("`connection` is left out")), ([is_reached; 2], !is_reached), "{notes}");
     }
 }
-
-/// Of `openssl req -x509`, for hub.example.org and 192.0.2.7.
-const SELF_SIGNED: &str = "-----BEGIN CERTIFICATE-----
-MIIBWjCCAQygAwIBAgIUQflbmgzhI/STlDpK20Rd2fVi/CIwBQYDK2VwMBoxGDAW
-BgNVBAMMD2h1Yi5leGFtcGxlLm9yZzAeFw0yNzAxMDgyMDU0MTNaFw0yNzAyMDcy
-MDU0MTNaMBoxGDAWBgNVBAMMD2h1Yi5leGFtcGxlLm9yZzAqMAUGAytlcAMhAERy
-9UJryJs72OdRDfOgdbN2+iu4iYBhGzMZ7wYPCi2Co2QwYjAdBgNVHQ4EFgQUmFlZ
-gMS87M6Ky3KhXvvGdGhoouEwHwYDVR0jBBgwFoAUmFlZgMS87M6Ky3KhXvvGdGho
-ouEwDwYDVR0TAQH/BAUwAwEB/zAPBgNVHREECDAGhwTAAAIHMAUGAytlcANBAKl3
-aLCsjN2D/km/cfJ5d1LGa0vlnwiFIR3RwRFqIA4+eopeWTuZeyupbEeKKCiFQr6k
-GCL7LZyLmHWVEfa6Mw8=
------END CERTIFICATE-----
-";
-
-#[test]
-fn a_hub_whose_own_certificate_is_the_authority_gets_a_note() {
-    for (host, is_noted) in [("hub.example.org", true), ("192.0.2.7", true), ("example.org", false)] {
-        let folder = tempfile::tempdir().unwrap();
-        let (file, root) = (folder.path().join("m.conf"), Some(folder.path().to_owned()));
-        fs::write(&file, format!("listener 1883\nconnection up\naddress {host}\nbridge_cafile /ca\ntopic a in"))
-            .unwrap();
-        fs::write(folder.path().join("ca"), SELF_SIGNED).unwrap();
-        let wanted = MosquittoConf { file, root, out: None, target: target() };
-        let text = crate::translate(&ImportFiles::MosquittoConf(wanted)).unwrap().text.unwrap();
-        assert_eq!(text.contains("basicConstraints=CA:FALSE"), is_noted, "{host}");
-    }
-}

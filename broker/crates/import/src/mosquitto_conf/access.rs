@@ -117,13 +117,14 @@ impl Access {
         let (password, line) = generate_password(&user, false)?;
         self.passwords.get_or_insert_default().push_str(&line);
         if let Some(acl) = &mut self.acl {
-            acl.push_str(&format!("\nuser {user}\ntopic write $bridges/{bridge}\n"));
+            acl.push_str(&format!("\nuser {user}\ntopic readwrite $bridges/{bridge}\n"));
             if !written.is_empty() {
                 // Where the bridge publishes the inbound messages that the broker refuses.
                 acl.push_str(&format!("topic write $bridges/{bridge}/rejected\n"));
             }
             acl.extend(read.iter().map(|filter| format!("topic read {filter}\n")));
-            acl.extend(written.iter().map(|filter| format!("topic write {filter}\n")));
+            // The bridge looks which of them have a retained message, so that it replaces no newer one.
+            acl.extend(written.iter().map(|filter| format!("topic readwrite {filter}\n")));
         }
         let secret = format!("{bridge}-bridge-login");
         translation.manifest.add_secret(&secret, &[("password", &password)]);

@@ -18,9 +18,6 @@ const DEFAULT_PORT: u16 = 1883;
 const SYSTEM_AUTHORITIES: &str = "/etc/ssl/certs";
 const NO_PLAIN_LISTENER: &str = "a bridge is a program of its own, and needs a listener of MQTT without TLS to reach the broker; \
                                  add one on loopback, such as `listener 1883 127.0.0.1`, and import again";
-const SELF_SIGNED: &str = "may have a self-signed certificate with CA:TRUE, and a bridge accepts that of no server; if so, make it again with \
-                           `openssl req -x509 -addext basicConstraints=CA:FALSE -addext subjectAltName=DNS:HOST` (IP:ADDRESS for an \
-                           address), and use it at both ends";
 
 /// Adds the bridges of a connection, and returns their number.
 pub(super) fn translate(
@@ -200,9 +197,6 @@ fn remote_broker(name: &str, section: &mut Section, translation: &mut Translatio
         host_and_port(address.first_word()).with_context(|| address.invalid("write HOST or HOST:PORT"))?;
     if address.value.split_whitespace().nth(1).is_some_and(|word| !word.starts_with('#')) {
         translation.leave_out(&address, "all but its first address, since a bridge has one");
-    }
-    if certificates::has_authority_named(&authorities, host) {
-        translation.note(&address, SELF_SIGNED);
     }
     let is_local = host == "localhost" || host.parse::<IpAddr>().is_ok_and(|address| address.is_loopback());
     if is_local && !translation.writes_folder() {

@@ -1,11 +1,6 @@
 //! The certificates of listeners and bridges, as OpenSSL finds them for Mosquitto.
 
-use std::net::IpAddr;
-
 use anyhow::{Context as _, Result, ensure};
-use base64::Engine as _;
-use base64::engine::general_purpose::STANDARD;
-use mqtt_runtime::x509::ca_flag;
 use mqtt_runtime::{bounded_file, pem};
 use regex::Regex;
 
@@ -14,9 +9,6 @@ use super::{FILE_BYTES_MAX, Translation};
 
 /// Files in a `capath`, with those that OpenSSL does not read.
 const FOLDER_FILES_MAX: usize = 10_000;
-/// The tags of a host's name in DER: as an alternative name, and as the two kinds of text of a common name.
-const NAME_TAGS: [u8; 3] = [0x82, 0x0c, 0x13];
-const ADDRESS_TAG: u8 = 0x87;
 
 /// Takes `cafile` and `capath` with this prefix, and returns all that they hold. That is empty without them.
 pub(super) fn authorities(prefix: &str, section: &mut Section, translation: &mut Translation<'_>) -> Result<String> {
@@ -44,19 +36,6 @@ pub(super) fn authorities(prefix: &str, section: &mut Section, translation: &mut
         );
     }
     Ok(text)
-}
-
-/// Whether a certificate with CA:TRUE names a host, as the server's own does if `openssl req -x509` has made it.
-pub(super) fn has_authority_named(authorities: &str, host: &str) -> bool {
-    let encoded = |tag: u8, bytes: &[u8]| [&[tag, bytes.len() as u8][..], bytes].concat();
-    let mut names = Vec::from(NAME_TAGS.map(|tag| encoded(tag, host.as_bytes())));
-    names.extend(host.parse().ok().map(|address| match address {
-        IpAddr::V4(address) => encoded(ADDRESS_TAG, &address.octets()),
-        IpAddr::V6(address) => encoded(ADDRESS_TAG, &address.octets()),
-    }));
-    let blocks = authorities.split("-----").map(|block| String::from_iter(block.split_whitespace()));
-    let mut of_authorities = blocks.filter_map(|block| ca_flag::cleared(&STANDARD.decode(block).ok()?));
-    of_authorities.any(|der| names.iter().any(|name| der.windows(name.len()).any(|bytes| bytes == name)))
 }
 
 /// Adds a Secret with the certificate and the key that two settings name, and the chain that Mosquitto sends.
