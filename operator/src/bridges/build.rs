@@ -72,11 +72,12 @@ pub(super) fn dead_letter_queue(spec: &MqttBridgeSpec) -> Value {
 pub(super) fn user(spec: &MqttBridgeSpec, names: &BridgeNames, filters: &[String], before: Option<&MqttUser>) -> Value {
     let inbound = spec.side().map(rights::published).unwrap_or_default();
     let rejected = (!inbound.is_empty()).then(|| format!("{}/rejected", names.status_topic()));
-    // A bridge between brokers reads in its earlier status whether either lacks retained messages.
+    // A bridge between brokers lists the retained messages of its inbound topics, up to its status, so that it replaces no newer one.
     let access =
         if matches!(spec.side(), Some(Side::ToMqtt(_) | Side::FromMqtt(_))) { Access::All } else { Access::Publish };
     let mut allow = vec![Permission { topic: names.status_topic(), access }];
-    allow.extend(rejected.into_iter().chain(inbound).map(|topic| Permission { topic, access: Access::Publish }));
+    allow.extend(rejected.map(|topic| Permission { topic, access: Access::Publish }));
+    allow.extend(inbound.into_iter().map(|topic| Permission { topic, access }));
     allow.extend(filters.iter().map(|filter| Permission { topic: filter.clone(), access: Access::Subscribe }));
     let earlier = before.into_iter().flat_map(|user| &user.spec.allow);
     // A filter that the brokers refuse has stored nothing, and would keep the user invalid after it was corrected.

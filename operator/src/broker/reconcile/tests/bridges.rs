@@ -447,11 +447,11 @@ async fn nothing_is_made_for_a_stranger_or_while_the_broker_is_paused() {
 }
 
 #[tokio::test]
-async fn an_inbound_bridge_has_no_queue_may_only_read_its_status_and_is_as_ready_as_it_reports() {
+async fn an_inbound_bridge_has_no_queue_may_only_use_its_own_topics_and_is_as_ready_as_it_reports() {
     let mut stage = Stage::for_bridges().await;
     stage.bridge("ns/old", FROM_MQTT).await;
     assert!(stage.server.paths().iter().all(|path| !path.contains("/mqttqueues/")));
-    let rules = [("$bridges/old", "All"), ("$bridges/old/rejected", "Publish"), ("old/+", "Publish")];
+    let rules = [("$bridges/old", "All"), ("$bridges/old/rejected", "Publish"), ("old/+", "All")];
     let rules = json!(rules.map(|(topic, access)| json!({"topic": topic, "access": access})));
     assert_eq!(stage.object("ns/mqttusers/old-bridge")["spec"]["allow"], rules);
     stage.start_bridge("ns/old");
@@ -474,7 +474,7 @@ async fn a_bridge_in_both_directions_has_a_queue_and_both_rights() {
         .await;
     assert_eq!(stage.declared("cloud")["filters"], json!(["up/#"]));
     let rules = stage.object("ns/mqttusers/cloud-bridge")["spec"]["allow"].take();
-    let expected = [json!({"topic": "down/#", "access": "Publish"}), json!({"topic": "up/#", "access": "Subscribe"})];
+    let expected = [json!({"topic": "down/#", "access": "All"}), json!({"topic": "up/#", "access": "Subscribe"})];
     assert_eq!(rules.as_array().unwrap()[2..], expected);
 }
 
