@@ -31,6 +31,8 @@ pub(crate) struct Batch<'a> {
     pub is_followed: bool,
     /// The place of a message before which it ends. A batch that fails for a message sets it, if others come before that.
     pub end: Option<Id>,
+    /// When the broker has made the last page that it has looked at, if it says.
+    pub made_at_ms: Option<u64>,
     pub evidence: &'a Evidence,
     pages: &'a [Bytes],
     selection: &'a Selection,
@@ -106,6 +108,7 @@ impl<'a> Batch<'a> {
             tickets_max: usize::MAX,
             is_followed: false,
             end: None,
+            made_at_ms: None,
             evidence,
             pages,
             selection,
@@ -133,7 +136,8 @@ impl<'a> Batch<'a> {
         // The evidence against a message lies behind it.
         let messages_max = if self.evidence.has_doubts(self.partition) { usize::MAX } else { self.messages_max };
         for payload in self.pages {
-            let mut page = Page::decode(payload)?;
+            let (mut page, made_at_ms) = Page::decode_with_time(payload)?;
+            self.made_at_ms = made_at_ms;
             // A seek forgets the rejections of the pages before it.
             let follows_seek = self.tally.pages > 0 && page.sought_at_ms != self.after.sought_at_ms;
             let ends = [end, self.place_after(&page, self.tickets_max - tickets.len())];
@@ -223,11 +227,6 @@ impl<'a> Batch<'a> {
     /// The write has succeeded, so no message of the batch is doubted any more.
     pub(crate) fn close(&self) {
         self.evidence.forget(self.partition, self.after.next);
-    }
-
-    /// When the broker has made the last of the pages, if it says.
-    pub(crate) fn made_at_ms(&self) -> Option<u64> {
-        Page::made_at_ms(self.pages.last()?)
     }
 
     /// Has the reader try the messages before this one without it.

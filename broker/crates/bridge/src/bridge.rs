@@ -11,26 +11,18 @@ use tokio::time::sleep;
 use crate::config::Config;
 use crate::health::Health;
 use crate::limits::STOP_TIMEOUT;
-use crate::mqtt::Debts;
 use crate::{metrics, status};
 
 /// What all parts of a bridge share.
 pub(crate) struct Bridge {
     pub config: Config,
     pub health: Rc<Health>,
-    /// `None` until a bridge between brokers has read its earlier status.
-    pub debts: watch::Sender<Option<Debts>>,
     stop: watch::Sender<bool>,
 }
 
 impl Bridge {
     pub(crate) fn new(config: Config) -> Bridge {
-        Bridge {
-            config,
-            health: Rc::new(Health::new()),
-            debts: watch::Sender::new(None),
-            stop: watch::Sender::new(false),
-        }
+        Bridge { config, health: Rc::new(Health::new()), stop: watch::Sender::new(false) }
     }
 
     /// Runs `work` until SIGTERM or SIGINT, and then gives it some time to end. `other_side` describes the target or the source.

@@ -1,5 +1,7 @@
 //! The way to an MQTT broker. Passwords and certificates are read for each connection.
 
+mod listed;
+
 use std::cell::Cell;
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -8,11 +10,12 @@ use std::time::Duration;
 use anyhow::{Context as _, Result, anyhow, ensure};
 use mqtt_client::{Address, Connection, Credentials, Options, ReasonCode, Transport};
 use mqtt_runtime::pem;
-use rustls::ClientConfig;
 use rustls::sign::SingleCertAndKey;
+use rustls::{ClientConfig, RootCertStore};
 use tokio::net::TcpStream;
 use tokio::time::Instant;
 
+use self::listed::ListedServers;
 use crate::config::Credential;
 use crate::limits::{BROKER_SILENCE_MAX, BROKER_TIMEOUT, BROKER_TIMEOUT_MAX};
 
@@ -31,6 +34,7 @@ pub(crate) struct Broker {
     preferred: Cell<usize>,
     /// How long each step of connecting may take.
     patience: Cell<Duration>,
+    patience_min: Duration,
 }
 
 pub(crate) struct TlsFiles {
@@ -65,8 +69,14 @@ impl Broker {
             tls,
             attempts: Cell::new(0),
             preferred: Cell::new(0),
-            patience: Cell::new(if key == "broker" { BROKER_TIMEOUT } else { BROKER_TIMEOUT_MAX }),
+            patience: Cell::new(BROKER_TIMEOUT_MAX),
+            patience_min: BROKER_TIMEOUT_MAX,
         })
+    }
+
+    /// The same for a broker that is near, so that a node that does not answer is soon passed over.
+    pub(crate) fn nearby(self) -> Broker {
+        Broker { patience: Cell::new(BROKER_TIMEOUT), patience_min: BROKER_TIMEOUT, ..self }
     }
 
     /// How long the broker may take to answer a request.
@@ -97,8 +107,8 @@ impl Broker {
             let connected = self.connect_to(addresses[index], options.clone(), &wrap, &mut inspect).await;
             if begun_at.elapsed() >= patience {
                 self.patience.set(BROKER_TIMEOUT_MAX.min(2 * patience));
-            } else if connected.is_ok() && self.key == "broker" {
-                self.patience.set((2 * begun_at.elapsed()).clamp(BROKER_TIMEOUT, BROKER_TIMEOUT_MAX));
+            } else if connected.is_ok() {
+                self.patience.set((2 * begun_at.elapsed()).clamp(self.patience_min, BROKER_TIMEOUT_MAX));
             }
             match connected {
                 Ok(connection) => {
@@ -171,9 +181,11 @@ fn normalized(address: &str) -> Option<String> {
 impl TlsFiles {
     /// Reads the files. Errors name them as keys of `section`.
     pub(crate) fn config(&self, section: &str) -> Result<Arc<ClientConfig>> {
-        let authorities =
-            self.ca_file.as_deref().map(pem::authorities).transpose().with_context(|| format!("{section}.caFile"))?;
-        let mut config = mqtt_http::tls::trusting(authorities)?;
+        let mut config = mqtt_http::tls::trusting(self.ca_file.as_ref().map(|_| RootCertStore::empty()))?;
+        if let Some(ca_file) = &self.ca_file {
+            let verifier = ListedServers::read(ca_file).with_context(|| format!("{section}.caFile"))?;
+            config.dangerous().set_certificate_verifier(Arc::new(verifier));
+        }
         if let Some((cert_file, key_file)) = &self.client {
             let key = pem::certified_key(cert_file, key_file)
                 .with_context(|| format!("{section}.certFile and {section}.keyFile"))?;

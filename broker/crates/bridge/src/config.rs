@@ -34,8 +34,6 @@ pub(crate) struct Config {
     pub on_missing_position: OnMissingPosition,
     pub on_unknown_error: OnUnknownError,
     pub discards_unstorable: bool,
-    /// The other side is an MQTT broker.
-    pub is_between_brokers: bool,
     pub keeps_nan: bool,
     pub metrics: Option<SocketAddr>,
 }
@@ -111,12 +109,11 @@ impl Config {
         }
         let config = Config {
             name,
-            broker: broker_settings("broker", "broker.password", broker, folder)?,
+            broker: broker_settings("broker", "broker.password", broker, folder)?.nearby(),
             selection: Selection { condition, each: compile("each", each)? },
             on_missing_position: on_missing_position.unwrap_or_default(),
             on_unknown_error: on_unknown_error.unwrap_or_default(),
             discards_unstorable: discard_unstorable.unwrap_or_default(),
-            is_between_brokers: matches!(destination, Destination::Mqtt(_) | Destination::FromMqtt(_)),
             keeps_nan: keep_nan.unwrap_or_default(),
             metrics: metrics.map(|metrics| listen_address(&metrics.listen)).transpose()?,
             queue,

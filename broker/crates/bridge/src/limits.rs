@@ -123,16 +123,14 @@ pub(crate) const LINK_BYTES_PER_SECOND_MIN: usize = 4 << 10;
 pub(crate) const FLOW_CHECK_INTERVAL: Duration = Duration::from_secs(2);
 /// Filters at another broker. Each has its own SUBSCRIBE, and the client has packet ids for 1,024.
 pub(crate) const FILTERS_MAX: usize = 500;
-/// How long a bridge waits for its earlier status, or another retained message that holds up its start, after the SUBACK.
-pub(crate) const EARLIER_STATUS_TIMEOUT: Duration = Duration::from_millis(500);
-/// The broker has sent all retained messages when none has come for so long.
+/// A broker has sent all retained messages when none has come for so long, and for twice the time that it took to subscribe.
 pub(crate) const RETAINED_SILENCE: Duration = Duration::from_secs(3);
-/// Topics with a retained message that the bridge notes of one broker.
-pub(crate) const SURVEYED_TOPICS_MAX: usize = 500_000;
-/// The same as [`RETAINED_SILENCE`], while all messages wait for the answer of the other broker.
-pub(crate) const SURVEY_SILENCE: Duration = Duration::from_millis(1_500);
-/// How often the bridge tries to compare the retained messages of two brokers before it subscribes.
-pub(crate) const SURVEY_ATTEMPTS: u32 = 3;
+/// Topics with a retained message that the bridge notes of one broker. Beyond that, it sends none again.
+pub(crate) const RETAINED_TOPICS_MAX: usize = 500_000;
+/// The pauses after failures to send retained messages again.
+pub(crate) const RETAINED_BACKOFF: Backoff = Backoff { first: Duration::from_secs(1), max: Duration::from_secs(60) };
+/// How often the bridge repeats a look at the other broker's retained messages that it can do without.
+pub(crate) const RETAINED_ATTEMPTS: u32 = 3;
 /// Fields of InfluxDB of which the bridge remembers that it has written numbers into them.
 pub(crate) const WRITTEN_FIELDS_MAX: usize = 100_000;
 /// Bytes of the retained messages that are sent again in one round.

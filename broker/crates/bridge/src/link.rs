@@ -134,8 +134,8 @@ impl<'a, T> Link<'a, T> {
         self.window.skip_waiting(is_unwanted);
     }
 
-    pub(crate) fn ask_for_retained(&mut self) {
-        self.filters.ask_for_retained();
+    pub(crate) fn ask_for_retained(&mut self, are_wanted: bool) {
+        self.filters.ask_for_retained(are_wanted);
     }
 
     pub(crate) fn acknowledge(&mut self, receipt: Receipt) {

@@ -92,11 +92,17 @@ impl Expression {
         }
     }
 
-    /// Whether it gives a value, or one of its paths finds something in the payload, be it null.
+    /// Whether one of its paths finds something in the payload, be it null.
     pub(crate) fn finds_value(&self, message: &Message<'_>) -> bool {
-        self.evaluate(message) != Ok(Value::Null)
-            || self.finds_failed_reading(message)
-            || matches!(&self.form, Form::Program(program) if program.finds_value(message))
+        match &self.form {
+            Form::Path(path) => path.is_of_payload() && path.follow(message) != Ok(None),
+            Form::Program(program) => program.finds_value(message),
+        }
+    }
+
+    /// Whether it has a null of its own, with which the user may leave something out.
+    pub(crate) fn has_null(&self) -> bool {
+        matches!(&self.form, Form::Program(program) if program.has_null)
     }
 
     /// Whether a null that it gives stands for a failed reading of the payload, rather than for something that is missing.
@@ -116,7 +122,14 @@ impl Expression {
 
     /// Whether it converts a value that this message does not have.
     pub(crate) fn converts_missing_value(&self, message: &Message<'_>) -> bool {
-        matches!(&self.form, Form::Program(program) if program.converts_missing_value(message))
+        let Form::Program(program) = &self.form else { return false };
+        program.converted_path().is_some_and(|(path, _)| path.follow(message) == Ok(None))
+    }
+
+    /// The argument of an expression that is one function around a path, as `int(json.count)` is.
+    pub(crate) fn only_argument<'a>(&self, message: &Message<'a>) -> Option<Value<'a>> {
+        let Form::Program(program) = &self.form else { return None };
+        program.converted_path().filter(|(_, functions)| *functions == 1)?.0.follow(message).ok()?
     }
 
     /// The function whose result is that of the whole expression, as `int` is of `int(json.count)`.

@@ -1,13 +1,10 @@
 //! Another MQTT broker, as a target, as a source, or as both on one connection. Delivery is at least once, and in order per topic.
 
-mod conflicts;
-mod debts;
 mod expiry;
 mod loops;
 mod relay;
 mod retained;
 mod route;
-mod survey;
 
 use std::cell::{Cell, RefCell};
 use std::collections::HashMap;
@@ -21,11 +18,11 @@ use mqtt_pages::Entry;
 use tokio::sync::{Semaphore, mpsc, oneshot};
 use tokio::time::{Instant, timeout, timeout_at};
 
-pub(crate) use self::debts::Debts;
 use self::expiry::QueueClock;
 use self::loops::Marks;
 pub(crate) use self::loops::user_properties;
 use self::relay::{Job, Relay};
+use self::retained::Brokers;
 pub(crate) use self::route::{Filters, Route};
 use crate::batch::Batch;
 use crate::bridge::Bridge;
@@ -64,6 +61,7 @@ pub(crate) struct Direction {
 pub(crate) struct Mqtt {
     settings: Settings,
     marks: Marks,
+    brokers: Brokers,
     /// The readers' batches go to the relay, which has the connection.
     jobs: mpsc::UnboundedSender<Job>,
     queue: Cell<Option<mpsc::UnboundedReceiver<Job>>>,
@@ -81,6 +79,7 @@ impl Mqtt {
         Mqtt {
             settings,
             marks,
+            brokers: Brokers::default(),
             jobs,
             queue: Cell::new(Some(queue)),
             batches,
@@ -176,7 +175,7 @@ impl Target for Mqtt {
     }
 
     async fn serve(&self, bridge: &Bridge) {
-        tokio::join!(Source::run(self, bridge), bridge.unless_stopping(retained::resend_when_owed(self, bridge)));
+        Source::run(self, bridge).await;
     }
 
     /// The relay reports whether the broker answers.
@@ -192,14 +191,19 @@ impl Target for Mqtt {
             // A restart repeats the batch.
             batch.messages_max = batch.messages_max.min(rate.get() as usize);
         }
-        let (mut messages, partition, page_ms) = (Vec::new(), batch.partition, batch.made_at_ms());
+        let mut mapped = Vec::new();
         let tickets = batch.map(|message| {
-            let expires_at =
-                self.clocks.borrow_mut().entry(partition).or_default().expiry(message.entry, page_ms, arrived);
-            let outgoing = |message: Message| Rc::new(Outgoing { expires_at, role: Role::OfQueue, ..message.into() });
-            messages.push(self.outbound(message.entry)?.map(outgoing));
+            let Entry { place, origin, stored_at_ms, expires_at_ms, .. } = *message.entry;
+            let times = Entry { place, origin, stored_at_ms, expires_at_ms, ..Entry::default() };
+            mapped.push((self.outbound(message.entry)?, times));
             Ok(())
         })?;
+        let outgoing = |(message, times): (Option<Message>, Entry<'_>)| {
+            let expires_at =
+                self.clocks.borrow_mut().entry(batch.partition).or_default().expiry(&times, batch.made_at_ms, arrived);
+            message.map(|message| Rc::new(Outgoing { expires_at, role: Role::OfQueue, ..message.into() }))
+        };
+        let messages = Vec::from_iter(mapped.into_iter().map(outgoing));
         let bounds =
             Bounds { messages_max: usize::MAX, bytes_max: usize::MAX, bytes_of: &|_| 0, timeout: BROKER_TIMEOUT };
         let send = async |indexes: &[usize]| {
@@ -228,7 +232,7 @@ impl Source for Mqtt {
 
     async fn run(&self, bridge: &Bridge) {
         if let Some(jobs) = self.queue.take() {
-            Relay::new(self, bridge).run(jobs).await;
+            tokio::join!(Relay::new(self, bridge).run(jobs), retained::run(self, bridge));
         }
     }
 

@@ -7,20 +7,17 @@ use tokio::time::{Instant, MissedTickBehavior, interval, sleep, sleep_until};
 
 use crate::bridge::Bridge;
 use crate::limits::{BACKOFF, STATUS_COUNTS_INTERVAL, STATUS_INTERVAL_MAX, STATUS_INTERVAL_MIN};
-use crate::mqtt::Debts;
 
 struct Publisher<'a> {
     bridge: &'a Bridge,
     other_side: &'a dyn Fn() -> String,
     failures: u32,
     has_warned: bool,
-    /// The broker has stored a status since the bridge last looked for one, so its absence would show a new broker.
-    has_stored: bool,
 }
 
 /// Ends when the bridge stops. No failure here holds up a message.
 pub(crate) async fn publish(bridge: &Bridge, other_side: &dyn Fn() -> String) {
-    let mut publisher = Publisher { bridge, other_side, failures: 0, has_warned: false, has_stored: true };
+    let mut publisher = Publisher { bridge, other_side, failures: 0, has_warned: false };
     while let Err(error) = publisher.serve().await {
         // The readers say if the broker is away or refuses the user.
         let is_refused = error.downcast_ref().is_none_or(mqtt_client::Error::is_permanent);
@@ -37,12 +34,10 @@ pub(crate) async fn publish(bridge: &Bridge, other_side: &dyn Fn() -> String) {
 impl Publisher<'_> {
     async fn serve(&mut self) -> Result<()> {
         let bridge = self.bridge;
-        if bridge.config.is_between_brokers && self.has_stored {
-            bridge.unless_stopping(Debts::recall(bridge)).await.transpose()?;
-            self.has_stored = false;
-        }
-        let mut debts = bridge.debts.subscribe();
-        let Some(mut connection) = bridge.unless_stopping(self.connect()).await.transpose()? else { return Ok(()) };
+        let client_id = format!("bridge-{}-status", bridge.config.name);
+        let options = Options { client_id, will: Some(self.message(self.will())), ..Options::default() };
+        let connecting = bridge.config.broker.connect(options, |stream| stream);
+        let Some(mut connection) = bridge.unless_stopping(connecting).await.transpose()? else { return Ok(()) };
         let (mut changes, since) = (bridge.health.status.subscribe(), Instant::now());
         let (mut is_stale, mut not_before, mut published) = (true, since, Status::default());
         let mut counting = interval(STATUS_COUNTS_INTERVAL);
@@ -50,11 +45,6 @@ impl Publisher<'_> {
         loop {
             tokio::select! {
                 () = bridge.stopping() => return self.take_leave(connection).await,
-                // The will has them too.
-                _ = debts.changed() => {
-                    connection.disconnect().await?;
-                    (connection, is_stale) = (self.connect().await?, true);
-                }
                 _ = changes.changed() => is_stale = true,
                 _ = counting.tick() => is_stale |= self.status() != published || not_before.elapsed() >= STATUS_INTERVAL_MAX,
                 // A full broker acknowledges nothing, and a new connection would publish the will.
@@ -68,21 +58,11 @@ impl Publisher<'_> {
                         self.warn(&reason.to_string());
                     }
                     Event::Published(_, Err(_)) => (is_stale, not_before) = (true, Instant::now() + BACKOFF.max),
-                    other => {
-                        self.has_stored |= matches!(other, Event::Published(..));
-                        if since.elapsed() >= BACKOFF.max {
-                            self.failures = 0;
-                        }
-                    }
+                    _ if since.elapsed() >= BACKOFF.max => self.failures = 0,
+                    _ => {}
                 },
             }
         }
-    }
-
-    async fn connect(&self) -> Result<Connection<bool>> {
-        let client_id = format!("bridge-{}-status", self.bridge.config.name);
-        let options = Options { client_id, will: Some(self.message(self.will())), ..Options::default() };
-        self.bridge.config.broker.connect(options, |stream| stream).await
     }
 
     /// The token of a message says whether it is the last.
@@ -109,7 +89,7 @@ impl Publisher<'_> {
         let config = &self.bridge.config;
         let payload = serde_json::to_vec(&status).expect("a status has only texts and numbers");
         let message = Message::new(format!("{STATUS_TOPIC_PREFIX}{}", config.name), payload, QoS::AtLeastOnce);
-        Message { retain: true, properties: Debts::properties(*self.bridge.debts.borrow()).into(), ..message }
+        Message { retain: true, ..message }
     }
 
     fn warn(&mut self, why: &str) {

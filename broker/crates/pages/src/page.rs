@@ -88,19 +88,24 @@ impl<'a> Page<'a> {
         postcard::to_extend(&now_ms, self.encode()).expect("a vector takes everything")
     }
 
-    /// The time that [`Page::encode_at`] has given a payload.
-    pub fn made_at_ms(payload: &'a [u8]) -> Option<u64> {
-        let (_, rest) = postcard::take_from_bytes::<Page<'a>>(payload.strip_prefix(&[FORMAT])?).ok()?;
-        postcard::from_bytes(rest).ok()
-    }
-
     /// Reads the payload of a PUBLISH, and copies no message.
     ///
     /// # Errors
     /// If it is no page of a known format.
     pub fn decode(payload: &'a [u8]) -> Result<Page<'a>, PageError> {
+        Page::decode_with_time(payload).map(|(page, _)| page)
+    }
+
+    /// The same, with the time that [`Page::encode_at`] has given it.
+    ///
+    /// # Errors
+    /// If it is no page of a known format.
+    pub fn decode_with_time(payload: &'a [u8]) -> Result<(Page<'a>, Option<u64>), PageError> {
         match payload {
-            [FORMAT, page @ ..] => postcard::from_bytes(page).map_err(|_| PageError::Damaged),
+            [FORMAT, page @ ..] => {
+                let (page, rest) = postcard::take_from_bytes(page).map_err(|_| PageError::Damaged)?;
+                Ok((page, postcard::from_bytes(rest).ok()))
+            }
             [format, ..] => Err(PageError::Format(*format)),
             [] => Err(PageError::Damaged),
         }

@@ -42,7 +42,8 @@ fn a_page_is_read_as_it_was_written_and_other_bytes_are_refused() {
 fn the_time_follows_the_released_bytes_and_may_be_absent() {
     let (released, timed) = (page().encode(), page().encode_at(1_798_329_608_000));
     assert!(timed.starts_with(&released) && Page::decode(&timed) == Ok(page()));
-    assert_eq!([Page::made_at_ms(&released), Page::made_at_ms(&timed)], [None, Some(1_798_329_608_000)]);
+    assert_eq!(Page::decode_with_time(&released), Ok((page(), None)));
+    assert_eq!(Page::decode_with_time(&timed), Ok((page(), Some(1_798_329_608_000))));
 }
 
 #[test]

@@ -36,8 +36,8 @@ fn remote_name_is_written(text: &str, _: &Path) -> Vec<Step> {
     let step = |(section, key, _)| Step {
         key: format!("{section}.{key}"),
         remedy: format!(
-            "write one that no other site has. A bridge that has run without it keeps its place at the other side with \
-             `{key}: bridge-{name}`"
+            "it is required; write one that no other site has, such as the name of this site. If this bridge has already run without \
+             it, write `{key}: bridge-{name}`, which keeps its place at the other side"
         ),
     };
     written.into_iter().filter(|(.., value)| *value == Some(None)).map(step).collect()

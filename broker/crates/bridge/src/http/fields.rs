@@ -62,6 +62,15 @@ impl<'a> Fields<'a> {
         };
         match (field.outermost_function(), value) {
             (_, Value::Null) => Ok(()),
+            (Some(kind @ ("double" | "int" | "uint")), Value::Number(_))
+                if let Some(sent) = field.only_argument(message).and_then(as_text)
+                    && is_rounded(kind, sent.trim()) =>
+            {
+                Err(format!(
+                    "{kind}(…) would change {}; declare another type, or calculate the value",
+                    Value::Number(sent)
+                ))
+            }
             (Some("double"), Value::Number(digits)) => self.add_float(name, &digits),
             (Some("int"), Value::Number(digits)) => self.push(name, &format!("{digits}i")),
             (Some("uint"), Value::Number(digits)) => self.push(name, &format!("{digits}u")),
@@ -202,6 +211,15 @@ impl<'a> Fields<'a> {
 fn is_numeral(text: &str) -> bool {
     let is_spoilt = text.len() > 2 && text.starts_with(['0', '+']) && !text.contains('.') || loses_digits(text);
     !is_spoilt && text.parse().is_ok_and(f64::is_finite)
+}
+
+/// Whether declaring a type has rounded the number that was sent. A fraction is never exact as a float, so that does not count.
+fn is_rounded(kind: &str, sent: &str) -> bool {
+    let Ok(number) = sent.parse::<f64>() else { return false };
+    match kind {
+        "double" => loses_digits(sent) && format!("{:.0}", number.abs()) != sent.trim_start_matches(['+', '-', '0']),
+        _ => number.fract() != 0.0,
+    }
 }
 
 /// Whether it is a whole number of which a float may not have all digits.

@@ -66,11 +66,12 @@ pub(super) struct Content<'a> {
 }
 
 impl Record {
-    /// An element that has no line is left out, so that a failed sensor does not cost the others. If all are missing, the reason is
-    /// `no_line`.
+    /// An element with only failed readings is left out, so that it does not cost the others. So is an empty one, and any other that
+    /// gives no line if the mapping `may_omit` it with a null of its own. Otherwise, and if all are missing, the reason is `no_line`.
     pub(super) fn of_lines(
         message: &Message<'_>,
         no_line: &str,
+        may_omit: bool,
         mut line: impl FnMut(&Message<'_>) -> Result<Mapped, String>,
     ) -> Result<Option<Record>, String> {
         let (mut all, mut lines, mut has_failed, mut has_missing) = (String::new(), 0, false, false);
@@ -81,6 +82,9 @@ impl Record {
                     lines += 1;
                 }
                 Mapped::Failed => has_failed = true,
+                Mapped::Missing if !may_omit && message.element().is_some_and(has_content) => {
+                    return Err(no_line.to_owned());
+                }
                 Mapped::Missing => has_missing = true,
             }
             Ok(all.len())
@@ -98,7 +102,8 @@ impl Format {
         let record = match self {
             Format::Single(single) => single.record(message)?,
             Format::JsonLines { body } => {
-                Record::of_lines(message, json_lines::NO_LINE, |message| json_lines::line(body.as_ref(), message))?
+                let (body, may_omit) = (body.as_ref(), body.as_ref().is_none_or(Expression::has_null));
+                Record::of_lines(message, json_lines::NO_LINE, may_omit, |message| json_lines::line(body, message))?
             }
             Format::LineProtocol(points) => points.record(message)?,
         };
@@ -159,6 +164,10 @@ pub(super) fn as_text(value: Value<'_>) -> Option<Cow<'_, str>> {
         Value::Time(at) => Some(time::to_text(at).into()),
         times @ Value::Times(_) => Some(times.to_json().into_owned().into()),
     }
+}
+
+fn has_content(element: &str) -> bool {
+    !matches!(element.trim_matches(['{', '}', '[', ']']).trim(), "" | "null")
 }
 
 /// The ids are part of it, since a server must not take other messages with equal lines for a repeat.

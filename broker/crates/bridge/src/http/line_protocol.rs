@@ -44,7 +44,8 @@ impl Points {
         // An element without a value keeps its place here, so that no later one moves into its series.
         let (mut points, mut has_equal_points) = (HashSet::new(), false);
         let (mut numerals, mut floats) = (Vec::<(String, Numeral)>::new(), Vec::new());
-        let record = Record::of_lines(message, NO_LINE, |element| {
+        let may_omit = self.fields.iter().all(|(_, field)| field.has_null());
+        let record = Record::of_lines(message, NO_LINE, may_omit, |element| {
             let measurement = self.measurement(element).map_err(|error| format!("measurement: {error}"))?;
             let (mut series, fields, nanos) =
                 (self.series(&measurement, element)?, self.fields(&measurement, element)?, self.nanos(element));

@@ -36,12 +36,16 @@ impl<'a> Filters<'a> {
         Filters { broker, health, all: subscriptions.into_iter().map(filter).collect(), due_at: None }
     }
 
-    /// Subscribes once more, also for the retained messages of the subscriptions that the session has.
-    pub(super) fn ask_for_retained(&mut self) {
+    /// Subscribes once more, also for the retained messages of the subscriptions that the session has. If they are not wanted, the
+    /// subscriptions that are still to be made bring none, which needs 5.0.
+    pub(super) fn ask_for_retained(&mut self, are_wanted: bool) {
         for filter in &mut self.all {
-            (filter.subscription.options.retain_handling, filter.is_granted) = (0, false);
+            filter.subscription.options.retain_handling = if are_wanted { 0 } else { 2 };
+            filter.is_granted &= !are_wanted;
         }
-        self.renew(|_| true);
+        if are_wanted {
+            self.renew(|_| true);
+        }
     }
 
     pub(super) fn connected(&mut self, session_present: bool, version: Version) {

@@ -15,7 +15,7 @@ const PINGRESP: u8 = 0xd0;
 
 /// The link never gets to dial it.
 fn broker() -> Broker {
-    Broker::new("broker", "mqtt://127.0.0.1:1", None, None, TlsFiles { ca_file: None, client: None }).unwrap()
+    Broker::new("broker", "mqtt://127.0.0.1:1", None, None, TlsFiles { ca_file: None, client: None }).unwrap().nearby()
 }
 
 /// A link whose CONNACK had these properties, and the broker's end of its stream.

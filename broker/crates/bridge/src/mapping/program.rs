@@ -23,7 +23,7 @@ pub(super) struct Program {
     /// It only looks into its first path, as `json.times[index]` does, so what is missing is null.
     is_lookup: bool,
     /// It has a null of its own, which its result may be.
-    has_null: bool,
+    pub has_null: bool,
 }
 
 struct Operand {
@@ -98,17 +98,17 @@ impl Program {
         })
     }
 
-    /// Whether it only passes one path through functions, as `double(json.temp)` does, and that path leads nowhere.
-    pub(super) fn converts_missing_value(&self, message: &Message<'_>) -> bool {
-        let mut inner = &self.tree.expr;
-        while let Expr::Call(CallExpr { target: None, args, .. }) = inner
+    /// The path that it only passes through functions, as `double(json.temp)` does, and how many of those the user has written.
+    pub(super) fn converted_path(&self) -> Option<(&Path, usize)> {
+        let (mut inner, mut functions) = (&self.tree.expr, 0);
+        while let Expr::Call(CallExpr { target: None, args, func_name }) = inner
             && let [argument] = &args[..]
         {
-            inner = &argument.expr;
+            (inner, functions) = (&argument.expr, functions + usize::from(!func_name.starts_with('@')));
         }
         match (inner, &self.operands[..]) {
-            (Expr::Ident(_), [Operand { source: Source::Path(path), .. }, ..]) => path.follow(message) == Ok(None),
-            _ => false,
+            (Expr::Ident(_), [Operand { source: Source::Path(path), .. }, ..]) => Some((path, functions)),
+            _ => None,
         }
     }
 

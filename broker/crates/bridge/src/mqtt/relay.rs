@@ -4,19 +4,21 @@ use std::collections::VecDeque;
 use std::pin::pin;
 use std::rc::Rc;
 
+use anyhow::Result;
 use futures_util::FutureExt as _;
 use futures_util::future::{LocalBoxFuture, OptionFuture};
 use mqtt_admin_api::bridges::State;
 use mqtt_client::{Message, Options, QoS, Receipt, Unreadable, Version};
 use tokio::sync::{mpsc, oneshot};
+use tokio::time::{Instant, sleep_until};
 
-use super::conflicts::{Conflicts, Findings};
-use super::{Debts, Mqtt, Settings, expiry};
+use super::retained::{self, Fetch, Outdated};
+use super::{Mqtt, Settings, expiry};
 use crate::bridge::Bridge;
 use crate::evidence::Cause;
 use crate::health::{Health, Part};
 use crate::inbound::Inlet;
-use crate::limits::{INBOUND_BYTES_MAX, INBOUND_IN_FLIGHT_MAX, MQTT_BATCHES_MAX};
+use crate::limits::{INBOUND_BYTES_MAX, INBOUND_IN_FLIGHT_MAX, MQTT_BATCHES_MAX, RETAINED_BACKOFF};
 use crate::link::{self, DISCARD_REMEDY, Link, Outcome, Outgoing, Report};
 
 /// Messages of a reader's batch.
@@ -40,21 +42,22 @@ pub(super) struct Relay<'a> {
     connection: u64,
     /// A message of this connection is unreadable, so it and the later ones stay at the other broker.
     is_blocked: bool,
-    /// The link subscribes for the retained messages.
-    asks_for_retained: bool,
-    retained: Retained<'a>,
+    /// Whether the other broker has had the bridge's subscriptions; `None` without a connection.
+    has_session: Option<bool>,
+    fetching: Fetching<'a>,
+    /// Attempts that have failed since the retained messages were last fetched.
+    fetch_failures: u32,
+    outdated: Option<Outdated>,
     has_warned_of_echoes: bool,
 }
 
-/// What the relay knows about the retained messages that its subscriptions bring.
-#[derive(Default)]
-struct Retained<'a> {
-    /// `None` without a connection.
-    has_session: Option<bool>,
-    has_subscribed: bool,
-    conflicts: Conflicts,
-    /// The link waits for it.
-    search: Option<LocalBoxFuture<'a, Findings>>,
+/// How far the subscriptions are with bringing the other broker's retained messages.
+enum Fetching<'a> {
+    Due(Instant),
+    /// The link waits meanwhile.
+    Comparing(LocalBoxFuture<'a, Result<Fetch>>),
+    Subscribing,
+    Done,
 }
 
 struct Running {
@@ -96,8 +99,11 @@ impl<'a> Relay<'a> {
             inlet,
             connection: 0,
             is_blocked: false,
-            asks_for_retained: false,
-            retained: Retained::default(),
+            has_session: None,
+            // Before 5.0, each SUBSCRIBE brings them.
+            fetching: if *version < Version::V5 { Fetching::Due(Instant::now()) } else { Fetching::Done },
+            fetch_failures: 0,
+            outdated: None,
             has_warned_of_echoes: false,
         }
     }
@@ -105,32 +111,32 @@ impl<'a> Relay<'a> {
     /// Ends when the bridge stops, and what is on its way has arrived.
     pub(super) async fn run(mut self, mut jobs: mpsc::UnboundedReceiver<Job>) {
         let (mut stopping, mut is_stopping) = (pin!(self.bridge.stopping()), false);
-        let mut debts = self.bridge.debts.subscribe();
+        let mut is_own_new = self.mqtt.brokers.is_own_new.subscribe();
+        is_own_new.mark_changed();
         while !(is_stopping && self.is_settled()) {
-            // How the link subscribes depends on the debts.
-            let owed = *debts.borrow_and_update();
-            if owed.is_some_and(|owed| owed.inbound) && !std::mem::replace(&mut self.asks_for_retained, true) {
-                self.link.ask_for_retained();
-                self.find_conflicts();
-            }
-            let may_read = owed.is_some() && self.retained.search.is_none() && self.may_read();
+            let may_read = !matches!(self.fetching, Fetching::Comparing(_)) && self.may_read();
             // A batch may end without a further job.
             let idle = self.mqtt.batches.acquire_many(MQTT_BATCHES_MAX as u32);
             let awaits_batches = is_stopping && self.mqtt.batches.available_permits() < MQTT_BATCHES_MAX;
             tokio::select! {
                 biased;
                 () = &mut stopping, if !is_stopping => is_stopping = true,
-                _ = debts.changed() => {}
+                _ = is_own_new.changed() => {
+                    if *is_own_new.borrow() == Some(true) && !matches!(self.fetching, Fetching::Comparing(_)) {
+                        self.fetching = Fetching::Due(Instant::now());
+                    }
+                }
                 Some(job) = jobs.recv() => self.start(job),
                 _ = idle, if awaits_batches => {}
-                Some(findings) = OptionFuture::from(self.retained.search.as_mut()) => self.take_findings(findings),
+                fetch = self.fetching.next(), if self.has_session.is_some() => self.advance_fetch(fetch),
                 report = self.link.next_if(may_read) => match report {
                     Report::Finished(_, token, outcome) => self.finish(token, outcome),
                     // Without its acknowledgement, the message comes again after the next start.
                     Report::Received(..) if is_stopping => {}
                     Report::Received(message, receipt) => self.receive(message, receipt),
                     Report::Connected { session_present } => self.connected(session_present),
-                    Report::Subscribed => self.subscribed(),
+                    Report::Subscribed if matches!(self.fetching, Fetching::Subscribing) => self.fetched(),
+                    Report::Subscribed => {}
                     Report::Disconnected => self.disconnected(),
                 },
                 Some(arrival) = OptionFuture::from(self.inlet.as_mut().map(Inlet::next)) => {
@@ -206,7 +212,8 @@ impl<'a> Relay<'a> {
                 return health.failing(Part::Intake, State::Waiting, &error);
             }
         };
-        match self.mqtt.inbound(&message).map(|local| local.filter(|local| !self.retained.conflicts.exclude(local))) {
+        let is_wanted = |local: &Message| !self.outdated.as_mut().is_some_and(|outdated| outdated.excludes(local));
+        match self.mqtt.inbound(&message).map(|local| local.filter(is_wanted)) {
             Ok(Some(_)) if qos == QoS::AtMostOnce && !inlet.has_room() => {
                 health.counts.borrow_mut().rejected += 1;
                 health.note(
@@ -225,45 +232,53 @@ impl<'a> Relay<'a> {
     }
 
     fn connected(&mut self, session_present: bool) {
-        let has_lost = !session_present && self.bridge.debts.borrow().is_some_and(|debts| !debts.is_new);
-        self.retained.has_session = Some(session_present);
-        if has_lost {
-            // What a new broker has was published after this one's had gone to the old.
-            self.retained.conflicts = Conflicts::default();
-        } else if self.asks_for_retained || self.mqtt.settings.version < Version::V5 && !self.retained.has_subscribed {
-            self.find_conflicts();
-        }
-        let is_owed = has_lost && self.mqtt.settings.outbound.route.retain;
-        Debts::change(self.bridge, |debts| {
-            debts.outbound = debts.outbound.saturating_add(is_owed.into());
-            debts.is_new = false;
-        });
-        if self.inlet.is_none() {
-            self.subscribed();
+        self.has_session = Some(session_present);
+        self.mqtt.brokers.connected(session_present);
+        if !session_present || !matches!(self.fetching, Fetching::Done) {
+            self.advance_fetch(None);
         }
     }
 
-    /// Does nothing without a connection, since the next one does it.
-    fn find_conflicts(&mut self) {
-        let (mqtt, bridge) = (self.mqtt, self.bridge);
-        let has_session = self.retained.has_session.filter(|_| self.inlet.is_some());
-        self.retained.search = has_session.map(|has_session| Conflicts::find(mqtt, bridge, has_session).boxed_local());
-    }
-
-    fn take_findings(&mut self, (conflicts, own): Findings) {
-        (self.retained.conflicts, self.retained.search) = (conflicts, None);
-        let Some(inlet) = &mut self.inlet else { return };
-        for outgoing in own {
-            // As with one of QoS 0, the other broker does not repeat it.
-            inlet.publish(outgoing, Arrival { connection: self.connection, receipt: None, qos: QoS::AtMostOnce });
+    /// Begins to compare the retained messages of the two brokers, or takes the result.
+    fn advance_fetch(&mut self, compared: Option<Result<Fetch>>) {
+        match (compared, &mut self.inlet) {
+            (_, None) => self.fetched(),
+            (None, _) => {
+                let has_session = self.has_session == Some(true);
+                let comparison = retained::compare(self.mqtt, self.bridge, has_session, self.fetch_failures);
+                self.fetching = Fetching::Comparing(comparison.boxed_local());
+            }
+            (Some(Ok(Fetch { outdated, returned })), Some(inlet)) => {
+                for outgoing in returned {
+                    // As with one of QoS 0, the other broker does not repeat it.
+                    inlet.publish(
+                        outgoing,
+                        Arrival { connection: self.connection, receipt: None, qos: QoS::AtMostOnce },
+                    );
+                }
+                self.link.ask_for_retained(outdated.is_some());
+                (self.outdated, self.fetching) = (outdated, Fetching::Subscribing);
+                if self.outdated.is_none() {
+                    self.fetched();
+                }
+            }
+            (Some(Err(error)), _) => {
+                self.bridge
+                    .health
+                    .note(&format!("the other broker's retained messages are not fetched yet: {error:#}"));
+                self.link.ask_for_retained(false);
+                if self.mqtt.settings.version < Version::V5 {
+                    self.outdated = Some(Outdated::All);
+                }
+                self.fetching = Fetching::Due(Instant::now() + RETAINED_BACKOFF.pause(self.fetch_failures));
+                self.fetch_failures = self.fetch_failures.saturating_add(1);
+            }
         }
     }
 
-    fn subscribed(&mut self) {
-        self.retained.has_subscribed = true;
-        if std::mem::take(&mut self.asks_for_retained) {
-            Debts::change(self.bridge, |debts| debts.inbound = false);
-        }
+    fn fetched(&mut self) {
+        (self.fetching, self.fetch_failures, self.has_session) = (Fetching::Done, 0, Some(true));
+        self.mqtt.brokers.fetched();
     }
 
     /// The other broker sends again what was not acknowledged.
@@ -272,7 +287,7 @@ impl<'a> Relay<'a> {
             self.bridge.health.running(Part::Intake);
         }
         self.connection += 1;
-        self.retained.has_session = None;
+        self.has_session = None;
         if let Some(inlet) = &mut self.inlet {
             inlet.skip_waiting(|arrival| arrival.qos != QoS::AtMostOnce);
         }
@@ -286,6 +301,17 @@ impl<'a> Relay<'a> {
                 "messages such as that of {topic} come back once, since MQTT 3.1.1 has no No Local; use version 5.0, or \
                  to.mqtt.inbound.filters that match no outbound topic"
             ));
+        }
+    }
+}
+
+impl Fetching<'_> {
+    /// Waits until a comparison is due, or has its result. It is cancel-safe.
+    async fn next(&mut self) -> Option<Result<Fetch>> {
+        match self {
+            Fetching::Due(at) => sleep_until(*at).map(|()| None).await,
+            Fetching::Comparing(comparison) => Some(comparison.await),
+            Fetching::Subscribing | Fetching::Done => std::future::pending().await,
         }
     }
 }

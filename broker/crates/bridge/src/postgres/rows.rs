@@ -127,8 +127,10 @@ impl Mapping {
     }
 
     fn preview_row(&self, columns: Option<&[Column]>, message: &Message<'_>) -> Result<String, String> {
-        let show = |index: usize, source: &Source| {
+        let mut has_value = false;
+        let mut show = |index: usize, source: &Source| {
             let value = source.evaluate(message)?;
+            has_value |= value != Value::Null && source.of_payload().is_some();
             let Some(column) = columns.and_then(|columns| columns.get(index)) else {
                 return Ok(Some(value.to_json().into_owned()));
             };
@@ -150,13 +152,14 @@ impl Mapping {
             Some(shown.transpose()?.map(|shown| (name, shown)))
         });
         let row = json::object(members.collect::<Result<Vec<_>, _>>()?);
-        self.check_finds_value(message).map(|()| row)
+        self.check_finds_value(has_value, message).map(|()| row)
     }
 
-    /// Fails for a row that would have nothing of the payload, although columns are to be filled from that.
-    fn check_finds_value(&self, message: &Message<'_>) -> Result<(), String> {
+    /// Fails for a row that would have nothing of the payload, although columns are to be filled from that. `has_value`: one of them is not
+    /// null.
+    fn check_finds_value(&self, has_value: bool, message: &Message<'_>) -> Result<(), String> {
         let mut of_payload = self.0.iter().filter_map(|(_, source)| source.of_payload()).peekable();
-        match of_payload.peek().is_none() || of_payload.any(|expression| expression.finds_value(message)) {
+        match has_value || of_payload.peek().is_none() || of_payload.any(|expression| expression.finds_value(message)) {
             true => Ok(()),
             false => Err("columns: no path finds anything in the payload".to_owned()),
         }
@@ -230,9 +233,7 @@ impl<'a> Rows<'a> {
                 });
                 pushed.map_err(|error| format!("column {name}: {error}"))?;
             }
-            if !has_value {
-                self.mapping.check_finds_value(message)?;
-            }
+            self.mapping.check_finds_value(has_value, message)?;
             self.omitted.push(omitted);
             end += 1;
             Ok(bytes)

@@ -372,6 +372,44 @@ fn a_check_with_mutual_tls_names_a_wrong_authority_and_a_dry_run_shows_the_topic
 
 #[test]
 #[ignore = "e2e/test databases"]
+fn a_server_whose_own_certificate_is_listed_is_accepted_while_it_is_valid_and_has_its_name() {
+    let (scene, folder) = (Scene::with((), ""), tempfile::tempdir().unwrap());
+    let script = r"new() { openssl req -new -newkey ed25519 -nodes -keyout $1.key -out $1.crt -subj /CN=$1 ${@:2}; }
+        here=subjectAltName=IP:127.0.0.1; ca='-x509 -addext basicConstraints=critical,CA:TRUE'
+        new hub $ca -addext $here; new stranger $ca -addext $here; new elsewhere $ca -addext subjectAltName=DNS:elsewhere
+        new issued $ca -addext $here -CA stranger.crt -CAkey stranger.key; cp issued.crt unlisted.crt; cp issued.key unlisted.key
+        for name in expired orphan; do
+            new $name; signer=$(test $name = expired && echo -signkey expired.key || echo -CA stranger.crt -CAkey stranger.key)
+            openssl x509 -req -in $name.crt -out $name.crt $signer -days 0 -extfile <(echo basicConstraints=CA:TRUE; echo $here)
+        done
+        until test $(date +%s) -gt $(($(stat -c %Y orphan.crt) + 1)); do sleep 0.1; done";
+    assert!(Command::new("bash").args(["-euc", script]).current_dir(&folder).status().unwrap().success());
+    let cases = [
+        ("hub", "hub", "it accepts the bridge"),
+        ("issued", "issued", "it accepts the bridge"),
+        ("hub", "stranger", "CA:TRUE"),
+        ("unlisted", "stranger", "CA:TRUE"),
+        ("elsewhere", "elsewhere", "not valid for name"),
+        ("expired", "expired", "expired"),
+        ("orphan", "orphan", "expired"),
+    ]
+    .map(|case| (case, free_address().port()));
+    let lines = cases.map(|((name, ..), port)| {
+        format!("listener {port} 127.0.0.1\ncertfile FOLDER/{name}.crt\nkeyfile FOLDER/{name}.key\n")
+    });
+    let hub = Mosquitto::start(folder, &lines.concat());
+    client(hub.address, "office").disconnect();
+    for ((name, trusted, words), port) in cases {
+        let keys = format!("caFile: {}/{trusted}.crt", hub.folder.path().display());
+        let config = outbound(scene.address, hub.address, &keys);
+        let config = config.replace(&format!("mqtt://{}", hub.address), &format!("mqtts://127.0.0.1:{port}"));
+        let (is_valid, said) = crate::commands::run("--check", &config);
+        assert!(is_valid == words.contains("accepts") && said.contains(words), "{name} by {trusted}: {said}");
+    }
+}
+
+#[test]
+#[ignore = "e2e/test databases"]
 fn a_check_fails_for_a_target_that_only_takes_qos_0() {
     let scene = Scene::with(Mosquitto::start(tempfile::tempdir().unwrap(), "max_qos 0"), "--partitions 1");
     let (is_valid, said) = crate::commands::run("--check", &outbound(scene.address, scene.database.address, ""));

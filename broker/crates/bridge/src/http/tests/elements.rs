@@ -55,11 +55,15 @@ fn a_time_keeps_its_nanoseconds() {
 
 #[test]
 fn the_series_of_an_element_does_not_depend_on_the_values_of_the_others() {
-    for first in ["null", "NaN", "{}", r#"{"v":null}"#, r#"{"rpm":1}"#, r#"{"v":"off"}"#, r#"{"v":7}"#] {
+    for first in ["null", "NaN", "{}", r#"{"v":null}"#, r#"{"v":"off"}"#, r#"{"v":7}"#] {
         for keys in ["", "fields: { v: item.v }", "time: '1767355200000000113'"] {
             let (lines, _) = lines(keys, &format!(r#"[{first},{{"v":91}}]"#));
             assert_eq!(lines.last().unwrap(), "readings,topic=a,element=1 v=91 T00113", "{first} {keys}");
         }
+    }
+    for keys in ["", "fields: { v: 'has(item.v) ? item.v : null' }"] {
+        let (lines, _) = lines(keys, r#"[{"rpm":1},{"v":91}]"#);
+        assert_eq!(lines.last().unwrap(), "readings,topic=a,element=1 v=91 T00113", "{keys}");
     }
     let (lines, _) = lines("time: item.t, fields: { v: item.v }", r#"[{"t":1,"v":null},{"t":1,"v":2}]"#);
     assert_eq!(lines, ["readings,topic=a,element=1 v=2 1000000000"]);
@@ -69,4 +73,18 @@ fn the_series_of_an_element_does_not_depend_on_the_values_of_the_others() {
 fn no_field_has_the_name_of_the_tag_of_elements() {
     let (lines, _) = lines("", r#"[{"element":1},{"element":2}]"#);
     assert_eq!(lines, ["readings,topic=a element_=1 T00113", "readings,topic=a,element=1 element_=2 T00113"]);
+}
+
+#[test]
+fn an_element_in_which_the_mapping_finds_nothing_rejects_its_message() {
+    for keys in [
+        "lineProtocol, fields: { v: item.v }",
+        "lineProtocol, fields: { v: double(item.v) }",
+        "jsonLines, body: item.v",
+    ] {
+        let Settings { format, .. } = settings_beside("each: json", &format!("{URL}, format: {keys}")).unwrap();
+        let selection = Selection { condition: None, each: Expression::compile("json").ok() };
+        let reason = map_entry(&entry("a", br#"[{"v":1},{"value":2}]"#), &selection, |message| format.record(message));
+        assert!(reason.err().expect(keys).ends_with("in element 1"), "{keys}");
+    }
 }

@@ -85,3 +85,30 @@ async fn a_field_into_which_the_bridge_writes_numbers_has_numbers() {
     http.floats.note_written(number.floats.iter());
     assert_eq!(has_numbers(&text, &[]).await, Some(true));
 }
+
+#[test]
+fn a_declared_type_rounds_nothing_unless_the_expression_does() {
+    let point = |source: &str, value: &str| {
+        shown(&format!("format: lineProtocol, fields: {{ v: '{source}' }}"), "a", format!(r#"{{"v":{value}}}"#))
+    };
+    for (source, value) in [
+        ("int(json.v)", "21.5"),
+        ("uint(json.v)", "0.5"),
+        ("double(json.v)", "9007199254740993"),
+        ("double(json.v)", r#""-9007199254740993""#),
+    ] {
+        let said = point(source, value);
+        assert!(said.starts_with("dead letter: field v: ") && said.contains("would change"), "{source}: {said}");
+    }
+    for (source, value, expected) in [
+        ("int(json.v)", "21.0", " v=21i "),
+        ("int(json.v)", "9007199254740993", " v=9007199254740993i "),
+        ("int(math.trunc(json.v))", "21.5", " v=21i "),
+        ("int(json.v * 10)", "21.55", " v=215i "),
+        ("double(json.v)", "0.1", " v=0.1 "),
+        ("double(json.v)", "9007199254740994", " v=9007199254740994 "),
+        ("double(double(json.v))", "9007199254740993", " v=9007199254740992 "),
+    ] {
+        assert!(point(source, value).contains(expected), "{source}: {}", point(source, value));
+    }
+}

@@ -77,6 +77,26 @@ fn every_record_arrives_in_order_through_kills_in_every_compression() {
 
 #[test]
 #[ignore = "e2e/soak kafka"]
+fn a_record_without_a_topic_waits_through_a_restart_until_something_stores_it() {
+    let scene = Scene::with(Kafka::start(), "--partitions 1");
+    scene.database.create("orders");
+    scene.database.kcat("-P -t orders -p 0 -K |", b"plant/#|wild\nplant/oven|tame\n").unwrap();
+    let config = config(&scene, "topics: [orders]");
+    let waiting = || {
+        let bridge = Bridge::start(&config, "");
+        bridge.until_logged("nothing stores a rejected message");
+        bridge
+    };
+    waiting().stop();
+    let bridge = waiting();
+    let mut rejected = subscriber(&scene, "$bridges/back/rejected");
+    assert_eq!(next(&mut rejected).0, "wild");
+    bridge.until_metric("written_total 1");
+    assert_eq!(next(&mut subscriber(&scene, "$share/sql/plant/#")).0, "tame");
+}
+
+#[test]
+#[ignore = "e2e/soak kafka"]
 fn nothing_is_skipped_silently_and_nothing_circles() {
     let scene = Scene::with(Kafka::start(), "--partitions 1");
     let kafka = &scene.database;
