@@ -69,6 +69,34 @@ fn live_retained_and_queued_messages_and_wills_are_each_checked() {
 
 #[test]
 #[ignore = "e2e/test processes"]
+fn k21_rules_of_any_size_lose_no_queued_message() {
+    let with_denials = |count: usize| {
+        let denials = (0..count).map(|number| format!("topic deny a/{number:0100}\n"));
+        format!("{RULES}topic deny a/lost\n{}", denials.collect::<String>())
+    };
+    // The shard can keep the first list, but not the second.
+    for (denials, is_kept) in [(300, true), (3_000, false)] {
+        let (broker, address) = start(RULES, "");
+        let mut reader = connected(address, &Connect::kept(V5, "reader"));
+        assert_eq!(reader.subscribe("a/#", 1), 1);
+        reader.disconnect();
+        let mut root = connected(address, &Connect::clean(V5, "root"));
+        ["a/lost", "a/open"].into_iter().for_each(|topic| root.publishes(2, topic, &[], topic));
+        reload(&broker, address, &with_denials(denials));
+        let mut reader = connected(address, &Connect::kept(V5, "reader"));
+        if !is_kept {
+            broker.until("it is suspended", || broker.ask("GET /api/v1/suspensions").contains("over 256 KiB of rules"));
+            assert_eq!([reader.subscribe("a/+", 1), reader.subscribe("a/open", 1)], [0x97, 1]);
+        }
+        reader.gets("a/open");
+        reader.nothing();
+        reload(&broker, address, RULES);
+        reader.gets("a/lost");
+    }
+}
+
+#[test]
+#[ignore = "e2e/test processes"]
 fn reports_under_sys_are_each_checked() {
     let (_broker, address) = start(RULES, "");
     let mut reader = connected(address, &Connect::clean(V5, "reader"));

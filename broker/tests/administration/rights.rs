@@ -114,7 +114,11 @@ fn any_node_reports_suspended_subscriptions_and_ends_those_of_a_session_or_a_use
 
     let end = |of: &str| ctl(&brokers[1], &["suspensions", "end", of, "--yes"]).unwrap();
     assert!(ctl(&brokers[1], &["suspensions", "end", "--yes"]).unwrap_err().contains("--user"));
-    assert!(end("--client-id=d3").ends_with("of 1 session\n") && end("--user=fleet").ends_with("of 5 sessions\n"));
+    let question = || ctl(&brokers[1], &["suspensions", "end", "--user=fleet"]).unwrap_err();
+    brokers[1].until("all are set aside", || question().contains("and remove 6 messages"));
+    assert!(question().contains("absent clients are judged by their last known rights"));
+    assert!(end("--client-id=d3").contains("of 1 session, and removed 1 message;"));
+    assert!(end("--user=fleet").contains("of 5 sessions, and removed 5 messages;"));
     assert_eq!(listed(&brokers[0]), expected[6]);
 
     files.allow_reading("plant/#", brokers);
@@ -124,6 +128,42 @@ fn any_node_reports_suspended_subscriptions_and_ends_those_of_a_session_or_a_use
     assert_eq!(ended["session"]["subscriptions"], 0, "{ended}");
     assert_eq!(ended["session"]["queued_messages"], 0, "{ended}");
     fleet[3].nothing();
+}
+
+#[test]
+#[ignore = "e2e/test processes"]
+fn the_jobs_of_a_member_whose_suspension_ends_wait_for_a_member_that_is_away() {
+    let files = Files::new();
+    let (broker, address) = files.start_one("");
+    let join = |user: &str| {
+        let mut member = log_in(address, user, Connect::kept(V5, user));
+        assert_eq!(member.subscribe("$share/g/plant/a", 1), 1);
+        member.disconnect();
+    };
+    join("fleet");
+    log_in(address, "sensors", Connect::clean(V5, "sensor")).publishes(2, "plant/a", &[], "job");
+    std::fs::write(files.0.path().join("acl"), "user backend\ntopic read plant/#\nuser fleet\ntopic own\n").unwrap();
+    assert_eq!(broker.call("POST /api/v1/reload", "").0, 200);
+    let _suspended = log_in(address, "fleet", Connect::kept(V5, "fleet"));
+    broker.until("it is suspended", || listed(&broker).len() == 1);
+    join("backend");
+    ctl(&broker, &["suspensions", "end", "--client-id=fleet", "--yes"]).unwrap();
+    log_in(address, "backend", Connect::kept(V5, "backend")).gets("job");
+}
+
+#[test]
+#[ignore = "e2e/test processes"]
+fn why_names_the_rule_that_has_denied_a_publish_or_a_subscription() {
+    let files = Files::new();
+    std::fs::write(files.0.path().join("acl"), "user sensors\ntopic plant/#\ntopic deny plant/safe\n").unwrap();
+    let (broker, address) = files.start_one("");
+    let [mut writer, mut reader] = ["writer", "reader"].map(|id| log_in(address, "sensors", Connect::clean(V5, id)));
+    writer.publishes(0, "plant/safe", &[], "open");
+    assert_eq!(reader.subscribe("plant/safe", 1), 0x87);
+    for client_id in ["writer", "reader"] {
+        let said = || ctl(&broker, &["why", client_id]).unwrap();
+        broker.until("it names the rule", || said().contains("denied by the rule `deny plant/safe`"));
+    }
 }
 
 #[test]

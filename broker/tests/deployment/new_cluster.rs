@@ -17,3 +17,20 @@ fn k1_a_new_cluster_waits_for_its_factor_unless_the_file_of_its_size_names_fewer
     }
     broker.until_ready();
 }
+
+#[test]
+#[ignore = "e2e/test processes"]
+fn k1_a_new_cluster_waits_while_the_file_of_its_size_is_wrong() {
+    let (plan, folder) = (Plan::new(1), tempfile::tempdir().unwrap());
+    let file = folder.path().join("cluster-size");
+    std::fs::write(&file, [0xff]).unwrap();
+    let broker = Broker::spawn(folder, &(plan.config(0, 1) + "data_dir: FOLDER/data\nreplication: { shards: 2 }"));
+    let until_said = |words: &str| broker.until(words, || broker.ask("GET /readyz").contains(words));
+    until_said("cluster-size cannot be read");
+    let other = broker.path("other");
+    std::fs::write(&other, "three\n").unwrap();
+    std::fs::rename(other, &file).unwrap();
+    until_said("cluster-size has `three`; write the number of nodes into it, or remove it");
+    std::fs::write(&file, "1\n").unwrap();
+    broker.until_ready();
+}

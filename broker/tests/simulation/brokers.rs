@@ -386,7 +386,7 @@ async fn run(place: Place, brokers: &Rc<Brokers>) -> anyhow::Result<()> {
         shards: brokers.shards.get(),
         factor: None,
         // Some scenarios use the cluster before all hosts have come.
-        nodes_awaited: Box::new(|| Some(1)),
+        nodes_awaited: Box::new(|| Ok(Some(1))),
         queues: brokers.queues.borrow().clone(),
         repair_after: Duration::from_secs(300),
         commit_delay: None,

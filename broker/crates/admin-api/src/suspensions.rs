@@ -75,6 +75,9 @@ pub struct SuspensionsOf {
 pub struct SuspensionsEnded {
     /// The number of sessions.
     pub sessions: usize,
+    /// The messages that have left their queues. Those of a shared subscription go to its other members, and the rest is deleted.
+    #[serde(default)]
+    pub messages: u64,
     /// More may be left.
     pub more: bool,
 }

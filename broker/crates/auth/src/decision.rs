@@ -5,10 +5,13 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use mqtt_model::filters::{covers, intersection, overlaps};
-use mqtt_model::read_rules::{Restriction, RuleList, WHY_BYTES_MAX};
+use mqtt_model::read_rules::{RULE_LIST_BYTES_MAX, Restriction, RuleList, WHY_BYTES_MAX};
 
 use crate::rules::{Action, Requester, Rule, TopicRequest, evaluate, names_group};
 use crate::{AclMode, Grant, PARTLY_READABLE};
+
+const TOO_MANY_RULES: &str = "the session has over 256 KiB of rules about parts of its filters; subscribe to narrower filters, or write fewer rules";
+const _: () = assert!(RULE_LIST_BYTES_MAX == 256 << 10, "those words name it");
 
 /// The result of all rules and sources.
 #[derive(Clone, Debug)]
@@ -126,18 +129,18 @@ impl Decision {
         }
     }
 
-    /// What a shard must know of a subscription with this decision; `None` if all of it is allowed, or its rules are too large.
-    pub fn restriction(&self, subscription: &str) -> Option<Restriction> {
+    /// What a shard must know of a subscription with this decision; `None` if all of it is allowed. Its list is cut at `bytes_max`.
+    pub fn restriction(&self, subscription: &str, bytes_max: usize) -> Option<Restriction> {
         let filter = TopicRequest::subscribe(subscription, Default::default()).without_share();
         let reads = match self.grant {
             Grant::All => return None,
             Grant::Nothing => RuleList::default(),
             Grant::Part => {
                 let parts = self.parts.iter().map(|part| (part.allows, &*part.filter));
-                RuleList::of(parts.chain(self.allows_rest.then_some((true, filter))))?
+                RuleList::cut_to(bytes_max, parts.chain(self.allows_rest.then_some((true, filter))))
             }
         };
-        let why = self.denial().to_string();
+        let why = if reads.is_cut() { TOO_MANY_RULES.to_owned() } else { self.denial().to_string() };
         Some(Restriction { reads, why: why[..why.floor_char_boundary(WHY_BYTES_MAX)].into() })
     }
 

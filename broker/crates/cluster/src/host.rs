@@ -47,13 +47,13 @@ use mqtt_shard::space::holders::HolderUsage;
 use mqtt_shard::space::quota::QuotaOutlook;
 use mqtt_shard::users::{UserAnswer, UserCommand, UserQuery};
 use mqtt_shard::{
-    Command, Destination, Fanout, Outcome, Page, PublishOnce, RightsCommand, SessionList, SharedGroups, StoredSession,
-    Subscribed, Subscriptions, Totals,
+    Command, Destination, Fanout, Outcome, Page, PublishOnce, RightsCommand, SharedGroups, StoredSession, Subscribed,
+    Subscriptions, Totals,
 };
 use tokio::sync::oneshot;
 use tokio::time::Instant;
 
-use self::admin::{Inspections, Listing, PartitionQueries};
+use self::admin::{Listing, PartitionQueries};
 use self::barrier::{Question, Subject, Target};
 use self::captures::Captures;
 use self::frames::ShardFrame;
@@ -88,7 +88,6 @@ pub(super) struct ShardHost {
     origin: Rc<RefCell<Origin>>,
     leaders: Rc<Leaders>,
     receiver: RefCell<Receiver>,
-    inspections: RefCell<Inspections>,
     partition_queries: RefCell<PartitionQueries>,
     captures: RefCell<Captures>,
 }
@@ -100,9 +99,8 @@ impl ShardHost {
         let origin = Rc::new(RefCell::new(Origin::new(io.clone(), replicas.clone())));
         let leaders = Rc::new(Leaders::new(io.clone(), OriginPort::new(&origin), replicas.clone()));
         let receiver = RefCell::new(Receiver::new(io.clone(), OriginPort::new(&origin)));
-        let (inspections, partition_queries, captures) = Default::default();
-        let host =
-            Rc::new(ShardHost { io, replicas, origin, leaders, receiver, inspections, partition_queries, captures });
+        let (partition_queries, captures) = Default::default();
+        let host = Rc::new(ShardHost { io, replicas, origin, leaders, receiver, partition_queries, captures });
         let (turns, ticks) = (host.clone(), host.clone());
         host.io.deps.tasks.spawn(async move {
             let mut next_turn = None;
@@ -167,7 +165,6 @@ impl ShardHost {
         if self.leaders.shared().stores.is_full_alone() {
             self.origin().refuse_all_held();
         }
-        self.inspections.borrow_mut().ask(&self.io);
         self.partition_queries.borrow_mut().tick(&self.io);
         self.captures.borrow_mut().tick();
         self.leaders.measure();
@@ -202,11 +199,6 @@ impl ShardHost {
             ShardFrame::Survey { shard, number, filters } => {
                 leaders.serve(from, shard, |led| led.asked_survey(from, number, filters));
             }
-            // Without an answer the other node asks again.
-            ShardFrame::ReadSessions { shard, read, after, count } => {
-                leaders.with(shard, |led| led.asked_sessions(from, read, after, count));
-            }
-
             ShardFrame::AskPartition { shard, read, partition, query } => {
                 leaders.with(shard, |led| led.asked_partition(from, read, partition, query));
             }
@@ -221,7 +213,9 @@ impl ShardHost {
                 leaders.reported(from, shard, report.with_holders(HolderUsage { payers: Some(*payers), ..holders }))
             }
             // Only a node of release 0.7 sends these, and none of them is needed.
-            ShardFrame::QueueLevel { .. }
+            ShardFrame::ReadSessions { .. }
+            | ShardFrame::Sessions { .. }
+            | ShardFrame::QueueLevel { .. }
             | ShardFrame::Usage { .. }
             | ShardFrame::QuotaUsage { .. }
             | ShardFrame::HolderUsage { .. }
@@ -308,7 +302,6 @@ impl ShardHost {
             ShardFrame::NextPage { connection, number, answer } => {
                 io.to_reader(connection, number, ReaderAnswer::Page(answer))
             }
-            ShardFrame::Sessions { shard, read, sessions } => self.inspections.borrow_mut().add(read, shard, sessions),
         }
     }
 }
@@ -542,10 +535,6 @@ impl Shards for ShardHost {
 
     fn member_lost(&self, key: u64, message: Message) {
         self.origin().member_lost(key, message);
-    }
-
-    fn inspect(&self, after: Arc<str>, count: usize, answer: oneshot::Sender<SessionList>) {
-        self.inspections.borrow_mut().begin(&self.io, after, count, answer);
     }
 
     fn stored_session(&self, client_id: &str) -> Option<StoredSession> {

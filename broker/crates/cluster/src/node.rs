@@ -281,8 +281,8 @@ impl ClusterNode {
             ToCluster::RequestCredit { worker, flow, bytes } => {
                 self.workers.borrow_mut().request_credit(worker, flow, bytes);
             }
-            ToCluster::Connections { worker, connections } => {
-                self.workers.borrow_mut().set_connections(worker, connections);
+            ToCluster::Connections { worker, connections, is_passing_on } => {
+                self.workers.borrow_mut().set_connections(worker, connections, is_passing_on);
             }
             // The worker does not know yet that this node has stopped serving.
             _ if let Some(&Open { connection, .. }) = message.as_open()

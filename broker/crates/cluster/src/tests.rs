@@ -161,7 +161,7 @@ impl Cluster {
             thread_times: Box::new(|| None),
             shards: SHARDS,
             factor: self.factor,
-            nodes_awaited: Box::new(move || nodes_awaited.get()),
+            nodes_awaited: Box::new(move || Ok(nodes_awaited.get())),
             queues: Default::default(),
             repair_after: Duration::from_secs(10),
             commit_delay: None,

@@ -46,7 +46,10 @@ pub(super) fn ask(asked: &CtlArguments, broker: &AdminClient, question: &QueueQu
         }
         QueueQuestion::Redrive { name } => {
             let redriven = redrive(broker, checked(name)?)?;
-            answer(asked, &json!({ "redriven": redriven }), || format!("{redriven} dead letters are redriven\n"))
+            let staying = broker.ask(get_message_queue(name)).ok().and_then(|queue| queue.messages);
+            answer(asked, &json!({ "redriven": redriven, "staying": staying }), || {
+                redriven_in_words(name, redriven, staying)
+            })
         }
         QueueQuestion::Seek { name, group, to, discard } => {
             ensure!(!group.is_empty(), "--group is empty; give the name of a group");
@@ -167,6 +170,18 @@ fn redrive(broker: &AdminClient, name: &str) -> Result<u64> {
     }
 }
 
+/// `staying` is the number of messages in the queue afterwards.
+fn redriven_in_words(name: &str, redriven: u64, staying: Option<u64>) -> String {
+    let rest = staying.filter(|count| *count > 0).map(|count| {
+        format!(
+            "{name} still has {}, whose group is gone or which have failed since. `mqtt-broker ctl queue peek {name}` shows them; \
+             declare a missing group again, and repeat this command\n",
+            counted(count, "dead letter")
+        )
+    });
+    format!("{redriven} dead letters are redriven\n{}", rest.unwrap_or_default())
+}
+
 #[cfg(test)]
 mod tests {
     use clap::{Args as _, FromArgMatches as _};
@@ -178,6 +193,12 @@ mod tests {
         let command = CtlArguments::augment_args(clap::Command::new("ctl").no_binary_name(true));
         let matches = command.try_get_matches_from(line.split(' ')).ok()?;
         Some(CtlArguments::from_arg_matches(&matches).ok()?.question)
+    }
+
+    #[test]
+    fn a_redrive_says_how_many_dead_letters_stay_and_why() {
+        assert_eq!(redriven_in_words("dead", 2, Some(0)), "2 dead letters are redriven\n");
+        assert!(redriven_in_words("dead", 0, Some(1)).contains("dead still has 1 dead letter, whose group is gone"));
     }
 
     #[test]

@@ -15,7 +15,7 @@ use std::task::Waker;
 pub(crate) use input::{Chunk, Input};
 pub(crate) use layout::{Content, Form, Layouts, Piece, packet_bytes};
 use mqtt_auth::sources::Decisions;
-use mqtt_auth::{Acl, Client, Exchange, Login, Rights, Verdict};
+use mqtt_auth::{Acl, Client, Decision, Exchange, Login, Policy, Rights, TopicRequest, Verdict};
 use mqtt_model::identity::{ClientId, ConnectionId, Map, Principal};
 use mqtt_model::protocol::ReasonCode;
 use mqtt_model::sparse::{EmptyValue, Sparse};
@@ -371,6 +371,14 @@ impl Connection {
     /// The client of its session, if it has one.
     pub(crate) fn client(&self) -> Option<Client<'_>> {
         Some(self.client_with(&self.session()?.params.client_id))
+    }
+
+    /// The decision of the current rules about a subscription that the client has; `None` if a server would have to be asked.
+    pub(crate) fn decide_again(&self, policy: &Policy, request: TopicRequest<'_>) -> Option<Decision> {
+        match self.extras.rights() {
+            Some(rights) => rights.decide_again(policy, request),
+            None => Some(policy.decide_by_acl(self.client()?, request)),
+        }
     }
 
     /// Whether the client may get a message that matches one of its subscriptions.

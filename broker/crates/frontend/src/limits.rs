@@ -208,9 +208,9 @@ pub const TICK_MS: u64 = 100;
 /// How long a drain waits for members of message queues and shared subscriptions to acknowledge what they hold, and for a member
 /// on another node to take what they leave.
 pub const MEMBER_DRAIN_MS: u64 = 18_000;
-
-/// How long a drain goes on after it has sent such messages to another node, which does not confirm them.
-pub(crate) const PASSING_ON_MS: u64 = 500;
+/// The messages that a worker keeps until other members of their shared subscriptions have them. Outside of a drain, further ones are
+/// sent once, and do not wait for room.
+pub(crate) const PASSING_ON_BYTES_MAX: usize = 16 << 20;
 /// Connections that a worker checks for a stall in one tick.
 pub(crate) const STALL_CHECKS_PER_TICK: u32 = 1_000;
 /// Ticks between two passes over all of them.

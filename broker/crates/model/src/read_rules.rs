@@ -9,8 +9,8 @@ use crate::protocol::parse_filter;
 use crate::shared_subscription::shared_filter;
 use crate::trie::levels::matches;
 
-/// The most bytes of a [`RuleList`].
-pub const RULE_LIST_BYTES_MAX: usize = 16 << 10;
+/// The most bytes of a [`RuleList`], and of all lists of one session.
+pub const RULE_LIST_BYTES_MAX: usize = 256 << 10;
 
 /// The most bytes of [`Restriction::why`].
 pub const WHY_BYTES_MAX: usize = 200;
@@ -19,6 +19,8 @@ pub const WHY_BYTES_MAX: usize = 200;
 const SEPARATOR: char = '\0';
 const ALLOW: char = '+';
 const DENY: char = '-';
+/// The last rule of a list that is [cut](RuleList::cut_to). No other list needs it, since a topic without a rule is denied.
+const CUT: &str = "\0-#";
 
 /// Rules of which the first that matches a topic decides.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -59,6 +61,22 @@ impl RuleList {
             }
         }
         Some(RuleList(text.into()))
+    }
+
+    /// The list of as many of these rules as fit. It allows nothing that all of them deny, but may deny what they allow.
+    pub fn cut_to<'f>(bytes_max: usize, rules: impl Iterator<Item = (bool, &'f str)> + Clone) -> RuleList {
+        let mut bytes = CUT.len();
+        let overflow = rules.clone().position(|(_, filter)| {
+            bytes += 2 + filter.len();
+            bytes > bytes_max
+        });
+        RuleList::of(rules.take(overflow.unwrap_or(usize::MAX)).chain(overflow.map(|_| (false, "#"))))
+            .unwrap_or_default()
+    }
+
+    /// Whether some of its rules are left out.
+    pub fn is_cut(&self) -> bool {
+        self.0.ends_with(CUT)
     }
 
     /// The list that allows all topics of one filter, however long that is.
@@ -134,5 +152,19 @@ mod tests {
     #[test]
     fn a_list_is_bounded() {
         assert_eq!(RuleList::of(std::iter::repeat((true, "a"))), None);
+    }
+
+    #[test]
+    fn a_list_that_is_cut_keeps_its_first_rules_and_denies_the_rest() {
+        let rules = [(true, "a"), (false, "b"), (true, "+")];
+        for (bytes_max, allowed) in [(0, ""), (6, "a"), (11, "a"), (12, "a c")] {
+            let list = RuleList::cut_to(bytes_max, rules.into_iter());
+            assert_eq!(
+                Vec::from_iter(["a", "b", "c"].into_iter().filter(|topic| list.allows(topic))).join(" "),
+                allowed
+            );
+            assert_eq!((list.is_cut(), RuleList::of(list.rules())), (bytes_max < 12, Some(list)));
+        }
+        assert!(RuleList::cut_to(RULE_LIST_BYTES_MAX, std::iter::repeat((true, "a"))).is_cut());
     }
 }

@@ -556,12 +556,24 @@ fn cluster_config(config: &Config, store: Store, shared: Shared) -> ClusterConfi
 }
 
 /// The number in the file of the cluster's size, or else the replication factor that is written.
-fn nodes_awaited(config: &Config) -> Box<dyn Fn() -> Option<usize>> {
-    let Some(peers) = &config.cluster else { return Box::new(|| Some(1)) };
+fn nodes_awaited(config: &Config) -> Box<dyn Fn() -> Result<Option<usize>, String>> {
+    let Some(peers) = &config.cluster else { return Box::new(|| Ok(Some(1))) };
     let (file, factor) = (peers.size_file.clone(), config.replication_factor.map(usize::from));
     Box::new(move || {
-        let text = file.as_ref().and_then(|file| bounded_file::read_to_string(file, limits::VALUE_FILE_BYTES_MAX).ok());
-        text.and_then(|text| text.trim().parse().ok()).or(factor)
+        let Some(file) = &file else { return Ok(factor) };
+        let size = match bounded_file::read_to_string(file, limits::VALUE_FILE_BYTES_MAX) {
+            Err(error) if error.kind() == std::io::ErrorKind::NotFound => return Ok(factor),
+            Err(error) => Err(format!("cannot be read ({error})")),
+            Ok(text) => text
+                .trim()
+                .parse::<usize>()
+                .ok()
+                .filter(|size| *size > 0)
+                .ok_or_else(|| format!("has `{:.20}`", text.trim())),
+        };
+        size.map(Some).map_err(|what| {
+            format!("the file {} {what}; write the number of nodes into it, or remove it", file.display())
+        })
     })
 }
 

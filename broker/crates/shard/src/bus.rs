@@ -184,6 +184,8 @@ pub enum Patience {
     AtStore,
     /// At every limit.
     Always,
+    /// At every limit, and for a slow node: a drain passes on a message that no client could send again.
+    Drain,
 }
 
 /// From a worker to the cluster thread.
@@ -342,11 +344,13 @@ pub enum ToCluster {
         /// Bytes of publishes since the last request.
         bytes: usize,
     },
-    /// The number of connections of this worker has changed.
+    /// What a drain has to wait for on this worker has changed.
     Connections {
         worker: u16,
         /// Connections that have passed CONNECT.
         connections: u32,
+        /// It has messages of shared subscriptions that no other member has taken yet.
+        is_passing_on: bool,
     },
     /// Asks how many messages of a persistent session go before its leases. Answered by [`ToWorker::CountedOlder`].
     CountOlder { connection: ConnectionId, client_id: ClientId },

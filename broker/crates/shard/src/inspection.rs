@@ -2,11 +2,11 @@
 
 pub(crate) mod reading;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::ops::Bound;
 use std::sync::Arc;
 
-use mqtt_model::identity::{ClientId, ShardId};
+use mqtt_model::identity::ClientId;
 use mqtt_model::message::SubscriptionOptions;
 use mqtt_model::shared_subscription::shared_filter;
 use serde::{Deserialize, Serialize};
@@ -14,18 +14,9 @@ use serde::{Deserialize, Serialize};
 use crate::command::{Effect, Evicted, Outcome};
 use crate::limits::{ADMIN_GROUP_MEMBERS_MAX, LISTING_STEP_ITEMS};
 use crate::queue_policy::QueuePolicy;
-use crate::session::{Session, SessionPlace};
+use crate::session::Session;
 use crate::small_map::SmallMap;
 use crate::state_machine::Shard;
-
-/// Stored sessions of all shards, ordered by client id.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct SessionList {
-    /// The first ones.
-    pub sessions: Vec<StoredSession>,
-    /// The shards whose sessions are missing, because no leader has answered in time.
-    pub missing: Vec<ShardId>,
-}
 
 /// A session that outlives its connection.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -243,28 +234,6 @@ impl SharedGroups {
 }
 
 impl Shard {
-    /// Searches for the first `count` stored sessions after a client id, in order, among some sessions from a place on; returns the next
-    /// place, if there is one.
-    pub fn find_sessions(
-        &self,
-        place: SessionPlace,
-        after: &str,
-        count: usize,
-        first: &mut BTreeSet<ClientId>,
-    ) -> Option<SessionPlace> {
-        self.sessions.visit_some(place, |session| {
-            // With many sessions, this is all that is done for most.
-            let is_beyond = first.len() >= count && first.last().is_some_and(|last| session.client_id > *last);
-            if session.expiry_seconds == 0 || is_beyond || *session.client_id <= *after {
-                return;
-            }
-            first.insert(session.client_id.clone());
-            if first.len() > count {
-                first.pop_last();
-            }
-        })
-    }
-
     /// The stored session of a client id.
     pub fn stored_session(&self, client_id: &str) -> Option<StoredSession> {
         self.sessions

@@ -51,7 +51,7 @@ pub use command::{
 };
 pub use inspection::reading::{SessionRights, SubscriptionChoice, has_topic, session_rights};
 pub use inspection::{
-    SessionList, SharedGroup, SharedGroups, StoredSession, Subscribed, Subscribers, Subscriptions, SubscriptionsOf,
+    SharedGroup, SharedGroups, StoredSession, Subscribed, Subscribers, Subscriptions, SubscriptionsOf,
     find_absent_subscribers, find_shared_groups,
 };
 pub use legacy::disk_budget::QueueUsage;

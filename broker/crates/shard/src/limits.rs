@@ -44,8 +44,6 @@ pub const UNFINISHED_PAGE_ITEMS: usize = 256;
 /// Default of `queues.messages_max`: messages in the queue of one persistent session. At the limit, `queues.overflow`
 /// decides.
 pub const SESSION_QUEUE_ITEMS_MAX: usize = 100_000;
-/// Greatest value of `queues.messages_max` before cluster version 4.
-pub const QUEUES_MESSAGES_MAX: u64 = 10_000_000;
 /// Bytes of topics, properties and payloads in the queue of one persistent session, if the cluster was told nothing else
 /// (`queues.bytes_max`), and [`QUEUE_ENTRY_BYTES`] for each message; policy as above.
 pub const SESSION_QUEUE_BYTES_MAX: usize = 64 << 20;

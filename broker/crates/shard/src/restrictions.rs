@@ -42,8 +42,8 @@ use crate::steps::{Rest, Step};
 pub enum RightsCommand {
     /// What the client of a connection may read.
     Report(RightsReport),
-    /// An administrator ends the suspended subscriptions of a session, and drops its unreadable messages. Answered with [`Outcome::Done`],
-    /// or with [`Outcome::NotFound`] if it has neither.
+    /// An administrator ends the suspended subscriptions of a session, and removes its unreadable messages. Answered with their number in
+    /// [`Outcome::Stored`], or with [`Outcome::NotFound`] if it has neither. Cluster version 8 and a repetition answer [`Outcome::Done`].
     EndSuspensions {
         /// The session.
         client_id: ClientId,

@@ -158,14 +158,6 @@ impl Given {
         assert_eq!(self.say(NODE_A, Command::SetQueues(policy)), Outcome::Done);
     }
 
-    fn stored_sessions(&self, after: &str, count: usize) -> Vec<StoredSession> {
-        let (mut place, mut first) = (Some(SessionPlace::default()), BTreeSet::new());
-        while let Some(from) = place {
-            place = self.shard.find_sessions(from, after, count, &mut first);
-        }
-        first.iter().filter_map(|client_id| self.shard.stored_session(client_id)).collect()
-    }
-
     fn has(&self, wanted: impl Fn(&Effect) -> bool) -> bool {
         self.effects.iter().any(wanted)
     }

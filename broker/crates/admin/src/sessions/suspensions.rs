@@ -60,8 +60,9 @@ pub(super) async fn end(
     let mut client_ids =
         Vec::from_iter(page.suspensions.iter().map(|one| ClientId::from(one.client_id.as_str())).chain(named));
     client_ids.dedup();
-    let sessions = ask_about_suspensions(&shared, |answer| SuspensionRequest::End(client_ids, answer)).await?;
-    let mut response = Json(SuspensionsEnded { sessions, more: page.next.is_some() }).into_response();
+    let (sessions, messages) =
+        ask_about_suspensions(&shared, |answer| SuspensionRequest::End(client_ids, answer)).await?;
+    let mut response = Json(SuspensionsEnded { sessions, messages, more: page.next.is_some() }).into_response();
     response.extensions_mut().insert(Audited(format!("{sessions} of the sessions had some")));
     Ok(response)
 }

@@ -56,7 +56,7 @@ async fn the_heart_of_a_running_node_beats() {
         founded: Box::new(|| {}),
         shards: 1,
         factor: None,
-        nodes_awaited: Box::new(|| None),
+        nodes_awaited: Box::new(|| Ok(None)),
         queues: Default::default(),
         repair_after: std::time::Duration::from_secs(300),
         commit_delay: None,

@@ -69,7 +69,7 @@ fn answer_about_suspensions(request: SuspensionRequest) {
         }
         SuspensionRequest::OfSessions(_, answer) => answer.send(Vec::new()).unwrap(),
         SuspensionRequest::Summarize(_, answer) => _ = answer.send(Default::default()),
-        SuspensionRequest::End(client_ids, answer) => answer.send(client_ids.len()).unwrap(),
+        SuspensionRequest::End(client_ids, answer) => answer.send((client_ids.len(), 2)).unwrap(),
     }
 }
 
@@ -81,7 +81,10 @@ async fn suspensions_end_only_for_a_named_session_or_user_whose_shards_have_all_
     assert_eq!((&page["next"], &page["missing"]), (&json!("a\0x"), &json!(["shard 3"])));
     for (query, expected) in [("", 400), ("?usr=ann", 400), ("?user=without-leader", 503), ("?user=ann", 200)] {
         let (code, body) = ask(address, &format!("DELETE /api/v1/suspensions{query}"), "").await;
-        assert!(code == expected && (code != 200 || body.contains("\"sessions\":1")), "{query}: {code} {body}");
+        assert!(
+            code == expected && (code != 200 || body.contains("\"sessions\":1,\"messages\":2")),
+            "{query}: {code} {body}"
+        );
     }
 }
 

@@ -265,7 +265,7 @@ proptest! {
                     prop_assert_eq!(client.1.may_receive(client.0.acl.as_ref().unwrap(), topic, false), expected, "{:?} {}", format, topic);
                 }
                 // The shard holds what the worker would not deliver.
-                let by_shard = decision.restriction(&filter).is_none_or(|restriction| restriction.reads.allows(topic));
+                let by_shard = decision.restriction(&filter, usize::MAX).is_none_or(|restriction| restriction.reads.allows(topic));
                 prop_assert_eq!(by_shard, decision.allows() && expected, "{:?} {}", format, topic);
             }
         }

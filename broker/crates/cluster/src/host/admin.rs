@@ -1,81 +1,19 @@
-//! What administrators wait for from the leaders of shards: lists of sessions and of retained messages, and answers about partitions.
+//! What administrators wait for from the leaders of shards: lists of retained messages, and answers about partitions.
 
-use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Arc;
+use std::collections::BTreeMap;
 
 use mqtt_model::flow::Budget;
 use mqtt_model::identity::ShardId;
 use mqtt_model::message::Message;
 use mqtt_shard::limits::ANSWER_WITHIN;
 use mqtt_shard::message_queue::{PartitionId, Query, QueryAnswer};
-use mqtt_shard::{Page, RetainedPosition, SessionList, StoredSession};
+use mqtt_shard::{Page, RetainedPosition};
 use tokio::sync::oneshot;
 use tokio::time::Instant;
 
 use crate::host::frames::ShardFrame;
 use crate::host::io::Io;
 use crate::limits::ADMIN_RETAINED_BYTES_MAX;
-
-/// The requests for sessions that some shards have not answered, by their numbers.
-#[derive(Default)]
-pub(super) struct Inspections(BTreeMap<u64, Inspection>);
-
-struct Inspection {
-    after: Arc<str>,
-    count: usize,
-    outstanding: BTreeSet<ShardId>,
-    found: Vec<StoredSession>,
-    since: Instant,
-    answer: oneshot::Sender<SessionList>,
-}
-
-impl Inspections {
-    /// Asks every shard for its first `count` sessions after a client id.
-    pub(super) fn begin(&mut self, io: &Io, after: Arc<str>, count: usize, answer: oneshot::Sender<SessionList>) {
-        let outstanding = (0..io.deps.directory.shards()).map(ShardId).collect();
-        let inspection = Inspection { after, count, outstanding, found: Vec::new(), since: Instant::now(), answer };
-        self.0.insert(io.keys.next(), inspection);
-        self.ask(io);
-    }
-
-    /// Sends the requests to the shards that have not answered. Repeated at intervals, since leaders change; after
-    /// [`ANSWER_WITHIN`] the requester gets what there is. Drops requests whose sender has gone.
-    pub(super) fn ask(&mut self, io: &Io) {
-        let over = self.0.extract_if(.., |_, one| one.since.elapsed() >= ANSWER_WITHIN || one.answer.is_closed());
-        over.for_each(|(_, inspection)| inspection.finish());
-        for (&read, Inspection { after, count, outstanding, .. }) in &self.0 {
-            for &shard in outstanding {
-                if let Some((leader, _)) = io.deps.directory.leader(shard) {
-                    io.send(
-                        leader,
-                        ShardFrame::ReadSessions { shard, read, after: after.clone(), count: *count as u32 },
-                    );
-                }
-            }
-        }
-    }
-
-    /// A shard has answered; the last answer completes the request.
-    pub(super) fn add(&mut self, read: u64, shard: ShardId, sessions: Vec<StoredSession>) {
-        let Some(mut inspection) = self.0.remove(&read) else { return };
-        if inspection.outstanding.remove(&shard) {
-            inspection.found.extend(sessions);
-        }
-        if inspection.outstanding.is_empty() {
-            return inspection.finish();
-        }
-        self.0.insert(read, inspection);
-    }
-}
-
-impl Inspection {
-    fn finish(mut self) {
-        self.found.sort_by(|left, right| left.client_id.cmp(&right.client_id));
-        self.found.truncate(self.count);
-        // The requester may have gone.
-        let _ = self.answer.send(SessionList { sessions: self.found, missing: self.outstanding.into_iter().collect() });
-    }
-}
 
 /// The questions about partitions that no leader has answered, by their numbers.
 #[derive(Default)]

@@ -47,9 +47,9 @@ pub(super) enum ShardFrame {
     ReadRetained { shard: ShardId, read: u64, filter: Arc<str>, after: Option<Arc<str>> },
     /// Answers `ReadRetained`: some of the messages, and the topic after which to continue.
     Retained { read: u64, messages: Vec<Message>, next: Option<Arc<str>> },
-    /// To a leader: asks for the first sessions after a client id. The answer repeats `read`.
+    /// Unused; it keeps its number.
     ReadSessions { shard: ShardId, read: u64, after: Arc<str>, count: u32 },
-    /// Answers `ReadSessions`.
+    /// Unused; it keeps its number.
     Sessions { shard: ShardId, read: u64, sessions: Vec<StoredSession> },
     /// To a node: asks it to answer when its pending commands that create retained messages of `scope` are stored.
     AskUnderWay { number: u64, scope: Scope },

@@ -26,9 +26,7 @@ use mqtt_shard::bus::{ToCluster, ToWorker};
 use mqtt_shard::message_queue::{Catalog, Change, PartitionId, PartitionStatus, Query, QueryAnswer};
 use mqtt_shard::space::quota::{QuotaOutlook, Quotas};
 use mqtt_shard::users::{UserAnswer, UserCommand, UserQuery};
-use mqtt_shard::{
-    Outcome, Page, QueuePolicy, SessionList, SharedGroups, StoredSession, Subscribed, Subscriptions, Totals,
-};
+use mqtt_shard::{Outcome, Page, QueuePolicy, SharedGroups, StoredSession, Subscribed, Subscriptions, Totals};
 use mqtt_storage::Log;
 use tokio::sync::oneshot;
 
@@ -179,9 +177,6 @@ pub(crate) trait Shards {
     /// The node was declared unreachable, and the message was for a member of a shared subscription there: another
     /// member must get it. The forward is complete when that member has it.
     fn member_lost(&self, key: u64, message: Message);
-
-    /// Lists the first `count` stored sessions of all shards after a client id, and names the shards that did not answer in time.
-    fn inspect(&self, after: Arc<str>, count: usize, answer: oneshot::Sender<SessionList>);
 
     /// The stored session of a client id, if this node leads its shard.
     fn stored_session(&self, client_id: &str) -> Option<StoredSession>;

@@ -74,7 +74,7 @@ impl ShardHost {
                 let delete = |(client_id, epoch): ClientEpoch| {
                     (self.io.shard_of_client(&client_id), Command::DeleteAbsent { client_id, epoch })
                 };
-                self.count_done(sessions.into_iter().map(delete), answer);
+                self.count_done(sessions.into_iter().map(delete), |sessions, _| _ = answer.send(sessions));
             }
             SessionRequest::Suspensions(request) => self.serve_suspension_request(request),
             SessionRequest::Describe(client_id, answer) => {
@@ -138,26 +138,30 @@ impl ShardHost {
         shards.filter_map(|shard| Some((shard, self.reader(shard)?))).collect()
     }
 
-    /// Sends each command to its shard, and answers with the number of those that were done.
+    /// Sends each command to its shard, and answers with the number of those that were done, and of the messages that they name.
     pub(super) fn count_done(
         &self,
         commands: impl Iterator<Item = (Option<ShardId>, Command)>,
-        answer: oneshot::Sender<usize>,
+        answer: impl FnOnce(usize, u64) + 'static,
     ) {
         let send = |(shard, command)| {
             let (done, outcome) = oneshot::channel();
-            self.origin().administer(shard, command, done, |outcome| outcome == Outcome::Done);
+            self.origin().administer(shard, command, done, |outcome| outcome);
             outcome
         };
         let outcomes: Vec<_> = commands.map(send).collect();
         self.io.deps.tasks.spawn(async move {
-            let mut count = 0;
+            let (mut done, mut messages) = (0, 0);
             for outcome in outcomes {
-                // The requester must not take a refusal for the end of its work.
-                let Ok(is_done) = outcome.await else { return };
-                count += usize::from(is_done);
+                match outcome.await {
+                    Ok(Outcome::Done) => done += 1,
+                    Ok(Outcome::Stored(count)) => (done, messages) = (done + 1, messages + u64::from(count)),
+                    Ok(_) => {}
+                    // The requester must not take a refusal for the end of its work.
+                    Err(_) => return,
+                }
             }
-            let _ = answer.send(count);
+            answer(done, messages);
         });
     }
 }

@@ -25,8 +25,8 @@ pub enum SuspensionRequest {
     OfSessions(Vec<ClientId>, oneshot::Sender<Vec<(usize, SuspendedSubscription)>>),
     /// A summary of the shards that this node leads, at this cluster time.
     Summarize(u64, oneshot::Sender<SuspensionSummary>),
-    /// Ends those of these sessions. The answer is how many of the sessions had any.
-    End(Vec<ClientId>, oneshot::Sender<usize>),
+    /// Ends those of these sessions. The answer is how many of the sessions had any, and how many messages have left their queues.
+    End(Vec<ClientId>, oneshot::Sender<(usize, u64)>),
 }
 
 /// The suspended subscriptions that are asked for.
@@ -134,7 +134,9 @@ impl ShardHost {
                     let shard = self.io.shard_of_client(&client_id);
                     (shard, Command::Rights(Box::new(RightsCommand::EndSuspensions { client_id })))
                 };
-                self.count_done(client_ids.into_iter().map(end), answer);
+                self.count_done(client_ids.into_iter().map(end), |sessions, messages| {
+                    _ = answer.send((sessions, messages))
+                });
             }
         }
     }

@@ -87,7 +87,6 @@ impl ClusterNode {
             ClusterRequest::SharedGroups { after, count, answer } => {
                 host.shared_groups(SharedGroups::new(&after, count), answer);
             }
-            ClusterRequest::Sessions { after, count, answer } => host.inspect(after.into(), count, answer),
             ClusterRequest::SessionQueues(request) => host.session_request(request),
             ClusterRequest::EndSession { client_id, answer } => host.end_session(client_id.into(), answer),
             ClusterRequest::Retained { filter, after, count, answer } => {

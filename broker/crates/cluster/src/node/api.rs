@@ -21,7 +21,7 @@ use mqtt_shard::message_queue::{
     QueueId,
 };
 use mqtt_shard::space::quota::Quotas;
-use mqtt_shard::{Outcome, Page, QueuePolicy, SessionList, SharedGroups, StoredSession, Subscribed, Subscriptions};
+use mqtt_shard::{Outcome, Page, QueuePolicy, SharedGroups, StoredSession, Subscribed, Subscriptions};
 use mqtt_storage::Log;
 use tokio::sync::{mpsc, oneshot, watch};
 use tokio::time::{MissedTickBehavior, interval};
@@ -93,8 +93,8 @@ pub struct ClusterConfig {
     pub shards: u16,
     /// Replication factor, if this node bootstraps the cluster; `None` for automatic.
     pub factor: Option<u8>,
-    /// For how many nodes a new cluster waits; `None` for those that `peers` stands for.
-    pub nodes_awaited: Box<dyn Fn() -> Option<usize>>,
+    /// For how many nodes a new cluster waits; `None` for those that `peers` stands for. An error says why that is unknown.
+    pub nodes_awaited: Box<dyn Fn() -> Result<Option<usize>, String>>,
     /// Limits of the session queues, if this node bootstraps the cluster.
     pub queues: QueuePolicy,
     /// How long a replica may be unreachable before its shard gets a replica on another member, if one is free.
@@ -267,15 +267,6 @@ pub enum ClusterRequest {
         count: usize,
         /// Receives them.
         answer: oneshot::Sender<SharedGroups>,
-    },
-    /// Lists the stored sessions of the whole cluster.
-    Sessions {
-        /// List only client ids after this one.
-        after: String,
-        /// Greatest number of sessions.
-        count: usize,
-        /// Receives the sessions, ordered by client id.
-        answer: oneshot::Sender<SessionList>,
     },
     /// A request about the queues of sessions.
     SessionQueues(SessionRequest),

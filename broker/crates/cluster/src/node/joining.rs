@@ -146,7 +146,7 @@ impl ClusterNode {
     }
 
     /// Transfers all leaderships of this node and asks its clients to reconnect elsewhere, at most `rate` a second on
-    /// each worker. Ready when this node leads nothing, or after `longest`.
+    /// each worker. Ready when this node leads nothing, its clients have gone and other members have their messages, or after `longest`.
     pub(super) async fn drain(&self, rate: u32, longest: Duration) {
         if self.membership.borrow_mut().begin_drain(Instant::now()) {
             let has_peers = self.control().is_some_and(|control| control.members.len() > 1);
@@ -155,8 +155,16 @@ impl ClusterNode {
         let deadline = Instant::now() + longest;
         // When all nodes stop, the last one has nobody to hand over to.
         let can_transfer = || self.replicas.can_transfer_any(|voter| self.links.peer(voter).is_some());
-        while (can_transfer() || self.workers.borrow().connections() > 0) && Instant::now() < deadline {
+        let is_passing_on = || self.workers.borrow().are_passing_on();
+        while (can_transfer() || self.workers.borrow().connections() > 0 || is_passing_on())
+            && Instant::now() < deadline
+        {
             sleep(Duration::from_millis(50)).await;
+        }
+        if is_passing_on() {
+            tracing::warn!(
+                "the drain's time is up, and no other member has confirmed some messages of shared subscriptions"
+            );
         }
         // The end of this incarnation would void the last acknowledgements of its clients, unless their shards have them.
         let deadline = Instant::now() + LAST_COMMANDS_WAIT;

@@ -21,7 +21,8 @@ pub(super) struct LocalWorkers {
     search_budget: SearchBudget,
     /// Members of shared subscriptions, and the worker each is connected to.
     members: BTreeMap<Arc<str>, u16>,
-    connections: BTreeMap<u16, u32>,
+    /// The connections of each worker, and whether it passes messages on to other members.
+    connections: BTreeMap<u16, (u32, bool)>,
     /// Workers that wait for room for more publishes, and for how many bytes.
     credit_requests: Vec<(u16, Flow, usize)>,
     /// The bans that were sent last, and their number.
@@ -40,11 +41,15 @@ impl LocalWorkers {
     }
 
     pub(super) fn connections(&self) -> u32 {
-        self.connections.values().sum()
+        self.connections.values().map(|(connections, _)| connections).sum()
     }
 
-    pub(super) fn set_connections(&mut self, worker: u16, connections: u32) {
-        self.connections.insert(worker, connections);
+    pub(super) fn are_passing_on(&self) -> bool {
+        self.connections.values().any(|(_, is_passing_on)| *is_passing_on)
+    }
+
+    pub(super) fn set_connections(&mut self, worker: u16, connections: u32, is_passing_on: bool) {
+        self.connections.insert(worker, (connections, is_passing_on));
     }
 
     /// Sends the bans to all workers, if they have changed.

@@ -237,7 +237,7 @@ async fn terms_during_drain(cluster: &mut Cluster, draining: &[&str], staying: &
     sleep(Duration::from_secs(2) + delay).await;
     let before = cluster.node(staying).status().leaders;
     for node in draining.iter().map(|name| cluster.node(name)) {
-        node.say(ToCluster::Connections { worker: 0, connections: 1 });
+        node.say(ToCluster::Connections { worker: 0, connections: 1, is_passing_on: false });
         let request = ClusterRequest::Drain { rate: 10, patience: TIMEOUT, done: oneshot::channel().0 };
         node.handle.requests.send(request).await.expect("a node that runs");
     }
@@ -248,6 +248,26 @@ async fn terms_during_drain(cluster: &mut Cluster, draining: &[&str], staying: &
         assert!(after.values().all(|(leader, _)| *leader != cluster.node(name).id), "{name} leads: {after:?}");
     }
     after.iter().map(|(shard, (_, report))| report.term - before[shard].1.term).collect()
+}
+
+#[test]
+fn a_drain_waits_for_the_messages_that_a_worker_passes_on_until_its_time_is_up() {
+    for is_confirmed in [true, false] {
+        simulate(async |mut cluster| {
+            cluster.start(&["a"]).await;
+            let (node, (done, mut drained)) = (cluster.node("a"), oneshot::channel());
+            let report = |is_passing_on| node.say(ToCluster::Connections { worker: 0, connections: 0, is_passing_on });
+            report(true);
+            sleep(Duration::from_secs(1)).await;
+            let request = ClusterRequest::Drain { rate: 10, patience: Duration::from_secs(20), done };
+            node.handle.requests.send(request).await.expect("a node that runs");
+            sleep(Duration::from_secs(10)).await;
+            assert!(drained.try_recv().is_err());
+            report(!is_confirmed);
+            sleep(Duration::from_secs(if is_confirmed { 3 } else { 13 })).await;
+            assert!(drained.try_recv().is_ok());
+        });
+    }
 }
 
 #[test]

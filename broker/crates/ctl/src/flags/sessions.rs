@@ -81,7 +81,7 @@ pub struct SuspensionArguments {
 /// What it does instead of listing them.
 #[derive(Clone, Debug, Subcommand)]
 pub(crate) enum SuspensionAction {
-    /// End those of --client-id or --user at once, and delete their withheld messages; the sessions and their other subscriptions stay
+    /// End those of --client-id or --user at once, and delete their withheld messages, unless other members of a shared subscription get them; the sessions and their other subscriptions stay
     End {
         /// Do not ask first
         #[arg(long, short)]

@@ -94,8 +94,12 @@ impl Core {
             Action::Publish => Happened::PublishDenied,
             _ => Happened::SubscribeDenied,
         };
-        match denial.filter(|denial| !denial.allows() && matches!(denial.by, Decider::Source(..) | Decider::NoMatch(_)))
-        {
+        let says_more = |by: &Decider| match by {
+            Decider::Source(..) | Decider::NoMatch(_) => true,
+            Decider::Acl(_) => why.words.is_empty(),
+            Decider::Broker(_) => false,
+        };
+        match denial.filter(|denial| !denial.allows() && says_more(&denial.by)) {
             Some(denial) => self.log_denied_as(key, happened, (why.reason, denial), request.topic),
             None => self.log_denied(key, happened, why, request.topic),
         }

@@ -20,7 +20,8 @@ pub(crate) struct ClusterLink {
     routes_sent: u64,
     /// Number of these that all members have applied.
     routes_settled: u64,
-    sessions_reported: u32,
+    /// The last arguments of [`ClusterLink::report_sessions`].
+    reported: (u32, bool),
     /// Positions of the messages in the current forwarded batch that wait for a slow subscriber.
     held: Vec<u32>,
 }
@@ -28,7 +29,7 @@ pub(crate) struct ClusterLink {
 impl ClusterLink {
     pub(crate) fn new(worker: u16, sender: mpsc::UnboundedSender<Vec<ToCluster>>) -> ClusterLink {
         let (batch, windows, held) = Default::default();
-        ClusterLink { worker, sender, batch, windows, routes_sent: 0, routes_settled: 0, sessions_reported: 0, held }
+        ClusterLink { worker, sender, batch, windows, routes_sent: 0, routes_settled: 0, reported: (0, false), held }
     }
 
     /// Adds a message to the batch, and schedules the flush.
@@ -93,10 +94,10 @@ impl ClusterLink {
         self.tell(ToCluster::Took { batch, held }, turn);
     }
 
-    /// Reports the number of connected sessions, if it has changed.
-    pub(crate) fn report_sessions(&mut self, connections: u32, turn: &mut EndOfTurn) {
-        if std::mem::replace(&mut self.sessions_reported, connections) != connections {
-            self.tell(ToCluster::Connections { worker: self.worker, connections }, turn);
+    /// Reports the number of connected sessions and whether messages wait for other members, if that has changed.
+    pub(crate) fn report_sessions(&mut self, connections: u32, is_passing_on: bool, turn: &mut EndOfTurn) {
+        if std::mem::replace(&mut self.reported, (connections, is_passing_on)) != (connections, is_passing_on) {
+            self.tell(ToCluster::Connections { worker: self.worker, connections, is_passing_on }, turn);
         }
     }
 }

@@ -9,6 +9,7 @@ use mqtt_shard::message_queue::LeaseAddress;
 
 use super::publish::delivery::Outgoing;
 use super::publish::fanout::Routed;
+use super::publish::passing_on::OWN_SLOT;
 use super::rebalance::BARRIER_PACKET_ID;
 use super::subscribe::filter_work;
 use super::{Core, Ending};
@@ -28,10 +29,18 @@ impl Core {
             }
             ToWorker::Subscribed { connection, token, outcome } => self.subscribed(connection.into(), token, outcome),
             ToWorker::Published { connection, token, outcome } => {
-                self.published(connection.into(), token, &outcome);
+                match connection.slot {
+                    OWN_SLOT => self.passed_on(token, &outcome),
+                    _ => self.published(connection.into(), token, &outcome),
+                }
                 if let Outcome::Refused(_) = outcome {
                     self.tell(ToCluster::HeardRefusal { connection, token });
                 }
+            }
+            ToWorker::AwaitReaders { connection, token } | ToWorker::AwaitRoom { connection, token, .. }
+                if connection.slot == OWN_SLOT =>
+            {
+                self.passing_on.await_more(token)
             }
             ToWorker::AwaitReaders { connection, token } => {
                 self.connections.session(connection.into())?.receipts.await_readers(token)

@@ -29,6 +29,7 @@ use super::ids::Ids;
 use super::lifetime::Leaving;
 use super::observe::Observers;
 use super::peers::Peers;
+use super::publish::passing_on::PassingOn;
 use super::subscribe::retained::RetainedRetry;
 use super::{Connections, ControlQueue, Ending, PublishedCounters, WorkerConfig};
 use crate::connection::ConnectionKey;
@@ -62,6 +63,7 @@ pub(crate) struct Core {
     pub restoring: Option<Box<Restoring>>,
     pub takeovers: Takeovers,
     pub leaving: Leaving,
+    pub passing_on: PassingOn,
     /// Sessions whose queue was too full for retained messages, by slot.
     pub retained_retries: BTreeMap<u32, RetainedRetry>,
     /// The connections that read pages, and those that did until the last tick.
@@ -105,6 +107,7 @@ impl Core {
             restoring: None,
             takeovers: Takeovers::new(),
             leaving: Leaving::default(),
+            passing_on: PassingOn::default(),
             retained_retries: BTreeMap::new(),
             readers: BTreeSet::new(),
             shedding: Shedding::default(),
@@ -169,10 +172,9 @@ impl Core {
         self.check_openings();
         self.check_admission();
         self.retry_retained();
+        self.pass_on_again();
         self.continue_drain();
-        // The node stops when it has no session left, so the messages that a drain still passes on count as one.
-        let sessions = (self.connections.counters.sessions as u32).max(self.is_passing_on().into());
-        self.cluster.report_sessions(sessions, &mut self.connections.turn);
+        self.report_sessions();
         self.observers.publish(&self.connections.counters);
     }
 }

@@ -13,7 +13,7 @@ use mqtt_model::shared_subscription::shared_filter;
 
 use super::{Connections, Core, ticks};
 use crate::connection::Connection;
-use crate::limits::{MEMBER_DRAIN_MS, PASSING_ON_MS, TICK_MS};
+use crate::limits::{MEMBER_DRAIN_MS, TICK_MS};
 use crate::router::{Mark, Router};
 use crate::session::Session;
 
@@ -37,8 +37,6 @@ pub(super) struct Drain {
     /// The messages that wait for a member, by shared subscription. Members here have no routes any more, so these are only the
     /// messages that they had and those that were on their way.
     unassigned: BTreeMap<Box<str>, Vec<Message>>,
-    /// The tick until which messages may be on their way to another member.
-    passing_until: u32,
 }
 
 impl Core {
@@ -55,7 +53,6 @@ impl Core {
             members_until: self.now() + ticks(MEMBER_DRAIN_MS),
             has_peers,
             unassigned: BTreeMap::new(),
-            passing_until: 0,
         });
         slots.iter().for_each(|slot| self.withdraw_member(*slot));
         // Only now, so that no message passes to another member of this worker.
@@ -67,6 +64,7 @@ impl Core {
             self.pass_on_unfinished(waiting);
             self.connections.mark_dirty(slot);
         }
+        self.report_sessions();
     }
 
     /// Called at every tick.
@@ -89,21 +87,22 @@ impl Core {
         match &mut self.availability.drain {
             Some(drain) if drain.has_peers && now < drain.members_until && message.qos > QoS::AtMostOnce => {
                 drain.unassigned.entry(subscription.into()).or_default().push(message);
+                self.report_sessions();
             }
             _ => self.connections.counters.dropped_without_member += 1,
         }
     }
 
-    /// A message is about to go to another member.
-    pub(super) fn note_passing_on(&mut self) {
-        let until = self.now() + ticks(PASSING_ON_MS);
-        self.availability.drain.iter_mut().for_each(|drain| drain.passing_until = until);
-    }
-
-    /// Whether messages would be lost if the node stopped now.
-    pub(super) fn is_passing_on(&self) -> bool {
-        let drain = self.availability.drain.as_ref();
-        drain.is_some_and(|drain| !drain.unassigned.is_empty() || self.now() < drain.passing_until)
+    /// Tells the cluster thread what a drain has to wait for: at every tick, and at once when a message begins to wait.
+    pub(super) fn report_sessions(&mut self) {
+        let is_waiting =
+            |drain: &Drain| !drain.unassigned.is_empty() || !self.peers.are_idle() || !self.passing_on.is_empty();
+        let is_passing_on = self.availability.drain.as_ref().is_some_and(is_waiting);
+        self.cluster.report_sessions(
+            self.connections.counters.sessions as u32,
+            is_passing_on,
+            &mut self.connections.turn,
+        );
     }
 
     /// The shard of a persistent member announces it for as long as it is connected. These marks take it out of the rotation.

@@ -17,22 +17,23 @@ use mqtt_auth::TopicRequest;
 pub(super) use self::handover::HANDOVER_TOKEN;
 pub(crate) use self::table::Members;
 use super::Core;
+use crate::connection::ConnectionKey;
 use crate::session::{HandoverQuestion, Session};
 
 impl Core {
     /// Registers a subscription of the client at `slot` in each shard that has its group and does not know the member yet. If the
     /// subscription may not be a member any more, it leaves instead.
     pub(crate) fn join_group(&mut self, slot: u32, subscription: &Arc<str>) {
-        if self.router.shards_of_group(subscription).next().is_none()
-            || self.availability.drain.is_some()
-            || self.connections.at(slot).is_some_and(|one| one.is_suspended(subscription))
-        {
+        if self.router.shards_of_group(subscription).next().is_none() || self.availability.drain.is_some() {
             return;
         }
-        let Some(session) = self.connections.session_at(slot).filter(|session| !session.is_held()) else { return };
+        let Some(connection) = self.connections.at(slot).filter(|one| !one.is_suspended(subscription)) else { return };
+        let Some(session) = connection.session().filter(|session| !session.is_held()) else { return };
         let Some(qos) = session.subscriptions.get(subscription).map(|options| options.qos) else { return };
-        let receive_maximum = session.params.receive_maximum;
-        if !self.admit_member(slot, TopicRequest::subscribe(subscription, qos)) {
+        let (receive_maximum, request) = (session.params.receive_maximum, TopicRequest::subscribe(subscription, qos));
+        // The subscription may be older than the group, or than the rules.
+        let is_named = connection.decide_again(&self.policy, request).is_some_and(|decision| decision.admits_member());
+        if self.check_member(ConnectionKey { slot, generation: connection.generation }, request, is_named).is_err() {
             return self.leave_group(slot, subscription);
         }
         let shards = self.router.shards_of_group(subscription);

@@ -46,6 +46,11 @@ impl Peers {
         self.peers.get_mut(usize::from(worker))
     }
 
+    /// Whether the other workers have processed all messages of this one.
+    pub(crate) fn are_idle(&self) -> bool {
+        self.peers.iter().all(|peer| peer.messages.is_empty() && peer.in_flight == 0)
+    }
+
     /// Makes the next flush send all batches, also to workers that do not keep up.
     pub(crate) fn hurry(&mut self) {
         self.peers.iter_mut().for_each(|peer| peer.is_urgent = true);

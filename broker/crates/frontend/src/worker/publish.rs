@@ -9,6 +9,7 @@ pub(super) mod delivery;
 pub(super) mod exactly_once;
 pub(super) mod fanout;
 mod forwarded;
+pub(super) mod passing_on;
 pub(super) mod queued;
 pub(super) mod receipts;
 mod shared_subscriptions;
@@ -170,7 +171,7 @@ impl Core {
         self.connections.counters.dropped_not_authorized += 1;
         self.count_denied_publish(publisher.key.slot);
         let request = TopicRequest::publish(publish.topic, publish.qos, publish.retain);
-        let decision = self.last_publish(publisher.key, request);
+        let decision = self.last_publish(publisher.key, request).or_else(|| self.decide(publisher.key, request));
         self.log_denial(publisher.key, request, decision.as_ref(), ReasonCode::NOT_AUTHORIZED.into());
         let (access, is_v5) = (&self.policy.sources.access, publisher.version == Version::V5);
         // An edge publishes its state unasked, and could otherwise never connect.

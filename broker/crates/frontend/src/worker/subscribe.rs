@@ -197,8 +197,12 @@ impl Core {
             }
         };
         // A group that takes no members at all is refused for that reason.
-        if !self.router.is_read_in_pages(filter) {
-            self.check_member(key, wanted, decision.as_ref())?;
+        if self.router.is_declared_group(filter) && !self.router.is_read_in_pages(filter) {
+            self.check_member(key, wanted, decision.as_ref().is_none_or(Decision::admits_member))
+                .inspect_err(|_| self.connections.counters.subscriptions_denied += 1)?;
+        }
+        if let Some(decision) = &decision {
+            self.check_room_for_rules(key, filter, decision)?;
         }
         self.check_room_for_filter(key, filter, request).map(|()| decision)
     }

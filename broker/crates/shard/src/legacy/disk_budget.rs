@@ -21,16 +21,6 @@ impl Shard {
         }
     }
 
-    /// The disk budget that was set last, also if a setting is the limit.
-    pub fn last_queue_budget(&self) -> Option<u64> {
-        self.space.budget_bytes
-    }
-
-    /// Whether the queues are beyond the disk budget, and some can shrink.
-    pub fn is_over_budget(&self) -> bool {
-        self.queue_budget().is_some() && self.needs_relief(0)
-    }
-
     /// The disk that the queues take.
     pub fn queue_usage(&self) -> QueueUsage {
         let bytes = self.stored_bytes();

@@ -15,7 +15,7 @@ use crate::queue::overflow::may_drop;
 use crate::queue::{Cause, Queued};
 use crate::queue_policy::Overflow;
 use crate::restrictions::comparison::{Budget, is_narrowed};
-use crate::restrictions::withholding::Stop;
+use crate::restrictions::withholding::{Stop, batch_of};
 use crate::restrictions::{Restricted, RestrictedSubscription, Restrictions, Suspension};
 use crate::session::Session;
 use crate::state_machine::Shard;
@@ -31,12 +31,6 @@ enum Verdict {
 }
 
 impl Restrictions {
-    /// Whether the client of a session is connected, and its queue does not wait for a right.
-    pub(crate) fn is_reading(&self, session: &Session) -> bool {
-        let stopped_at = || session.durable.queue.get(self.of(&session.client_id)?.stopped_at?);
-        session.holder.is_some() && stopped_at().is_none_or(|queued| queued.received)
-    }
-
     /// Whether a message in the queue of a connected client is for a suspended member, and was not sent on this connection.
     pub(crate) fn is_withheld_from_member(&self, session: &Session, number: u64, queued: &Queued) -> bool {
         self.restricting(&session.client_id).is_some_and(|restricted| {
@@ -67,8 +61,7 @@ pub(crate) fn suspension(
 
 /// Whether a [`Stop`] at this number is news to the shard, and drops nothing. It lets other members get the session's shared messages.
 pub(crate) fn is_harmless(session: &Session, restricted: &Restricted, number: u64) -> bool {
-    let mut judged =
-        session.durable.queue.numbered(number).take(restricted.reader(&session.durable.subscriptions).batch());
+    let mut judged = session.durable.queue.numbered(number).take(batch_of(session.durable.subscriptions.len()));
     restricted.stopped_at != Some(number)
         && judged.all(|(_, queued)| verdict(session, restricted, queued) != Verdict::Unreadable)
 }
@@ -79,7 +72,7 @@ pub(crate) fn stop_delivery(shard: &mut Shard, stop: Stop, effects: &mut Vec<Eff
     let Stop { client_id, number, blocking_below, .. } = stop;
     let blocking_below = if may_lose_withheld(shard, session) { blocking_below } else { 0 };
     let (mut acks, durable) = (Vec::new(), &session.durable);
-    let batch = restricted.reader(&durable.subscriptions).batch();
+    let batch = batch_of(durable.subscriptions.len());
     for (number, queued) in durable.queue.numbered(number).take(batch) {
         match verdict(session, restricted, queued) {
             Verdict::Readable => continue,

@@ -349,7 +349,10 @@ impl Shard {
         for (at, leaving) in self.traffic.take(to, number) {
             let refused = refused.filter(|_| at == number);
             let waited_for = matches!(leaving.behalf, OnBehalfOf::Exchange { .. });
-            if refused.is_some() && !waited_for && is_for_member(&leaving.message.stored()) {
+            if refused.is_some()
+                && !waited_for
+                && recipient_of(&leaving.message.stored()).as_deref().and_then(member_of).is_some()
+            {
                 self.unassigned.put(leaving.message.message());
             }
             if refused.is_some() && waited_for {
@@ -492,8 +495,7 @@ impl Shard {
         let outbox = self.traffic.outboxes.get(&Destination::Shard(to))?;
         match &outbox.leaving.get(usize::try_from(number.checked_sub(outbox.first)?).ok()?)?.behalf {
             OnBehalfOf::Nobody => {
-                let is_for_member =
-                    message.recipient.as_deref().is_some_and(|to| PartitionAddress::parse(to).is_none());
+                let is_for_member = message.recipient.as_deref().and_then(member_of).is_some();
                 (is_for_member && !presence::is_event(&message.topic)).then_some(RelayKind::Move)
             }
             OnBehalfOf::Over { .. } => None,
@@ -532,11 +534,6 @@ pub(crate) fn abandon<'e>(exchanges: impl IntoIterator<Item = &'e Exchange>, eff
         let (origin, seq) = pending.requester;
         effects.push(Effect::Reply { origin, seq, outcome: Outcome::Stale });
     }
-}
-
-/// Whether a message is for a member of a shared subscription, in whose place another one can get it.
-fn is_for_member(message: &Stored) -> bool {
-    message.is_for_one() && message.encoded().view().recipient.and_then(PartitionAddress::parse).is_none()
 }
 
 /// Addresses the refused copies for shared subscriptions to the members that the publisher's node has chosen since.

@@ -1,9 +1,12 @@
 //! The queue of a deleted session. Other members get its messages of shared subscriptions, except those that it has begun to receive.
+//!
+//! Such messages wait as *orphans* in their segments, and become unassigned a run at a time.
 
 use crate::backlog::Backlog;
+use crate::backlog::run::{Item, Run};
 use crate::command::Effect;
 use crate::queue::refill::take_oldest;
-use crate::queue::{Account, Cause, Editor, Lane, SessionQueues};
+use crate::queue::{Account, Cause, Editor, Lane, Queued, SessionQueues};
 use crate::session::shared_subscriptions::{Strays, may_leave};
 use crate::steps::Step;
 
@@ -41,6 +44,21 @@ impl Editor<'_> {
 }
 
 impl SessionQueues {
+    /// Adds a message of a shared subscription to the orphans.
+    pub(super) fn orphan(&mut self, queued: Queued, now_ms: u64) {
+        self.totals.add(Account::NOBODY, &queued);
+        let mut last = self.orphans.pop_back().unwrap_or_default();
+        last.push(queued, now_ms);
+        self.orphans.push_back(last);
+    }
+
+    /// The same for some messages of a run.
+    pub(super) fn orphan_run(&mut self, run: &Run, items: &[Item]) {
+        let mut backlog = Backlog::default();
+        backlog.append_run(run, items, &mut self.totals, Account::NOBODY);
+        self.orphans.extend(backlog.has_addressed().then_some(backlog));
+    }
+
     /// Makes the oldest messages of a deleted session unassigned.
     pub(super) fn adopt_orphans(&mut self, unassigned: &mut Strays, step: &mut Step, effects: &mut Vec<Effect>) {
         let Some(backlog) = self.orphans.front_mut() else { return };

@@ -182,20 +182,20 @@ impl Editor<'_> {
             // The administrator has not seen one that has expired.
             return self.step.version.has_exact_expiry() && old.message.expires_at_ms() <= self.step.now_ms;
         }
-        self.drop_numbered(number, removing.sent_to);
+        self.drop_numbered(number, removing.sent_to, Cause::Administrator);
         removing.dropped += 1;
         removing.removal == Removal::All
     }
 
     /// An administrator drops a message of the head. Those up to `sent_to` may have been sent.
-    pub(super) fn drop_numbered(&mut self, number: u64, sent_to: u64) {
+    pub(super) fn drop_numbered(&mut self, number: u64, sent_to: u64, cause: Cause) {
         let Some(old) = self.queue().get(number).cloned() else { return };
         if old.needs_release(number, sent_to) || (self.session.holder.is_some() && number <= sent_to) {
             self.replace(number, old.into_stub(&self.step.spill_buffer));
-            self.end(Cause::Administrator, 1);
+            self.end(cause, 1);
         } else {
             // As if acknowledged: behind a stub, the gap must not count as in flight.
-            self.settle(Ack::Done(number), Cause::Administrator);
+            self.settle(Ack::Done(number), cause);
         }
     }
 

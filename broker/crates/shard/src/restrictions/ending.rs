@@ -1,4 +1,5 @@
-//! An administrator ends the suspensions of a session, and so gives up all its messages that its client may not read.
+//! An administrator ends the suspensions of a session, and so gives up all its messages that its client may not read. Other members get
+//! those of shared subscriptions.
 
 use mqtt_model::identity::ClientId;
 
@@ -13,6 +14,8 @@ pub(crate) struct Ending {
     requester: Requester,
     client_id: ClientId,
     at: Discarding,
+    /// The number of messages in the queue at its beginning.
+    queued: usize,
 }
 
 impl Ending {
@@ -22,7 +25,8 @@ impl Ending {
             shard.restrictions.has_suspension(&client_id) || session.durable.queue.aside().waiting().items > 0
         });
         let Some(at) = session.map(Discarding::of) else { return Some(Outcome::NotFound) };
-        shard.step.defer(Rest::EndSuspensions(Ending { requester, client_id, at }));
+        let queued = queued(shard, &client_id);
+        shard.step.defer(Rest::EndSuspensions(Ending { requester, client_id, at, queued }));
         None
     }
 
@@ -48,6 +52,11 @@ impl Ending {
         {
             effects.push(Effect::Unsubscribed { holder: attached.holder, epoch: attached.epoch, filters });
         }
-        shard.reply(self.requester.0, self.requester.1, Outcome::Done, effects);
+        let removed = self.queued.saturating_sub(queued(shard, client_id)).try_into().unwrap_or(u32::MAX);
+        shard.reply(self.requester.0, self.requester.1, Outcome::Stored(removed), effects);
     }
+}
+
+fn queued(shard: &Shard, client_id: &str) -> usize {
+    shard.sessions.get(client_id).map_or(0, |session| session.durable.queue.waiting().items)
 }

@@ -41,6 +41,7 @@ impl Restrictions {
             let Some(restriction) = restriction.filter(|_| has_room) else { continue };
             // Many clients repeat their subscriptions whenever they connect, which must not end a suspension.
             let is_adopted = !is_stored || (restricted.basis == Basis::Inherited && !restriction.reads.is_empty());
+            let is_adopted = is_adopted && !(restriction.reads.is_cut() && step.version.has_set_aside_messages());
             let suspensions = match step.version.has_set_aside_messages() {
                 _ if is_adopted || faults::has(Bug::ForgetWithheld) => Vec::new(),
                 true => suspensions(&filter, earlier, &restriction.reads, step.now_ms, &mut budget),
@@ -99,6 +100,8 @@ fn suspensions(
     if before == *reads {
         return all;
     }
+    // A list that is cut may deny any topic that the client can read.
+    let before = if reads.is_cut() { whole(filter) } else { before };
     all.retain(|suspension| is_narrowed(&suspension.before, reads, budget));
     if is_narrowed(&before, reads, budget) {
         all.push(Suspension { since_ms: now_ms, before });

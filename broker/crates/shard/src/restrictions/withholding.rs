@@ -21,6 +21,9 @@ use crate::session::{Attached, Session, SessionPlace, Sessions};
 use crate::small_map::SmallMap;
 use crate::state_machine::Shard;
 
+/// A message is compared with so many bytes of rules in about the time that one topic filter takes.
+const RULE_BYTES_PER_FILTER: usize = 32;
+
 /// The leader has nothing to send but messages that the client may not read. The shard sets those aside, and goes on sorting the queue.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Stop {
@@ -95,9 +98,10 @@ impl Reader<'_> {
         (queued.message.expires_at_ms() > now_ms || number <= session.surely_sent_to(version)) && self.withholds(queued)
     }
 
-    /// The messages that are judged in one step. Each is compared with all subscriptions.
+    /// The messages that are judged in one step. Each is compared with all subscriptions and their rules.
     pub(crate) fn batch(self) -> usize {
-        (limits::JUDGED_PAIRS_MAX / self.subscriptions.len().max(1)).clamp(1, limits::JUDGED_MESSAGES_MAX)
+        let lists = self.restricted.subscriptions.values().map(|one| one.restriction.reads.as_text().len());
+        batch_of(self.subscriptions.len() + lists.sum::<usize>() / RULE_BYTES_PER_FILTER)
     }
 
     /// The cost of judging one, in units of [`limits::APPLY_WORK_MAX`].
@@ -119,12 +123,23 @@ impl Restrictions {
         self.restricting(client_id).filter(|_| version.has_set_aside_messages())
     }
 
+    /// Whether the client of a session is connected, and its queue does not wait for a right, as it can in cluster version 8.
+    pub(crate) fn is_reading(&self, session: &Session) -> bool {
+        let stopped_at = || session.durable.queue.get(self.of(&session.client_id)?.stopped_at?);
+        session.holder.is_some() && stopped_at().is_none_or(|queued| queued.received)
+    }
+
     /// The session of a [`Stop`] and its record, unless the connection or its rights have changed since.
     pub(crate) fn stopped<'s>(&self, stop: &Stop, sessions: &'s Sessions) -> Option<(&'s Session, &Restricted)> {
         sessions.get(&stop.client_id).zip(self.restricting(&stop.client_id)).filter(|(session, restricted)| {
             restricted.is_current(session) && (session.epoch, restricted.revision) == (stop.epoch, stop.revision)
         })
     }
+}
+
+/// The messages that can be compared with so many topic filters in one step.
+pub(crate) fn batch_of(filters: usize) -> usize {
+    (limits::JUDGED_PAIRS_MAX / filters.max(1)).clamp(1, limits::JUDGED_MESSAGES_MAX)
 }
 
 /// What a session does with a message that is not for a member of a shared subscription.

@@ -52,7 +52,9 @@ impl Shard {
             self.step.defer(Rest::EndIncarnation(ended));
         } else if let Some((client_id, sent_to)) = ended.lost.pop_first() {
             self.step.defer(Rest::EndIncarnation(ended));
-            self.let_go(&client_id, cause, Reason::NodeLost, sent_to, effects);
+            let reason =
+                if self.evictions.successors.contains_key(&client_id) { Reason::TakenOver } else { Reason::NodeLost };
+            self.let_go(&client_id, cause, reason, sent_to, effects);
         } else if let Some(client_id) = ended.waiting.next() {
             self.step.defer(Rest::EndIncarnation(ended));
             self.admit_waiting(&client_id, effects);

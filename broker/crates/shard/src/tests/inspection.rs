@@ -3,7 +3,7 @@
 use super::*;
 
 #[test]
-fn stored_sessions_are_listed_in_order_page_by_page() {
+fn only_a_session_that_outlives_its_connection_is_described_as_stored() {
     let mut given = Given::default();
     for client_id in ["c", "a", "b"] {
         let (epoch, _) = given.open(NODE_A, durable(client_id, 1));
@@ -14,11 +14,11 @@ fn stored_sessions_are_listed_in_order_page_by_page() {
     }
     given.open(NODE_A, Open { session_expiry_seconds: 0, ..durable("passing", 9) });
     given.publish("t", "four");
-    let page = given.stored_sessions("", 2);
+    let page = ["a", "b"].map(|client_id| given.shard.stored_session(client_id).unwrap());
     let plain: Vec<_> = page.iter().map(|session| (&*session.client_id, session.connected)).collect();
     assert_eq!(plain, [("a", true), ("b", false)]);
     assert_eq!((page[0].subscriptions, page[0].queued_messages, page[0].queued_bytes), (1, 1, 5 + 64));
-    assert_eq!(given.stored_sessions("b", 2).len(), 1);
+    assert_eq!(given.shard.stored_session("passing"), None);
 }
 
 #[test]

@@ -37,7 +37,7 @@ fn k9_a_full_queue_drops_its_oldest_its_newest_or_refuses_as_it_is_told_and_coun
         assert_eq!(payloads(&given, "c"), left, "{overflow:?}");
         let totals = given.shard.totals();
         assert_eq!((totals.queued_items, totals.dropped_queue_full), (3, 2));
-        assert_eq!(given.stored_sessions("", 9)[0].dropped_messages, 2);
+        assert_eq!(given.shard.stored_session("c").unwrap().dropped_messages, 2);
         // A connected one gets the message, whatever happens to the other.
         let (epoch, _) = given.open(NODE_A, durable("d", 2));
         given.subscribe("d", epoch, "#", QoS::AtLeastOnce);

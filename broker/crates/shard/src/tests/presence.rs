@@ -104,6 +104,18 @@ fn k19_the_clients_of_a_lost_node_go_offline_and_only_those_with_presence() {
 }
 
 #[test]
+fn k19_a_client_that_has_come_back_before_its_node_is_known_to_be_lost_is_taken_over() {
+    let mut given = Given::default();
+    given.shard.set_version(ClusterVersion::NEWEST);
+    given.arrive(NODE_A, "back", peer("a:1"));
+    given.arrive(NODE_A, "lost", peer("a:2"));
+    assert_eq!(given.arrive(NODE_B, "back", peer("a:3")), None);
+    assert_eq!(given.events(), ["back connected", "lost connected"]);
+    given.say(NODE_B, Command::NodeGone(NODE_A));
+    assert_eq!(given.events(), ["back taken_over", "lost node_lost", "back connected"]);
+}
+
+#[test]
 fn the_delay_hides_a_short_reconnect_unless_the_ip_address_is_new() {
     let mut given = Given::default();
     let mut epoch = given.arrive(NODE_A, "c", delayed("a:1")).unwrap();

@@ -244,6 +244,32 @@ fn k21_more_narrowings_than_are_remembered_lose_nothing() {
 }
 
 #[test]
+fn k21_a_list_that_is_cut_withholds_the_rest_of_its_filter_and_loses_none_of_it() {
+    for is_inherited in [false, true] {
+        let mut reader = Reader::at(if is_inherited { ClusterVersion::V7 } else { ClusterVersion::NEWEST }, &[]);
+        if !is_inherited {
+            reader.report(&[("a/#", "+a/1")]);
+        }
+        reader.subscribe("a/#");
+        reader.replicas.upgrade();
+        reader.report(&[("a/#", "+a/1 -#")]);
+        reader.publish("a/2 a/1");
+        assert_eq!((reader.suspended().len(), reader.receive()), (1, "a/1".into()));
+        reader.subscribe("a/2");
+        assert_eq!(reader.receive(), "a/2");
+    }
+}
+
+#[test]
+fn long_rules_make_the_steps_of_judging_short() {
+    let mut reader = Reader::of(&["a/#"]);
+    reader.report(&[("a/#", &("-a/a/topic/of/the/usual/length ".repeat(8_000) + "+a/#"))]);
+    reader.replicas.say_all(NODE_A, vec![Command::Publish(message("a/1", "x").into()); 20]);
+    assert_eq!(readable_run(&reader.replicas.leader, "c", 1, 100, 0), (8, None));
+    assert_eq!(reader.take(9).len(), 20);
+}
+
+#[test]
 fn k21_the_grace_period_is_over_only_if_the_client_was_seen_without_its_right_after_it() {
     for (left_at_ms, received) in [(GRACE_MS - 1, "a"), (GRACE_MS, "")] {
         let mut reader = Reader::of(&["a"]);
@@ -302,7 +328,7 @@ fn an_administrator_ends_a_subscription_without_a_disconnect_and_the_client_gets
     reader.leave(1);
     reader.connect();
     reader.report(&[("a", "")]);
-    assert_eq!((reader.receive(), reader.end()), (String::new(), Outcome::Done));
+    assert_eq!((reader.receive(), reader.end()), (String::new(), Outcome::Stored(2)));
     let effects = &reader.replicas.effects;
     assert!(effects.iter().any(|effect| matches!(effect, Effect::Unsubscribed { .. })));
     assert!(!effects.iter().any(|effect| matches!(effect, Effect::Evict { .. })));

@@ -98,7 +98,7 @@ function purge({ client_id, queued_messages }) {
 function endSuspensions({ client_id, suspended_subscriptions }) {
   confirm({
     title: [`End ${count(suspended_subscriptions, "suspended subscription")} of `, text(client_id), "?"],
-    consequence: "Their withheld messages are deleted, and do not come back with the right. The session and its other subscriptions stay.",
+    consequence: "Their withheld messages are deleted, unless other members of a shared subscription get them. An absent client is judged by its last known rights. The session and its other subscriptions stay.",
     action: "End them",
     act: async () => {
       await ask("DELETE", "suspensions", { client_id });

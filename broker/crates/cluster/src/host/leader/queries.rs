@@ -1,6 +1,6 @@
-//! The requests that only read a shard: pages and surveys of retained messages, the second stage of a barrier, and lists of sessions.
+//! The requests that only read a shard: pages and surveys of retained messages, and the second stage of a barrier.
 //!
-//! All but the last are answered only after a majority has confirmed the leadership (ReadIndex), so the answer covers everything that
+//! They are answered only after a majority has confirmed the leadership (ReadIndex), so the answer covers everything that
 //! was acknowledged before the request (K8). A request without an answer is repeated by its node, which costs nothing while it is here.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -10,7 +10,7 @@ use std::time::Duration;
 use mqtt_model::identity::NodeIncarnation;
 use mqtt_shard::limits::RETAINED_PAGE_ITEMS_MAX;
 use mqtt_shard::users::{UserAnswer, UserQuery};
-use mqtt_shard::{Destination, Page, SessionPlace, Shard};
+use mqtt_shard::{Destination, Page};
 use tokio::task::yield_now;
 use tokio::time::{Instant, sleep, timeout};
 
@@ -53,7 +53,6 @@ pub(super) struct Queries {
     delayed: BTreeSet<Request>,
     /// Barriers that wait until these outboxes, up to these numbers, are empty.
     barriers: BTreeMap<Request, Vec<(Destination, u64)>>,
-    session_searches: BTreeSet<Request>,
 }
 
 impl Queries {
@@ -215,27 +214,6 @@ impl Leader {
         for ((to, number), _) in self.queries.barriers.extract_if(.., |_, outboxes| outboxes.iter().all(has_left)) {
             self.io.send_to(to, ShardFrame::OutboxesKept { shard: self.shard, number });
         }
-    }
-
-    /// A node asks for the first `count` sessions after a client id. The search passes every session of the shard.
-    pub(crate) fn asked_sessions(&mut self, from: NodeIncarnation, read: u64, after: Arc<str>, count: u32) {
-        if !self.queries.session_searches.insert((from, read)) {
-            return;
-        }
-        self.spawn(async move |leader| {
-            let mut first = BTreeSet::new();
-            let search = |leader: &mut Leader, place| {
-                leader.read(|state| state.find_sessions(place, &after, count as usize, &mut first))
-            };
-            leader.in_steps(SessionPlace::default(), search).await;
-            let found = |state: &Shard| first.iter().filter_map(|client_id| state.stored_session(client_id)).collect();
-            leader.with(|leader| {
-                leader.queries.session_searches.remove(&(from, read));
-                leader
-                    .io
-                    .send_to(from, ShardFrame::Sessions { shard: leader.shard, read, sessions: leader.read(found) });
-            });
-        });
     }
 }
 

@@ -125,6 +125,7 @@ impl Publishes {
         // Publishers wait for subscribers that take what they are sent, however slowly.
         let is_overdue = |pending: &Pending| self.ticks.wrapping_sub(pending.since) >= ticks_of(ANSWER_WITHIN);
         let old = self.in_flight().take_while(|(_, pending)| is_overdue(pending));
+        let old = old.filter(|(_, pending)| pending.receipt.patience != Patience::Drain);
         let mut late_parts: BTreeMap<u64, u32> =
             old.map(|(key, pending)| (key, pending.outstanding - pending.held)).collect();
         for key in in_line {
@@ -137,5 +138,22 @@ impl Publishes {
     /// The publishes that have not arrived everywhere, oldest first.
     fn in_flight(&self) -> impl Iterator<Item = (u64, &Pending)> {
         self.pending.iter().filter(|(_, pending)| pending.outstanding > pending.held)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn what_a_drain_passes_on_waits_for_a_slow_node() {
+        let (mut publishes, message) = (Publishes::default(), Message::new(Default::default()));
+        for (token, patience) in [(1, Patience::Drain), (2, Patience::Always)] {
+            let publisher = Publisher { connection: ConnectionId { worker: 0, slot: 0, generation: 0 }, token };
+            publishes.begin(token, Receipt::new(publisher, patience, &message), 1, None);
+        }
+        (0..ticks_of(ANSWER_WITHIN)).for_each(|_| publishes.tick());
+        let overdue = Vec::from_iter(publishes.take_overdue(std::iter::empty()).into_iter().map(|(key, _)| key));
+        assert_eq!((overdue, publishes.oldest_in_flight()), (vec![2], 1));
     }
 }

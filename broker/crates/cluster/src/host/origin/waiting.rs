@@ -113,7 +113,7 @@ impl Origin {
         self.receipt_of(reply_to).is_some_and(|receipt| match receipt.patience {
             Patience::None => false,
             Patience::AtStore => limit == Limit::Store,
-            Patience::Always => true,
+            Patience::Always | Patience::Drain => true,
         })
     }
 

@@ -17,6 +17,7 @@ use mqtt_shard::{Delivery, RightsChange, RightsReport};
 use tokio::sync::oneshot::{self, error::TryRecvError};
 
 use super::LOST_SUBSCRIPTION;
+use crate::client_log::Happened;
 use crate::connection::{Connection, ConnectionKey, State};
 use crate::limits::{RECHECK_PAUSE_MAX_MS, RECHECK_PAUSE_MIN_MS};
 use crate::session::Session;
@@ -72,13 +73,15 @@ impl Restrictions {
         self.by_filter.contains_key(filter)
     }
 
-    /// Returns whether that is a change. Beyond the limit a list is left out, and the worker drops the messages that it denies.
+    /// The bytes that the other subscriptions leave to the list of this one.
+    fn room_for(&self, filter: &str) -> usize {
+        RULE_LIST_BYTES_MAX.saturating_sub(self.bytes - self.by_filter.get(filter).map_or(0, bytes_of))
+    }
+
+    /// Returns whether that is a change.
     fn set(&mut self, filter: &Arc<str>, restriction: Option<Restriction>) -> bool {
-        let bytes_of = |restriction: &Restriction| restriction.reads.as_text().len();
         let before = self.by_filter.remove(filter);
-        self.bytes -= before.as_ref().map_or(0, bytes_of);
-        let restriction = restriction.filter(|one| self.bytes + bytes_of(one) <= RULE_LIST_BYTES_MAX);
-        self.bytes += restriction.as_ref().map_or(0, bytes_of);
+        self.bytes = self.bytes - before.as_ref().map_or(0, bytes_of) + restriction.as_ref().map_or(0, bytes_of);
         let has_changed = before != restriction;
         if has_changed {
             self.changed.insert(filter.clone());
@@ -110,6 +113,10 @@ impl Restrictions {
     }
 }
 
+fn bytes_of(restriction: &Restriction) -> usize {
+    restriction.reads.as_text().len()
+}
+
 impl Connection {
     /// Whether its session has a subscription of which the client may read nothing. Such a one has no route at this worker.
     pub(crate) fn is_suspended(&self, filter: &str) -> bool {
@@ -128,6 +135,23 @@ impl Core {
         self.connections.session_at(key.slot).is_some_and(|session| session.params.persistent)
     }
 
+    /// Refuses a new subscription whose rules the shard could not keep, since it would withhold readable messages from the start.
+    pub(crate) fn check_room_for_rules(
+        &mut self,
+        key: ConnectionKey,
+        filter: &str,
+        decision: &Decision,
+    ) -> Result<(), ReasonCode> {
+        let is_new = |session: &Session| session.params.persistent && !session.subscriptions.contains(filter);
+        let Some(connection) = self.connections.at(key.slot).filter(|one| one.session().is_some_and(is_new)) else {
+            return Ok(());
+        };
+        let room = connection.extras.restrictions.as_ref().map_or(RULE_LIST_BYTES_MAX, |all| all.room_for(filter));
+        let Some(cut) = decision.restriction(filter, room).filter(|one| one.reads.is_cut()) else { return Ok(()) };
+        self.log_denied_as(key, Happened::LimitReached, (ReasonCode::QUOTA_EXCEEDED, &cut.why), filter);
+        Err(ReasonCode::QUOTA_EXCEEDED)
+    }
+
     /// Notes the decision about a subscription for the next report. True if it differs from the last one.
     pub(super) fn restrict(&mut self, key: ConnectionKey, filter: &Arc<str>, decision: &Decision) -> bool {
         let (now, cache_clears) = (self.now(), self.auth.cache_clears());
@@ -137,7 +161,7 @@ impl Core {
             return false;
         }
         let restrictions = connection.extras.restrictions.get_or_insert_default();
-        let has_changed = restrictions.set(filter, decision.restriction(filter));
+        let has_changed = restrictions.set(filter, decision.restriction(filter, restrictions.room_for(filter)));
         if let Some(valid_for) = decision.remote_time().filter(|_| decision.grant != Grant::All) {
             let recheck =
                 restrictions.recheck.get_or_insert(Recheck { since: now, due: u32::MAX, cache_clears, answer: None });
@@ -177,16 +201,11 @@ impl Core {
     pub(crate) fn report_queued_rights(&mut self, key: ConnectionKey) -> bool {
         let Some(restrictions) = self.connections.get(key).and_then(Connection::restrictions) else { return false };
         restrictions.is_queued = false;
-        self.send_rights(key)
+        self.report_rights(key)
     }
 
-    /// Tells the shard of a persistent session what has changed.
-    pub(crate) fn report_rights(&mut self, key: ConnectionKey) {
-        self.send_rights(key);
-    }
-
-    /// Returns whether the cluster thread will answer.
-    fn send_rights(&mut self, key: ConnectionKey) -> bool {
+    /// Tells the shard of a persistent session what has changed. Returns whether the cluster thread will answer.
+    pub(crate) fn report_rights(&mut self, key: ConnectionKey) -> bool {
         let connection = self.id_of(key);
         let Some(Connection { state: State::Open(session), extras, .. }) = self.connections.get(key) else {
             return false;

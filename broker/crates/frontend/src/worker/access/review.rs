@@ -95,11 +95,7 @@ impl Core {
         let Some(session) = connection.session() else { return true };
         let mut decisions = Vec::new();
         for Subscription { filter, options } in session.subscriptions.iter() {
-            let request = TopicRequest::subscribe(filter, options.qos);
-            let decision = match connection.extras.rights() {
-                Some(rights) => rights.decide_again(&self.policy, request),
-                None => Some(self.policy.decide_by_acl(connection.client_with(&session.params.client_id), request)),
-            };
+            let decision = connection.decide_again(&self.policy, TopicRequest::subscribe(filter, options.qos));
             let was_restricted = connection.extras.restrictions.as_ref().is_some_and(|all| all.has(filter));
             match decision {
                 Some(decision)

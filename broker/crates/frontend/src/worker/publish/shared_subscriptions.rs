@@ -3,20 +3,14 @@
 use std::cell::OnceCell;
 use std::sync::Arc;
 
-use mqtt_model::identity::ConnectionId;
 use mqtt_model::message::{Message, QoS};
 use mqtt_model::shared_subscription::{Member, MessageLease};
-use mqtt_shard::bus::{
-    AwaitsTaking, LeaseEnd, Patience, PeerMessage, Recipients, RouteOwner, SelectionRequest, Targets, ToCluster,
-};
+use mqtt_shard::bus::{AwaitsTaking, LeaseEnd, PeerMessage, RouteOwner, SelectionRequest, ToCluster};
 
 use super::delivery::Outgoing;
 use crate::connection::{Content, Piece};
 use crate::router::{Choice, Chosen, Subscriber};
 use crate::worker::{Connections, Core};
-
-/// Stands for the publisher of a message that no one waits for.
-const NOBODY: ConnectionId = ConnectionId { worker: 0, slot: u32::MAX, generation: 0 };
 
 /// The result of a delivery to one member.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -110,7 +104,6 @@ impl Core {
         let subscription = Member::parse(&text).map_or("", |member| member.subscription);
         let (topic, publisher) = (&message.topic, &message.publisher);
         let (index, node) = (self.index, self.node);
-        self.note_passing_on();
         match self.choose_one(subscription, topic, publisher, message.qos, false) {
             None => self.await_member(subscription, message),
             Some(Chosen { owner: RouteOwner::Worker(worker), text, fallback: None }) if worker == index => {
@@ -127,16 +120,8 @@ impl Core {
                 }
             }
             Some(chosen) => {
-                let (targets, recipients) = (Targets::new(), Recipients::from([chosen.recipient(node)]));
-                self.tell(ToCluster::Publish {
-                    connection: NOBODY,
-                    token: 0,
-                    patience: Patience::None,
-                    epoch: 0,
-                    message,
-                    targets,
-                    recipients,
-                });
+                let member = chosen.recipient(node);
+                self.publish_to(member, message);
             }
         }
     }

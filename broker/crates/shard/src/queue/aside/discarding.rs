@@ -4,20 +4,25 @@ use mqtt_model::flow::Amount;
 use mqtt_model::message::MessageView;
 
 use super::{Aside, Held};
+use crate::backlog::Part;
 use crate::limits;
 use crate::queue::{Cause, Editor, Lane, Queued};
 use crate::restrictions::Restricted;
 use crate::restrictions::withholding::Reader;
 use crate::session::Session;
 use crate::session::connections::presumed_sent;
+use crate::session::shared_subscriptions::may_leave;
 
-/// How far an administrator's request to drop all unreadable messages of a session has come.
+/// How far an administrator's request to drop all unreadable messages of a session has come. Those of shared subscriptions become
+/// orphans, like those of a deleted session.
 #[derive(Clone, Copy)]
 pub(crate) enum Discarding {
     /// At this queue number. Messages up to `sent_to` may have been sent.
     Head { number: u64, sent_to: u64 },
     /// At this place of the front.
     Front(u64),
+    /// At the runs with messages of shared subscriptions from this offset on.
+    Shared(Lane, u64),
     /// At this offset.
     Backlog(Lane, u64),
 }
@@ -45,22 +50,46 @@ impl Editor<'_> {
             Discarding::Head { number, sent_to } => {
                 let Some((number, queued)) = queue.numbered(number).next() else { return Some(Discarding::Front(0)) };
                 if reader.withholds(queued) {
-                    self.drop_numbered(number, sent_to);
+                    let cause = self.hand_on(may_leave(queued, number, sent_to).then(|| queued.clone()));
+                    self.drop_numbered(number, sent_to, cause);
                 }
                 Some(Discarding::Head { number: number + 1, sent_to })
             }
             Discarding::Front(place) => {
                 let Some((place, held)) = queue.aside().front(place).next() else {
-                    return Some(Discarding::Backlog(Lane::Aside, 0));
+                    return Some(Discarding::Shared(Lane::Aside, 0));
                 };
                 if reader.withholds(&held.queued) {
-                    self.drop_held(place);
+                    match self.hand_on(held.may_move().then(|| held.queued.clone())) {
+                        Cause::Moved => _ = self.take_held(place, Cause::Moved),
+                        _ => self.drop_held(place),
+                    }
                 }
                 Some(Discarding::Front(place + 1))
             }
+            Discarding::Shared(lane, from) => {
+                let runs = queue.lane(lane).runs();
+                let index = runs.partition_point(|run| run.span().start < from);
+                let Some(run) = runs.get(index).cloned() else { return Some(Discarding::Backlog(lane, 0)) };
+                if run.has_addressed() {
+                    let Some(items) = self.step.segment_io.read(Part::Run(&run), self.queues.totals.segments()) else {
+                        return Some(at);
+                    };
+                    self.step.work += items.len();
+                    let is_for_others =
+                        |message: MessageView<'_>| message.recipient.is_some() && !reader.may_read(&message);
+                    let (leaving, kept): (Vec<_>, Vec<_>) =
+                        items.into_iter().partition(|item| is_for_others(item.message.view()));
+                    self.queues.orphan_run(&run, &leaving);
+                    self.shorten(lane, Cause::Moved, |backlog, totals, account| {
+                        backlog.keep_in_run(index, &kept, totals, account)
+                    });
+                }
+                Some(Discarding::Shared(lane, run.span().end))
+            }
             // None of them is readable, so no run needs to be read.
             Discarding::Backlog(Lane::Aside, _)
-                if !queue.aside().is_returning() && !queue.aside().backlog.is_empty() =>
+                if !queue.aside().is_returning() && queue.aside().backlog.oldest_run().is_some() =>
             {
                 self.drop_from(Lane::Aside, u64::MAX, Cause::Administrator);
                 Some(at)
@@ -72,14 +101,24 @@ impl Editor<'_> {
                 };
                 let Some(sifted) = self.sift(lane, from, most, Some(restricted), is_withheld) else { return Some(at) };
                 self.step.work += limits::JUDGED_MESSAGES_MAX;
-                sifted.taken.iter().for_each(|queued| self.leave(queued, Cause::Administrator));
+                for queued in &sifted.taken {
+                    let cause = self.hand_on(queued.message.is_for_one().then(|| queued.clone()));
+                    self.leave(queued, cause);
+                }
                 if sifted.next.is_none() && lane == Lane::Main {
                     self.free_empty_backlog();
                     return None;
                 }
-                Some(sifted.next.map_or(Discarding::Backlog(Lane::Main, 0), |next| Discarding::Backlog(lane, next)))
+                Some(sifted.next.map_or(Discarding::Shared(Lane::Main, 0), |next| Discarding::Backlog(lane, next)))
             }
         }
+    }
+
+    /// Keeps the copy of a message that other members may get. Returns the cause with which the message then leaves its queue.
+    fn hand_on(&mut self, copy: Option<Queued>) -> Cause {
+        let Some(queued) = copy else { return Cause::Administrator };
+        self.queues.orphan(queued, self.step.now_ms);
+        Cause::Moved
     }
 
     /// Takes a message out of the front, whatever the client knows of it.

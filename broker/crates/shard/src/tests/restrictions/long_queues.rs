@@ -55,7 +55,7 @@ fn ending_the_suspensions_of_an_absent_client_frees_their_space_and_keeps_the_re
     reader.report(&[("a", "")]);
     reader.leave(1);
     reader.publish_numbers(3..2_000, |number| if number >= 1_000 && number % 100 == 0 { "b" } else { "a" });
-    assert_eq!([reader.end(), reader.end()], [Outcome::Done, Outcome::NotFound]);
+    assert_eq!([reader.end(), reader.end()], [Outcome::Stored(1_990), Outcome::NotFound]);
     assert_eq!(reader.replicas.leader.totals().queued_items, 10);
     assert!(reader.replicas.leader.live_bytes() < 100_000 && !reader.replicas.leader.is_subscribed("c", "a"));
     reader.connect();
@@ -106,6 +106,41 @@ fn k21_other_members_get_all_that_a_suspended_one_has_set_aside_in_order() {
     }
     reader.report(&[]);
     assert_eq!([moved, reader.numbers(usize::MAX)], [(); 2].map(|()| Vec::from_iter(0..1_500)));
+}
+
+#[test]
+fn ending_the_suspension_of_a_member_leaves_its_jobs_to_the_others_in_order_and_a_run_at_a_time() {
+    for is_set_aside in [false, true] {
+        let mut reader = Reader::of(&[SHARED, "a", "b"]);
+        reader.leave(0);
+        for first in (0..1_500).step_by(50) {
+            let job = |number| numbered("t", number).with_recipient(member(Kind::Offline));
+            let both = |number| [job(number), numbered(if number % 100 == 0 { "b" } else { "a" }, number)];
+            let commands = (first..first + 50).flat_map(both).map(|one| Command::Publish(one.into()));
+            reader.replicas.say_all(NODE_A, commands.collect());
+        }
+        reader.connect();
+        reader.report(&[(SHARED, ""), ("a", "")]);
+        let mut read = if is_set_aside { reader.numbers(usize::MAX) } else { Vec::new() };
+        reader.leave(0);
+        assert_eq!(reader.end(), Outcome::Stored(2_985));
+        assert!(reader.replicas.leader.unassigned.bytes() < 3 * limits::RUN_BYTES_MAX);
+
+        let (to, mut moved) = (NewOwner::To(Destination::Shard(ShardId(3)), member(Kind::Offline)), Vec::new());
+        while let (found, _) = reader.replicas.leader.unassigned_messages(None, 100)
+            && !found.is_empty()
+        {
+            assert!(found.iter().all(|one| one.from.is_none()), "a member that is away may get them");
+            moved.extend(found.iter().map(|one| number_of(&one.message.payload)));
+            let moves = found.into_iter().map(|one| Redistribute { from: None, number: one.number, to: to.clone() });
+            reader.replicas.say(NODE_A, Command::Redistribute(moves.collect()));
+        }
+        assert_eq!(moved, Vec::from_iter(0..1_500));
+        reader.connect();
+        read.extend(reader.numbers(usize::MAX));
+        assert_eq!(read, Vec::from_iter((0..1_500).step_by(100)));
+        assert_eq!((reader.replicas.leader.totals().queued_bytes, reader.replicas.leader.segments().len()), (0, 0));
+    }
 }
 
 proptest! {

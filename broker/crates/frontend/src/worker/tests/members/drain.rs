@@ -2,13 +2,13 @@
 
 use mqtt_model::identity::NodeId;
 use mqtt_model::shared_subscription::{Kind, Member};
-use mqtt_shard::Delivery;
-use mqtt_shard::bus::RouteOwner;
+use mqtt_shard::bus::{Patience, RouteOwner};
+use mqtt_shard::{Delivery, Outcome, Refusal};
 use tokio::time::{Instant, sleep};
 
 use super::window::{deliver, expect_own, persistent_member};
 use super::*;
-use crate::limits::{MEMBER_DRAIN_MS, TICK_MS};
+use crate::limits::{MEMBER_DRAIN_MS, PASSING_ON_BYTES_MAX, TICK_MS};
 
 const DRAINED: u8 = 0x9c;
 
@@ -130,6 +130,71 @@ fn the_jobs_of_the_only_member_wait_for_another_until_the_time_is_up() {
             assert_eq!(node.counters(0).await.dropped_without_member, dropped);
         });
     }
+}
+
+/// The sessions that the worker has reported last, and whether it was passing messages on.
+async fn reported(node: &Node) -> Option<(u32, bool)> {
+    sleep(Duration::from_secs(1)).await;
+    node.cluster.borrow().told.iter().rev().find_map(|told| match told {
+        ToCluster::Connections { connections, is_passing_on, .. } => Some((*connections, *is_passing_on)),
+        _ => None,
+    })
+}
+
+/// The publisher, the token and the patience of the last message that went to another member.
+fn last_passed_on(node: &Node) -> (mqtt_model::identity::ConnectionId, u64, Patience) {
+    let of = |told: &ToCluster| match told {
+        ToCluster::Publish { connection, token, patience, .. } => Some((*connection, *token, *patience)),
+        _ => None,
+    };
+    node.cluster.borrow().told.iter().rev().find_map(of).expect("a job is passed on")
+}
+
+#[test]
+fn a_drain_lasts_until_a_job_has_found_room_and_repeats_one_that_is_refused() {
+    run_test(async {
+        let node = Node::start(1);
+        let (mut client, packet_id) = busy_member(&node).await;
+        node.cluster.borrow_mut().answers_publishes = false;
+        join_elsewhere(&node);
+        drain(&node).await;
+        client.send(puback(packet_id)).await;
+        client.expect_disconnect(DRAINED).await;
+        assert_eq!(reported(&node).await, Some((0, true)));
+
+        let (connection, token, patience) = last_passed_on(&node);
+        assert_eq!(patience, Patience::Drain);
+        node.command(0, ToWorker::Published { connection, token, outcome: Outcome::Refused(Refusal::Shortage) });
+        assert_eq!(reported(&node).await, Some((0, true)));
+        assert_eq!(passed_on(&node), ["waiting", "waiting"]);
+
+        let (connection, token, _) = last_passed_on(&node);
+        node.command(0, ToWorker::AwaitRoom { connection, token, held_bytes: 1 });
+        for (outcome, goes_on) in [(Outcome::Stored(0), true), (Outcome::Done, false)] {
+            node.command(0, ToWorker::Published { connection, token, outcome });
+            assert_eq!(reported(&node).await, Some((0, goes_on)));
+        }
+        assert!(!node.cluster.borrow().told.iter().any(|told| matches!(told, ToCluster::StopWaiting { .. })));
+    });
+}
+
+#[test]
+fn the_jobs_of_a_member_that_leaves_wait_for_room_up_to_a_limit() {
+    const JOB_BYTES: usize = 512 << 10;
+    run_test(async {
+        let node = Node::start(1);
+        node.cluster.borrow_mut().answers_publishes = false;
+        join_elsewhere(&node);
+        let recipient = Some(Member { subscription: GROUP, kind: Kind::Ephemeral, client_id: "gone" }.text());
+        let (topic, payload) = ("jobs".into(), vec![0; JOB_BYTES].into());
+        let fields = MessageFields { topic, payload, qos: Q1, recipient, ..Default::default() };
+        let job = Message::new(fields);
+        for (count, expected) in [(PASSING_ON_BYTES_MAX / JOB_BYTES, Patience::Always), (1, Patience::None)] {
+            node.command(0, ToWorker::Forward(vec![job.clone(); count]));
+            sleep(Duration::from_secs(1)).await;
+            assert_eq!(last_passed_on(&node).2, expected);
+        }
+    });
 }
 
 #[test]
