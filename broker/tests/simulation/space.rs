@@ -188,8 +188,8 @@ fn draw_shortage(rng: &mut StdRng, shape: Shape) -> Vec<Step> {
             0 => Step::Firmware(10 * percent),
             1 | 2 => Step::Fill([full, any, BACK_END][rng.random_range(0..3)], 10 * percent),
             3 | 4 => Step::Broadcast(percent),
-            // More would use up the reserve of connected readers.
-            5 => Step::Vanish(percent, false),
+            // Connected readers are promised a twenty-fifth of the room, which is little more than this.
+            5 => Step::Vanish(2, false),
             6 => Step::Stall(percent),
             7 => Step::Read(any),
             8 => Step::Consume(any, [None, Some(BACK_END), Some(full)][rng.random_range(0..3)]),

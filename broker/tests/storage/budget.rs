@@ -398,6 +398,22 @@ fn a_full_store_takes_no_retained_message_from_an_administrator() {
     assert_eq!(broker.call("DELETE /api/v1/retained/a", "").0, 204);
 }
 
+#[test]
+#[ignore = "e2e/test databases"]
+fn a_full_store_takes_a_new_subscription() {
+    let (broker, address) = start(&format!("data_dir: FOLDER/data\n{WITHOUT_BUDGET}"));
+    let queued = queue(address, "away", 8 * MIB);
+    fs::write(broker.path("storage-size"), (8 * MIB).to_string()).expect("a file");
+    until_storage(&broker, "full");
+
+    let mut newcomer = subscriber(address, "newcomer");
+    let mut writer = connected(address, &Connect::clean(V5, "writer"));
+    let id = writer.publish(1, "newcomer", "first");
+    drain(address, "away", queued);
+    assert_eq!(writer.answered(PUBACK, id), SUCCESS);
+    newcomer.gets("first");
+}
+
 /// Leaves a long log of delivered messages and a short queue in a store that is large enough for them.
 fn leave_a_long_log(place: &str) -> usize {
     let (broker, address) = start(place);

@@ -378,7 +378,8 @@ impl Shard {
     }
 
     /// Whether a session has a subscription with this topic filter.
-    pub fn is_subscribed(&self, client_id: &str, filter: &str) -> bool {
+    #[cfg(test)]
+    pub(crate) fn is_subscribed(&self, client_id: &str, filter: &str) -> bool {
         self.sessions.get(client_id).is_some_and(|session| session.durable.subscriptions.get(filter).is_some())
     }
 }

@@ -13,14 +13,8 @@ impl Origin {
         match command {
             _ if command.as_open().is_some() && self.cannot_write(shard) => Some(Refusal::Shortage),
             _ if command.as_open().is_some() => of_stream().and(Some(Refusal::Unavailable)),
-            // Only new filters add to a full store. Clients repeat their subscriptions whenever they connect, and must be able
-            // to take their queues.
-            Command::Subscribe { client_id, subscriptions, .. } => of_stream().or_else(|| {
-                let group = self.replicas.group(shard).filter(|_| self.io.deps.log.is_full())?;
-                let adds = |state: &Shard| subscriptions.iter().any(|one| !state.is_subscribed(client_id, &one.filter));
-                group.with(adds).then_some(Refusal::Shortage)
-            }),
-            Command::Unsubscribe { .. } => of_stream(),
+            // A full store takes these, like a CONNECT: a new worker must be able to join the group that holds the space.
+            Command::Subscribe { .. } | Command::Unsubscribe { .. } => of_stream(),
             // These need no room in the store, but repeated requests must not pile up for a shard without a leader.
             Command::Users(_) if self.is_unserved(shard) => Some(Refusal::Unavailable),
             // An administrator's message needs room like a client's. The broker's own replace each other.
