@@ -323,10 +323,11 @@ impl<W> Routes<W> {
     }
 
     /// Whether the leader of every shard has announced itself since this node last [doubted](Routes::doubt_shards) its
-    /// knowledge, in a term that is not older than the one known before.
+    /// knowledge, in a term that is not older than the one known before. The workers must have been sent all of that: they serve next.
     pub(crate) fn knows_all_shards(&self, shards: u16) -> bool {
         let confirmed = |shard| self.shards.get(&shard).is_some_and(|known| known.confirmed);
-        !self.is_exempt && (0..shards).map(ShardId).all(confirmed)
+        let is_sent = self.workers.iter().all(|worker| worker.waiting.is_empty());
+        !self.is_exempt && is_sent && (0..shards).map(ShardId).all(confirmed)
     }
 
     /// This node was away, so its knowledge of shards may be out of date until their leaders announce themselves again.

@@ -434,3 +434,12 @@ fn k13_many_changes_go_to_a_node_only_as_fast_as_it_applies_them() {
     cluster.run();
     assert_eq!((cluster.table(2, 0).len(), &cluster.settled[..]), (FILTERS, &["all"][..]));
 }
+
+#[test]
+fn k6_a_node_knows_its_own_shard_only_when_its_workers_were_sent_the_routes() {
+    let mut cluster = Cluster::new(1);
+    cluster.lead(1, ShardId(0), 1, &["orders/#"]);
+    assert!(!cluster.on(1).knows_all_shards(1));
+    cluster.run();
+    assert!(cluster.on(1).knows_all_shards(1) && cluster.table(1, 0).len() == 1);
+}
