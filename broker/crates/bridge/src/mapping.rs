@@ -20,6 +20,7 @@ mod value;
 use anyhow::{Result, anyhow, ensure};
 use mqtt_pages::Entry;
 
+pub(crate) use self::exact::whole_number;
 use self::functions::ENVIRONMENT;
 pub(crate) use self::message::Message;
 use self::path::Path;

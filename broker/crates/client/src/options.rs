@@ -27,7 +27,7 @@ pub struct Options {
     pub window: usize,
     /// The window is also full when its messages have so many bytes.
     pub window_bytes: usize,
-    /// Receive Maximum: messages above QoS 0 that the caller has not acknowledged. Before 5.0, the broker decides.
+    /// Receive Maximum: messages above QoS 0 that the caller has not acknowledged. A broker may send more, up to 65,535.
     pub receive_maximum: u16,
     /// Maximum Packet Size. A broker of 5.0 discards larger messages without a word, and a larger packet ends the connection.
     pub packet_bytes_max: u32,

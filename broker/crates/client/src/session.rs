@@ -40,7 +40,7 @@ impl<T> Session<T> {
     pub(crate) fn new(options: &Options) -> Session<T> {
         Session {
             outbox: Outbox::new(options),
-            inbox: Inbox::new(options),
+            inbox: Inbox::default(),
             requests: Requests::default(),
             control: Control { version: options.version, bytes: Vec::new() },
             events: VecDeque::new(),

@@ -12,7 +12,7 @@ use super::influxdb::Floats;
 use super::json_lines::is_binary;
 use super::line_protocol::{Points, escaped};
 use crate::limits::{FIELD_NAME_BYTES_MAX, JSON_DEPTH_MAX, POINT_FIELDS_MAX};
-use crate::mapping::{Expression, Message, Value, json};
+use crate::mapping::{Expression, Message, Value, json, whole_number};
 
 const TEXT_SUFFIX: &str = "_text";
 const BOOL_SUFFIX: &str = "_bool";
@@ -62,9 +62,9 @@ impl<'a> Fields<'a> {
         };
         match (field.outermost_function(), value) {
             (_, Value::Null) => Ok(()),
-            (Some(kind @ ("double" | "int" | "uint")), Value::Number(_))
+            (Some(kind @ ("double" | "int" | "uint")), Value::Number(result))
                 if let Some(sent) = field.only_argument(message).and_then(as_text)
-                    && is_rounded(kind, sent.trim()) =>
+                    && is_rounded(kind, sent.trim(), &result) =>
             {
                 Err(format!(
                     "{kind}(…) would change {}; declare another type, or calculate the value",
@@ -214,11 +214,11 @@ fn is_numeral(text: &str) -> bool {
 }
 
 /// Whether declaring a type has rounded the number that was sent. A fraction is never exact as a float, so that does not count.
-fn is_rounded(kind: &str, sent: &str) -> bool {
+fn is_rounded(kind: &str, sent: &str, result: &str) -> bool {
     let Ok(number) = sent.parse::<f64>() else { return false };
     match kind {
         "double" => loses_digits(sent) && format!("{:.0}", number.abs()) != sent.trim_start_matches(['+', '-', '0']),
-        _ => number.fract() != 0.0,
+        _ => whole_number(sent).is_none_or(|whole| whole != result),
     }
 }
 

@@ -19,7 +19,8 @@ use crate::mapping::json;
 /// How the path ends at which a version takes lines, the parameter for the database, and the names of nanoseconds. Later versions also
 /// have the earlier paths.
 const APIS: [(&str, &str, &[&str]); 3] =
-    [(PATH_OF_3, "db", &["nanosecond", "ns"]), ("/api/v2/write", "bucket", &["ns"]), ("/write", "db", &["n", "ns"])];
+    [(PATH_OF_3, "db", &["nanosecond", "ns"]), (PATH_OF_2, "bucket", &["ns"]), ("/write", "db", &["n", "ns"])];
+const PATH_OF_2: &str = "/api/v2/write";
 const PATH_OF_3: &str = "/api/v3/write_lp";
 /// How the errors begin with which InfluxDB 3 reports its own failure. On the paths of earlier versions, they have the status 400.
 const OUTAGES: [&str; 5] = [
@@ -70,7 +71,7 @@ impl Floats {
         if let Some(known) = self.told.borrow().get(measurement) {
             return Ok(known.as_ref().map(|floats| floats.contains(field)));
         }
-        let floats = floats_of(measurement, endpoint, timeout).await?;
+        let floats = floats_in(&field_keys(measurement, endpoint, timeout).await?);
         let (found, mut all) = (floats.as_ref().map(|floats| floats.contains(field)), self.told.borrow_mut());
         if all.len() >= MEASUREMENTS_MAX {
             all.clear();
@@ -126,20 +127,26 @@ pub(super) async fn check(points: &Points, endpoint: &Endpoint, timeout: Duratio
         return Ok(());
     };
     let answer = endpoint.get(&ping, timeout).await?;
-    let version = answer.headers().get("x-influxdb-version").and_then(|version| version.to_str().ok());
+    let Some(version) = answer.headers().get("x-influxdb-version") else { return Ok(()) };
+    let mut numbers =
+        version.to_str().unwrap_or_default().trim_start_matches('v').split('.').map(|part| part.parse::<u32>().ok());
     let unsigned = points.fields.iter().find(|(_, field)| field.outermost_function() == Some("uint"));
-    match (version.and_then(|version| version.trim_start_matches('v').chars().next()), unsigned) {
-        (None, _) => Ok(()),
-        _ if parameter(&endpoint.url, database).is_none() => {
+    match (numbers.next().flatten(), unsigned) {
+        _ if parameter(&endpoint.url, database).is_none_or(|name| name.is_empty()) => {
             Err(format!("to.http.url: add the parameter `{database}`"))
         }
-        (Some('1' | '2'), _) if path == PATH_OF_3 => Err(format!(
-            "to.http.url: only InfluxDB 3 has {path}; write /write for version 1, and /api/v2/write for version 2"
+        (Some(1 | 2), _) if path == PATH_OF_3 => Err(format!(
+            "to.http.url: only InfluxDB 3 has {path}; write /write for version 1, and {PATH_OF_2} for version 2"
         )),
-        (Some('1'), Some((name, _))) => {
-            Err(format!("to.http.fields.{name}: InfluxDB 1 takes no uint(…); write int(…)"))
+        (Some(1), _) if path == PATH_OF_2 && matches!(numbers.next(), Some(Some(..8))) => {
+            Err(format!("to.http.url: InfluxDB has {path} from version 1.8 on; write /write?db=NAME"))
         }
-        (Some('3'), _) if path != PATH_OF_3 => {
+        (Some(1), Some((name, _))) => Err(format!("to.http.fields.{name}: InfluxDB 1 takes no uint(…); write int(…)")),
+        (Some(1), None) => match field_keys("any", endpoint, timeout).await?["error"].as_str() {
+            Some(error) if error.starts_with("database not found") => Err(format!("to.http.url: {error}; create it")),
+            _ => Ok(()),
+        },
+        (Some(3), _) if path != PATH_OF_3 => {
             note!(
                 "warning: InfluxDB 3 names the lines that it refuses only at {PATH_OF_3}; write that path in to.http.url"
             );
@@ -149,27 +156,29 @@ pub(super) async fn check(points: &Points, endpoint: &Endpoint, timeout: Duratio
     }
 }
 
-async fn floats_of(
-    measurement: &str,
-    endpoint: &Endpoint,
-    timeout: Duration,
-) -> Result<Option<HashSet<String>>, String> {
-    let Some(mut url) = beside(&endpoint.url, "query") else { return Ok(None) };
-    let database = parameter(&endpoint.url, "bucket").or_else(|| parameter(&endpoint.url, "db")).unwrap_or_default();
+/// The server's result for the fields of a measurement; null if it has no such interface.
+async fn field_keys(measurement: &str, endpoint: &Endpoint, timeout: Duration) -> Result<Value, String> {
+    let Some(mut url) = beside(&endpoint.url, "query") else { return Ok(Value::Null) };
+    let bucket = parameter(&endpoint.url, "bucket").or_else(|| parameter(&endpoint.url, "db")).unwrap_or_default();
+    let (database, policy) = bucket.split_once('/').unwrap_or((&bucket, ""));
+    let policy = parameter(&endpoint.url, "rp").unwrap_or_else(|| policy.to_owned());
+    let names = [&*policy, measurement].into_iter().filter(|name| !name.is_empty()).map(json::string);
     let login = endpoint.url.query_pairs().filter(|(name, _)| name == "u" || name == "p");
     (url.query_pairs_mut().extend_pairs(login))
-        .append_pair("db", database.split('/').next().unwrap_or_default())
-        .append_pair("q", &format!("SHOW FIELD KEYS FROM {}", json::string(measurement)));
+        .append_pair("db", database)
+        .append_pair("q", &format!("SHOW FIELD KEYS FROM {}", Vec::from_iter(names).join(".")));
     let answer = endpoint.get(&url, timeout).await?;
     if matches!(answer.status().as_u16(), 429 | 502..=504) {
         return Err(format!("the server answers {} to the question for its fields", answer.status()));
     }
-    let said = serde_json::from_slice::<Value>(answer.body()).unwrap_or_default();
-    let result = said["results"].get(0).filter(|result| result.get("error").is_none());
-    Ok(result.map(|result| {
-        let floats = result["series"][0]["values"].as_array().into_iter().flatten().filter(|field| field[1] == "float");
-        floats.filter_map(|field| Some(field[0].as_str()?.to_owned())).collect()
-    }))
+    Ok(serde_json::from_slice::<Value>(answer.body()).unwrap_or_default()["results"][0].clone())
+}
+
+/// The fields of floats in a result of [`field_keys`]; `None` if it does not tell.
+fn floats_in(result: &Value) -> Option<HashSet<String>> {
+    let floats = result["series"][0]["values"].as_array().into_iter().flatten().filter(|field| field[1] == "float");
+    (result.is_object() && result["error"].is_null())
+        .then(|| floats.filter_map(|field| Some(field[0].as_str()?.to_owned())).collect())
 }
 
 fn api_of(url: &Url) -> Option<(&'static str, &'static str, &'static [&'static str])> {

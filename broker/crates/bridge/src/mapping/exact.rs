@@ -54,6 +54,12 @@ pub(super) fn is_written(value: &dyn Val) -> bool {
     value.get_type().name() == TYPE_NAME
 }
 
+/// The text of a [`Written`].
+pub(super) fn spelling(value: &dyn Val) -> Option<String> {
+    let Ok(cel::Value::Opaque(opaque)) = cel::Value::try_from(is_written(value).then_some(value)?) else { return None };
+    opaque.downcast_ref::<Written>().map(|Written(text)| text.clone())
+}
+
 /// The value with each [`Written`] in it made [`calculable`]. `None` if it has none.
 pub(super) fn plain(value: &dyn Val) -> Option<Box<dyn Val>> {
     fn has_written(value: &dyn Val) -> bool {
@@ -146,4 +152,16 @@ fn digits_of(text: &str) -> Option<&str> {
     let (signed, fraction) = text.split_once('.').unwrap_or((text, ""));
     let are_digits = signed.trim_start_matches(['+', '-']).bytes().all(|digit| digit.is_ascii_digit());
     (are_digits && fraction.bytes().all(|digit| digit == b'0')).then_some(signed)
+}
+
+/// The digits of a decimal number whose fraction is zero, such as `21.0` or `1.5e3`. A float would lose some.
+pub(crate) fn whole_number(text: &str) -> Option<String> {
+    let (mantissa, exponent) = text.split_once(['e', 'E']).unwrap_or((text, "0"));
+    let (whole, fraction) = mantissa.split_once('.').unwrap_or((mantissa, ""));
+    let fraction = fraction.trim_end_matches('0');
+    let digits: i128 = format!("{whole}{fraction}").parse().ok()?;
+    let exponent = exponent.parse::<i32>().ok()?.checked_sub(fraction.len().try_into().ok()?)?;
+    let scale = 10_i128.checked_pow(exponent.unsigned_abs())?;
+    let number = if exponent < 0 { (digits % scale == 0).then(|| digits / scale) } else { digits.checked_mul(scale) };
+    number.map(|number| number.to_string())
 }

@@ -48,8 +48,10 @@ const READING: &str = "@reading";
 const NUMBER: &str = "@number";
 /// Gives a value whose numbers a function can take.
 pub(super) const PLAIN: &str = "@plain";
-/// The functions that only pass on or count their arguments.
-pub(super) const CARRIERS: [&str; 7] = ["size", "dyn", "or", "orValue", "value", "hasValue", "optional.of"];
+/// Gives a number as the text that the payload has for it, if a double would change that, and any other value as it is.
+const SPELLING: &str = "@spelling";
+/// The functions that only pass on, spell or count their arguments.
+pub(super) const CARRIERS: [&str; 8] = ["size", "dyn", "or", "orValue", "value", "hasValue", "optional.of", "string"];
 /// Gives a timestamp without its offset, and any other value as it is.
 pub(super) const IN_UTC: &str = "@inUtc";
 
@@ -83,7 +85,11 @@ pub(super) fn replacement(operator: &str) -> Option<String> {
 
 /// The function through which the arguments of another have to pass.
 pub(super) fn reader_of(function: &str) -> Option<&'static str> {
-    if function.starts_with("math.") { Some(NUMBER) } else { CONVERSIONS.contains(&function).then_some(READING) }
+    match function {
+        "string" => Some(SPELLING),
+        _ if function.starts_with("math.") => Some(NUMBER),
+        _ => CONVERSIONS.contains(&function).then_some(READING),
+    }
 }
 
 fn environment() -> Result<Env, DeclarationError> {
@@ -116,6 +122,9 @@ fn environment() -> Result<Env, DeclarationError> {
     add_unary(&mut env, READING, |value| Ok(if is_absent(value.as_ref()) { CowVal::owned(CelNull) } else { value }))?;
     add_unary(&mut env, NUMBER, number)?;
     add_unary(&mut env, PLAIN, |value| Ok(plain(value)))?;
+    add_unary(&mut env, SPELLING, |value| {
+        Ok(exact::spelling(value.as_ref()).map_or(value, |text| CowVal::owned(CelString::from(text))))
+    })?;
     add_unary(&mut env, IN_UTC, |value| {
         let at = value.as_ref().downcast_ref::<CelTimestamp>().map(|at| at.inner().to_utc());
         Ok(at.map_or(value, |at| CowVal::owned(CelTimestamp::from(at.fixed_offset()))))

@@ -5,7 +5,7 @@ use std::borrow::Cow;
 
 use chrono::{DateTime, FixedOffset};
 
-use crate::mapping::{Value, is_failed_reading, json, number_in, text_of, time};
+use crate::mapping::{Value, is_failed_reading, json, number_in, text_of, time, whole_number};
 
 /// The types that take more than their own text.
 #[derive(Clone, Debug, PartialEq)]
@@ -121,18 +121,6 @@ impl Kind {
 /// With its offset, which the type `time` ignores.
 fn time_of_day(at: DateTime<FixedOffset>) -> String {
     format!("{}{}", at.time(), at.offset())
-}
-
-/// The digits of a decimal number whose fraction is zero, such as `21.0` or `1.5e3`. A float would lose some.
-fn whole_number(text: &str) -> Option<String> {
-    let (mantissa, exponent) = text.split_once(['e', 'E']).unwrap_or((text, "0"));
-    let (whole, fraction) = mantissa.split_once('.').unwrap_or((mantissa, ""));
-    let fraction = fraction.trim_end_matches('0');
-    let digits: i128 = format!("{whole}{fraction}").parse().ok()?;
-    let exponent = exponent.parse::<i32>().ok()?.checked_sub(fraction.len().try_into().ok()?)?;
-    let scale = 10_i128.checked_pow(exponent.unsigned_abs())?;
-    let number = if exponent < 0 { (digits % scale == 0).then(|| digits / scale) } else { digits.checked_mul(scale) };
-    number.map(|number| number.to_string())
 }
 
 #[cfg(test)]

@@ -200,6 +200,21 @@ fn quoted_readings_of_a_field_of_numbers_wait_for_their_mapping_and_other_texts_
 
 #[test]
 #[ignore = "e2e/test databases"]
+fn quoted_readings_wait_also_for_a_field_of_another_retention_policy() {
+    let scene = Scene::with(InfluxDb::start(), "--partitions 1");
+    scene.database.rows("CREATE RETENTION POLICY year ON plant DURATION 52w REPLICATION 1");
+    let config = config(&scene, "", "").replace("db=plant", "db=plant&rp=year");
+    scene.publish([("plant/a", r#"{"temp":20.5}"#)]);
+    let bridge = Bridge::start(&config, "");
+    scene.until_drained();
+    bridge.stop();
+
+    scene.publish([("plant/a", r#"{"temp":"21.5"}"#)]);
+    Bridge::start(&config, "").until_logged("`temp: double(json.temp)`");
+}
+
+#[test]
+#[ignore = "e2e/test databases"]
 fn a_check_finds_what_the_version_of_influxdb_does_not_take() {
     let scene = Scene::with(InfluxDb::start(), "--partitions 1");
     let right = config(&scene, "fields: { n: int(json.n) }", "");
@@ -208,6 +223,9 @@ fn a_check_finds_what_the_version_of_influxdb_does_not_take() {
         (right.replace("int(", "uint("), "to.http.fields.n: InfluxDB 1 takes no uint"),
         (right.replace("/write", "/api/v3/write_lp"), "only InfluxDB 3 has"),
         (right.replace("db=", "bucket="), "add the parameter `db`"),
+        (right.replace("db=plant", "db="), "add the parameter `db`"),
+        (right.replace("db=plant", "db=plnat"), "database not found: plnat"),
+        (right.replace("/write?db=", "/api/v2/write?bucket="), "from version 1.8 on"),
     ] {
         let (is_valid, said) = run("--check", &config);
         assert!(is_valid == words.is_empty() && said.contains(words), "{config}: {said}");

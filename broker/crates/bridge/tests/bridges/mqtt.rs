@@ -135,6 +135,24 @@ fn both_directions_keep_flags_and_properties_change_prefixes_and_make_no_echo() 
     bridge.stop();
 }
 
+/// Mosquitto 2.0.11 sends it faster than the bridge's Receive Maximum allows.
+#[test]
+#[ignore = "e2e/test databases"]
+fn a_long_backlog_of_mosquitto_arrives() {
+    let (scene, hub) = (Scene::with((), "--partitions 1"), Mosquitto::start(tempfile::tempdir().unwrap(), ""));
+    let config = inbound(scene.address, hub.address, "filters: ['commands/#']");
+    let (mut here, mut office) = (listener(scene.address, "commands/#"), client(hub.address, "office"));
+    let bridge = running(&config);
+    office.publishes(0x03, "commands/first", &[], "go");
+    gets(&mut here, "commands/first", "go");
+    bridge.stop();
+
+    let numbers = Vec::from_iter((0..3_000).map(|number| number.to_string()));
+    numbers.iter().for_each(|number| office.publishes(0x02, "commands/next", &[], number));
+    let _bridge = running(&config);
+    numbers.iter().for_each(|number| drop(gets(&mut here, "commands/next", number)));
+}
+
 #[test]
 #[ignore = "e2e/test databases"]
 fn separate_bridges_of_3_1_1_and_a_bridge_into_its_own_queue_make_no_loop() {

@@ -8,10 +8,9 @@ use mqtt_model::protocol::{Acknowledgement, Packet, Properties, ReasonCode, Vers
 use super::{Control, acknowledgement};
 use crate::error::Error;
 use crate::event::Receipt;
-use crate::options::Options;
 
+#[derive(Default)]
 pub(super) struct Inbox {
-    receive_maximum: usize,
     /// The messages of this connection whose PUBACK or PUBREC is not sent, in the order of their arrival.
     unanswered: VecDeque<Arrival>,
     /// The number of the receipt for the first of `unanswered`. Lower numbers are answered, or belong to earlier connections.
@@ -30,16 +29,6 @@ struct Arrival {
 }
 
 impl Inbox {
-    pub(super) fn new(options: &Options) -> Inbox {
-        let receive_maximum = if options.version == Version::V5 { options.receive_maximum } else { u16::MAX };
-        Inbox {
-            receive_maximum: receive_maximum.into(),
-            unanswered: VecDeque::new(),
-            first_number: 0,
-            unreleased: HashSet::new(),
-        }
-    }
-
     /// Takes a PUBLISH. `None`: it repeats a message at QoS 2 that the caller has already accepted.
     pub(super) fn arrived(
         &mut self,
@@ -50,8 +39,9 @@ impl Inbox {
         if qos == QoS::AtMostOnce {
             return Ok(Some(Receipt { number: None }));
         }
-        if self.unanswered.len() >= self.receive_maximum {
-            let what = "more messages are in flight than the Receive Maximum allows";
+        // Mosquitto 2.0.11 exceeds a lower Receive Maximum with every long backlog, and would never get rid of it.
+        if self.unanswered.len() >= u16::MAX.into() {
+            let what = "more messages are in flight than there are packet ids";
             return Err(Error::violation(ReasonCode::RECEIVE_MAXIMUM_EXCEEDED, "MQTT-3.3.4-9", what));
         }
         // [MQTT-4.3.3-10]

@@ -42,10 +42,13 @@ async fn a_packet_id_of_qos_2_names_a_new_message_only_after_its_release_or_its_
 #[tokio::test(start_paused = true)]
 async fn a_broker_that_exceeds_a_limit_of_the_client_is_told_so() {
     let options = Options { receive_maximum: 1, packet_bytes_max: 20, ..Options::default() };
-    for (payload, code) in [("b", 0x93), ("more than twenty bytes", 0x95)] {
+    for (taken, payload, code) in [(u16::MAX, "b", 0x93), (1, "more than twenty bytes", 0x95)] {
         let (mut connection, mut peer) = connected(options.clone(), &[]).await;
-        peer.send(&[publish(V5, 0x32, "t", 1, &[], "a"), publish(V5, 0x32, "t", 2, &[], payload)].concat()).await;
-        let _unacknowledged = receipt_of(connection.next().await, "a");
+        for packet_id in 1..=taken {
+            peer.send(&publish(V5, 0x32, "t", packet_id, &[], "a")).await;
+            let _unacknowledged = receipt_of(connection.next().await, "a");
+        }
+        peer.send(&publish(V5, 0x32, "t", 2, &[], payload)).await;
         assert!(matches!(connection.next().await, Err(Error::Protocol(_))));
         assert_eq!(peer.written().await, packet(0xe0, &[code]));
     }

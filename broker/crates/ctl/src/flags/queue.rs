@@ -94,7 +94,7 @@ pub struct DeclareArguments {
 #[derive(Clone, Debug, Args)]
 pub struct DeclarationFlags {
     /// Store the messages that this topic filter matches; repeat it for others
-    #[arg(long)]
+    #[arg(long, allow_hyphen_values = true)]
     pub filter: Vec<String>,
     /// Store the dead letters of other queues instead
     #[arg(long, conflicts_with = "filter")]

@@ -94,6 +94,8 @@ fn a_declared_type_rounds_nothing_unless_the_expression_does() {
     for (source, value) in [
         ("int(json.v)", "21.5"),
         ("uint(json.v)", "0.5"),
+        ("int(json.v)", "4503599627370497.5"),
+        ("int(json.v)", "1.767355200123456789e18"),
         ("double(json.v)", "9007199254740993"),
         ("double(json.v)", r#""-9007199254740993""#),
     ] {
@@ -102,6 +104,10 @@ fn a_declared_type_rounds_nothing_unless_the_expression_does() {
     }
     for (source, value, expected) in [
         ("int(json.v)", "21.0", " v=21i "),
+        ("int(json.v)", "-1.5e3", " v=-1500i "),
+        ("string(json.v)", "1.10", r#" v="1.10" "#),
+        ("string(json.v)", "1767355200.123456789", r#" v="1767355200.123456789" "#),
+        ("string(json.v * 2)", "1.10", r#" v="2.2" "#),
         ("int(json.v)", "9007199254740993", " v=9007199254740993i "),
         ("int(math.trunc(json.v))", "21.5", " v=21i "),
         ("int(json.v * 10)", "21.55", " v=215i "),

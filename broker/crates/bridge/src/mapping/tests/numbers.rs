@@ -23,7 +23,7 @@ fn functions_and_operators_take_a_number_in_any_spelling() {
         ),
         (
             "[string(json.v), [5, 6][json.v], math.greatest(json.all), unixSeconds(json.v)]",
-            r#"["1",6,1,"1970-01-01T00:00:01Z"]"#,
+            r#"["1.0",6,1,"1970-01-01T00:00:01Z"]"#,
         ),
     ] {
         assert_eq!(evaluate(source, r#"{"v":1.0,"all":[1.00]}"#).as_deref(), Ok(expected), "{source}");

@@ -47,7 +47,7 @@ impl Outdated {
 /// Finds out what the two brokers have, after so many `failures`. After an error, the subscriptions must bring nothing.
 pub(in crate::mqtt) async fn compare(mqtt: &Mqtt, bridge: &Bridge, has_session: bool, failures: u32) -> Result<Fetch> {
     let all_but = |topics| Fetch { outdated: Some(Outdated::Topics(topics)), returned: Vec::new() };
-    let Mqtt { settings, brokers, marks, .. } = mqtt;
+    let Mqtt { settings, brokers, .. } = mqtt;
     let (filters, Direction { route, .. }) = settings.inbound.as_ref().context("the bridge has no inbound filters")?;
     let is_own_new = timeout(BROKER_TIMEOUT, known(&brokers.is_own_new)).await.ok();
     let is_own_new = is_own_new.context("the bridge has no persistent session at its own broker yet")?;
@@ -58,27 +58,39 @@ pub(in crate::mqtt) async fn compare(mqtt: &Mqtt, bridge: &Bridge, has_session: 
     }
     let there = Vec::from_iter(filters.unshared().into_iter().map(|subscription| subscription.filter));
     let here = Vec::from_iter(there.iter().map(|filter| route.filter(filter)));
-    // A copy of the other broker's message may be brought up to date.
-    let mut copies = HashSet::new();
-    let note_copy = |message: Message| {
-        let topic = hash_of(&message.topic);
-        _ = if marks.has_come_in(message.properties()) { copies.insert(topic) } else { copies.remove(&topic) };
-        true
-    };
-    let listing = Side::own(&bridge.config).list(&here, note_copy).await?;
-    match listing.denial {
-        Some(remedy) if is_own_new => bridge.health.note(&format!("this broker is new, and taken for empty; {remedy}")),
-        Some(remedy) => bail!(remedy),
-        None => {}
-    }
-    let published_here = &listing.topics - &copies;
+    let published_here = list_published(mqtt, bridge, &here, is_own_new).await?;
     let may_return = has_session && settings.outbound.route.retain && failures < RETAINED_ATTEMPTS;
     if settings.version < Version::V5 || published_here.is_empty() && !may_return {
         return Ok(all_but(published_here));
     }
-    compare_payloads(mqtt, bridge, &there, &published_here).await
+    let mut fetch = compare_payloads(mqtt, bridge, &there, &published_here).await?;
+    // That has taken seconds, in which the devices of a new broker publish their states.
+    let kept = list_published(mqtt, bridge, &here, is_own_new).await?;
+    fetch.returned.retain(|returned| !kept.contains(&hash_of(&returned.message.topic)));
+    if let Some(Outdated::Payloads(payloads)) = &mut fetch.outdated {
+        payloads.retain(|topic, _| kept.contains(topic));
+    }
+    Ok(fetch)
 }
 
+/// The topics with a retained message at the bridge's own broker. A copy of the other broker's is not among them, and may be replaced.
+async fn list_published(mqtt: &Mqtt, bridge: &Bridge, filters: &[String], is_new: bool) -> Result<HashSet<u64>> {
+    let mut copies = HashSet::new();
+    let note_copy = |message: Message| {
+        let topic = hash_of(&message.topic);
+        _ = if mqtt.marks.has_come_in(message.properties()) { copies.insert(topic) } else { copies.remove(&topic) };
+        true
+    };
+    let listing = Side::own(&bridge.config).list(filters, note_copy).await?;
+    match listing.denial {
+        Some(remedy) if is_new => bridge.health.note(&format!("this broker is new, and taken for empty; {remedy}")),
+        Some(remedy) => bail!(remedy),
+        None => {}
+    }
+    Ok(&listing.topics - &copies)
+}
+
+/// Takes all messages of the other broker for outdated, and returns this broker's own unless their topics are `kept`.
 async fn compare_payloads(mqtt: &Mqtt, bridge: &Bridge, filters: &[String], kept: &HashSet<u64>) -> Result<Fetch> {
     let (mut payloads, mut returned, mut bytes) = (HashMap::new(), Vec::new(), 0);
     let visit = |message: Message| {
@@ -87,7 +99,7 @@ async fn compare_payloads(mqtt: &Mqtt, bridge: &Bridge, filters: &[String], kept
         let local = mqtt.inbound(&Message { properties, ..message }).ok().flatten();
         let Some(local) = local.filter(|local| local.retain) else { return true };
         match (kept.contains(&hash_of(&local.topic)), is_own) {
-            (true, false) => _ = payloads.insert(hash_of(&local.topic), hash_of(&local.payload)),
+            (_, false) => _ = payloads.insert(hash_of(&local.topic), hash_of(&local.payload)),
             (false, true) => {
                 bytes += local.size() + MESSAGE_OVERHEAD_BYTES;
                 returned.extend((bytes <= RETAINED_BYTES_MAX).then(|| Outgoing { expires_at, ..local.into() }));

@@ -109,6 +109,25 @@ fn what_is_sent_again_fills_topics_and_replaces_nothing_newer() {
     }
 }
 
+#[test]
+#[ignore = "e2e/test databases"]
+fn what_a_new_site_retains_while_the_bridge_lists_the_hub_stays() {
+    let (site, hub) = (Scene::with((), ""), Scene::with((), ""));
+    for topic in ["commands/before", "commands/meanwhile", "commands/never"] {
+        hub.client().publishes(0x03, topic, &[], "old");
+    }
+    site.client().publishes(0x03, "commands/before", &[], "new");
+    let config = inbound(site.address, hub.address, "filters: ['commands/#']");
+    let bridge = Bridge::start(&config, "");
+    until(|| fs::read_to_string(hub.broker().path("log")).unwrap(), |log| log.contains("down-list"));
+    site.client().publishes(0x03, "commands/meanwhile", &[], "new");
+
+    retains(site.address, "commands/never", "old");
+    let _bridge = restart_and_wait(bridge, &config, (&hub, &site));
+    retains(site.address, "commands/before", "new");
+    retains(site.address, "commands/meanwhile", "new");
+}
+
 /// A message that is sent through the bridge shows that what its subscriptions bring has arrived.
 fn restart_and_wait(bridge: Bridge, config: &str, (from, to): (&Scene<()>, &Scene<()>)) -> Bridge {
     let mut watcher = listener(to.address, "commands/last");
