@@ -108,6 +108,9 @@ impl Mqtt {
         let Some((_, Direction { route, .. })) = wanted else { return Ok(None) };
         let Some(properties) = self.marks.inbound(message.properties(), &message.payload) else { return Ok(None) };
         let local = Message::new(route.topic(&message.topic)?, message.payload.clone(), message.qos);
+        if local.topic.split('/').next() == Some("$SYS") {
+            return Err("no client may publish below $SYS here; give such topics an addPrefix".to_owned());
+        }
         Ok(Some(Message { retain: message.retain && route.retain, properties: properties.into(), ..local }))
     }
 

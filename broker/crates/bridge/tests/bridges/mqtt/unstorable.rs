@@ -25,6 +25,18 @@ fn a_rejected_message_waits_until_a_queue_stores_all_of_it() {
 
 #[test]
 #[ignore = "e2e/test databases"]
+fn a_message_for_a_topic_of_the_broker_is_rejected_and_holds_up_no_other() {
+    let (site, hub) = (Scene::with((), ""), Scene::with((), ""));
+    site.ctl("queue declare rejected --filter $bridges/down/rejected --group keeper");
+    let mut here = listener(site.address, "after");
+    let bridge = running(&inbound(site.address, hub.address, "filters: ['down/#'], stripPrefix: down/"));
+    hub.publish([("down/$SYS/x", "1"), ("down/after", "2")]);
+    gets(&mut here, "after", "2");
+    bridge.until_metric("rejected_total 1");
+}
+
+#[test]
+#[ignore = "e2e/test databases"]
 fn a_message_that_is_too_large_waits_until_the_limit_is_raised() {
     let (mut site, hub) = (Scene::with((), ""), Scene::with((), ""));
     site.packet_bytes_max = 2_000;
