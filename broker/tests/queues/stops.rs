@@ -45,6 +45,25 @@ fn a_broker_that_stops_lets_members_finish_their_jobs() {
 
 #[test]
 #[ignore = "e2e/test processes"]
+fn a_broker_that_stops_keeps_old_and_new_jobs_until_its_only_member_has_joined_elsewhere() {
+    let mut cluster = Cluster::start(3, "");
+    cluster.until_replicated();
+    let (stopping, staying, worker) = (cluster.addresses[2], cluster.addresses[0], Connect::clean(V5, "worker"));
+    let (mut publisher, _) = connected(staying, &Connect::clean(V5, "publisher"));
+    let mut before = member(stopping, &worker, "plain");
+    publisher.publishes(2, "jobs/a", &[], "old");
+    before.message();
+
+    let broker = cluster.brokers.remove(2);
+    broker.signal(libc::SIGTERM);
+    before.ended(USE_ANOTHER_SERVER);
+    publisher.publishes(2, "jobs/a", &[], "new");
+    gets_only(&mut member(staying, &worker, "plain"), &["old", "new"]);
+    assert!(broker.wait().0.success());
+}
+
+#[test]
+#[ignore = "e2e/test processes"]
 fn an_orderly_stop_of_all_nodes_logs_no_error() {
     let mut cluster = Cluster::start(3, "");
     cluster.until_replicated();

@@ -63,6 +63,8 @@ struct Told {
     forwarded: Vec<(u16, Arc<str>)>,
     expelled: usize,
     drained: usize,
+    /// The workers do not report that a drain has emptied them.
+    keeps_clients: bool,
     /// By slot of the connection.
     opened: BTreeMap<u32, Outcome>,
     /// By token: the first retained messages that were read.
@@ -377,7 +379,16 @@ fn play_worker(
                         }]);
                     }
                     ToWorker::Fenced => told.expelled += 1,
-                    ToWorker::Drain { .. } => told.drained += 1,
+                    ToWorker::Drain { .. } => {
+                        told.drained += 1;
+                        if !told.keeps_clients {
+                            let _ = to_cluster.send(vec![ToCluster::Connections {
+                                worker,
+                                connections: 0,
+                                is_passing_on: false,
+                            }]);
+                        }
+                    }
                     _ => {}
                 }
             }

@@ -150,6 +150,7 @@ impl ClusterNode {
     pub(super) async fn drain(&self, rate: u32, longest: Duration) {
         if self.membership.borrow_mut().begin_drain(Instant::now()) {
             let has_peers = self.control().is_some_and(|control| control.members.len() > 1);
+            self.workers.borrow_mut().await_reports();
             self.to_all_workers(|| ToWorker::Drain { rate, has_peers });
         }
         let deadline = Instant::now() + longest;

@@ -48,6 +48,11 @@ impl LocalWorkers {
         self.connections.values().any(|(_, is_passing_on)| *is_passing_on)
     }
 
+    /// Workers report at intervals, so each may have messages to pass on until it says otherwise.
+    pub(super) fn await_reports(&mut self) {
+        (0..self.count()).for_each(|worker| self.connections.entry(worker).or_default().1 = true);
+    }
+
     pub(super) fn set_connections(&mut self, worker: u16, connections: u32, is_passing_on: bool) {
         self.connections.insert(worker, (connections, is_passing_on));
     }

@@ -237,7 +237,7 @@ async fn terms_during_drain(cluster: &mut Cluster, draining: &[&str], staying: &
     sleep(Duration::from_secs(2) + delay).await;
     let before = cluster.node(staying).status().leaders;
     for node in draining.iter().map(|name| cluster.node(name)) {
-        node.say(ToCluster::Connections { worker: 0, connections: 1, is_passing_on: false });
+        node.told.borrow_mut().keeps_clients = true;
         let request = ClusterRequest::Drain { rate: 10, patience: TIMEOUT, done: oneshot::channel().0 };
         node.handle.requests.send(request).await.expect("a node that runs");
     }
@@ -256,8 +256,13 @@ fn a_drain_waits_for_the_messages_that_a_worker_passes_on_until_its_time_is_up()
         simulate(async |mut cluster| {
             cluster.start(&["a"]).await;
             let (node, (done, mut drained)) = (cluster.node("a"), oneshot::channel());
-            let report = |is_passing_on| node.say(ToCluster::Connections { worker: 0, connections: 0, is_passing_on });
-            report(true);
+            let report = |is_passing_on| {
+                (0..WORKERS)
+                    .for_each(|worker| node.say(ToCluster::Connections { worker, connections: 0, is_passing_on }));
+            };
+            // The last report is older than the clients.
+            report(false);
+            node.told.borrow_mut().keeps_clients = true;
             sleep(Duration::from_secs(1)).await;
             let request = ClusterRequest::Drain { rate: 10, patience: Duration::from_secs(20), done };
             node.handle.requests.send(request).await.expect("a node that runs");

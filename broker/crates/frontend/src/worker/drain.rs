@@ -9,11 +9,12 @@ use std::sync::Arc;
 
 use mqtt_model::message::{Message, QoS};
 use mqtt_model::protocol::ReasonCode;
-use mqtt_model::shared_subscription::shared_filter;
+use mqtt_model::shared_subscription::{Kind, Member, shared_filter};
+use mqtt_shard::bus::RouteOwner;
 
 use super::{Connections, Core, ticks};
 use crate::connection::Connection;
-use crate::limits::{MEMBER_DRAIN_MS, TICK_MS};
+use crate::limits::{MEMBER_DRAIN_MS, PASSING_ON_BYTES_MAX, TICK_MS};
 use crate::router::{Mark, Router};
 use crate::session::Session;
 
@@ -34,9 +35,10 @@ pub(super) struct Drain {
     members_until: u32,
     /// The cluster has other nodes, on which members can join.
     has_peers: bool,
-    /// The messages that wait for a member, by shared subscription. Members here have no routes any more, so these are only the
-    /// messages that they had and those that were on their way.
+    /// The messages that wait for a member, by shared subscription.
     unassigned: BTreeMap<Box<str>, Vec<Message>>,
+    /// The routes of ephemeral members that have no successor yet. They are still announced, so that new messages come here to wait.
+    kept_routes: Vec<Arc<str>>,
 }
 
 impl Core {
@@ -53,8 +55,10 @@ impl Core {
             members_until: self.now() + ticks(MEMBER_DRAIN_MS),
             has_peers,
             unassigned: BTreeMap::new(),
+            kept_routes: Vec::new(),
         });
         slots.iter().for_each(|slot| self.withdraw_member(*slot));
+        self.withdraw_kept_routes();
         // Only now, so that no message passes to another member of this worker.
         for slot in slots {
             let session = self.connections.at_mut(slot).and_then(Connection::session_mut);
@@ -64,11 +68,13 @@ impl Core {
             self.pass_on_unfinished(waiting);
             self.connections.mark_dirty(slot);
         }
-        self.report_sessions();
+        // The cluster thread waits for a report from now on, and only a change is reported.
+        self.cluster.report_sessions(self.connections.counters.sessions as u32, true, &mut self.connections.turn);
     }
 
     /// Called at every tick.
     pub(super) fn continue_drain(&mut self) {
+        self.withdraw_kept_routes();
         let now = self.now();
         let Some(drain) = &mut self.availability.drain else { return };
         let slots = drain.next_slots(&self.connections, &self.router, now);
@@ -118,7 +124,28 @@ impl Core {
         let client_id = session.params.client_id.clone();
         for subscription in Vec::from_iter(shared_subscriptions(session).cloned()) {
             self.leave_group(slot, &subscription);
+            let route = Member { subscription: &subscription, kind: Kind::Ephemeral, client_id: &client_id }.text();
+            if let Some(drain) = &mut self.availability.drain
+                && self.router.leave(&route, RouteOwner::Worker(self.index), slot)
+            {
+                drain.kept_routes.push(route);
+            }
             self.unroute(slot, &client_id, &subscription);
+        }
+    }
+
+    /// Withdraws those whose shared subscription has another member, and all once no further message can wait.
+    fn withdraw_kept_routes(&mut self) {
+        let now = self.now();
+        let Some(drain) = self.availability.drain.as_mut().filter(|drain| !drain.kept_routes.is_empty()) else {
+            return;
+        };
+        let waiting_bytes: usize = drain.unassigned.values().flatten().map(Message::size).sum();
+        let may_wait = drain.has_peers && now < drain.members_until && waiting_bytes < PASSING_ON_BYTES_MAX;
+        let has_successor =
+            |route: &str| Member::parse(route).is_some_and(|member| self.router.group(member.subscription).is_some());
+        for route in drain.kept_routes.extract_if(.., |route| !may_wait || has_successor(route)) {
+            self.cluster.announce(route, false, &mut self.connections.turn);
         }
     }
 }

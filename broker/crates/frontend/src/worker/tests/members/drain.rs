@@ -132,6 +132,31 @@ fn the_jobs_of_the_only_member_wait_for_another_until_the_time_is_up() {
     }
 }
 
+#[test]
+fn new_jobs_for_the_only_member_come_to_wait_until_there_is_another_or_they_are_too_many() {
+    for payload_bytes in [3, PASSING_ON_BYTES_MAX] {
+        run_test(async {
+            let node = Node::start(1);
+            let _member = busy_member(&node).await;
+            let route = Member { subscription: GROUP, kind: Kind::Ephemeral, client_id: "member" }.text();
+            let withdraws =
+                |told: &ToCluster| matches!(told, ToCluster::Route { filter, wanted: false, .. } if *filter == route);
+            let is_withdrawn = || node.cluster.borrow().told.iter().any(withdraws);
+            drain(&node).await;
+            assert!(!is_withdrawn());
+
+            let (topic, payload, recipient) = ("jobs".into(), vec![b'n'; payload_bytes].into(), Some(route.clone()));
+            let job = Message::new(MessageFields { topic, payload, qos: Q1, recipient, ..Default::default() });
+            node.command(0, ToWorker::Forward(vec![job]));
+            sleep(Duration::from_secs(1)).await;
+            assert_eq!(is_withdrawn(), payload_bytes == PASSING_ON_BYTES_MAX);
+            join_elsewhere(&node);
+            sleep(Duration::from_secs(1)).await;
+            assert!(is_withdrawn() && passed_on(&node).len() == 3);
+        });
+    }
+}
+
 /// The sessions that the worker has reported last, and whether it was passing messages on.
 async fn reported(node: &Node) -> Option<(u32, bool)> {
     sleep(Duration::from_secs(1)).await;
