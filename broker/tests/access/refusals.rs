@@ -150,3 +150,23 @@ fn k1_a_denied_message_of_mqtt_3_is_acknowledged_only_if_that_is_set() {
         broker.until("ctl names the topic", || ctl(&broker, &["why", "lamp"]).contains("office/light"));
     }
 }
+
+#[test]
+#[ignore = "e2e/test processes"]
+fn a_client_of_mqtt_3_gets_the_acknowledgements_before_its_denied_message() {
+    let (address, folder) = (free_address(), tempfile::tempdir().unwrap());
+    std::fs::write(folder.path().join("acl"), "topic readwrite home/#\n").unwrap();
+    let config = format!("auth: {{ acl_file: FOLDER/acl }}\nlisteners: [{{ url: \"mqtt://{address}\" }}]");
+    let _broker = Broker::start(folder, &config);
+    let [mut recorder, mut lamp] = ["recorder", "lamp"].map(|client_id| dial(address, &Connect::kept(V3, client_id)));
+    recorder.accepted();
+    recorder.subscribe("home/#", 1);
+    lamp.accepted();
+
+    let topics = [(1, "home/first"), (2, "office/denied"), (3, "home/behind")];
+    lamp.send(&topics.map(|(id, topic)| publish(V3, 0x32, topic, id, &[], topic)).concat());
+    assert_eq!(lamp.answered(PUBACK, 1), 0);
+    lamp.end();
+    recorder.gets("home/first");
+    recorder.nothing();
+}

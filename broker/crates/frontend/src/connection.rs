@@ -262,6 +262,8 @@ pub(crate) enum Pause {
     Opening,
     /// Too many publishes are unacknowledged, or the next one waits for them.
     Receipts,
+    /// A PUBLISH was denied before 5.0, and the connection ends when the earlier ones are acknowledged.
+    Denied,
     /// Too many SUBSCRIBE packets are unanswered, or a PUBLISH waits for one.
     Answers,
     /// A PUBLISH with RETAIN waits until an earlier SUBSCRIBE has read the message that it replaces.

@@ -32,7 +32,7 @@ use self::fanout::Fanout;
 use super::Core;
 use super::availability::Outage;
 use crate::client_log::EmqxPrefix;
-use crate::connection::{ConnectionKey, Content, Piece};
+use crate::connection::{ConnectionKey, Content, Pause, Piece};
 use crate::limits::{MEMORY_LARGE_BYTES, RECEIVE_MAXIMUM_EXCESS_PARTS, SHARED_PAYLOAD_BYTES_MIN};
 use crate::router::{Found, Router};
 use crate::session::{ConnectParams, Digest, ExchangeStatus, Session};
@@ -179,8 +179,8 @@ impl Core {
         if access.disconnects_on_denial {
             self.disconnect_for_denial(publisher.key);
         } else if publish.qos > QoS::AtMostOnce && !is_v5 && !may_drop {
-            let words = "the client may not publish to this topic, and only MQTT 5.0 can refuse a single message";
-            self.disconnect(publisher.key.slot, ReasonCode::NOT_AUTHORIZED.with_reason(words));
+            self.connections.get(publisher.key).into_iter().for_each(|connection| connection.pauses.set(Pause::Denied));
+            self.end_if_denied(publisher.key);
         } else if publish.qos > QoS::AtMostOnce {
             let reason = if is_v5 { ReasonCode::NOT_AUTHORIZED } else { ReasonCode::SUCCESS };
             self.add_receipt(publisher.key, publish, &Fanout::default(), reason);

@@ -152,6 +152,17 @@ impl Core {
             }
         }
         self.resume_below_bound(key);
+        self.end_if_denied(key);
+    }
+
+    /// Disconnects a [denied](Pause::Denied) client once it has its earlier receipts, or it would repeat those messages at every
+    /// connect. It cannot wait for room, which its own acknowledgements may have to make.
+    pub(super) fn end_if_denied(&mut self, key: ConnectionKey) {
+        let Some(connection) = self.connections.get(key).filter(|one| one.pauses.has(Pause::Denied)) else { return };
+        if connection.session().is_some_and(|session| session.receipts.is_empty() || session.receipts.awaits_room()) {
+            let words = "the client may not publish to this topic, and only MQTT 5.0 can refuse a single message";
+            self.disconnect(key.slot, ReasonCode::NOT_AUTHORIZED.with_reason(words));
+        }
     }
 
     /// Pauses a client that [must be paused](must_pause).

@@ -40,6 +40,7 @@ impl Core {
             let words = "the store is full, and too many messages wait for room in it; try again later";
             self.close(key.slot, Some(ReasonCode::SERVER_BUSY.with_reason(words)), Ending::WithoutWill);
         }
+        self.end_if_denied(key);
     }
 
     /// Whether `input` begins with a message that a waiting client may not add. If so, the client is paused.
