@@ -41,8 +41,10 @@ impl Rule<'_> {
         // Those that stay and acknowledge nothing would be faster than that, so the last of it is lent sparingly.
         let is_scarce = self.kind == ScopeKind::Store && left_bytes < will_bytes / 2;
         let loan_bytes_max = if is_scarce { left_bytes.div_ceil(SCARCE_LOAN_PARTS) } else { left_bytes };
-        // A message queue borrows a step at most, and leaves most of the reserve of readers to sessions.
-        let of_partition = left_bytes.saturating_sub(reader_bytes).min(self.step());
+        // A message queue borrows a step at most, and keeps it when its workers leave. So all of them leave most of the reserve of
+        // readers to sessions, and in a store half of the other to wills.
+        let kept_bytes = reader_bytes + if self.kind == ScopeKind::Store { will_bytes / 2 } else { 0 };
+        let of_partition = left_bytes.saturating_sub(kept_bytes).min(self.step());
         let will_ceiling_bytes = (of_wills + overdue_bytes.min(reader_bytes)).saturating_add_signed(free);
         // When other files have pushed the limit below the live bytes, the headroom is all that is left.
         let will_ceiling_bytes = will_ceiling_bytes.max(self.headroom.max(0) as u64);
