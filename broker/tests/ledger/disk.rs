@@ -257,11 +257,11 @@ pub(crate) async fn a_full_disk_refuses_exactly_once() -> Result<()> {
         ensure!(exact.count < 120, "no publish was refused");
     }
     nodes[0].until_storage(StorageState::Full).await?;
-    // More filters than the disk has space for.
+    // They are stored if a compaction or the reserve has room for them, and must not wait otherwise.
     let filters: Vec<String> = ('a'..='j').map(|name| format!("disk/{name}{}", "x".repeat(4_000))).collect();
     subscriber.subscribe(9, QoS::ExactlyOnce, &filters.iter().map(String::as_str).collect::<Vec<_>>()).await?;
     let answer = timeout(PATIENCE, answers.next()).await??;
-    ensure!(asks_to_retry(&answer), "SUBSCRIBE is answered with {answer:?}");
+    ensure!(answer.grants() || asks_to_retry(&answer), "SUBSCRIBE is answered with {answer:?}");
     fs::remove_file(filler)?;
     let deadline = Instant::now() + READY_TIMEOUT;
     while !(exact.resume(&dial).await? && exact.publish(8).await?) {

@@ -126,14 +126,16 @@ fn a_changed_role_applies_to_connected_clients_and_stored_subscriptions() {
         stage.change([role("device", &[(true, All, "a/#"), (true, All, "c"), (false, Receive, "a/key")])]).await;
         assert!(!stays.publishes("b/0").await && stays.publishes("c").await);
         assert!(other.publishes("a/key").await && other.publishes("b/2").await && other.publishes("a/2").await);
-        assert_eq!([loses.next().await, with_will.next().await, other.next().await], [REVOKED, REVOKED, None]);
+        // The subscription of a persistent session is suspended (K21).
+        assert_eq!([loses.next().await, with_will.next().await, other.next().await], [None, REVOKED, None]);
         assert_eq!([stays.topics().await, stage.ann("away").await.topics().await], [["a/2"]; 2]);
 
         stage.change([role("wide", &[(true, All, "#")])]).await;
         stage.change([put("ann", user("wide"))]).await;
         assert!(stays.publishes("d").await && !stays.publishes("$CONTROL/x").await);
         stage.change([Change::delete(Key::role("wide"))]).await;
-        assert_eq!(stays.next().await, REVOKED);
+        assert!(other.publishes("a/3").await && !stays.publishes("d").await);
+        assert_eq!(stays.next().await, None);
     });
 }
 
