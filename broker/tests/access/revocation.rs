@@ -49,6 +49,71 @@ fn a_revoked_ca_takes_its_devices_along() {
 
 #[test]
 #[ignore = "e2e/test processes"]
+fn a_list_belongs_to_the_ca_that_has_signed_it_however_it_spells_the_name() {
+    // `respell NEW CA NAME MASK` makes a certificate for the CA's key, with a name in another type of string.
+    let folder = files(
+        "respell() {
+             printf '[req]\\ndistinguished_name=n\\nstring_mask=%s\\n[n]\\n' $4 > mask.cnf
+             cp $2.key $1.key; CN=$3 ca $1 -config mask.cnf
+         }
+         intermediate sent ca; ca wide; ca renamed
+         respell ca2 ca ca nombstr; respell sent2 sent SENT nombstr; respell wide2 wide wide MASK:0x800; respell renamed2 renamed new utf8only
+         for ca in ca sent wide renamed; do v3 ann-$ca $ca; v3 eve-$ca $ca; revoke eve-$ca ${ca}2; list ${ca}2 >> lists.pem; done
+         cat ca.crt wide.crt renamed.crt > all.pem",
+    );
+    let listener = Listener::with_client_ca(folder, "all.pem", "crl_file: FOLDER/lists.pem");
+    for ca in ["ca", "sent", "wide", "renamed"] {
+        let options = |name| format!("{} -cert_chain {ca}.crt", of(&format!("{name}-{ca}")));
+        assert!(listener.connect(&options("ann")).is_some(), "{ca}");
+        listener.refuses(&options("eve"), REVOKED);
+    }
+}
+
+#[test]
+#[ignore = "e2e/test processes"]
+fn a_revocation_spares_a_successor_of_the_same_name() {
+    let folder = files(
+        "CN=root ca root1; CN=root ca root2
+         for n in 1 2; do CN=sent intermediate sent$n ca; CN=known intermediate known$n ca; done
+         for ca in root1 root2 sent1 sent2 known1 known2; do v3 of-$ca $ca -set_serial 2; done
+         revoke of-root1 root1; revoke of-sent1 sent1; revoke known1 ca; (list root1; list sent1; list ca) > lists.pem
+         cat ca.crt root[12].crt known[12].crt > all.pem",
+    );
+    let listener = Listener::with_client_ca(folder, "all.pem", "crl_file: FOLDER/lists.pem");
+    for name in ["root", "sent", "known"] {
+        let options = |number| format!("{} -cert_chain {name}{number}.crt", of(&format!("of-{name}{number}")));
+        listener.refuses(&options(1), REVOKED);
+        assert!(listener.connect(&options(2)).is_some(), "{name}");
+    }
+}
+
+#[test]
+#[ignore = "e2e/test processes"]
+fn a_tls_session_ends_with_its_certificate_and_gives_way_to_a_renewed_one() {
+    let listener = Listener::with_client_ca(files("v3 renewed ca"), "ca.crt", "");
+    listener.run(
+        "key brief; openssl req -new -key brief.key -subj /CN=brief -out brief.csr; echo 02 > serial
+         as_ca ca -gencrl; printf 'serial=serial\\nnew_certs_dir=.\\npolicy=p\\n[p]\\ncommonName=supplied\\n' >> ca.cnf
+         openssl ca -batch -config ca.cnf -cert ca.crt -keyfile ca.key -in brief.csr -out brief.crt \\
+             -enddate $(date -u -d '10 seconds' +%y%m%d%H%M%SZ)",
+    );
+    // Without a certificate, only a resumed session is accepted.
+    let resumed = |version: &str| format!("{version} -sess_in session{version}");
+    for version in VERSIONS {
+        let save = format!("-sess_out session{version}");
+        assert!(listener.connect(&format!("{version} {} {save}", of("brief"))).is_some());
+        assert!(listener.connect(&format!("{} {save}", resumed(version))).is_some(), "{version}");
+    }
+    listener.run("while openssl x509 -in brief.crt -checkend 0; do sleep 0.2; done");
+    listener.broker.until("a full handshake fails", || listener.connect(&of("brief")).is_none());
+    for version in VERSIONS {
+        assert!(listener.connect(&resumed(version)).is_none(), "{version}");
+        assert!(listener.connect(&format!("{} {}", resumed(version), of("renewed"))).is_some(), "{version}");
+    }
+}
+
+#[test]
+#[ignore = "e2e/test processes"]
 fn a_new_list_ends_connections_and_tls_sessions() {
     let folder = files("v3 ann ca; v1 eve ca; list ca > list.pem");
     let listener = Listener::with_client_ca(folder, "ca.crt", "crl_file: FOLDER/list.pem");

@@ -172,10 +172,11 @@ impl ListenerState {
         Arc::new(ListenerState { anonymous, ..ListenerState::default() })
     }
 
-    /// Whether the certificate that a client has presented on `stream` is revoked by the lists that are now in force.
-    pub fn has_revoked(&self, stream: &Stream) -> bool {
-        let presented = self.tls.as_ref().zip(stream.peer_certificates());
-        presented.is_some_and(|(certificates, chain)| certificates.loaded.load().has_revoked(chain))
+    /// Why the files that are now in force refuse the certificate that a client has presented on `stream`; `None` if it still holds,
+    /// or if there is none. Cheap enough to ask for every connection.
+    pub fn certificate_fault(&self, stream: &Stream) -> Option<tls::CertificateFault> {
+        let (proof, chain) = stream.certificate_proof().zip(stream.peer_certificates())?;
+        self.tls.as_ref()?.loaded.load().fault(proof, chain)
     }
 
     /// Whether a PROXY header from this address is accepted.

@@ -14,5 +14,5 @@ pub(crate) use activity::{is_closed_by_peer, unanswered};
 pub use client_address::ClientAddress;
 pub(crate) use path::{Path, poll_little_unsent};
 pub use send_buffer::SendBuffer;
-pub use stream::{Duplex, Stream, poll_after_others};
+pub use stream::{Duplex, Encrypted, Stream, poll_after_others};
 pub use websocket::WebSocket;

@@ -10,8 +10,9 @@ pub mod validity;
 pub mod version_1;
 
 use encoding_rs::UTF_16BE;
+use rustls_pki_types::SignatureVerificationAlgorithm;
 use x509_parser::asn1_rs::{Tag, oid};
-use x509_parser::prelude::X509Certificate;
+use x509_parser::prelude::{ASN1Time, AttributeTypeAndValue, FromDer as _, X509Certificate, X509Name};
 
 use self::der::Element;
 
@@ -24,7 +25,10 @@ const VERSION: u8 = 0xa0;
 const PKCS_1: &[u8] = &oid!(raw 1.2.840.113549.1.1);
 
 /// Some fields of a certificate of any version. Finding them allocates nothing, so it can be done for every connection.
+#[derive(Clone, Copy)]
 pub struct Certificate<'a> {
+    signed: Signed<'a>,
+    validity: Element<'a>,
     pub(crate) serial: &'a [u8],
     /// The issuer's distinguished name, in DER.
     pub issuer: &'a [u8],
@@ -36,9 +40,31 @@ pub struct Certificate<'a> {
 impl<'a> Certificate<'a> {
     /// `None` if this is no certificate in DER.
     pub fn parse(der: &'a [u8]) -> Option<Certificate<'a>> {
-        let fields = Signed::parse(der)?.content.children().skip_while(|field| field.tag == VERSION);
-        let [serial, _algorithm, issuer, _validity, subject, public_key] = der::leading(fields)?;
-        Some(Certificate { serial: serial.unsigned(), issuer: issuer.encoded, subject: subject.encoded, public_key })
+        let signed = Signed::parse(der)?;
+        let fields = signed.content.children().skip_while(|field| field.tag == VERSION);
+        let [serial, _algorithm, issuer, validity, subject, public_key] = der::leading(fields)?;
+        let (serial, issuer, subject) = (serial.unsigned(), issuer.encoded, subject.encoded);
+        Some(Certificate { signed, validity, serial, issuer, subject, public_key })
+    }
+
+    /// The last second in which it is valid, since 1970.
+    pub fn not_after(&self) -> Option<u64> {
+        let [_not_before, not_after] = self.validity.fields()?;
+        ASN1Time::from_der(not_after.encoded).ok()?.1.timestamp().try_into().ok()
+    }
+
+    /// Whether this CA has issued `other`. The names alone decide if the signature is of a kind that cannot be verified.
+    pub fn has_issued(&self, other: &Certificate<'_>) -> bool {
+        is_same_name(self.subject, other.issuer) && (self.has_signed(&other.signed) || !other.signed.is_verifiable())
+    }
+
+    pub(crate) fn has_signed(&self, signed: &Signed<'_>) -> bool {
+        let Some([kind, key]) = self.public_key.fields() else { return false };
+        let Some((key, signature)) = key.bits().zip(signed.signature.bits()) else { return false };
+        signed.algorithms().any(|algorithm| {
+            algorithm.public_key_alg_id().as_ref() == kind.value
+                && algorithm.verify_signature(key, signed.content.encoded, signature).is_ok()
+        })
     }
 
     /// The size of its key, if that is an RSA key that rustls refuses.
@@ -51,6 +77,7 @@ impl<'a> Certificate<'a> {
 }
 
 /// The outer structure of a certificate or a revocation list.
+#[derive(Clone, Copy)]
 pub struct Signed<'a> {
     content: Element<'a>,
     algorithm: Element<'a>,
@@ -68,6 +95,16 @@ impl<'a> Signed<'a> {
     pub fn short_rsa_signature_bits(&self) -> Option<usize> {
         Some(self.signature.bits()?.len() * 8).filter(|bits| is_rsa(self.algorithm) && *bits < RSA_BITS_MIN)
     }
+
+    fn is_verifiable(&self) -> bool {
+        self.algorithms().next().is_some() && self.short_rsa_signature_bits().is_none()
+    }
+
+    /// The algorithms of rustls for this kind of signature, one for each kind of key.
+    fn algorithms(&self) -> impl Iterator<Item = &'static dyn SignatureVerificationAlgorithm> {
+        let all = rustls::crypto::aws_lc_rs::default_provider().signature_verification_algorithms.all;
+        all.iter().copied().filter(|algorithm| algorithm.signature_alg_id().as_ref() == self.algorithm.value)
+    }
 }
 
 fn is_rsa(algorithm: Element<'_>) -> bool {
@@ -84,7 +121,20 @@ pub fn matches_host(pattern: &str, host: &str) -> bool {
 
 /// The first common name of the subject.
 pub fn common_name(certificate: &X509Certificate<'_>) -> Option<String> {
-    let name = certificate.subject().iter_common_name().next()?;
+    text(certificate.subject().iter_common_name().next()?)
+}
+
+/// Whether two distinguished names in DER differ at most in the types of their strings, in case and in spaces (RFC 5280, section 7.1).
+fn is_same_name(one: &[u8], other: &[u8]) -> bool {
+    let plain = |der| -> Option<Vec<_>> {
+        let words = |text: String| Vec::from_iter(text.split_whitespace().map(str::to_lowercase));
+        let (_, name) = X509Name::from_der(der).ok()?;
+        name.iter_attributes().map(|part| Some((part.attr_type().to_owned(), words(text(part)?)))).collect()
+    };
+    one == other || plain(one).is_some_and(|one| Some(one) == plain(other))
+}
+
+fn text(name: &AttributeTypeAndValue<'_>) -> Option<String> {
     // Old versions of OpenSSL chose these two types for names with an underscore or a letter beyond ASCII.
     match name.attr_value().tag() {
         Tag::T61String => Some(name.as_slice().iter().copied().map(char::from).collect()),

@@ -17,7 +17,7 @@ use super::steps::StepScheduler;
 use super::tls::failure;
 use super::{PendingConnection, forwarded, proxy, tls, upgrade};
 use crate::limits::TLS_HELLO_BYTES_MAX;
-use crate::transport::{ClientAddress, Stream, WebSocket};
+use crate::transport::{ClientAddress, Encrypted, Stream, WebSocket};
 
 /// Why a connection ended before MQTT started.
 #[derive(Debug, thiserror::Error)]
@@ -117,11 +117,12 @@ impl PendingConnection {
         else {
             return Err(io::Error::from(io::ErrorKind::Unsupported).into());
         };
-        let (known, config) = (hello.known, certificates.loaded.load().config.clone());
-        let handshake = StartHandshake::from_parts(hello.accepted, socket).into_stream(config);
+        let (known, loaded) = (hello.known, certificates.loaded.load_full());
+        let handshake = StartHandshake::from_parts(hello.accepted, socket).into_stream(loaded.config.clone());
         let encrypted = handshake.await.map_err(|error| tls_error(failure::explain(error, known)))?;
         self.origin.user = tls::user(&encrypted, listener_state.user_from);
-        self.stream = Stream::Tls(Box::new(encrypted));
+        let proof = encrypted.get_ref().1.peer_certificates().and_then(|chain| loaded.admit(chain));
+        self.stream = Stream::Tls(Box::new(Encrypted { tls: encrypted, proof }));
         Ok(())
     }
 

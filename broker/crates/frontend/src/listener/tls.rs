@@ -2,7 +2,9 @@
 
 mod clients;
 pub(super) mod failure;
+mod proof;
 mod selection;
+mod sessions;
 
 use std::sync::Arc;
 
@@ -13,32 +15,41 @@ use mqtt_runtime::x509::common_name;
 use mqtt_runtime::x509::validity::{Role, Validity};
 use rustls::ServerConfig;
 use rustls::sign::CertifiedKey;
-use rustls_pki_types::CertificateDer;
+use rustls_pki_types::{CertificateDer, UnixTime};
 use tokio::net::TcpStream;
 use tokio_rustls::server::TlsStream;
 use x509_parser::extensions::GeneralName;
 use x509_parser::prelude::{FromDer as _, X509Certificate};
 
 use self::clients::{Authorities, ClientVerifier};
+pub use self::proof::{CertificateFault, CertificateProof};
 use self::selection::Selection;
+use self::sessions::Sessions;
 use crate::listener::settings::{CertificateFiles, ListenTls, TlsVersion, UserFrom};
 
 /// TLS settings with certificates that were just read.
 pub struct Loaded {
-    /// The settings. Each has its own cache of TLS sessions, so no session is resumed that older revocation lists have admitted.
+    /// The settings. Each has its own cache of TLS sessions, so no session is resumed that older CAs or lists have admitted.
     pub config: Arc<ServerConfig>,
     /// When the first of the certificates expires, in seconds since 1970.
     pub expires_at: i64,
     pub(super) validities: Vec<Validity>,
     verifier: Option<Arc<ClientVerifier>>,
     keys: Vec<Arc<CertifiedKey>>,
+    sessions: Arc<Sessions>,
 }
 
 impl Loaded {
-    /// Whether the chain that a client has presented is revoked.
-    pub(super) fn has_revoked(&self, chain: &[CertificateDer<'_>]) -> bool {
-        let presented = self.verifier.as_ref().zip(chain.split_first());
-        presented.is_some_and(|(verifier, (own, intermediates))| verifier.has_revoked(own, intermediates))
+    /// The proof of the chain with which a client has just ended a handshake. Its TLS session is resumed only until that expires.
+    pub(super) fn admit(&self, chain: &[CertificateDer<'_>]) -> Option<CertificateProof> {
+        let proof = CertificateProof::new(self.verifier.as_ref()?, chain, UnixTime::now())?;
+        self.sessions.end_by(proof.expires_at);
+        Some(proof)
+    }
+
+    /// Why these settings would now refuse a chain that they, or earlier ones, have admitted.
+    pub(super) fn fault(&self, proof: CertificateProof, chain: &[CertificateDer<'_>]) -> Option<CertificateFault> {
+        proof.fault(self.verifier.as_deref(), chain, UnixTime::now())
     }
 }
 
@@ -102,12 +113,14 @@ fn assemble(tls: &ListenTls, verifier: Option<Arc<ClientVerifier>>, keys: Vec<Ar
         Some(verifier) => config.with_client_cert_verifier(verifier),
         None => config.with_no_client_auth(),
     };
-    let config = config.with_cert_resolver(Arc::new(Selection::new(&keys)));
+    let mut config = config.with_cert_resolver(Arc::new(Selection::new(&keys)));
+    let sessions = Arc::new(Sessions::default());
+    config.session_storage = sessions.clone();
     let mut validities: Vec<_> = keys.iter().flat_map(|key| Validity::of_chain(&key.cert)).collect();
     validities.extend(verifier.iter().flat_map(|verifier| verifier.validities()));
     let leaves = validities.iter().filter(|validity| validity.role == Role::Leaf);
     let expires_at = leaves.map(|leaf| leaf.not_after).min().unwrap_or_default();
-    Ok(Loaded { config: Arc::new(config), expires_at, validities, verifier, keys })
+    Ok(Loaded { config: Arc::new(config), expires_at, validities, verifier, keys, sessions })
 }
 
 /// The user name in a client's certificate, which was already verified.

@@ -11,6 +11,7 @@ use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::net::TcpStream;
 use tokio_rustls::server::TlsStream;
 
+use crate::listener::tls::CertificateProof;
 use crate::transport::activity::{Quiet, quiet};
 use crate::transport::send_buffer::SendBuffer;
 use crate::transport::websocket::WebSocket;
@@ -28,13 +29,20 @@ pub enum Stream {
     /// Plain TCP.
     Tcp(TcpStream),
     /// TLS over TCP.
-    Tls(Box<TlsStream<TcpStream>>),
+    Tls(Box<Encrypted>),
     /// WebSocket over either.
     Web(Box<WebSocket>),
     /// Any other stream.
     Other(Pin<Box<dyn Duplex>>),
     /// No stream: the connection has ended.
     Closed,
+}
+
+/// A stream after its TLS handshake.
+pub struct Encrypted {
+    pub(crate) tls: TlsStream<TcpStream>,
+    /// `None` if the client has presented no certificate.
+    pub(crate) proof: Option<CertificateProof>,
 }
 
 impl Stream {
@@ -48,7 +56,7 @@ impl Stream {
         let mut buffer = ReadBuf::new(buffer);
         ready!(match self {
             Stream::Tcp(stream) => Pin::new(stream).poll_read(context, &mut buffer),
-            Stream::Tls(stream) => Pin::new(&mut **stream).poll_read(context, &mut buffer),
+            Stream::Tls(stream) => Pin::new(&mut stream.tls).poll_read(context, &mut buffer),
             Stream::Web(stream) => return stream.poll_read(context, buffer.initialize_unfilled()),
             Stream::Other(stream) => stream.as_mut().poll_read(context, &mut buffer),
             Stream::Closed => Poll::Ready(Ok(())),
@@ -72,7 +80,7 @@ impl Stream {
                     done => return Poll::Ready(done),
                 }
             },
-            Stream::Tls(stream) => Pin::new(&mut **stream).poll_write_vectored(context, slices),
+            Stream::Tls(stream) => Pin::new(&mut stream.tls).poll_write_vectored(context, slices),
             Stream::Web(stream) => stream.poll_write(context, slices),
             Stream::Other(stream) => stream.as_mut().poll_write_vectored(context, slices),
             Stream::Closed => Poll::Ready(Err(io::ErrorKind::BrokenPipe.into())),
@@ -83,7 +91,7 @@ impl Stream {
     /// more than the socket accepts.
     pub fn poll_flush(&mut self, context: &mut Context<'_>) -> Poll<io::Result<()>> {
         match self {
-            Stream::Tls(stream) => Pin::new(&mut **stream).poll_flush(context),
+            Stream::Tls(stream) => Pin::new(&mut stream.tls).poll_flush(context),
             Stream::Web(stream) => stream.poll_flush(context),
             Stream::Tcp(_) | Stream::Other(_) | Stream::Closed => Poll::Ready(Ok(())),
         }
@@ -92,7 +100,7 @@ impl Stream {
     /// Whether accepted data is not flushed yet.
     pub fn unflushed(&self) -> bool {
         match self {
-            Stream::Tls(stream) => stream.get_ref().1.wants_write(),
+            Stream::Tls(stream) => stream.tls.get_ref().1.wants_write(),
             Stream::Web(stream) => stream.unflushed(),
             Stream::Tcp(_) | Stream::Other(_) | Stream::Closed => false,
         }
@@ -102,7 +110,7 @@ impl Stream {
     pub fn quiet(&self) -> Option<Quiet> {
         match self {
             Stream::Tcp(socket) => quiet(socket),
-            Stream::Tls(stream) => quiet(stream.get_ref().0),
+            Stream::Tls(stream) => quiet(stream.tls.get_ref().0),
             Stream::Web(stream) => stream.quiet(),
             Stream::Other(_) | Stream::Closed => None,
         }
@@ -118,7 +126,7 @@ impl Stream {
     pub fn send_buffer(&self) -> Option<SendBuffer<'_>> {
         match self {
             Stream::Tcp(socket) => Some(SendBuffer(socket)),
-            Stream::Tls(stream) => Some(SendBuffer(stream.get_ref().0)),
+            Stream::Tls(stream) => Some(SendBuffer(stream.tls.get_ref().0)),
             Stream::Web(stream) => stream.below().send_buffer(),
             Stream::Other(_) | Stream::Closed => None,
         }
@@ -129,7 +137,7 @@ impl Stream {
         match self {
             Stream::Tcp(socket) => SendBuffer(socket).limit_unsent(bytes),
             Stream::Tls(stream) => {
-                let (socket, tls) = stream.get_mut();
+                let (socket, tls) = stream.tls.get_mut();
                 SendBuffer(socket).limit_unsent(bytes);
                 tls.set_buffer_limit(Some(if bytes == 0 { TLS_UNSENT_BYTES } else { bytes as usize }));
             }
@@ -142,7 +150,7 @@ impl Stream {
     pub(crate) fn socket(&self) -> Option<&TcpStream> {
         match self {
             Stream::Tcp(socket) => Some(socket),
-            Stream::Tls(stream) => Some(stream.get_ref().0),
+            Stream::Tls(stream) => Some(stream.tls.get_ref().0),
             Stream::Web(stream) => stream.below().socket(),
             Stream::Other(_) | Stream::Closed => None,
         }
@@ -151,8 +159,18 @@ impl Stream {
     /// The certificates that the client has presented, its own first.
     pub fn peer_certificates(&self) -> Option<&[CertificateDer<'static>]> {
         match self {
-            Stream::Tls(stream) => stream.get_ref().1.peer_certificates(),
+            Stream::Tls(stream) => stream.tls.get_ref().1.peer_certificates(),
             Stream::Web(stream) => stream.below().peer_certificates(),
+            Stream::Tcp(_) | Stream::Other(_) | Stream::Closed => None,
+        }
+    }
+
+    /// The proof of those certificates. [`ListenerState::certificate_fault`](crate::listener::ListenerState::certificate_fault) tells
+    /// whether it still holds.
+    pub fn certificate_proof(&self) -> Option<CertificateProof> {
+        match self {
+            Stream::Tls(stream) => stream.proof,
+            Stream::Web(stream) => stream.below().certificate_proof(),
             Stream::Tcp(_) | Stream::Other(_) | Stream::Closed => None,
         }
     }
@@ -161,7 +179,7 @@ impl Stream {
     pub fn poll_shutdown(&mut self, context: &mut Context<'_>) -> Poll<io::Result<()>> {
         match self {
             Stream::Tcp(stream) => Pin::new(stream).poll_shutdown(context),
-            Stream::Tls(stream) => Pin::new(&mut **stream).poll_shutdown(context),
+            Stream::Tls(stream) => Pin::new(&mut stream.tls).poll_shutdown(context),
             Stream::Web(stream) => stream.poll_shutdown(context),
             Stream::Other(stream) => stream.as_mut().poll_shutdown(context),
             Stream::Closed => Poll::Ready(Ok(())),

@@ -157,7 +157,8 @@ mod tests {
             der.truncate(der.len() - cut / 3);
             let _ = parse(&der);
             let _ = version_1::as_version_3(&der);
-            let _ = RevocationList::parse(&der, Certificate::parse(&der).as_slice(), 0);
+            let _ = RevocationList::parse(&der, &[der.clone().into()], 0);
+            let _ = Certificate::parse(&der).map(|one| (one.not_after(), one.has_issued(&one)));
             let _ = Certificate::parse(&der).map(|certificate| certificate.short_rsa_key_bits());
         }
     }

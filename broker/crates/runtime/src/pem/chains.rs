@@ -5,7 +5,6 @@ use base64::engine::general_purpose::STANDARD;
 use x509_parser::prelude::{FromDer as _, X509Certificate};
 
 use super::blocks::{self, Block, CERTIFICATE, REVOCATION_LIST};
-use crate::x509::revocation::is_signed_by;
 use crate::x509::{Certificate, Signed};
 
 /// So many bytes make a line of 64 characters.
@@ -62,6 +61,6 @@ impl Link {
 
     fn has_signed(&self, child: &Link) -> bool {
         let both = Signed::parse(&child.der).zip(Certificate::parse(&self.der));
-        both.is_some_and(|(child, own)| is_signed_by(&child, &own))
+        both.is_some_and(|(child, own)| own.has_signed(&child))
     }
 }

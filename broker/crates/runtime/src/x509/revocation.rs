@@ -4,12 +4,13 @@
 use std::collections::HashSet;
 
 use anyhow::{Context as _, Result, ensure};
+use rustls_pki_types::CertificateDer;
 use x509_parser::asn1_rs::oid;
 use x509_parser::prelude::{ASN1Time, FromDer as _, X509Name};
 
 use super::der::{self, Element};
 use super::validity::{Role, Validity};
-use super::{Certificate, Signed};
+use super::{Certificate, Signed, is_same_name, usage};
 
 /// The extension of an entry that names another issuer.
 const CERTIFICATE_ISSUER: &[u8] = &oid!(raw 2.5.29.29);
@@ -19,18 +20,32 @@ const REMOVE_FROM_CRL: &[u8] = b"\x06\x03\x55\x1d\x15\x04\x03\x0a\x01\x08";
 /// The certificates that one list revokes.
 #[derive(Debug)]
 pub struct RevocationList {
-    issuer: Vec<u8>,
+    issuer: Issuer,
     serials: HashSet<Box<[u8]>>,
     /// It ends when the next list is due.
     pub validity: Validity,
 }
 
+/// The CA whose certificates a list revokes. Its name does not identify it: a list may spell the name differently, and a successor
+/// may have the same one.
+#[derive(Debug)]
+enum Issuer {
+    /// The trusted certificates whose key has signed the list.
+    Trusted(Vec<CertificateDer<'static>>),
+    /// A CA of this name, such as an intermediate one that clients present. It must have signed the `list`, if that can be verified.
+    Named { name: Vec<u8>, list: Option<Vec<u8>> },
+}
+
 impl RevocationList {
-    /// Reads a list, and verifies its signature if its issuer is among `authorities`. Also returns warnings about it.
+    /// Reads a list, and finds its CA among `authorities` by its signature. Also returns warnings about it.
     ///
     /// # Errors
     /// If it is damaged, or the authority that it names has not signed it.
-    pub fn parse(der: &[u8], authorities: &[Certificate<'_>], now: i64) -> Result<(RevocationList, Vec<String>)> {
+    pub fn parse(
+        der: &[u8],
+        authorities: &[CertificateDer<'static>],
+        now: i64,
+    ) -> Result<(RevocationList, Vec<String>)> {
         const DAMAGED: &str = "a revocation list is damaged: copy it again";
         let signed = Signed::parse(der).filter(|signed| signed.content.is_intact()).context(DAMAGED)?;
         let mut fields = signed.content.children().skip_while(|version| version.tag == der::INTEGER).peekable();
@@ -55,22 +70,32 @@ impl RevocationList {
         }
 
         let mut warnings = Vec::new();
-        let mut named = authorities.iter().filter(|authority| authority.subject == issuer.encoded).peekable();
-        if named.peek().is_none() {
+        let (named, others): (Vec<_>, Vec<_>) = authorities
+            .iter()
+            .partition(|der| Certificate::parse(der).is_some_and(|ca| is_same_name(ca.subject, issuer.encoded)));
+        let has_signed = |der: &&CertificateDer<'_>| Certificate::parse(der).is_some_and(|ca| ca.has_signed(&signed));
+        let mut signers = Vec::from_iter(named.iter().copied().filter(has_signed).cloned());
+        if signers.is_empty() {
+            signers.extend(others.into_iter().filter(|der| usage::may_issue(der)).filter(has_signed).cloned());
+        }
+        let issuer = if !signers.is_empty() {
+            Issuer::Trusted(signers)
+        } else if signed.is_verifiable() {
+            ensure!(
+                named.is_empty(),
+                "{list} is not signed by the CA of that name in client_ca_file: replace it with a list of that CA"
+            );
             warnings.push(format!(
-                "{list} is obeyed, but client_ca_file has no such CA to verify it: check that it is the right list, and add its CA"
+                "{list} counts only for clients that present its CA, since client_ca_file has no such CA: check that it is the right list"
             ));
-        } else if !is_verifiable(&signed) {
+            Issuer::Named { name: issuer.encoded.to_vec(), list: Some(der.to_vec()) }
+        } else {
             warnings.push(format!(
                 "{list} is obeyed, but its signature cannot be verified: sign it with SHA-256 (openssl ca -gencrl -md sha256), and \
                  with no RSA key below 2048 bits"
             ));
-        } else {
-            ensure!(
-                named.any(|authority| is_signed_by(&signed, authority)),
-                "{list} is not signed by the CA of that name in client_ca_file: replace it with a list of that CA"
-            );
-        }
+            Issuer::Named { name: issuer.encoded.to_vec(), list: None }
+        };
         let next_update = next_update.and_then(|time| Some(ASN1Time::from_der(time.encoded).ok()?.1));
         if let Some(expiry) = next_update.filter(|time| time.timestamp() < now) {
             warnings
@@ -78,30 +103,24 @@ impl RevocationList {
         }
         let not_after = next_update.map_or(i64::MAX, |time| time.timestamp());
         let validity = Validity { role: Role::RevocationList, name: name.to_string(), not_before: 0, not_after };
-        Ok((RevocationList { issuer: issuer.encoded.to_vec(), serials, validity }, warnings))
+        Ok((RevocationList { issuer, serials, validity }, warnings))
     }
 
-    /// The name of its issuer and its serial number identify a certificate (section 4.1.2.2).
-    pub fn revokes(&self, certificate: &Certificate<'_>) -> bool {
-        self.issuer == certificate.issuer && self.serials.contains(certificate.serial)
+    /// Whether it lists the certificate, and is of the CA that has issued it. That CA is among `issuers`. Signatures are verified only
+    /// for a listed serial number.
+    pub fn revokes<'a>(&self, certificate: &Certificate<'_>, issuers: impl Iterator<Item = Certificate<'a>>) -> bool {
+        if !self.serials.contains(certificate.serial) {
+            return false;
+        }
+        match &self.issuer {
+            Issuer::Trusted(signers) => {
+                signers.iter().filter_map(|der| Certificate::parse(der)).any(|ca| ca.has_issued(certificate))
+            }
+            Issuer::Named { name, list } => {
+                let mut issuers = issuers.filter(|ca| ca.subject == certificate.issuer && ca.has_issued(certificate));
+                let list = list.as_deref().and_then(Signed::parse);
+                is_same_name(name, certificate.issuer) && list.is_none_or(|list| issuers.any(|ca| ca.has_signed(&list)))
+            }
+        }
     }
-}
-
-/// The algorithms of rustls for this kind of signature, one for each kind of key.
-fn algorithms(signed: &Signed<'_>) -> Vec<&'static dyn rustls_pki_types::SignatureVerificationAlgorithm> {
-    let all = rustls::crypto::aws_lc_rs::default_provider().signature_verification_algorithms.all;
-    all.iter().copied().filter(|algorithm| algorithm.signature_alg_id().as_ref() == signed.algorithm.value).collect()
-}
-
-fn is_verifiable(signed: &Signed<'_>) -> bool {
-    !algorithms(signed).is_empty() && signed.short_rsa_signature_bits().is_none()
-}
-
-pub(crate) fn is_signed_by(signed: &Signed<'_>, authority: &Certificate<'_>) -> bool {
-    let Some([kind, key]) = authority.public_key.fields() else { return false };
-    let Some((key, signature)) = key.bits().zip(signed.signature.bits()) else { return false };
-    algorithms(signed).iter().any(|algorithm| {
-        algorithm.public_key_alg_id().as_ref() == kind.value
-            && algorithm.verify_signature(key, signed.content.encoded, signature).is_ok()
-    })
 }

@@ -1,7 +1,8 @@
 //! Verifies the certificates of clients: their chains by rustls, also for X.509 version 1 and for CA:TRUE, and then the revocation
 //! lists. A self-signed certificate that is itself in `client_ca_file` needs no chain.
 
-use std::collections::HashSet;
+use std::collections::HashMap;
+use std::hash::{DefaultHasher, Hash as _, Hasher as _};
 use std::iter::once;
 use std::path::Path;
 use std::sync::Arc;
@@ -28,6 +29,8 @@ use crate::listener::settings::ClientCertificates;
 #[derive(Debug)]
 pub(super) struct Authorities {
     certificates: Vec<CertificateDer<'static>>,
+    /// For each subject, a hash of its certificates.
+    subjects: HashMap<Vec<u8>, DefaultHasher>,
     lists: Vec<RevocationList>,
     /// Verify the chains of certificates as they are, and those of copies. `None` if the file has only the certificates of devices.
     chains: Option<(Arc<dyn ClientCertVerifier>, Arc<dyn ClientCertVerifier>)>,
@@ -42,8 +45,8 @@ pub(super) struct ClientVerifier {
     pub(super) authorities: Arc<Authorities>,
     /// The content of `crl_file`.
     pub(super) lists: Arc<[RevocationList]>,
-    /// The names of the revoked CAs in `client_ca_file`. A chain ends at such a CA, so clients need not present it.
-    revoked_authorities: HashSet<Vec<u8>>,
+    /// The revoked CAs in `client_ca_file`. A chain ends at such a CA, so clients need not present it.
+    revoked_authorities: Vec<CertificateDer<'static>>,
     demand: ClientCertificates,
 }
 
@@ -57,21 +60,32 @@ impl Authorities {
             let built = WebPkiClientVerifier::builder_with_provider(roots.clone(), Arc::new(provider)).build();
             built.with_context(|| format!("no usable CA in {}", path.display()))
         };
-        let names = certificates.iter().filter_map(|der| Some(Certificate::parse(der)?.subject.to_vec().into()));
+        let named = if certificates.len() <= NAMED_AUTHORITIES_MAX { &certificates[..] } else { &[] };
+        let names = parsed(named).map(|certificate| certificate.subject.to_vec().into()).collect();
+        let mut subjects = HashMap::<_, DefaultHasher>::new();
+        for (der, certificate) in certificates.iter().filter_map(|der| Some((der, Certificate::parse(der)?))) {
+            der[..].hash(subjects.entry(certificate.subject.to_vec()).or_default());
+        }
         Ok(Authorities {
+            subjects,
             lists: lists_in(&file, path, &certificates)?,
             chains: match roots.is_empty() {
                 true => None,
                 false => Some((verifier(default_provider())?, verifier(version_1::provider())?)),
             },
-            names: if certificates.len() <= NAMED_AUTHORITIES_MAX { names.collect() } else { Vec::new() },
+            names,
             algorithms: default_provider().signature_verification_algorithms,
             certificates,
         })
     }
 
     /// Checks all but revocation and the client's signature of the handshake.
-    fn verify(&self, own: &CertificateDer<'_>, sent: &[CertificateDer<'_>], now: UnixTime) -> Result<(), Error> {
+    pub(super) fn verify(
+        &self,
+        own: &CertificateDer<'_>,
+        sent: &[CertificateDer<'_>],
+        now: UnixTime,
+    ) -> Result<(), Error> {
         let is_listed = Certificate::parse(own).is_some_and(|own| own.subject == own.issuer) && self.has(own);
         let without_flag = ca_flag::cleared(own);
         if is_listed || without_flag.is_some() {
@@ -83,6 +97,12 @@ impl Authorities {
             (Some((plain, _)), None) => plain.verify_client_cert(own, sent, now).map(drop),
             (Some((_, of_copies)), Some(copy)) => of_copies.verify_client_cert(&copy, sent, now).map(drop),
         }
+    }
+
+    /// A hash of the certificates that have the name of an issuer in the chain. No others matter for its verification.
+    pub(super) fn fingerprint(&self, chain: &[CertificateDer<'_>]) -> u64 {
+        let hashes = parsed(chain).filter_map(|certificate| self.subjects.get(certificate.issuer));
+        hashes.map(DefaultHasher::finish).fold(0, u64::wrapping_add)
     }
 
     fn has(&self, certificate: &[u8]) -> bool {
@@ -103,12 +123,15 @@ impl Authorities {
     }
 }
 
-fn lists_in(file: &pem::File<'_>, path: &Path, authorities: &[CertificateDer<'_>]) -> Result<Vec<RevocationList>> {
-    let authorities: Vec<_> = authorities.iter().filter_map(|der| Certificate::parse(der)).collect();
+fn parsed<'a>(all: &'a [CertificateDer<'_>]) -> impl Iterator<Item = Certificate<'a>> {
+    all.iter().filter_map(|der| Certificate::parse(der))
+}
+
+fn lists_in(file: &pem::File<'_>, path: &Path, authorities: &[CertificateDer<'static>]) -> Result<Vec<RevocationList>> {
     let now = UnixTime::now().as_secs().cast_signed();
     let parse = |der| {
         let (list, warnings) =
-            RevocationList::parse(der, &authorities, now).with_context(|| path.display().to_string())?;
+            RevocationList::parse(der, authorities, now).with_context(|| path.display().to_string())?;
         for warning in warnings {
             tracing::warn!("{}: {warning}", path.display());
         }
@@ -120,21 +143,23 @@ fn lists_in(file: &pem::File<'_>, path: &Path, authorities: &[CertificateDer<'_>
 impl ClientVerifier {
     pub(super) fn new(authorities: Arc<Authorities>, lists: Arc<[RevocationList]>, demand: ClientCertificates) -> Self {
         let mut verifier =
-            ClientVerifier { authorities: authorities.clone(), lists, revoked_authorities: HashSet::new(), demand };
-        let mut valid: Vec<_> = authorities.certificates.iter().filter_map(|der| Certificate::parse(der)).collect();
+            ClientVerifier { authorities: authorities.clone(), lists, revoked_authorities: Vec::new(), demand };
+        let mut valid =
+            Vec::from_iter(authorities.certificates.iter().filter_map(|der| Some((der, Certificate::parse(der)?))));
         // A root is not subject to its own list: its serial number may well be that of the first certificate that it issued.
-        valid.retain(|authority| authority.subject != authority.issuer);
+        valid.retain(|(_, authority)| authority.subject != authority.issuer);
         // A revoked CA takes those below it along.
-        while let Some(index) = valid.iter().position(|authority| verifier.revokes(authority)) {
-            verifier.revoked_authorities.insert(valid.swap_remove(index).subject.to_vec());
+        while let Some(index) = valid.iter().position(|(_, authority)| verifier.revokes(authority, &[])) {
+            verifier.revoked_authorities.push(valid.swap_remove(index).0.clone());
         }
         verifier
     }
 
-    /// Whether a client's certificate, or one of those that it has sent with it, is revoked. Verifies no signature, so that it can be
-    /// asked for all connections at once.
+    /// Whether a client's certificate, or one of those that it has sent with it, is revoked. Verifies a signature only if a serial
+    /// number is listed or a CA has the name of a revoked one, so that it can be asked for all connections.
     pub(super) fn has_revoked(&self, own: &CertificateDer<'_>, intermediates: &[CertificateDer<'_>]) -> bool {
-        let is_revoked = |der: &CertificateDer<'_>| Certificate::parse(der).map(|parsed| self.revokes(&parsed));
+        let is_revoked =
+            |der: &CertificateDer<'_>| Certificate::parse(der).map(|one| self.revokes(&one, intermediates));
         // Those of `client_ca_file` are judged in `revoked_authorities`.
         self.all_lists().next().is_some()
             && (is_revoked(own).unwrap_or(true)
@@ -147,8 +172,10 @@ impl ClientVerifier {
         Validity::of_authorities(&self.authorities.certificates).into_iter().chain(lists)
     }
 
-    fn revokes(&self, certificate: &Certificate<'_>) -> bool {
-        self.revoked_authorities.contains(certificate.issuer) || self.all_lists().any(|list| list.revokes(certificate))
+    fn revokes(&self, certificate: &Certificate<'_>, sent: &[CertificateDer<'_>]) -> bool {
+        let issuers = || parsed(sent).chain(parsed(&self.authorities.certificates));
+        parsed(&self.revoked_authorities).any(|ca| ca.subject == certificate.issuer && ca.has_issued(certificate))
+            || self.all_lists().any(|list| list.revokes(certificate, issuers()))
     }
 
     fn all_lists(&self) -> impl Iterator<Item = &RevocationList> {
