@@ -124,6 +124,10 @@ impl Filter {
                 directives.extend(below.map(|below| format!("{path}{below}{rest}")));
             }
         }
+        // rustls warns of what any stranger can send, such as an IP address as the server's name. Its errors reach its callers.
+        if !directives.iter().any(|directive| directive.starts_with("rustls")) {
+            directives.push("rustls=off".to_owned());
+        }
         directives.push(format!("{}=warn", module_path!()));
         EnvFilter::new(directives.join(","))
     }
@@ -205,6 +209,15 @@ mod tests {
         ] {
             assert_eq!(levels(text), expected, "{text}");
             assert!(Filter::parse(text).warnings("LOG").is_empty(), "{text}");
+        }
+    }
+
+    #[test]
+    fn the_warnings_of_rustls_are_logged_only_if_it_is_named() {
+        for (text, expected) in [("info", false), ("warn,openraft=error", false), ("info,rustls=warn", true)] {
+            let subscriber = tracing_subscriber::registry().with(Filter::parse(text).build(&[]));
+            let warns = || tracing::enabled!(target: "rustls::msgs::handshake", Level::WARN);
+            assert_eq!(tracing::subscriber::with_default(subscriber, warns), expected, "{text}");
         }
     }
 
