@@ -180,8 +180,8 @@ pub(crate) const PROOFS_PAGE_MAX: usize = 2048;
 /// Their bytes, not counting the last one.
 pub(crate) const PROOFS_PAGE_BYTES_MAX: usize = 256 << 10;
 
-/// Public keys of an issuer of tokens. A larger set is refused, and the previous one stays in force.
-pub const TOKEN_KEYS_MAX: usize = 32;
+/// A shorter secret of an issuer of tokens causes a warning (RFC 7518, section 3.2).
+pub const TOKEN_SECRET_BYTES_MIN: usize = 32;
 /// Bytes of an issuer's key set. A larger one is refused, and the previous one stays in force.
 pub const TOKEN_KEYS_BYTES_MAX: usize = 256 << 10;
 /// Rules in a token. With more, the token is refused.

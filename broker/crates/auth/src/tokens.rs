@@ -21,7 +21,8 @@ use self::claims::Claims;
 pub use self::issuer::Issuer;
 pub(super) use self::issuer::MissingKey;
 use self::keys::Key;
-pub use self::keys::{KeySet, KeySource};
+pub(crate) use self::keys::NO_PUBLIC_KEY;
+pub use self::keys::{KeyFingerprint, KeySet, KeySource};
 use crate::Login;
 use crate::sources::{Template, Values};
 
@@ -153,18 +154,19 @@ fn verify(
     let keys = issuer.keys();
     // A key without an id may be meant by any token, and any key by a token without one.
     let is_meant = |key: &&Key| key.id.is_none() || header.kid.is_none() || key.id == header.kid;
-    if keys.0.iter().filter(is_meant).any(|key| key.has_signed(algorithm, signed, signature)) {
-        return claims::login(issuer, claims, client, now).map_err(|why| Refusal { is_signed: true, ..why.into() });
+    if let Some(key) = keys.keys.iter().filter(is_meant).find(|key| key.has_signed(algorithm, signed, signature)) {
+        return claims::login(issuer, key.fingerprint, claims, client, now)
+            .map_err(|why| Refusal { is_signed: true, ..why.into() });
     }
-    let why = match keys.0.iter().any(|key| is_meant(&key)) {
+    let why = match keys.keys.iter().any(|key| is_meant(&key)) {
         true => "the token's signature is wrong",
         false => "the issuer has no such key as the token names, as far as known",
     };
-    let names_known_key = header.kid.is_some() && keys.0.iter().any(|key| key.id == header.kid);
+    let names_known_key = header.kid.is_some() && keys.keys.iter().any(|key| key.id == header.kid);
     // No key helps a token that has expired, for instance.
     let may_be_new = !names_known_key
         && matches!(settings.keys, KeySource::Url { .. })
-        && claims::login(issuer, claims, client, now).is_ok();
+        && claims::login(issuer, KeyFingerprint::default(), claims, client, now).is_ok();
     Err(Refusal {
         why,
         is_signed: false,

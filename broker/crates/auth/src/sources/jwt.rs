@@ -32,6 +32,10 @@ impl Source for Jwt {
         if let Some(keys) = self.0.settings.keys.read()? {
             self.0.set_keys(Arc::new(keys));
         }
+        // A key of a kind that cannot be used has withdrawn its predecessor all the same.
+        if let KeySource::Pem(path) = &self.0.settings.keys {
+            ensure!(!self.0.keys().is_empty(), "{}: {}", path.display(), tokens::NO_PUBLIC_KEY);
+        }
         Ok(())
     }
 }

@@ -5,19 +5,20 @@ use std::time::Duration;
 
 use serde_json::{Map, Value};
 
-use super::{Issuer, IssuerSettings};
+use super::{Issuer, IssuerSettings, KeyFingerprint};
 use crate::limits::{TOKEN_RULES_MAX, TOKEN_USER_BYTES_MAX};
 use crate::login::is_superuser;
 use crate::rules::EmqxRules;
-use crate::sources::Values;
 use crate::sources::rules::RuleAction;
+use crate::sources::{Placeholder, Values};
 use crate::{Granted, Login, Proof};
 
 pub(super) type Claims = Map<String, Value>;
 
-/// The login that these claims grant at this time, in seconds since 1970, if the issuer has signed them.
+/// The login that these claims grant at this time, in seconds since 1970, if the issuer has signed them with this key.
 pub(super) fn login(
     issuer: &Arc<Issuer>,
+    key: KeyFingerprint,
     claims: &Claims,
     client: Values<'_>,
     now: u64,
@@ -60,15 +61,20 @@ pub(super) fn login(
     let beside_acl = rules.map(|rules| granted(rules).ok_or(invalid)).transpose()?.unwrap_or_default().beside_acl;
     let later = rights(settings, claims, ends.saturating_add(skew))
         .ok_or("the token's claim of publish_claim, subscribe_claim or acl_claim is invalid")?;
+    let binds_id = settings.claims.values().any(|value| value.placeholders().any(|one| *one == Placeholder::ClientId));
+    let mut granted = Granted { beside_acl, has_any_client_id: !binds_id, ..later };
+    // A token without rules needs no memory for them.
+    granted.has_any_client_id = granted.allows_by_any_id();
     Ok(Login {
         user: format!("{}{user}", settings.user_prefix).into(),
         is_name_proven: !settings.admits_any_name() || client.subject.username().is_empty(),
         keeps_username: settings.user_prefix.is_empty() && settings.is_user_of_connect || settings.is_token_in_username,
-        granted: Granted { beside_acl, ..later }.shared(),
+        granted: granted.shared(),
         valid_for: if settings.waivers.disconnect { Duration::MAX } else { Duration::from_secs(left) },
         source: None,
-        proof: Proof::Token(issuer.clone()),
-        namesake: None,
+        credentials: None,
+        proof: Proof::Token(issuer.clone(), key),
+        has_stored_namesake: false,
     })
 }
 

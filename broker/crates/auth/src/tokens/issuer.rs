@@ -11,7 +11,7 @@ use mqtt_runtime::mutex::lock;
 use tokio::sync::Notify;
 use tokio::time::Instant;
 
-use super::{IssuerSettings, KeySet};
+use super::{IssuerSettings, KeyFingerprint, KeySet};
 use crate::limits::{TOKEN_KEYS_PAUSE, TOKEN_WAITING_BYTES_MAX, TOKEN_WAITING_BYTES_MIN};
 
 /// An issuer with its keys, which change while the broker runs.
@@ -64,7 +64,17 @@ impl Issuer {
 
     /// Uses these keys from now on.
     pub fn set_keys(&self, keys: Arc<KeySet>) {
+        if let Some(warning) = keys.warning().filter(|_| keys != self.keys()) {
+            let file = self.settings.keys.file().map(|path| tracing::field::display(path.display()));
+            tracing::warn!(issuer = self.settings.issuer, file, "an issuer of tokens {warning}");
+        }
         self.keys.store(keys);
+    }
+
+    /// Whether it still has the key that has signed a token. True while its keys could not be read yet, since that withdraws none.
+    pub fn has_key(&self, fingerprint: KeyFingerprint) -> bool {
+        let set = self.keys.load();
+        !set.is_known || set.keys.iter().any(|key| key.fingerprint == fingerprint)
     }
 
     /// The keys in force.

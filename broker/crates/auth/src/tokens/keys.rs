@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use anyhow::{Context as _, anyhow, bail};
+use aws_lc_rs::digest::{SHA256, digest};
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use jsonwebtoken::jwk::{AlgorithmParameters, EllipticCurve, Jwk, PublicKeyUse};
@@ -16,8 +17,10 @@ use x509_parser::oid_registry::OID_SIG_ED25519;
 use x509_parser::prelude::{FromDer as _, SubjectPublicKeyInfo, X509Certificate};
 use x509_parser::public_key::{PublicKey, RSAPublicKey};
 
-use crate::limits::{TOKEN_KEYS_BYTES_MAX, TOKEN_KEYS_MAX};
+use crate::limits::{TOKEN_KEYS_BYTES_MAX, TOKEN_SECRET_BYTES_MIN};
 use crate::sources::read_secret;
+
+pub(crate) const NO_PUBLIC_KEY: &str = "has no public key or certificate in PEM (RSA, P-256, P-384 or Ed25519)";
 
 /// Where an issuer's keys are.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -70,18 +73,31 @@ impl KeySource {
                 return KeySet::parse(text(path)?.as_bytes()).map(Some).map_err(anyhow::Error::msg).with_context(name);
             }
             KeySource::Pem(path) => {
-                let key = pem::File::read(path)?.blocks().next().and_then(|(label, content)| of_pem(label, content));
-                key.context("has no public key or certificate in PEM (RSA, P-256, P-384 or Ed25519)")
+                let file = pem::File::read(path)?;
+                let first =
+                    file.blocks().next().filter(|(label, _)| label.ends_with("PUBLIC KEY") || *label == "CERTIFICATE");
+                first.map(|(label, content)| of_pem(label, content)).context(NO_PUBLIC_KEY)
             }
-            KeySource::Secret { path, is_base64 } => of_secret(&read_secret(path).map_err(advise_base64)?, *is_base64),
+            KeySource::Secret { path, is_base64 } => {
+                of_secret(&read_secret(path).map_err(advise_base64)?, *is_base64).map(Some)
+            }
         };
-        Ok(Some(KeySet(vec![Key { id: None, algorithm: None, material: material.with_context(name)? }])))
+        let key = material.with_context(name)?.map(|material| Key::new(None, None, material));
+        Ok(Some(KeySet { keys: key.into_iter().collect(), is_known: true }))
     }
 }
 
-/// The public keys of an issuer.
+/// The keys of an issuer.
 #[derive(Debug, Default, PartialEq)]
-pub struct KeySet(pub(super) Vec<Key>);
+pub struct KeySet {
+    pub(super) keys: Vec<Key>,
+    /// False until the issuer's file or server has told them.
+    pub(super) is_known: bool,
+}
+
+/// Identifies a signing key by its numbers, whatever its `kid` is and wherever it was read.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct KeyFingerprint([u8; 16]);
 
 #[derive(Debug)]
 pub(super) struct Key {
@@ -89,13 +105,15 @@ pub(super) struct Key {
     /// If the key is for one algorithm only.
     algorithm: Option<Algorithm>,
     material: DecodingKey,
+    pub(super) fingerprint: KeyFingerprint,
 }
 
 impl KeySet {
-    /// Parses a JSON Web Key Set. Keys of other kinds, or for other purposes, are left out.
+    /// Parses a JSON Web Key Set. Keys of other kinds, or for other purposes, are left out, even if none remains: the issuer has
+    /// withdrawn all that it does not list.
     ///
     /// # Errors
-    /// In words, if there is no usable key or there are too many.
+    /// In words, if the text is no such set.
     pub fn parse(text: &[u8]) -> Result<KeySet, String> {
         #[derive(Deserialize)]
         struct Written {
@@ -103,20 +121,39 @@ impl KeySet {
         }
         let written: Written =
             serde_json::from_slice(text).map_err(|error| format!("is not a JSON Web Key Set: {error}"))?;
-        if written.keys.len() > TOKEN_KEYS_MAX {
-            return Err(format!("has {} keys, more than {TOKEN_KEYS_MAX}", written.keys.len()));
-        }
         // One by one, so that a key that cannot be read does not spoil the others.
-        let keys = written.keys.into_iter().filter_map(Key::of);
-        let keys = KeySet(keys.collect());
-        match keys.0.is_empty() {
-            true => Err("has no public key for signatures (RSA, P-256, P-384 or Ed25519)".to_owned()),
-            false => Ok(keys),
-        }
+        Ok(KeySet { keys: written.keys.into_iter().filter_map(Key::of).collect(), is_known: true })
+    }
+
+    /// Whether it verifies no token.
+    pub(crate) fn is_empty(&self) -> bool {
+        self.keys.is_empty()
+    }
+
+    /// What an administrator should know about these keys.
+    pub(super) fn warning(&self) -> Option<String> {
+        let Some(key) = self.keys.first() else {
+            let words =
+                "has no public key for signatures (RSA, P-256, P-384 or Ed25519), so all its tokens are refused";
+            return self.is_known.then(|| words.to_owned());
+        };
+        let bytes = numbers(&key.material)[0].len();
+        (key.material.family() == AlgorithmFamily::Hmac && bytes < TOKEN_SECRET_BYTES_MIN).then(|| {
+            format!(
+                "has a secret of {bytes} bytes, which anybody with one token can try to guess; give it at least \
+                 {TOKEN_SECRET_BYTES_MIN} random bytes, as from `openssl rand -base64 {TOKEN_SECRET_BYTES_MIN}`"
+            )
+        })
     }
 }
 
 impl Key {
+    fn new(id: Option<String>, algorithm: Option<Algorithm>, material: DecodingKey) -> Key {
+        let hash = digest(&SHA256, &numbers(&material).concat());
+        let fingerprint = KeyFingerprint(std::array::from_fn(|index| hash.as_ref()[index]));
+        Key { id, algorithm, material, fingerprint }
+    }
+
     fn of(mut written: Value) -> Option<Key> {
         // The library would refuse the key for a wrong type in a field that is not needed.
         written.as_object_mut()?.retain(|field, _| !field.starts_with("x5") && field != "key_ops");
@@ -146,7 +183,7 @@ impl Key {
             }
             _ => return None,
         };
-        Some(Key { id: common.key_id, algorithm, material })
+        Some(Key::new(common.key_id, algorithm, material))
     }
 
     /// `signature` is in Base64, as in the token. The library refuses an algorithm for another kind of key, and RSA below 2048 bits.
@@ -154,18 +191,18 @@ impl Key {
         self.algorithm.is_none_or(|only| only == algorithm)
             && crypto::verify(signature, message.as_bytes(), &self.material, algorithm).unwrap_or(false)
     }
-
-    fn numbers(&self) -> (AlgorithmFamily, &[u8], &[u8]) {
-        match self.material.kind() {
-            DecodingKeyKind::SecretOrDer(bytes) => (self.material.family(), bytes, &[]),
-            DecodingKeyKind::RsaModulusExponent { n, e } => (AlgorithmFamily::Rsa, n, e),
-        }
-    }
 }
 
 impl PartialEq for Key {
     fn eq(&self, other: &Key) -> bool {
-        (&self.id, self.algorithm, self.numbers()) == (&other.id, other.algorithm, other.numbers())
+        (&self.id, self.algorithm, self.fingerprint) == (&other.id, other.algorithm, other.fingerprint)
+    }
+}
+
+fn numbers(material: &DecodingKey) -> [&[u8]; 2] {
+    match material.kind() {
+        DecodingKeyKind::SecretOrDer(bytes) => [bytes, &[]],
+        DecodingKeyKind::RsaModulusExponent { n, e } => [n, e],
     }
 }
 

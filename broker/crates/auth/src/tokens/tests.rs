@@ -2,7 +2,7 @@ use mqtt_test_support::token::{TokenKey, encode, key_set};
 use serde_json::json;
 
 use super::*;
-use crate::limits::{TOKEN_KEYS_MAX, TOKEN_RULES_MAX, TOKEN_USER_BYTES_MAX, TOKEN_WAITING_BYTES_MAX};
+use crate::limits::{TOKEN_RULES_MAX, TOKEN_USER_BYTES_MAX, TOKEN_WAITING_BYTES_MAX};
 use crate::sources::Subject;
 use crate::{Acl, Client};
 
@@ -219,10 +219,33 @@ fn keys_that_sign_nothing_are_left_out() {
     let mut for_encryption = key.clone();
     for_encryption["use"] = json!("enc");
     assert_eq!(parse(json!([key, secret, for_encryption, 7])), parse(json!([key])));
-    for none in [json!([]), json!([secret, for_encryption]), json!(vec![key; TOKEN_KEYS_MAX + 1])] {
-        assert!(parse(none.clone()).is_err(), "{none}");
+    for no_set in ["<html>", "{}", r#"{"keys": null}"#, r#"{"error": "overloaded"}"#] {
+        assert!(KeySet::parse(no_set.as_bytes()).is_err(), "{no_set}");
     }
-    assert!(KeySet::parse(b"<html>").is_err());
+}
+
+#[test]
+fn a_key_is_gone_once_a_well_formed_set_lacks_it() {
+    let [old, other] = ["old", "other"].map(|id| TokenKey::new(id).public());
+    let parse = |keys: Value| KeySet::parse(json!({"keys": keys}).to_string().as_bytes()).unwrap();
+    let fingerprint = parse(json!([old])).keys[0].fingerprint;
+    let (mut renamed, mut for_encryption) = (old.clone(), old.clone());
+    (renamed["kid"], for_encryption["use"]) = (json!("renamed"), json!("enc"));
+    let issuer = Issuer::new(settings());
+    assert!(issuer.has_key(fingerprint), "nothing is known yet");
+    for (keys, is_there) in [
+        (json!([]), false),
+        (json!([for_encryption]), false),
+        (json!([TokenKey::new("old").public()]), false),
+        (json!(vec![other.clone(); 100]), false),
+        (json!([vec![other; 100], vec![renamed]].concat()), true),
+    ] {
+        issuer.end_fetch(Some(parse(json!([old]))))();
+        issuer.end_fetch(None)();
+        assert!(issuer.has_key(fingerprint), "a failed request withdraws nothing");
+        issuer.end_fetch(Some(parse(keys.clone())))();
+        assert_eq!(issuer.has_key(fingerprint), is_there, "{keys}");
+    }
 }
 
 /// A token of another tool (OpenSSL), whose claims are for nobody here.

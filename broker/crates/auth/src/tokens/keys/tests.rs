@@ -11,7 +11,7 @@ use super::*;
 const MESSAGE: &str = "signed";
 
 fn of_set(key: &Value) -> Option<Key> {
-    KeySet::parse(json!({ "keys": [key] }).to_string().as_bytes()).ok()?.0.pop()
+    KeySet::parse(json!({ "keys": [key] }).to_string().as_bytes()).ok()?.keys.pop()
 }
 
 fn with(key: &Value, name: &str, value: impl Into<Value>) -> Value {
@@ -35,10 +35,7 @@ fn an_rsa_key_verifies_each_of_its_algorithms_however_its_numbers_are_written() 
     let key = of_set(&clean).unwrap();
     assert_eq!(key, of_set(&with(&clean, "n", URL_SAFE.encode(public.modulus))).unwrap(), "with a zero and padding");
     assert_eq!(key, of_set(&with(&clean, "x5c", "not a list")).unwrap());
-    assert_eq!(
-        key,
-        Key { id: None, algorithm: None, material: of_pem("RSA PUBLIC KEY", pair.public_key().as_ref()).unwrap() }
-    );
+    assert_eq!(key, Key::new(None, None, of_pem("RSA PUBLIC KEY", pair.public_key().as_ref()).unwrap()));
     let for_one = of_set(&with(&clean, "alg", "PS384")).unwrap();
     let paddings: [(Algorithm, &'static dyn RsaEncoding); 6] = [
         (Algorithm::RS256, &signature::RSA_PKCS1_SHA256),
@@ -103,12 +100,22 @@ fn an_unusable_key_does_not_spoil_the_others() {
 }
 
 #[test]
+fn a_secret_below_32_bytes_causes_a_warning() {
+    let warning = |text: &str, is_base64| {
+        KeySet { keys: vec![Key::new(None, None, of_secret(text, is_base64).unwrap())], is_known: true }.warning()
+    };
+    assert!(warning(&"a".repeat(31), false).unwrap().contains("a secret of 31 bytes"));
+    assert!(warning(&encode([7; 31]), true).unwrap().contains("a secret of 31 bytes"));
+    assert_eq!([warning(&"a".repeat(32), false), KeySet::default().warning()], [None, None]);
+}
+
+#[test]
 fn a_certificate_gives_its_own_key_whatever_has_signed_it_and_a_private_key_gives_none() {
     let [own, of_authority] =
         [&rcgen::PKCS_RSA_SHA256, &rcgen::PKCS_ED25519].map(|kind| rcgen::KeyPair::generate_for(kind).unwrap());
     let authority = rcgen::Issuer::new(rcgen::CertificateParams::default(), of_authority);
     let certificate = rcgen::CertificateParams::default().signed_by(&own, &authority).unwrap();
-    let key = Key { id: None, algorithm: None, material: of_pem("CERTIFICATE", certificate.der()).unwrap() };
+    let key = Key::new(None, None, of_pem("CERTIFICATE", certificate.der()).unwrap());
     assert_eq!(accepted(&key, &own.sign(MESSAGE.as_bytes()).unwrap()), [Algorithm::RS256]);
     assert!(of_pem("PRIVATE KEY", &own.serialize_der()).is_none());
 }
