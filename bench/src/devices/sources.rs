@@ -29,6 +29,11 @@ use crowd::Crowd;
 const ANSWER_TIME: Duration = Duration::from_millis(20);
 /// All devices must be back so soon after an outage.
 const RETURN_MAX: Duration = Duration::from_secs(15);
+/// With `--login-ms`, all devices must be served so soon, although each waits only so long for an answer.
+const SLOW_STORM_MAX: Duration = Duration::from_secs(45);
+const SLOW_STORM_PATIENCE: Duration = Duration::from_secs(10);
+/// Otherwise, a device gives up its connection after so long without an answer.
+const PATIENCE: Duration = Duration::from_secs(30);
 /// The back end's port is so far above `--port`.
 const BACK_END: u16 = 3000;
 const PASSWORD: &str = "a password of the benchmark";
@@ -63,6 +68,9 @@ pub(crate) struct Options {
     /// Measure only the storm, with a back end that checks one password at a time in so many milliseconds
     #[arg(long, value_name = "MS", value_parser = value_parser!(u64).range(1..=5000), conflicts_with_all = ["outages", "postgres"])]
     password_ms: Option<u64>,
+    /// Measure only the storm, with a back end that was quick, and now takes so many milliseconds for each login, however many it gets
+    #[arg(long, value_name = "MS", value_parser = value_parser!(u64).range(1..5000), conflicts_with_all = ["outages", "postgres", "password_ms"])]
+    login_ms: Option<u64>,
 }
 
 /// The most requests that the source has had at once: from any one node for HTTP, and from all together for a database.
@@ -103,13 +111,24 @@ pub(crate) fn run(program: &Path, options: &Options) -> Result<()> {
     })?;
     bystanders.lock().disturbed.clear();
 
-    let _devices = crowd::spawn(&crowd, &addresses, options.devices, Duration::from_secs(options.interval))?;
+    let login_time = options.login_ms.map(Duration::from_millis);
+    if login_time.is_some() {
+        // Each node gets to know the back end while it is quick.
+        let (early, count) = (Shared::<Crowd>::default(), USUAL.len().try_into()?);
+        let _early = crowd::spawn(&early, &addresses, count, Duration::from_secs(3600), PATIENCE)?;
+        nodes.until("the first devices are served", |_| Ok(early.lock().unserved(None) == 0))?;
+        back_end.set_login_time(login_time);
+    }
+    let patience = if login_time.is_some() { SLOW_STORM_PATIENCE } else { PATIENCE };
+    let _devices = crowd::spawn(&crowd, &addresses, options.devices, Duration::from_secs(options.interval), patience)?;
     let mut rounds = Rounds { nodes, options, crowd, bystanders, missed: Vec::new() };
     let took = rounds.storm(&peak, requests_max * if url.is_some() { USUAL.end.into() } else { 1 })?;
     if let Some(password_time) = password_time {
         rounds.judge_slow_server(took, password_time, back_end.passwords_checked());
     }
-    for outage in options.outages.iter().filter(|_| url.is_none() && password_time.is_none()) {
+    let is_in_time = login_time.is_none() || took <= SLOW_STORM_MAX;
+    rounds.require(is_in_time, "storm", &format!("not all devices were in within {SLOW_STORM_MAX:?}"));
+    for outage in options.outages.iter().filter(|_| url.is_none() && password_time.or(login_time).is_none()) {
         rounds.outage(&mut back_end, *outage)?;
     }
     ensure!(rounds.missed.is_empty(), "{}", rounds.missed.join("\n"));

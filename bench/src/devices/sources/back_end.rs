@@ -40,6 +40,8 @@ struct State {
     /// If it checks one password at a time, how long each takes.
     password_time: Option<Duration>,
     passwords_checked: u32,
+    /// If its logins are slow but do not wait for each other, how long each takes.
+    login_time: Option<Duration>,
     /// When it has checked all passwords that it has got, also those whose answers nobody awaits any more.
     busy_until: Option<Instant>,
     /// The unanswered requests of each node.
@@ -74,6 +76,10 @@ impl BackEnd {
 
     pub(super) fn set_password_time(&self, time: Option<Duration>) {
         self.state.lock().password_time = time;
+    }
+
+    pub(super) fn set_login_time(&self, time: Option<Duration>) {
+        self.state.lock().login_time = time;
     }
 
     pub(super) fn passwords_checked(&self) -> u32 {
@@ -142,7 +148,9 @@ impl State {
 
     fn answer_at(&mut self, is_login: bool) -> Instant {
         let now = Instant::now();
-        let Some(password_time) = self.password_time.filter(|_| is_login) else { return now + ANSWER_TIME };
+        let Some(password_time) = self.password_time.filter(|_| is_login) else {
+            return now + self.login_time.filter(|_| is_login).unwrap_or(ANSWER_TIME);
+        };
         self.passwords_checked += 1;
         *self.busy_until.insert(self.busy_until.map_or(now, |until| until.max(now)) + password_time)
     }

@@ -15,8 +15,6 @@ use crate::devices::options::DEVICES_MAX;
 use crate::devices::reasons::Reasons;
 use crate::devices::thread::{Shared, Thread};
 
-/// A device gives up its connection after so long without an answer.
-const PATIENCE: Duration = Duration::from_secs(30);
 /// One device in so many reconnects by itself during an outage.
 const RECONNECTING: u32 = 10;
 
@@ -55,13 +53,21 @@ struct Device {
     name: String,
     node: SocketAddr,
     interval: Duration,
+    /// It gives up its connection after so long without an answer.
+    patience: Duration,
     crowd: Shared<Crowd>,
 }
 
-pub(super) fn spawn(crowd: &Shared<Crowd>, nodes: &[SocketAddr], count: u32, interval: Duration) -> Result<Thread> {
+pub(super) fn spawn(
+    crowd: &Shared<Crowd>,
+    nodes: &[SocketAddr],
+    count: u32,
+    interval: Duration,
+    patience: Duration,
+) -> Result<Thread> {
     crowd.lock().devices = vec![Status::default(); count as usize];
     let run = |(number, node)| {
-        Device { number, name: format!("device-{number}"), node, interval, crowd: crowd.clone() }.run()
+        Device { number, name: format!("device-{number}"), node, interval, patience, crowd: crowd.clone() }.run()
     };
     Thread::spawn("devices", (0..count).zip(nodes.iter().copied().cycle()).map(run))
 }
@@ -132,7 +138,7 @@ impl Device {
         let login = Some(Login { user: &self.name, password: PASSWORD });
         loop {
             let outage = self.crowd.lock().down_since;
-            match within(PATIENCE, Connection::open_as(self.number, self.node, &self.name, true, login)).await {
+            match within(self.patience, Connection::open_as(self.number, self.node, &self.name, true, login)).await {
                 Ok(connection) => {
                     let is_unchecked = outage.is_some() && outage == self.crowd.lock().down_since;
                     self.crowd.lock().tally.unchecked_logins += u32::from(is_unchecked);
@@ -150,12 +156,12 @@ impl Device {
     /// `Ok` if the device has left by itself.
     async fn publish_steadily(&self, mut connection: Connection) -> Result<(), Failure> {
         connection.subscribe(&[&format!("down/{}", self.name)]);
-        within(PATIENCE, connection.wait_for(wire::SUBACK)).await?;
+        within(self.patience, connection.wait_for(wire::SUBACK)).await?;
         let (topic, mut pause) = (format!("up/{}", self.name), self.interval.mul_f64(rand::random()));
         while !self.number.is_multiple_of(RECONNECTING) || self.crowd.lock().down_since.is_none() {
             let message = self.crowd.lock().next_message(self.number);
             connection.publish(&topic, &message.to_be_bytes(), 0);
-            within(PATIENCE, connection.wait_for(wire::PUBACK)).await?;
+            within(self.patience, connection.wait_for(wire::PUBACK)).await?;
             self.crowd.lock().acknowledge(self.number, message);
             timeout(std::mem::replace(&mut pause, self.interval), connection.receive()).await.ok().transpose()?;
         }

@@ -4,7 +4,7 @@ use std::cell::Cell;
 use std::time::Duration;
 
 use anyhow::anyhow;
-use futures_util::future::join_all;
+use futures_util::future::{join, join_all};
 use tokio::time::{Instant, sleep, sleep_until, timeout, timeout_at};
 
 use crate::sources::gate::{Caller, Class, Failure, Gate};
@@ -18,7 +18,7 @@ struct Cluster {
     /// The time of a check, for which the server does nothing else. It also finishes the checks that nobody waits for any more.
     work: Cell<Duration>,
     /// The further time of a request, which passes in parallel.
-    delay: Duration,
+    delay: Cell<Duration>,
     busy_until: Cell<Instant>,
     checks: Cell<u32>,
 }
@@ -30,7 +30,7 @@ impl Cluster {
 
     fn with_timeout(timeout: Duration, work_ms: u64, delay_ms: u64) -> Cluster {
         let node = |_| Gate::new("test".into(), Options { timeout, requests_max: 128, ..Options::default() });
-        let (work, delay) = (Duration::from_millis(work_ms).into(), Duration::from_millis(delay_ms));
+        let (work, delay) = (Duration::from_millis(work_ms).into(), Duration::from_millis(delay_ms).into());
         Cluster { nodes: std::array::from_fn(node), work, delay, busy_until: Instant::now().into(), checks: 0.into() }
     }
 
@@ -59,7 +59,8 @@ impl Cluster {
     async fn check(&self) -> Result<usize, Failure> {
         self.checks.set(self.checks.get() + 1);
         self.busy_until.set(self.busy_until.get().max(Instant::now()) + self.work.get());
-        let answer = timeout(self.nodes[0].options.timeout, sleep_until(self.busy_until.get() + self.delay)).await;
+        let answer =
+            timeout(self.nodes[0].options.timeout, sleep_until(self.busy_until.get() + self.delay.get())).await;
         answer.map(|()| 0).map_err(|_| Failure::Outage(anyhow!("timeout")))
     }
 
@@ -90,6 +91,28 @@ async fn a_server_that_works_in_parallel_soon_gets_all_requests() {
         let took = Cluster::new(0, delay_ms).storm(6000, Duration::ZERO, 1000 * SECOND).await;
         assert!(took < took_max, "{delay_ms} ms: {took:?}");
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_server_that_has_become_slow_but_is_not_overloaded_starves_nobody() {
+    for seconds in [2, 3, 4] {
+        let cluster = Cluster::new(0, 20);
+        cluster.storm(3, Duration::ZERO, SECOND).await;
+        cluster.delay.set(seconds * SECOND);
+        let took = cluster.storm(300, SECOND / 2, 10 * SECOND).await;
+        assert!(took < 45 * SECOND && cluster.timeouts() == 0, "{seconds} s: {took:?}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_server_that_becomes_slow_during_a_storm_starves_nobody() {
+    let cluster = Cluster::new(0, 20);
+    let slow_down = async {
+        sleep(SECOND * 3 / 100).await;
+        cluster.delay.set(4 * SECOND);
+    };
+    let (took, ()) = join(cluster.storm(300, Duration::ZERO, 10 * SECOND), slow_down).await;
+    assert!(took > 4 * SECOND && took < 45 * SECOND, "{took:?}");
 }
 
 #[tokio::test(start_paused = true)]
