@@ -56,6 +56,23 @@ fn each_response_has_its_meaning() {
 }
 
 #[test]
+fn error_pages_are_the_servers_answer_in_every_format_if_the_settings_say_so() {
+    use Format::*;
+    for format in [Emqx, Status, GoAuthJson, GoAuthText, Native] {
+        for body in ["<!doctype html><title>404 Not Found</title>", "Not Found", "404 page not found\n"] {
+            let allows = |error_pages_deny| {
+                let defaults = serde_json::from_value(json!({"format": "status"})).unwrap();
+                let settings = HttpSettings { format, error_pages_deny, ..defaults };
+                answer::of_topic(&settings, StatusCode::NOT_FOUND, Ok(body.into()), false).ok().map(|one| one.allows)
+            };
+            // EMQX asks the next source.
+            let expected = (format != Emqx).then_some(false);
+            assert_eq!([allows(false), allows(true)], [None, Some(expected)], "{format:?} {body}");
+        }
+    }
+}
+
+#[test]
 fn the_placeholders_of_a_query_become_parameters() {
     let parse = |sql, layout| Query::parse("query", sql, layout, Scope::Login);
     let query = parse(

@@ -109,11 +109,11 @@ mod declaration {
         #[file(default)]
         pub check_read: Option<bool>,
 
-        /// With the format `Emqx`, take a 404 or an HTML page in answer to a check of a topic as the server's answer, instead of as an outage.
-        /// Defaults to false.
+        /// Take an error page in answer to a check of a topic as the server's answer, instead of as an outage: a 404 with a page, and with the
+        /// format `Emqx` any 404 or HTML page. Defaults to false.
         ///
-        /// With the format `emqx`, take a 404 or an HTML page as the server's answer to the check of a topic, and not as an outage. A gateway's
-        /// mistake then denies topics.
+        /// Take an error page as the server's answer to the check of a topic, and not as an outage: a 404 with a page, and with the format
+        /// `emqx` any 404 or HTML page. A gateway's mistake then denies topics.
         /// Default: `false`.
         /// Reload: yes.
         #[file(default)]

@@ -75,16 +75,17 @@ pub(crate) fn of_topic(
 ) -> Result<Ruling, Failure> {
     let Decided { allows, is_status_alone, is_html, is_page_not_found, .. } = read(settings.format, status, body)?;
     let is_error_page = is_status_alone && (is_html || status == StatusCode::NOT_FOUND);
+    let no_decision = || {
+        anyhow!(
+            "the answer is {status} without a decision; check the url and the gateways, or set http.error_pages_deny if the server \
+             denies like that"
+        )
+    };
     match settings.format {
         // Many servers simply have no address for superusers.
-        _ if is_superuser_check => {}
-        Format::Emqx if is_error_page && !settings.error_pages_deny => {
-            return Err(Failure::Outage(anyhow!(
-                "the answer is {status} without a `result`; check the url and the gateways, or set http.error_pages_deny if the \
-                 server denies like that"
-            )));
-        }
-        _ if is_page_not_found => return Err(page_not_found()),
+        _ if is_superuser_check || settings.error_pages_deny => {}
+        Format::Emqx if is_error_page => return Err(Failure::Outage(no_decision())),
+        _ if is_page_not_found => return Err(Failure::Invalid(no_decision())),
         _ => {}
     }
     // A server that refuses the broker's own headers must not open every topic.
@@ -109,7 +110,10 @@ pub(super) fn of_login(
         _ => of_body,
     };
     match (allows, format) {
-        (None, _) if is_page_not_found => Err(page_not_found()),
+        // That is how a proxy answers while the server is away.
+        (None, _) if is_page_not_found => Err(Failure::Invalid(anyhow!(
+            "the answer is a page for 404 Not Found; check the url, and the proxies on the way"
+        ))),
         (None, _) => Ok(LoginReply::Unknown(why("the server answers `ignore`"))),
         (Some(false), _) => Ok(LoginReply::Denied(why("the server refuses the client"))),
         (Some(true), Format::Emqx) => accept_for_emqx(&fields, subject, ignored_fields).map_err(Failure::Invalid),
@@ -157,11 +161,6 @@ fn fields(text: &str) -> Map<String, Value> {
         return serde_urlencoded::from_str(text).unwrap_or_default();
     }
     serde_json::from_str(text).unwrap_or_default()
-}
-
-/// That is how a proxy answers while the server is away.
-fn page_not_found() -> Failure {
-    Failure::Invalid(anyhow!("the answer is a page for 404 Not Found; check the url, and the proxies on the way"))
 }
 
 fn expected(format: Format) -> &'static str {
