@@ -324,7 +324,9 @@ spec:
                         - latest
                         type: string
                       tls:
-                        description: Whether the bridge uses TLS. Defaults to true if `caSecret` or `certificateSecret` is set.
+                        description: |-
+                          Whether the bridge uses TLS. Defaults to true if `caSecret` or `certificateSecret` is set. Without those, the mechanism `PLAIN`
+                          needs it written, since false sends the password unencrypted.
                         nullable: true
                         type: boolean
                       topicFromKey:
@@ -798,6 +800,10 @@ spec:
                     description: An HTTP server.
                     nullable: true
                     properties:
+                      allowPlainHttp:
+                        description: Allow a password or a token with `http://` to other hosts than loopback, which sends it unencrypted. Defaults to false.
+                        nullable: true
+                        type: boolean
                       batchSize:
                         description: The most messages in a request of `jsonLines` or `lineProtocol`. Defaults to 1000.
                         format: int32
@@ -1191,7 +1197,9 @@ spec:
                         - user
                         type: object
                       tls:
-                        description: Whether the bridge uses TLS. Defaults to true if `caSecret` or `certificateSecret` is set.
+                        description: |-
+                          Whether the bridge uses TLS. Defaults to true if `caSecret` or `certificateSecret` is set. Without those, the mechanism `PLAIN`
+                          needs it written, since false sends the password unencrypted.
                         nullable: true
                         type: boolean
                       topic:

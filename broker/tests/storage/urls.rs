@@ -11,7 +11,7 @@ use mqtt_test_support::servers::{Postgres, Redis, Server};
 use self::Outcome::{Refused, Unverified, Verified};
 use crate::storage::engines::{append, database, open, run};
 
-const WARNING: &str = "the server is not verified";
+const WARNING: &str = "but the server is not verified";
 
 /// A broker process with a node of its own.
 pub(crate) struct Start {
@@ -167,6 +167,44 @@ fn the_broker_logs_in_as_the_server_demands_and_keeps_to_a_certificate_that_it_h
     start.expect(Verified);
     server.restart_with_certificate("instance", &[]);
     start.expect(Refused("had a verified certificate"));
+}
+
+/// The address 0.0.0.0 leads to the server on this machine, and is not one of loopback.
+#[test]
+#[ignore = "e2e/test databases"]
+fn outside_loopback_only_a_verified_server_gets_a_readable_password_unless_the_url_asks_for_that() {
+    const WITHHELD: &str = "asks for the password in readable form or as MD5, so it was not sent";
+    let mut server = Postgres::start();
+    make_certificates(server.folder());
+    for (role, stored_as) in [("clear", "scram-sha-256"), ("hashed", "md5"), ("scram", "scram-sha-256")] {
+        server
+            .ask(&format!("SET password_encryption = '{stored_as}'; CREATE ROLE {role} LOGIN SUPERUSER PASSWORD 'pw'"));
+    }
+    let rules = "host all mqtt all trust\nhost all clear all password\nhost all hashed all md5\nhost all scram all scram-sha-256\n";
+    std::fs::write(server.folder().join("data/pg_hba.conf"), rules).expect("a file");
+    server.ask("SELECT pg_reload_conf()");
+    expect_all(
+        &server,
+        &[
+            ("clear:pw@0.0.0.0:PORT", None, Refused(WITHHELD)),
+            ("clear:pw@localhost:PORT?hostaddr=0.0.0.0&sslmode=prefer", Some("ca.crt"), Refused(WITHHELD)),
+            ("hashed:pw@0.0.0.0:PORT", None, Refused(WITHHELD)),
+            ("scram:pw@0.0.0.0:PORT", None, Verified),
+            ("clear:pw@0.0.0.0:PORT?sslmode=disable", None, Verified),
+            ("clear:pw@localhost:PORT", None, Verified),
+        ],
+    );
+    server.restart_with_certificate("named", &[]);
+    expect_all(
+        &server,
+        &[
+            ("scram:pw@0.0.0.0:PORT?channel_binding=require", None, Unverified),
+            ("clear:pw@0.0.0.0:PORT?sslmode=verify-ca", Some("ca.crt"), Unverified),
+            ("clear:pw@localhost:PORT?hostaddr=0.0.0.0&sslmode=verify-full", Some("ca.crt"), Verified),
+        ],
+    );
+    let url = format!("postgres://clear:pw@0.0.0.0:{}/postgres?sslmode=require", server.address().port());
+    Start::spawn(&url, None).is_refused(WITHHELD);
 }
 
 #[test]

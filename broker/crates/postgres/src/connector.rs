@@ -4,6 +4,8 @@ use std::cell::Cell;
 use std::net::SocketAddr;
 use std::os::fd::{AsFd as _, OwnedFd};
 use std::path::PathBuf;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use tokio::net::UnixStream;
@@ -15,6 +17,7 @@ use tokio_postgres::tls::MakeTlsConnect;
 use tokio_postgres_rustls::MakeRustlsConnect;
 
 use crate::error::{Error, words};
+use crate::guard::{self, Guarded};
 use crate::socket::{self, Driver, Stream};
 use crate::tls::Tls;
 use crate::url::{Encryption, Host, Url};
@@ -149,7 +152,10 @@ impl Connector {
         mode: SslMode,
     ) -> Result<Result<Login, tokio_postgres::Error>, Error> {
         let mut startup = self.url.startup.clone();
-        let mut config = self.tls.config(host.to_string())?;
+        let is_remote = matches!(address, Address::Tcp(address) if !address.ip().to_canonical().is_loopback());
+        // TLS sets it too, for a verified server.
+        let takes_passwords = Arc::new(AtomicBool::new(!is_remote || self.url.encryption == Encryption::Disable));
+        let mut config = self.tls.config(host.to_string(), takes_passwords.clone())?;
         if startup.ssl_mode(mode).get_ssl_negotiation() == SslNegotiation::Direct {
             config.alpn_protocols = vec![b"postgresql".to_vec()];
         }
@@ -164,7 +170,13 @@ impl Connector {
             }
             Address::Unix(path) => (None, None, Box::new(UnixStream::connect(path).await?)),
         };
+        let (stream, tls) = (Guarded::new(stream, &takes_passwords), Guarded::new(tls, &takes_passwords));
         let connected = startup.connect_raw(stream, tls).await;
+        // After the login, there is nothing left to guard.
+        if !takes_passwords.swap(true, Ordering::Relaxed) && self.url.has_passwords_in_queries && connected.is_ok() {
+            let why = "the server is not verified, so it gets no query with the password of a client";
+            return Err(Error::Away(format!("{why}; {}", guard::REMEDY)));
+        }
         Ok(connected.map(|(client, task)| Login { client, driver: Driver::spawn(task), ends, socket }))
     }
 }

@@ -5,6 +5,7 @@
 
 mod connector;
 mod error;
+mod guard;
 pub mod limits;
 pub mod socket;
 pub mod tls;

@@ -9,6 +9,7 @@
 use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
 use std::path::PathBuf;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, LazyLock, Mutex};
 
 use anyhow::Context as _;
@@ -82,8 +83,9 @@ impl Tls {
     }
 
     /// The configuration for one connection to `server`. The files are read each time, since certificates are renewed.
-    pub fn config(&self, server: String) -> Result<ClientConfig, crate::Error> {
-        self.read_config(server).map_err(|error| crate::Error::Misconfigured(format!("{error:#}")))
+    /// `is_verified` is set if the server passes the full verification, or has a certificate of the user's own authority.
+    pub fn config(&self, server: String, is_verified: Arc<AtomicBool>) -> Result<ClientConfig, crate::Error> {
+        self.read_config(server, is_verified).map_err(|error| crate::Error::Misconfigured(format!("{error:#}")))
     }
 
     /// Adds the remedy to an error of a handshake, if that is about the server's certificate.
@@ -94,7 +96,7 @@ impl Tls {
         }
     }
 
-    fn read_config(&self, server: String) -> anyhow::Result<ClientConfig> {
+    fn read_config(&self, server: String, is_verified: Arc<AtomicBool>) -> anyhow::Result<ClientConfig> {
         let TlsSettings { verification, ca_file, client, minor_versions, sends_name, keys } = &self.settings;
         let authorities = ca_file.as_deref().map(pem::certificates).transpose();
         let provider = Arc::new(crypto::aws_lc_rs::default_provider());
@@ -105,6 +107,7 @@ impl Tls {
             keys: *keys,
             algorithms: provider.signature_verification_algorithms,
             verdicts: self.verdicts.clone(),
+            is_verified,
         };
         let versions = [(3, &TLS13), (2, &TLS12)].into_iter().filter(|(minor, _)| minor_versions.contains(minor));
         let builder = ClientConfig::builder_with_provider(provider)
@@ -144,6 +147,7 @@ struct Verifier {
     keys: Keys,
     algorithms: WebPkiSupportedAlgorithms,
     verdicts: Verdicts,
+    is_verified: Arc<AtomicBool>,
 }
 
 impl Verifier {
@@ -218,6 +222,7 @@ impl ServerCertVerifier for Verifier {
             Verification::Chain => chain?,
             Verification::Full => full.clone()?,
         }
+        self.is_verified.fetch_or(full.is_ok() || self.verification == Verification::Chain, Ordering::Relaxed);
         self.tolerate(full).map(|()| ServerCertVerified::assertion())
     }
 

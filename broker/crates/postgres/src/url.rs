@@ -60,6 +60,8 @@ pub struct Url {
     /// For each address of each host.
     pub connect_timeout: Duration,
     pub(crate) balances_load: bool,
+    /// The queries have passwords in them, so they need a server that may get a readable one.
+    pub has_passwords_in_queries: bool,
 }
 
 /// One server.
@@ -111,7 +113,7 @@ impl Url {
         )?;
         parameters.choice("gssencmode", &["disable", "prefer"])?;
         parameters.refuse_the_rest(keys)?;
-        Ok(Url { hosts, startup, encryption, tls, connect_timeout, balances_load })
+        Ok(Url { hosts, startup, encryption, tls, connect_timeout, balances_load, has_passwords_in_queries: false })
     }
 }
 

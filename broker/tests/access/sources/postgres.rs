@@ -55,6 +55,21 @@ fn tables_for_emqx_work_through_a_pooler_a_restart_and_a_query_that_hangs() {
     certificates_have_rights(&source("db", &pooler.url(), keys));
 }
 
+/// The address 0.0.0.0 leads to the server on this machine, and is not one of loopback.
+#[test]
+#[ignore = "e2e/test databases"]
+fn outside_loopback_a_query_with_a_password_needs_a_verified_server_or_a_url_without_tls() {
+    let database = Postgres::start();
+    let login = |parameters: &str, hash: &str, query: &str| {
+        let url = format!("postgres://mqtt@0.0.0.0:{}/postgres{parameters}", database.address().port());
+        let keys = format!("format: emqx, password_hash: {{ algorithm: {hash} }}, login_query: {query:?}");
+        Stage::start(&format!("sources: [{}]", source("db", &url, &keys))).login("ann", "right")
+    };
+    let comparison = "SELECT ${password} = 'right'";
+    assert_eq!(["", "?sslmode=disable"].map(|parameters| login(parameters, "database", comparison)), [0x88, 0]);
+    assert_eq!(login("", "md5", "SELECT md5('right') AS password"), 0);
+}
+
 fn certificates_have_rights(source: &str) {
     let (folder, address) = (tempfile::tempdir().unwrap(), free_address());
     let authority = Authority::new(folder.path(), "ca");

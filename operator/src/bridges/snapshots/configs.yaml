@@ -152,6 +152,7 @@ http-line-protocol:
   name: plant
   to:
     http:
+      allowPlainHttp: true
       elementTag: ''
       fields:
         temp: json.temp

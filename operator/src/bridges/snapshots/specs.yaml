@@ -88,6 +88,7 @@ http-line-protocol:
   to:
     http:
       url: http://influx:8086/api/v2/write?bucket=plant
+      allowPlainHttp: true
       format: lineProtocol
       headerSecrets: { Authorization: { name: influx } }
       measurement: "'readings'"

@@ -93,7 +93,9 @@ impl Source for Postgres {
     }
 
     fn reload(&self) -> Result<()> {
-        self.pool.set_url(settings::read_url(&self.settings)?);
+        let mut url = settings::read_url(&self.settings)?;
+        url.has_passwords_in_queries = self.login.as_ref().is_some_and(|query| query.has(&Placeholder::Password));
+        self.pool.set_url(url);
         Ok(())
     }
 }

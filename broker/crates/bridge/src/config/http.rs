@@ -110,7 +110,7 @@ fn take_points(section: &mut HttpTarget, queue: &str) -> Result<Points> {
     Ok(Points { measurement, tags, fields, time, has_suffixes, element_tag })
 }
 
-fn login(section: HttpTarget, folder: &Path) -> Result<Login> {
+pub(super) fn login(section: HttpTarget, folder: &Path) -> Result<Login> {
     let beside = |path: PathBuf| folder.join(path);
     let tls = tls_files("to.http", [section.ca_file, section.cert_file, section.key_file], folder)?;
     let url = Credential::either("to.http.url", section.url, section.url_file.map(beside))?;
@@ -122,6 +122,7 @@ fn login(section: HttpTarget, folder: &Path) -> Result<Login> {
         headers: header_names("headers", section.headers.unwrap_or_default().0)?,
         header_files: header_files.into_iter().map(|(name, path)| (name, folder.join(path))).collect(),
         tls,
+        allows_plain_http: section.allow_plain_http,
     })
 }
 

@@ -4,7 +4,7 @@ use std::path::Path;
 
 use mqtt_runtime::upgrade_steps::{Changes, Step};
 
-use super::{Config, file};
+use super::{Config, file, http, kafka};
 use crate::mapping::Selection;
 
 /// The rules get the folder at which relative paths begin.
@@ -21,8 +21,22 @@ pub(super) const CHANGES: Changes<Path> = Changes {
              fields in to.http.fields, and write these as `NAME: string(json.NAME)`",
         ),
     ],
-    rules: &[elements_need_each, remote_name_is_written],
+    rules: &[elements_need_each, remote_name_is_written, password_is_protected],
 };
+
+/// Whoever is on the way could read it.
+fn password_is_protected(text: &str, folder: &Path) -> Vec<Step> {
+    let Ok(file::File { from, to, .. }) = serde_yaml::from_str(text) else { return Vec::new() };
+    let (to_http, to_kafka) = to.map_or((None, None), |to| (to.http, to.kafka));
+    let login = to_http.and_then(|section| http::login(section, folder).ok());
+    let exposures = [
+        ("to.http.url", login.and_then(|login| login.exposure(&login.url.read().ok()?.parse().ok()?))),
+        ("to.kafka.tls", to_kafka.and_then(|section| kafka::exposure(&section.cluster))),
+        ("from.kafka.tls", from.kafka.and_then(|section| kafka::exposure(&section.cluster))),
+    ];
+    let step = |(key, remedy): (&str, Option<&str>)| Some(Step { key: key.to_owned(), remedy: remedy?.to_owned() });
+    exposures.into_iter().filter_map(step).collect()
+}
 
 /// Two sites with one file would share a session or a group, and take each other's messages.
 fn remote_name_is_written(text: &str, _: &Path) -> Vec<Step> {

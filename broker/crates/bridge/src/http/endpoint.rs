@@ -4,7 +4,7 @@ use std::os::fd::AsFd as _;
 use std::path::PathBuf;
 use std::time::Duration;
 
-use anyhow::{Context as _, Result, anyhow, ensure};
+use anyhow::{Context as _, Result, anyhow, bail, ensure};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use bytes::Bytes;
@@ -14,6 +14,7 @@ use hyper::{Method, Request, Response, Uri};
 use mqtt_http::{HttpClient, RequestSocket};
 use mqtt_runtime::bounded_file;
 use mqtt_runtime::limits::VALUE_FILE_BYTES_MAX;
+use mqtt_runtime::loopback::is_loopback;
 use percent_encoding::percent_decode_str;
 use tokio::time::sleep;
 use url::{Position, Url};
@@ -33,6 +34,9 @@ const PLAIN_PARAMETERS: [&str; 7] = ["db", "rp", "org", "bucket", "precision", "
 const TOKEN_BYTES_MIN: usize = 4;
 /// A segment of the path with so many bytes may be a token, as in the URLs of webhooks.
 const PATH_TOKEN_BYTES_MIN: usize = 16;
+/// A header or a parameter with one of these in its name is a credential. So is `p`, the password of InfluxDB 1.
+const CREDENTIAL_NAMES: [&str; 8] =
+    ["authorization", "password", "token", "secret", "apikey", "api-key", "api_key", "clickhouse-key"];
 
 /// The keys of `to.http` that say where the server is and who the bridge is.
 pub(crate) struct Login {
@@ -42,6 +46,7 @@ pub(crate) struct Login {
     pub headers: Vec<(HeaderName, String)>,
     pub header_files: Vec<(HeaderName, PathBuf)>,
     pub tls: TlsFiles,
+    pub allows_plain_http: bool,
 }
 
 pub(super) struct Endpoint {
@@ -68,7 +73,26 @@ impl Login {
         if matches!(format, Format::LineProtocol(_)) {
             influxdb::set_precision(&mut url)?;
         }
+        if let Some(exposure) = self.exposure(&url) {
+            bail!("to.http.url: {exposure}");
+        }
         Ok(url)
+    }
+
+    /// Why this URL is refused, if a password or a token would go to another machine in readable form.
+    pub(crate) fn exposure(&self, url: &Url) -> Option<&'static str> {
+        let is_credential = |name: &str| name == "p" || CREDENTIAL_NAMES.iter().any(|part| name.contains(part));
+        let has_credential = self.user.is_some()
+            || self.password.is_some()
+            || url.authority().contains('@')
+            || !self.header_files.is_empty()
+            || self.headers.iter().any(|(name, _)| is_credential(name.as_str()))
+            || url.query_pairs().any(|(name, _)| is_credential(&name.to_lowercase()));
+        let is_exposed = url.scheme() == "http" && !url.host_str().is_some_and(is_loopback);
+        (has_credential && is_exposed && !self.allows_plain_http).then_some(
+            "a password or a token would cross the network in readable form; write https://, or on a network that you trust write \
+             `allowPlainHttp: true` in to.http",
+        )
     }
 
     /// The scheme, the host and the port. The path may be a secret.

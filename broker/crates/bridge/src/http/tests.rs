@@ -41,13 +41,38 @@ fn shown(keys: &str, topic: &str, payload: impl AsRef<[u8]>) -> String {
 }
 
 #[test]
+fn a_credential_goes_to_another_machine_without_tls_only_if_the_file_allows_that() {
+    for keys in [
+        "url: 'BASE', user: ann, password: hunter2",
+        "url: 'BASE', headers: { Authorization: Token hunter2 }",
+        "url: 'BASE', headers: { X-API-Key: hunter2 }",
+        "url: 'BASE', headerFiles: { Own: file }",
+        "url: 'BASE/write?u=ann&p=hunter2'",
+        "url: 'BASE/?Password=hunter2'",
+        "url: 'SCHEME://ann:hunter2@HOST'",
+    ] {
+        let with = |scheme, host, more: &str| {
+            settings(&(keys.replace("BASE", "SCHEME://HOST").replace("SCHEME", scheme).replace("HOST", host) + more))
+        };
+        let error = with("http", "db", "").err().expect(keys);
+        assert!(error.contains("`allowPlainHttp: true`") && !error.contains("hunter2"), "{keys}: {error}");
+        for allowed in
+            [with("https", "db", ""), with("http", "[::1]", ""), with("http", "db", ", allowPlainHttp: true")]
+        {
+            assert_eq!(allowed.err(), None, "{keys}");
+        }
+    }
+    assert_eq!(settings("url: 'http://db/write?db=plant', headers: { X-Site: north }").err(), None);
+}
+
+#[test]
 fn a_mistake_is_named_and_no_secret_is() {
     for (keys, expected) in [
         ("format: single", "add `url` or `urlFile`"),
         ("url: \"ftp://a:secret@b\"", "write http://"),
         ("url: \"http://a:secret/x@b\"", "invalid port"),
-        ("url: \"http://b/?token=secret#1\"", "write %23"),
-        ("url: \"http://b/?precision=s&p=secret\", format: lineProtocol", "remove the parameter `precision`"),
+        ("url: \"https://b/?token=secret#1\"", "write %23"),
+        ("url: \"https://b/?precision=s&p=secret\", format: lineProtocol", "remove the parameter `precision`"),
         ("URL, format: jsonlines", "expected one of `single`, `jsonLines`, `lineProtocol`"),
         ("URL, method: GET", "expected one of `POST`"),
         ("URL, batchSize: 5", "to.http.batchSize needs the format jsonLines or lineProtocol"),

@@ -36,6 +36,18 @@ fn a_check_and_a_start_list_all_steps_of_an_upgrade_before_they_connect() {
 }
 
 #[test]
+fn a_password_that_would_be_readable_is_a_step() {
+    let broker = format!("broker: {{ url: 'mqtt://{}' }}\n", mqtt_test_support::broker::free_address());
+    let kafka = "brokers: ['kafka.invalid:9092'], sasl: { mechanism: PLAIN, user: a, password: b }";
+    let said =
+        expect(&format!("{broker}name: a\nfrom: {{ kafka: {{ topics: [a], {kafka} }} }}"), "from.kafka.tls: PLAIN");
+    assert!(said.contains("from.kafka.group: it is required"), "{said}");
+    let http = "to: { http: { url: 'http://a:b@server.invalid' } }";
+    let said = expect(&format!("{broker}from: {{ queue: q, group: g }}\n{http}"), ":3: to.http.url: a password");
+    assert!(said.contains("needs these steps"), "{said}");
+}
+
+#[test]
 fn a_step_hides_no_other_and_advises_only_what_the_format_takes() {
     let config = format!(
         "broker: {{ url: 'mqtt://{0}' }}\nfrom: {{ queue: q, group: g }}\nwhere: item.ok\n\

@@ -4,6 +4,7 @@ use std::path::{Path, PathBuf};
 
 use mqtt_runtime::credential_variables::{read_file, without_line_end};
 use mqtt_runtime::settings_file;
+use mqtt_runtime::upgrade_steps::Step;
 use mqtt_storage::{Place, PostgresPlace, RedisPlace};
 
 use super::error::ConfigError;
@@ -12,7 +13,7 @@ use crate::config::flags::Run;
 use crate::limits;
 
 /// What a URL may be, in words.
-const URLS: &str = "write postgres://USER:PASSWORD@HOST/DATABASE, redis://:PASSWORD@HOST, file:DIR or memory:";
+const URLS: &str = "write postgres://USER:PASSWORD@HOST/DATABASE, rediss://:PASSWORD@HOST, file:DIR or memory:";
 /// The data directory if no place is configured, in the working directory.
 const DIRECTORY_DEFAULT: &str = "mqtt-data";
 /// The schema, if none is configured.
@@ -68,9 +69,7 @@ pub(super) fn place(
             schema,
             "no database is named: set storage.url or MQTT_BROKER_STORAGE_URL",
         )),
-        (None, None) => {
-            directory("--default-data-dir", run.default_data_dir.clone().unwrap_or(DIRECTORY_DEFAULT.into()))
-        }
+        (None, None) => directory("--default-data-dir", default_directory(run)),
         (Some(path), None) => directory(directory_key, path),
         (None, Some(url)) => from_url(url_key, &url, storage),
         (Some(path), Some(_)) => {
@@ -78,6 +77,18 @@ pub(super) fn place(
             Err(ConfigError::value(directory_key, path.display(), &remedy))
         }
     }
+}
+
+/// The upgrade step of a URL of Redis whose password would be readable.
+pub(crate) fn password_is_protected(text: &str, run: &Run) -> Vec<Step> {
+    let file: serde_yaml::Value = serde_yaml::from_str(text).unwrap_or_default();
+    let written = file["storage"]["url"].as_str().filter(|_| run.data_dir.is_none());
+    let remedy = url_of_flags(run).ok().and_then(|of_flags| RedisPlace::exposure(of_flags.as_deref().or(written)?));
+    Vec::from_iter(remedy.map(|remedy| Step { key: "storage.url".to_owned(), remedy: remedy.to_owned() }))
+}
+
+pub(super) fn default_directory(run: &Run) -> PathBuf {
+    run.default_data_dir.clone().unwrap_or(DIRECTORY_DEFAULT.into())
 }
 
 /// The URL of `--storage-url`, or else the one in `--storage-url-file`.

@@ -58,6 +58,10 @@ mod declaration {
         #[file(header_files: Option<Pairs>)]
         pub header_secrets: BTreeMap<String, SecretKey>,
 
+        /// Allow a password or a token with `http://` to other hosts than loopback, which sends it unencrypted. Defaults to false.
+        #[file(default)]
+        pub allow_plain_http: Option<bool>,
+
         /// For `https://`.
         #[serde(flatten)]
         #[file(ca_file: Option<PathBuf>, cert_file: Option<PathBuf>, key_file: Option<PathBuf>)]

@@ -114,7 +114,8 @@ mod declaration {
         #[schemars(schema_with = "brokers")]
         pub brokers: Vec<String>,
 
-        /// Whether the bridge uses TLS. Defaults to true if `caSecret` or `certificateSecret` is set.
+        /// Whether the bridge uses TLS. Defaults to true if `caSecret` or `certificateSecret` is set. Without those, the mechanism `PLAIN`
+        /// needs it written, since false sends the password unencrypted.
         pub tls: Option<bool>,
 
         /// For TLS.

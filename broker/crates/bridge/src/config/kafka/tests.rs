@@ -21,6 +21,20 @@ fn the_defaults_are_the_queue_as_the_topic_exactly_once_and_tls_with_a_file() {
 }
 
 #[test]
+fn a_plain_password_goes_to_another_machine_without_tls_only_if_the_file_says_so() {
+    let without_tls = TO.replace("caFile: ca.crt\n", "");
+    assert!(outbound(&without_tls).err().unwrap().to_string().starts_with("to.kafka.tls: PLAIN would send"));
+    for (old, new) in [
+        ("key: levels[1]", "tls: true"),
+        ("key: levels[1]", "tls: false"),
+        ("PLAIN", "SCRAM-SHA-512"),
+        ("kafka:9092", "localhost:9092"),
+    ] {
+        assert!(outbound(&without_tls.replace(old, new)).is_ok(), "{new}");
+    }
+}
+
+#[test]
 fn a_mistake_is_named_and_no_secret_is() {
     for (right, wrong, expected) in [
         ("kafka:9092", "kafka", "write each as HOST:PORT"),

@@ -16,7 +16,8 @@ use std::sync::atomic::AtomicBool;
 use std::{fmt, io};
 
 use mqtt_model::identity::{Incarnation, NodeId, NodeIncarnation};
-use redis::{IntoConnectionInfo as _, Script, cmd};
+use mqtt_runtime::loopback::is_loopback;
+use redis::{ConnectionAddr, IntoConnectionInfo as _, Script, cmd};
 
 use self::connection::{Connection, Connector, optional};
 use self::session::RedisSession;
@@ -66,7 +67,18 @@ impl RedisPlace {
     /// What is wrong with the URL; it does not repeat it, since it may have a password.
     pub fn new(url: &str, prefix: String, ca_file: Option<PathBuf>, accept_weaker: bool) -> Result<RedisPlace, String> {
         url.into_connection_info().map_err(|error| error.to_string())?;
+        RedisPlace::exposure(url).map_or(Ok(()), Err)?;
         Ok(RedisPlace { url: url.to_owned(), prefix, ca_file, accept_weaker })
+    }
+
+    /// Why this is refused, if it is a URL of Redis that would send its password to another machine in readable form.
+    pub fn exposure(url: &str) -> Option<&'static str> {
+        let parsed = url.into_connection_info().ok()?;
+        let is_remote = matches!(&parsed.addr, ConnectionAddr::Tcp(host, _) if !is_loopback(host));
+        (is_remote && parsed.redis.password.is_some() && !url.ends_with("#insecure")).then_some(
+            "the password would cross the network in readable form; write rediss:// for TLS, or on a network that you trust end the \
+             URL with #insecure",
+        )
     }
 
     /// Becomes the node called `node`; see [`Database::open`].

@@ -69,7 +69,11 @@ impl Connector {
     }
 
     async fn log_in(&self) -> Result<Connection, Failure> {
-        let config = self.tls.as_ref().map(|tls| tls.config(format!("{}:{}", self.host, self.port))).transpose()?;
+        let config = self
+            .tls
+            .as_ref()
+            .map(|tls| tls.config(format!("{}:{}", self.host, self.port), Arc::default()))
+            .transpose()?;
         let addresses = socket::resolve(&self.host, self.port).await?;
         let attempts = addresses.into_iter().map(|address| Box::pin(socket::connect(address)));
         let (stream, _) = select_ok(attempts).await.map_err(Error::from)?;
