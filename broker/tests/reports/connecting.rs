@@ -220,46 +220,42 @@ fn a_session_belongs_to_its_user() {
     assert!(counted(&broker, "mqtt_broker_refused_total{reason=\"client_id\"}") >= 6, "{}", broker.ask("GET /metrics"));
 }
 
-/// With the password from [`crate::reports::passwords`].
-/// A fleet goes from one shared user, or from none, to a user for each device.
+/// A password file that has lost a user by mistake must not cost that user its messages.
 #[test]
 #[ignore = "e2e/test processes"]
-fn the_client_ids_of_a_removed_user_become_free_without_their_sessions() {
+fn the_session_of_a_removed_user_waits_for_that_user_or_an_administrator() {
     let folder = tempfile::tempdir().unwrap();
     crate::reports::quick_passwords(folder.path(), 2);
-    let more = "data_dir: FOLDER/data\nauth: { password_file: FOLDER/users }";
-    let (broker, address) = start_in(folder, more);
-    let (removed, new) = ("device-1", "device-0");
-    let devices = [(V3, "a", true), (V3, "b", false), (V5, "c", true), (V5, "d", false)];
-    let attempt = |address, (version, client_id, clean)| {
-        let mut client = Client::dial(address, version);
-        client.send(&as_user(Connect { clean, ..Connect::kept(version, client_id) }, new).bytes());
+    std::fs::write(folder.path().join("acl"), "topic readwrite #\npattern readwrite #\n").unwrap();
+    let (broker, address) = start_in(folder, "auth: { password_file: FOLDER/users, acl_file: FOLDER/acl }");
+    let (removed, other) = ("device-1", "device-0");
+    let attempt = |user, client_id, clean| {
+        let mut client = Client::dial(address, V5);
+        client.send(&as_user(Connect { clean, ..Connect::kept(V5, client_id) }, user).bytes());
         client
     };
-    let anonymous = (V5, "anonymous", false);
-    let owners = devices.map(|(version, client_id, _)| as_user(Connect::kept(version, client_id), removed));
-    for connect in owners.iter().chain([&Connect::kept(V5, anonymous.1)]) {
-        let mut client = connected(address, connect);
+    let keep_users = |count| {
+        crate::reports::quick_passwords(&broker.path(""), count);
+        assert!(broker.ask("POST /api/v1/reload").contains(" 200 "));
+    };
+    for client_id in ["kept", "deleted"] {
+        let mut client = connected(address, &as_user(Connect::kept(V5, client_id), removed));
         assert_eq!(client.subscribe("secret", 1), 1);
         client.disconnect();
     }
     connected(address, &Connect::clean(V5, "publisher")).publishes(2, "secret", &[], "1234");
-    attempt(address, devices[0]).refused(0x87, 5);
 
-    crate::reports::quick_passwords(&broker.path(""), 1);
-    assert!(broker.ask("POST /api/v1/reload").contains(" 200 "));
-    let begins_empty = |mut client: Client| {
-        assert!(!client.accepted(), "the session of another user is never continued");
-        client.nothing();
-    };
-    devices.into_iter().for_each(|device| begins_empty(attempt(address, device)));
-
-    attempt(address, anonymous).refused(0x87, 5);
-    let closed = free_address();
-    let _broker = Broker::start(broker.kill(), &format!("listeners: [{{ url: \"mqtt://{closed}\" }}]\n{more}"));
-    begins_empty(attempt(closed, anonymous));
+    keep_users(1);
+    [false, true].into_iter().for_each(|clean| attempt(other, "kept", clean).refused(0x87, 5));
+    assert!(broker.ctl(["session", "end", "deleted", "--yes"]).status().unwrap().success());
+    assert!(!attempt(other, "deleted", false).accepted());
+    keep_users(2);
+    let mut owner = attempt(removed, "kept", false);
+    assert!(owner.accepted());
+    owner.gets("1234");
 }
 
+/// With the password from [`crate::reports::passwords`].
 pub(crate) fn as_user(connect: Connect, user: &str) -> Connect {
     Connect { user: Some(user.into()), password: Some(b"right".to_vec()), ..connect }
 }
@@ -374,7 +370,8 @@ fn what_is_no_connect_is_closed_at_once_and_named_in_the_log() {
 fn one_deadline_counts_from_accept_to_connack() {
     let folder = tempfile::tempdir().unwrap();
     crate::reports::passwords(folder.path(), &["alice"]);
-    let more = "auth: { password_file: FOLDER/users }\nlimits: { connect_ms: 5000, connect_bytes_max: 2000 }";
+    let more =
+        "auth: { password_file: FOLDER/users, no_match: allow }\nlimits: { connect_ms: 5000, connect_bytes_max: 2000 }";
     let (_broker, address) = start_in(folder, more);
     // Byte by byte: no byte extends the deadline.
     let mut client = Client::dial(address, V5);

@@ -52,7 +52,9 @@ pub(crate) enum Line {
         client_id: ClientId,
         expiry_seconds: u32,
         #[serde(default, skip_serializing_if = "is_default")]
-        owner: Option<Owner>,
+        owner: Option<Arc<str>>,
+        #[serde(default, skip_serializing_if = "is_default")]
+        source: Option<Arc<str>>,
         #[serde(default, skip_serializing_if = "is_default")]
         user: Option<Arc<str>>,
         #[serde(default, skip_serializing_if = "is_default")]
@@ -241,7 +243,9 @@ impl Line {
     pub(crate) fn of(record: Record) -> Option<Line> {
         Some(match record {
             Record::Session(SessionRecord { client_id, expiry_seconds, owner, user, first_number }) => {
-                Line::Session { client_id, expiry_seconds, owner, user, first_number: Some(first_number) }
+                let source = owner.as_ref().and_then(Owner::source).map(Arc::from);
+                let owner = owner.map(|owner| owner.user().unwrap_or_default().into());
+                Line::Session { client_id, expiry_seconds, owner, source, user, first_number: Some(first_number) }
             }
             Record::Subscription { subscription: Subscription { filter, options }, awaits_retained, .. } => {
                 let SubscriptionOptions { qos, no_local, retain_as_published, retain_handling, identifier } = options;
@@ -345,11 +349,17 @@ impl Context {
     /// Checks the next line of a backup with this header, and returns its record.
     pub(crate) fn record(&mut self, line: Line, header: &Header) -> Result<Record> {
         Ok(match (line, &*self) {
-            (Line::Session { client_id, expiry_seconds, owner, user, first_number }, _) => {
+            (Line::Session { client_id, expiry_seconds, owner, source, user, first_number }, _) => {
                 let first_number = first_number.unwrap_or(1);
                 check_client_id(&client_id)?;
                 ensure!(expiry_seconds > 0, "expiry_seconds is 0, so the session is not persistent");
                 ensure!((1..NUMBER_MAX).contains(&first_number), "first_number {first_number} is not a queue number");
+                ensure!(owner.is_some() || source.is_none(), "source is that of an owner, which is missing");
+                let owner = owner.map(|name| Owner::new(source.as_deref().unwrap_or_default(), &name));
+                ensure!(
+                    owner.as_ref().is_none_or(|owner| owner.has_sources() == source.is_some()),
+                    "source is empty, or owner has control characters"
+                );
                 *self = Context::Session(client_id.clone());
                 Record::Session(SessionRecord { client_id, expiry_seconds, owner, user, first_number })
             }

@@ -107,6 +107,17 @@ fn k16_wills_and_open_exchanges_are_kept_and_checked() {
 }
 
 #[test]
+fn the_source_of_an_owner_is_kept_and_checked() {
+    let lines = LINES.replacen(r#""owner":"""#, r#""owner":"ann","source":"auth.password_file""#, 1);
+    assert!(lines != LINES && unpacked(&packed(&lines).unwrap()) == lines);
+    for (right, wrong, error) in [(r#""owner":"ann","#, "", "which is missing"), ("auth.password_file", "", "is empty")]
+    {
+        let refused = packed(&lines.replacen(right, wrong, 1)).unwrap_err();
+        assert!(refused.contains(error), "{refused}");
+    }
+}
+
+#[test]
 fn a_wrong_line_is_named() {
     for (right, wrong, error) in [
         (r#""client_id":"pump""#, r#""client_id":"""#, "line 2 is invalid: \"\" is not a client id"),

@@ -157,7 +157,6 @@ impl Cluster {
             founded: Box::new(|| {}),
             outlived: Box::new(|_| {}),
             is_memory_scarce: Box::new(|| false),
-            is_removed_user: Box::new(|_| false),
             initial_version: self.initial_version,
             congestion: Box::new(|| Duration::from_millis(500)),
             thread_times: Box::new(|| None),

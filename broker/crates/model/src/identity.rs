@@ -22,6 +22,20 @@ pub struct Principal {
     pub certified: bool,
 }
 
+/// The names of the sources of logins that have none in the configuration. Sessions and backups hold them, so they never change.
+pub mod source {
+    /// The password file, wherever it stands among the sources.
+    pub const PASSWORD_FILE: &str = "auth.password_file";
+    /// The second password file.
+    pub const DEVICES: &str = "auth.devices.password_file";
+    /// The stored users, whether they prove a password or a certificate.
+    pub const STORED_USERS: &str = "auth.stored_users";
+    /// The client certificates of all listeners.
+    pub const CERTIFICATES: &str = "auth.certificates";
+    /// Stands for anonymous clients in `auth.moved_users`.
+    pub const ANONYMOUS: &str = "auth.anonymous";
+}
+
 /// A member of the cluster. The id is drawn at random when a data directory is first used, and stored there: a node
 /// that has lost its disk is a new member, never an old voter that has forgotten its votes.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]

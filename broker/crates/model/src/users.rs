@@ -53,6 +53,8 @@ pub enum State {
     },
     /// A deleted user of a certificate. A certificate needs no record, so without this it would be accepted again.
     Tombstone,
+    /// Any other deleted user, which only an import looks at. A shard forgets the oldest of these. From cluster version 9 on.
+    Deleted,
 }
 
 /// A stored user.

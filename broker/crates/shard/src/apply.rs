@@ -447,7 +447,7 @@ impl Shard {
                     }
                     opened(session)
                 }
-                Some(session) if session.is_denied_to(open) => self.denial(session),
+                Some(session) if session.is_denied_to(open, self.step.version) => self.denial(session),
                 _ => Outcome::Stale,
             },
             Command::Subscribe { client_id, epoch, subscriptions } => {

@@ -24,6 +24,7 @@ use crate::queue_policy::QueuePolicy;
 use crate::refusal_cause::FullHolder;
 use crate::refusals::Flow;
 use crate::restrictions::RightsCommand;
+pub use crate::session::owner::Owner;
 use crate::space::SpaceCommand;
 use crate::space::holders::{HolderLimits, Scope};
 use crate::space::reserve::Reserves;
@@ -208,7 +209,7 @@ pub enum Command {
     /// Later entries are applied by the rules of this version. The version never goes back.
     SetVersion(ClusterVersion),
     /// Deletes the session of a user who no longer exists. Answered with [`Outcome::NotFound`] if the session is connected or has
-    /// another owner by now. From version 3 on.
+    /// another owner by now. Only releases up to 0.7 send it.
     DeleteSessionOf {
         /// The client id.
         client_id: ClientId,
@@ -510,27 +511,11 @@ pub struct Open {
     /// The will.
     /// Boxed, because every [`Command`] is as large as the largest.
     pub will: Option<Box<Will>>,
-    /// The new owner of the session. If both owners are known and differ, the CONNECT fails with [`Refusal::NotOwner`].
-    /// `None`: any user may own it.
+    /// Who the client is, and whose sessions it may take. `None` leaves the session without an owner. From version 9 on, that stands for
+    /// an anonymous client; before, for one that may take any session.
     pub owner: Option<Owner>,
-    /// The user of a session without an owner. It only selects the class of the queue.
+    /// Set if the session is to have no owner although the client has a name. It only selects the class of the queue.
     pub user: Option<Arc<str>>,
-}
-
-/// The owner of a session: a user, or all clients without a user name, which share the empty name.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub struct Owner(Arc<str>);
-
-impl Owner {
-    /// The owner for a user name, or for clients without one.
-    pub fn of(user: Option<&Arc<str>>) -> Owner {
-        Owner(user.cloned().unwrap_or_default())
-    }
-
-    /// The user name; `None` for clients without one, who may be anybody.
-    pub fn user(&self) -> Option<&Arc<str>> {
-        Some(&self.0).filter(|name| !name.is_empty())
-    }
 }
 
 /// A will, stored with the session.

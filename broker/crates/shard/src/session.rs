@@ -4,6 +4,7 @@ pub(crate) mod absence;
 pub(crate) mod connections;
 pub(crate) mod ended_incarnations;
 pub(crate) mod evictions;
+pub(crate) mod owner;
 pub(crate) mod ranking;
 pub(crate) mod session_shares;
 pub(crate) mod shared_subscriptions;
@@ -264,8 +265,11 @@ impl Session {
     }
 
     /// Whether this CONNECT must be refused because the session belongs to another user.
-    pub(crate) fn is_denied_to(&self, open: &Open) -> bool {
-        matches!((&self.owner, &open.owner), (Some(owner), Some(asks)) if owner != asks)
+    pub(crate) fn is_denied_to(&self, open: &Open, version: ClusterVersion) -> bool {
+        self.owner.as_ref().is_some_and(|owner| match &open.owner {
+            Some(claim) => !claim.covers(owner),
+            None => version.has_owner_sources() && owner.user().is_some(),
+        })
     }
 
     /// The owner, while no connection holds the session.
@@ -288,12 +292,12 @@ impl Session {
 
     /// Finds the class of the session's queue.
     pub(crate) fn classify(&mut self, policy: &QueuePolicy) {
-        self.class = policy.classify(self.user().map(|user| &**user), &self.client_id);
+        self.class = policy.classify(self.user(), &self.client_id);
     }
 
     /// The name of its owner, or else of the user who has connected last.
-    pub(crate) fn user(&self) -> Option<&Arc<str>> {
-        self.owner.as_ref().and_then(Owner::user).or(self.durable.user.as_ref())
+    pub(crate) fn user(&self) -> Option<&str> {
+        self.owner.as_ref().and_then(Owner::user).or(self.durable.user.as_deref())
     }
 
     pub(crate) fn account(&self) -> Account<'_> {

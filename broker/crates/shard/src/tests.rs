@@ -16,6 +16,7 @@ mod memory;
 mod message_queues;
 mod model;
 mod overflow;
+mod owners;
 mod payers;
 mod postponement;
 mod presence;

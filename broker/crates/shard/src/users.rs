@@ -25,6 +25,7 @@ pub use self::change::{
 pub use self::commands::{Applied, BatchId, Deletion, UserCommand};
 pub use self::queries::{ANSWER_BYTES_MAX, Page, Search, UserAnswer, UserQuery};
 pub(crate) use self::sessions::Purge;
+pub use self::table::DELETED_NAMES_MAX;
 use self::table::{Table, TableDraft};
 use crate::snapshot::Reader;
 
@@ -49,7 +50,7 @@ pub struct Row {
     pub key: Key,
     /// See [`Entry::revision`].
     pub revision: u64,
-    /// By the cluster's clock.
+    /// By the cluster's clock. For [`State::Deleted`], the time of the deletion.
     pub created_at_ms: u64,
     /// The record, or what is left of it.
     pub state: State,

@@ -19,7 +19,7 @@ pub use self::login::StoredLogin;
 use super::{Attempt, Gate, LoginReply, Purpose, Role, Source, Sources};
 use crate::checking::Task;
 use crate::passwords::{Previous, why_unreadable};
-use crate::{Login, Policy, Proof, Proofs, Review, ScramVerifier, Verifier, is_open_acl, wall_time};
+use crate::{Login, Policy, Proofs, Review, ScramVerifier, Verifier, is_open_acl, wall_time};
 
 /// The name of the source.
 pub const NAME: &str = "auth.stored_users";
@@ -27,9 +27,6 @@ pub const NAME: &str = "auth.stored_users";
 /// Why the client of a certificate is refused.
 pub(crate) const NOT_ENROLLED: &str =
     "the name in the certificate is no stored user; create it with `ctl user create --certificate`";
-
-/// Why the client of another source is refused.
-pub(crate) const NAME_IS_STORED: &str = "a stored user has the name that another source gives this client";
 
 /// A record to be read. The sender is dropped if its shard does not answer.
 type Lookup = (Arc<Watched>, oneshot::Sender<HashSamples>);
@@ -106,20 +103,18 @@ impl StoredUsers {
         }
     }
 
-    /// Lets the login of another source depend on there being no stored user of its name, whose sessions the client would get.
-    pub(super) async fn watch_namesake(&self, login: &mut Login, attempt: &Attempt) -> Result<(), LoginReply> {
-        let is_looked_up = match &login.proof {
-            // With `known_users`, the access control list has the name, so no stored user has it.
-            Proof::Token(issuer) if !issuer.settings.known_users => false,
-            // The user name of CONNECT was looked up before any server was asked.
-            Proof::Server => *login.user == *attempt.subject.username(),
-            Proof::Token(_) | Proof::PasswordFile | Proof::Stored(_) => return Ok(()),
+    /// Sets [`Login::has_stored_namesake`].
+    pub(super) async fn note_namesake(&self, login: &mut Login, attempt: &Attempt) -> Result<(), LoginReply> {
+        // With `known_users`, the access control list has the name. The user name of CONNECT was looked up before any server was asked.
+        let is_unasked = match login.issuer() {
+            Some(issuer) => !issuer.settings.known_users,
+            None => !login.is_of_certificate() && *login.user != *attempt.subject.username(),
         };
-        if may_be_name(&login.user) {
-            let record = login.namesake.insert(self.cache.watch(Key::user(login.user.clone())));
-            if !is_looked_up {
-                self.read(record.clone()).await?;
-            }
+        if is_unasked && may_be_name(&login.user) {
+            let record = self.cache.watch(Key::user(login.user.clone()));
+            self.read(record.clone()).await?;
+            let Cached::Read(version) = record.get() else { return Err(LoginReply::Unavailable) };
+            login.has_stored_namesake = matches!(version.state, Some(State::Present(_) | State::Deleting { .. }));
         }
         Ok(())
     }
@@ -214,12 +209,6 @@ pub fn check_hash(text: &str) -> Result<(), &'static str> {
 /// Whether a password matches a hash. It may take milliseconds.
 pub fn verify(hash: &str, password: &[u8]) -> bool {
     parse(hash).is_some_and(|hash| hash.verify(password))
-}
-
-/// Whether a record is that of a user who exists, or whose sessions are being ended.
-pub(crate) fn is_taken(record: &Watched) -> bool {
-    let Cached::Read(version) = record.get() else { return false };
-    matches!(version.state, Some(State::Present(_) | State::Deleting { .. }))
 }
 
 /// Whether a name is worth a read.

@@ -134,8 +134,11 @@ impl Origin {
     }
 
     /// Submits a client's command to the shard of its session, if there is one and it takes the command.
-    pub(super) fn request(&mut self, shard: Option<ShardId>, command: Command, reply_to: ReplyTo) {
+    pub(super) fn request(&mut self, shard: Option<ShardId>, mut command: Command, reply_to: ReplyTo) {
         let Some(shard) = shard else { return self.refuse(reply_to, Refusal::Unavailable) };
+        if command.as_open_mut().is_some_and(|open| !open.adapt_to(self.io.deps.directory.cluster_version())) {
+            return self.refuse(reply_to, Refusal::NotOwner);
+        }
         match self.refusal_of(shard, &command) {
             Some(refusal) => self.refuse(reply_to, refusal),
             None => self.push(shard, command, reply_to),
@@ -270,31 +273,25 @@ impl Origin {
         }
     }
 
-    /// The session of another user holds the client id of a CONNECT. Asks again if that is the same user under the name which release 0.5
-    /// gave it, or a user that was removed.
-    fn open_owned(&mut self, shard: ShardId, mut command: Command, owner: Owner) {
-        let Some(open) = command.as_open_mut() else { return };
-        let (directory, client_id) = (&self.io.deps.directory, open.client_id.clone());
-        let (reply_to, name) = (ReplyTo::Open(open.connection), owner.user().map(|user| &**user));
-        let of_token = name.and_then(|name| directory.user_of_token(name, &client_id));
-        let is_own = |asking: &Owner| of_token.is_some() && asking.user() == of_token.as_ref();
-        match open.owner.clone().filter(is_own) {
-            Some(to) => {
-                self.push(shard, RightsCommand::RenameOwner { client_id, from: owner, to }.into(), ReplyTo::Nobody);
-            }
-            None if directory.is_removed_user(name) => {
-                // A token is a secret.
-                let user = of_token.as_deref().or(name);
-                tracing::info!(
-                    ?client_id,
-                    ?user,
-                    "deleting the session of a removed user: another user has its client id"
-                );
-                self.push(shard, Command::DeleteSessionOf { client_id, owner }, ReplyTo::Nobody);
-            }
-            None => return self.refuse(reply_to, Refusal::NotOwner),
+    /// The session of another owner holds the client id of a CONNECT. Asks again if that is the same user under the name which release 0.5
+    /// gave it.
+    fn open_owned(&mut self, shard: ShardId, command: Command, owner: Owner) {
+        let Some(open) = command.as_open() else { return };
+        let (reply_to, client_id) = (ReplyTo::Open(open.connection), open.client_id.clone());
+        let asking = open.owner.as_ref().and_then(Owner::user).or(open.user.as_deref());
+        // The CONNECT was sent before this node knew that the upgrade is finalized.
+        if asking == owner.user() && !open.owner.as_ref().is_some_and(Owner::has_sources) {
+            return self.refuse(reply_to, Refusal::Unavailable);
         }
-        self.push(shard, command, reply_to);
+        let of_token = owner.user().and_then(|name| self.io.deps.directory.user_of_token(name, &client_id));
+        match of_token.filter(|user| !owner.has_sources() && asking == Some(&**user)) {
+            Some(user) => {
+                let rename = RightsCommand::RenameOwner { client_id, from: owner, to: Owner::of(Some(&user)) };
+                self.push(shard, rename.into(), ReplyTo::Nobody);
+                self.push(shard, command, reply_to);
+            }
+            None => self.reply(reply_to, Outcome::OwnedBy(owner)),
+        }
     }
 
     /// Passes the outcome of a command to its waiter.

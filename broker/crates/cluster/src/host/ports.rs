@@ -95,9 +95,6 @@ pub(crate) trait Directory {
     /// The cluster version; an older one while this node has not learnt of a newer.
     fn cluster_version(&self) -> ClusterVersion;
 
-    /// Whether it is certain that no client can log in as this user any more; `None` stands for anonymous clients.
-    fn is_removed_user(&self, user: Option<&str>) -> bool;
-
     /// Whether so much of this process's memory is in use that users must leave some to others.
     fn is_memory_scarce(&self) -> bool;
 

@@ -92,10 +92,6 @@ impl Directory for ClusterNode {
         ClusterNode::cluster_version(self)
     }
 
-    fn is_removed_user(&self, user: Option<&str>) -> bool {
-        (self.config.is_removed_user)(user)
-    }
-
     fn is_memory_scarce(&self) -> bool {
         (self.config.is_memory_scarce)()
     }

@@ -81,8 +81,6 @@ pub struct ClusterConfig {
     pub outlived: Box<dyn Fn(u64)>,
     /// Whether so much of this process's memory is in use that users must leave some to others.
     pub is_memory_scarce: Box<dyn Fn() -> bool>,
-    /// Whether it is certain that no client can log in as this user any more; `None` stands for anonymous clients.
-    pub is_removed_user: IsRemovedUser,
     /// For how long publishers wait for a subscriber that takes nothing: `limits.stall_ms`, which may be reloaded.
     pub congestion: Box<dyn Fn() -> Duration>,
     /// For how long the calling thread has run, and waited for a processor, if that is known.
@@ -116,9 +114,6 @@ pub struct ClusterConfig {
     /// The user that a client with this user name and client id is, if the name is a token. Release 0.5 took the token itself.
     pub user_of_token: fn(&str, &str) -> Option<Arc<str>>,
 }
-
-/// See [`ClusterConfig::is_removed_user`].
-pub type IsRemovedUser = Box<dyn Fn(Option<&str>) -> bool>;
 
 /// How to adopt the shards of a member that is gone.
 pub struct TakeOver {

@@ -81,7 +81,7 @@ impl ClusterNode {
                 Err(Failure::Temporary("this node's store is full; enlarge it".to_owned()))
             }
             RestoreRequest::Store(shard, batch) => {
-                if batch.records.iter().any(|record| matches!(record, Record::Will { .. } | Record::Exchange { .. })) {
+                if batch.records.iter().any(Record::needs_whole_backups) {
                     self.require_whole_backups().await?;
                 }
                 let (answer, answered) = oneshot::channel();
@@ -107,7 +107,7 @@ impl ClusterNode {
         }
         let needed = ClusterVersion::first_with(ClusterVersion::has_whole_backups);
         Err(Failure::Final(format!(
-            "its wills and open exchanges need cluster version {needed}, and this cluster has {version}; \
+            "its wills, open exchanges, owners or deleted users need cluster version {needed}, and this cluster has {version}; \
              once all nodes have this release, run `mqtt-broker ctl finalize`, and restore the same backup again"
         )))
     }

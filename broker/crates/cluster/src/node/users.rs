@@ -15,7 +15,7 @@ use std::time::Duration;
 
 use mqtt_model::identity::ShardId;
 use mqtt_model::users::cache::{HashSamples, UserCache, Watched};
-use mqtt_shard::users::{CHANGES_MAX, Change, Entry, Key, Outcome, Page, Search};
+use mqtt_shard::users::{CHANGES_MAX, Change, Key, Outcome, Page, Row, Search};
 use tokio::sync::{mpsc, oneshot};
 use tokio::time::{sleep, timeout};
 
@@ -54,7 +54,7 @@ pub struct UserRequest(Request);
 
 #[derive(Debug)]
 enum Request {
-    Get(Vec<Key>, Answer<Vec<Option<Entry>>>),
+    Get(Vec<Key>, Answer<Vec<Option<Row>>>),
     Change(Vec<Change>, Answer<Vec<Outcome>>),
     Search(Search, Answer<Page>),
     Serve(Logins, mpsc::UnboundedReceiver<Lookup>),
@@ -69,8 +69,8 @@ pub type Lookup = (Arc<Watched>, oneshot::Sender<HashSamples>);
 pub struct Logins {
     /// The records that its clients depend on.
     pub cache: Arc<UserCache>,
-    /// Whether a name belongs to a user of a file, whose sessions outlast the deletion of a stored one.
-    pub is_file_user: Box<dyn Fn(&str) -> bool + Send + Sync>,
+    /// Whether the sessions of a name outlast the deletion of its stored user, because another source has that user now.
+    pub keeps_sessions: Box<dyn Fn(&str) -> bool + Send + Sync>,
 }
 
 /// The node's state.
@@ -88,11 +88,11 @@ impl UserStore {
         UserStore(requests)
     }
 
-    /// Reads records, with every change that was answered before.
+    /// Reads rows, with every change that was answered before.
     ///
     /// # Errors
     /// If there are too many keys, or a shard does not answer.
-    pub async fn get(&self, keys: Vec<Key>) -> Result<Vec<Option<Entry>>, UserFailure> {
+    pub async fn get(&self, keys: Vec<Key>) -> Result<Vec<Option<Row>>, UserFailure> {
         check_count(keys.len())?;
         self.ask(|answer| Request::Get(keys, answer)).await
     }

@@ -56,6 +56,10 @@ capabilities! {
     has_exact_expiry: V9..;
     /// A group of a message queue that names no dead-letter queue has a default one, unless it declares `discard_rejected`.
     has_default_dead_letters: V9..;
+    /// The owner of a session has a source, and a CONNECT that names no owner takes no user's session.
+    has_owner_sources: V9..;
+    /// A shard remembers the names of its last deleted users, so that an import skips them.
+    has_deleted_names: V9..;
 }
 
 impl ClusterVersion {

@@ -90,6 +90,7 @@ impl Watched {
 
     /// Takes an answer of its shard, which must not be older than the last.
     pub fn set(&self, state: Option<State>) {
+        let state = state.filter(|state| *state != State::Deleted);
         let (mut value, Some(cache)) = (lock(&self.value), self.cache.upgrade()) else { return };
         match &*value {
             Cached::Invalid => {}

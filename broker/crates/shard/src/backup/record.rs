@@ -14,7 +14,7 @@ use crate::message_queue::Origin;
 use crate::message_queue::pages::Progress;
 use crate::presence::{ClientEvent, Event};
 use crate::restrictions::Suspension;
-use crate::users::Row;
+use crate::users::{Row, State};
 
 /// One item of a backup. A session comes before its subscriptions and messages, and a partition before its messages. Logs hold these
 /// types, so their bytes never change, and new variants go to the end.
@@ -244,6 +244,15 @@ impl fmt::Debug for StoredRecord {
 }
 
 impl Record {
+    /// Whether only a cluster with [whole backups](mqtt_model::cluster_version::ClusterVersion::has_whole_backups) takes it.
+    pub fn needs_whole_backups(&self) -> bool {
+        match self {
+            Record::Session(session) => session.owner.as_ref().is_some_and(Owner::has_sources),
+            Record::User(row) => row.state == State::Deleted,
+            record => matches!(record, Record::Will { .. } | Record::Exchange { .. }),
+        }
+    }
+
     /// Size of its message, or of its texts.
     pub fn size(&self) -> usize {
         match self {

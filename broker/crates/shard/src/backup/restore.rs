@@ -107,6 +107,7 @@ impl Shard {
         let (sessions, retained) =
             (self.queues.policy().per_shard.sessions(), self.queues.policy().per_shard.retained());
         match record {
+            _ if record.needs_whole_backups() && !self.step.version.has_whole_backups() => Some(Obstacle::Settings),
             Record::Session(_) if self.sessions.len() >= sessions.items => Some(Obstacle::Sessions),
             Record::Session(_) | Record::Subscription { .. } => {
                 (self.session_shares.bytes() >= sessions.bytes).then_some(Obstacle::Sessions)
@@ -116,13 +117,10 @@ impl Shard {
                     self.retained.items() >= retained.items || self.retained.bytes() + message.size() > retained.bytes;
                 is_full.then_some(Obstacle::Retained)
             }
-            Record::Presence(_) => None,
+            Record::Presence(_) | Record::Will { .. } | Record::Exchange { .. } => None,
             Record::ClientEvent(_) => (!self.step.version.has_client_events()).then_some(Obstacle::Settings),
             Record::ReadRules { .. } => (!self.step.version.has_restored_read_rules()).then_some(Obstacle::Settings),
             Record::Restriction(_) => (!self.step.version.has_suspended_subscriptions()).then_some(Obstacle::Settings),
-            Record::Will { .. } | Record::Exchange { .. } => {
-                (!self.step.version.has_whole_backups()).then_some(Obstacle::Settings)
-            }
             Record::User(_) if !self.step.version.has_stored_users() => Some(Obstacle::Settings),
             _ => (!self.has_room_for(record.size())).then_some(Obstacle::Queues),
         }

@@ -57,7 +57,7 @@ pub fn session_rights(shard: &Shard, client_id: &str, choice: &SubscriptionChoic
     };
     Some(SessionRights {
         restrictions: subscriptions.iter().filter_map(restriction).collect(),
-        user: session.user().cloned(),
+        user: session.user().map(Arc::from),
         read_rules: shard.restrictions.read_rules.get(client_id).cloned(),
         subscriptions,
     })

@@ -104,7 +104,7 @@ impl QueueTotals {
 
     /// The bytes in the protected queues of a user; 0 without a name.
     pub(crate) fn protected_of(&self, account: Account<'_>) -> usize {
-        account.owner.and_then(Owner::user).map_or(0, |user| self.shares.of(Some(user)).bytes)
+        account.owner.and_then(Owner::share).map_or(0, |user| self.shares.of(Some(user)).bytes)
     }
 
     pub(crate) fn protected_classes(&self) -> ClassSet {
@@ -147,7 +147,7 @@ impl QueueTotals {
         if free > shard_max / 2 || !self.protected_classes.contains(account.class) {
             return true;
         }
-        account.owner.and_then(Owner::user).is_none_or(|user| self.shares.of(Some(user)).bytes + bytes <= free)
+        account.owner.and_then(Owner::share).is_none_or(|user| self.shares.of(Some(user)).bytes + bytes <= free)
     }
 
     /// Counts messages for the size of their queue, if it is protected or belongs to a quota.
@@ -156,7 +156,7 @@ impl QueueTotals {
         self.quotas.enter(account, |ledger| ledger.resize(account, is_protected, amount.bytes as isize));
         if is_protected {
             self.protected += amount;
-            if let Some(user) = account.owner.and_then(Owner::user) {
+            if let Some(user) = account.owner.and_then(Owner::share) {
                 self.shares.add(Some(user), amount);
             }
         }
@@ -168,7 +168,7 @@ impl QueueTotals {
         self.quotas.enter(account, |ledger| ledger.resize(account, is_protected, -(amount.bytes as isize)));
         if is_protected {
             self.protected -= amount;
-            if let Some(user) = account.owner.and_then(Owner::user) {
+            if let Some(user) = account.owner.and_then(Owner::share) {
                 self.shares.subtract(Some(user), amount);
             }
         }

@@ -62,7 +62,7 @@ pub fn suspended_subscriptions_of(shard: &Shard, client_id: &str, now_ms: u64) -
             (subscription.suspensions.first()?.since_ms, subscription.suspensions.last()?.since_ms);
         Some(SuspendedSubscription {
             client_id: session.client_id.clone(),
-            user: session.user().cloned(),
+            user: session.user().map(Into::into),
             filter: filter.clone(),
             why: subscription.restriction.why.clone(),
             is_partial: !subscription.restriction.reads.is_empty(),

@@ -1,5 +1,6 @@
 //! The beginning and end of a session's connections (CONNECT, takeover, close), and the deletion of a session.
 
+use mqtt_model::cluster_version::ClusterVersion;
 use mqtt_model::faults::{self, Bug};
 use mqtt_model::identity::{ClientId, NodeIncarnation};
 use mqtt_model::message::Subscription;
@@ -26,13 +27,17 @@ impl Shard {
         arrival: Option<Arrival>,
         effects: &mut Vec<Effect>,
     ) -> Option<Outcome> {
+        // The sender of a claim knows that the upgrade is finalized, which the leader may learn a moment later.
+        if !self.step.version.has_owner_sources() && open.owner.as_ref().is_some_and(Owner::has_sources) {
+            self.set_version(ClusterVersion::first_with(ClusterVersion::has_owner_sources));
+        }
         let client_id = open.client_id.clone();
         let known = self.sessions.get(&client_id);
         // It may be one of very many that have expired, and may not have been deleted yet.
         let has_expired = known.is_some_and(|session| session.has_expired(self.step.now_ms));
         // Check the owner before anything changes: another user must not end the connection or clean the session
         // either.
-        if let Some(session) = known.filter(|session| !has_expired && session.is_denied_to(&open)) {
+        if let Some(session) = known.filter(|session| !has_expired && session.is_denied_to(&open, self.step.version)) {
             return Some(self.denial(session));
         }
         let most = self.queues.policy().per_shard.sessions();
@@ -44,7 +49,7 @@ impl Shard {
         let is_new = known.is_none_or(|session| session.expiry_seconds == 0);
         if is_new && open.session_expiry_seconds > 0 {
             let has = known.map_or(0, |session| session.durable.filters_bytes as usize);
-            if self.session_shares.admit(open.owner.as_ref(), session_amount(&client_id, has), most).is_err() {
+            if self.session_shares.admit(open.next_owner().as_ref(), session_amount(&client_id, has), most).is_err() {
                 return Some(Outcome::Refused(Refusal::Share));
             }
         }
@@ -120,7 +125,7 @@ impl Shard {
         session.expiry_seconds = open.session_expiry_seconds;
         session.receive_maximum = open.receive_maximum.max(1);
         session.was_present = was_present;
-        self.queues.reassign(session, |session| session.set_user(open.owner, open.user));
+        self.queues.reassign(session, |session| session.set_user(open.next_owner(), open.user.clone()));
         if let Some(will) = &open.will {
             self.wills.hold(will, self.epochs, origin);
             self.space.publishes += u64::from(will.message.size() > crate::limits::SMALL_WILL_BYTES_MAX);
@@ -140,7 +145,7 @@ impl Shard {
         Some(self.begun(&client_id, effects))
     }
 
-    /// The answer to a CONNECT for the session of another user. Only the client's node can tell whether that user still exists.
+    /// The answer to a CONNECT for the session of another user. It names an absent owner, for the log of the client's node.
     pub(crate) fn denial(&self, session: &Session) -> Outcome {
         match session.absent_owner() {
             Some(owner) if self.step.version.has_owner_changes() => Outcome::OwnedBy(owner.clone()),

@@ -38,7 +38,7 @@ impl SessionShares {
 
     /// Whether a user may have so much more, of `most` in all.
     pub(crate) fn admit(&self, owner: Option<&Owner>, more: Amount, most: Amount) -> Result<(), Full> {
-        let user = owner.and_then(Owner::user);
+        let user = owner.and_then(Owner::share);
         self.shares.admit(user, more, None, most)?;
         let (own, all) = (self.shares.of(user).bytes + more.bytes, self.shares.all().bytes + more.bytes);
         let takes_most = own > limits::SESSIONS_SHARE_BYTES_MIN && own > all / 2;
@@ -59,14 +59,14 @@ impl SessionShares {
     /// Counts a session from now on.
     pub(crate) fn add(&mut self, session: &Session) {
         if session.expiry_seconds > 0 {
-            self.shares.add(session.owner.as_ref().and_then(Owner::user), session.amount());
+            self.shares.add(session.owner.as_ref().and_then(Owner::share), session.amount());
         }
     }
 
     /// Counts a session no longer.
     pub(crate) fn subtract(&mut self, session: &Session) {
         if session.expiry_seconds > 0 {
-            self.shares.subtract(session.owner.as_ref().and_then(Owner::user), session.amount());
+            self.shares.subtract(session.owner.as_ref().and_then(Owner::share), session.amount());
         }
     }
 }
@@ -90,7 +90,7 @@ mod tests {
             let count = (0..).take_while(|_| {
                 let fits = shares.admit(owner.as_ref(), many, ShardLimits::default().sessions()).is_ok();
                 if fits {
-                    shares.shares.add(owner.as_ref().and_then(Owner::user), many);
+                    shares.shares.add(owner.as_ref().and_then(Owner::share), many);
                 }
                 fits
             });

@@ -98,7 +98,8 @@ impl HolderLimits {
     ) -> Result<(), NoRoom> {
         let bytes = session.durable.queue.bytes() as u64;
         let grown_bytes = bytes + message_bytes as u64;
-        let is_user_full = || session.user().is_some_and(|user| self.full_users.contains(user));
+        let is_user_full =
+            || !self.full_users.is_empty() && session.user().is_some_and(|user| self.full_users.contains(user));
         if self.is_dropping(session, overflow) || (grown_bytes <= limits.protected_bytes_max && !is_user_full()) {
             return Ok(());
         }

@@ -76,8 +76,39 @@ fn a_name_is_free_only_after_its_deletion_is_finished_and_a_certificate_stays_re
     let unfinished = [None, Some(Deleted)].map(|outcome| Applied { outcome, deletion: Some(3) });
     assert_eq!(given.change_all([put("ann", "b"), delete("ann")], false), unfinished);
     given.users(UserCommand::FinishDeletions(vec![(3, "ann".into()), (4, "certified".into())]));
-    assert_eq!(["ann", "certified"].map(|name| given.state_of(name).0), [None, Some(State::Tombstone)]);
+    assert_eq!(["ann", "certified"].map(|name| given.state_of(name).0), [State::Deleted, State::Tombstone].map(Some));
     assert_eq!(given.change_user(put("certified", "a").when(Condition::Absent)), Created(5));
+}
+
+#[test]
+fn a_shard_remembers_its_last_deleted_names_and_every_certificate() {
+    let mut given = Given::fleet(0);
+    let create_and_delete = |given: &mut Given, creations: Vec<Change>| {
+        given.now_ms += 1;
+        let names = Vec::from_iter(creations.iter().map(|change| change.key.name.clone()));
+        given.change_all(creations, false);
+        let deletions = given.change_all(names.iter().map(|name| delete(name)), false);
+        given.users(UserCommand::FinishDeletions(
+            deletions.iter().map(|one| one.deletion.unwrap()).zip(names).collect(),
+        ));
+    };
+    create_and_delete(&mut given, vec![disable("certified"), put("oldest", "a"), put("returns", "a")]);
+    create_and_delete(&mut given, vec![put("older", "a")]);
+    given.change_user(put("returns", "b"));
+    given.shard.restore(&given.shard.snapshot().to_bytes()).unwrap();
+    create_and_delete(&mut given, (1..users::DELETED_NAMES_MAX).map(|number| put(&device(number), "a")).collect());
+    let states = ["certified", "oldest", "older", &device(1)].map(|name| given.state_of(name).0);
+    assert_eq!(states, [Some(State::Tombstone), None, Some(State::Deleted), Some(State::Deleted)]);
+    assert!(given.state_of("returns").0.unwrap().user().is_some());
+}
+
+#[test]
+fn a_shard_of_version_8_forgets_a_deleted_name() {
+    let mut given = Given::default();
+    given.shard.set_version(ClusterVersion::V8);
+    given.change_all([put("ann", "a"), delete("ann")], false);
+    given.users(UserCommand::FinishDeletions(vec![(2, "ann".into())]));
+    assert_eq!(given.state_of("ann").0, None);
 }
 
 #[test]

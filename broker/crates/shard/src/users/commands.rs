@@ -91,7 +91,7 @@ impl Users {
             UserCommand::EndSessions(deletions) => self.begin_purge(deletions, step),
             UserCommand::FinishDeletions(deletions) => {
                 step.work += CHANGE_WORK * deletions.len();
-                deletions.into_iter().for_each(|deletion| self.finish_deletion(deletion));
+                deletions.into_iter().for_each(|deletion| self.finish_deletion(deletion, step));
             }
         }
         command::Outcome::Done
@@ -129,12 +129,15 @@ impl Users {
         Applied { outcome: Some(outcome), deletion }
     }
 
-    fn finish_deletion(&mut self, (revision, name): Deletion) {
+    fn finish_deletion(&mut self, (revision, name): Deletion, step: &Step) {
         let Some(row) = self.table.get(&Key::user(name)).filter(|row| row.revision == revision) else { return };
         match row.state {
             State::Deleting { leaves_tombstone: true } => self.table.put(&Row { state: State::Tombstone, ..row }),
-            State::Deleting { leaves_tombstone: false } => self.table.remove(&row.key),
-            State::Present(_) | State::Tombstone => {}
+            State::Deleting { .. } if step.version.has_deleted_names() => {
+                self.table.put(&Row { state: State::Deleted, created_at_ms: step.now_ms, ..row });
+            }
+            State::Deleting { .. } => self.table.remove(&row.key),
+            State::Present(_) | State::Tombstone | State::Deleted => {}
         }
     }
 

@@ -116,6 +116,9 @@ impl Users {
 
     fn search(&self, search: &Search) -> Page {
         let mut page = Page { total: self.table.count(search.kind), ..Page::default() };
+        if search.role.as_ref().is_some_and(|role| !self.table.has_users_of(role)) {
+            return page;
+        }
         let (mut bytes, mut last) = (0, &*search.after);
         for (passed, row) in self.table.after(search.kind, &search.after).enumerate() {
             if passed == SEARCHED_ROWS_MAX || page.entries.len() >= search.count as usize || bytes >= ANSWER_BYTES_MAX {

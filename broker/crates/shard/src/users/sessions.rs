@@ -3,12 +3,12 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use mqtt_model::identity::ClientId;
+use mqtt_model::identity::{ClientId, source};
 
 use super::Deletion;
 use super::Users;
-use crate::command::Effect;
-use crate::session::SessionPlace;
+use crate::command::{Effect, Owner};
+use crate::session::{Session, SessionPlace};
 use crate::state_machine::Shard;
 use crate::steps::{Rest, Step};
 
@@ -20,6 +20,16 @@ pub(crate) struct Purge {
     users: BTreeSet<Arc<str>>,
     search: Option<SessionPlace>,
     found: BTreeSet<ClientId>,
+}
+
+impl Purge {
+    /// A certificate with the name of a stored user is that user, so a session from before its enrolment ends too.
+    fn ends(&self, session: &Session) -> bool {
+        let source = session.owner.as_ref().and_then(Owner::source);
+        session.expiry_seconds > 0
+            && matches!(source, None | Some(source::STORED_USERS | source::CERTIFICATES))
+            && session.user().is_some_and(|user| self.users.contains(user))
+    }
 }
 
 impl Users {
@@ -40,10 +50,9 @@ impl Shard {
     pub(crate) fn purge_some(&mut self, mut purge: Purge, effects: &mut Vec<Effect>) {
         if let Some(place) = purge.search {
             let (some, next) = self.sessions.some(place);
-            let owned = some.filter(|session| {
-                session.expiry_seconds > 0 && session.user().is_some_and(|user| purge.users.contains(user))
-            });
-            purge.found.extend(owned.map(|session| session.client_id.clone()));
+            let owned = some.filter(|session| purge.ends(session));
+            let found = Vec::from_iter(owned.map(|session| session.client_id.clone()));
+            purge.found.extend(found);
             self.step.work += SessionPlace::WORK;
             self.step.defer(Rest::Purge(Purge { search: next, ..purge }));
         } else if let Some(client_id) = purge.found.pop_first() {

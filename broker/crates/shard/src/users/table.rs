@@ -2,9 +2,10 @@
 
 use std::borrow::Borrow;
 use std::cmp::{Ordering, Reverse};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::ops::Bound;
+use std::sync::Arc;
 
 use mqtt_model::encoding::encoded;
 use serde::{Serialize, Serializer};
@@ -13,6 +14,8 @@ use super::{Key, Kind, PasswordHash, Row, State};
 use crate::snapshot::Reader;
 use crate::snapshot::cow_map::{CowMap, MapDraft};
 
+/// The rows of [`State::Deleted`] in a shard. This decides what replicas store, so it changes only with the cluster version.
+pub const DELETED_NAMES_MAX: usize = 16_384;
 /// The costs of hashes that are counted.
 const COSTS_MAX: usize = 64;
 /// The most common of them, which refusals imitate.
@@ -26,6 +29,10 @@ pub(crate) struct Table {
     counts: [u64; 2],
     /// How many users have a hash with these parameters, or two of them; and one such hash.
     costs: BTreeMap<(Box<str>, bool), (u64, PasswordHash)>,
+    /// How many users have each role.
+    bindings: BTreeMap<Arc<str>, u64>,
+    /// The rows of [`State::Deleted`], the oldest first.
+    deleted: BTreeSet<(u64, Arc<str>)>,
 }
 
 pub(super) type TableDraft = MapDraft<Packed, ()>;
@@ -42,6 +49,10 @@ impl Table {
 
     pub(super) fn count(&self, kind: Kind) -> u64 {
         self.counts[kind as usize]
+    }
+
+    pub(super) fn has_users_of(&self, role: &str) -> bool {
+        self.bindings.contains_key(role)
     }
 
     pub(super) fn get(&self, key: &Key) -> Option<Row> {
@@ -64,13 +75,22 @@ impl Table {
 
     pub(super) fn put(&mut self, row: &Row) {
         self.remove(&row.key);
-        self.add(Packed::of(row), &row.state);
+        self.add(Packed::of(row), row);
+        if self.deleted.len() > DELETED_NAMES_MAX
+            && let Some((_, oldest)) = self.deleted.pop_first()
+        {
+            self.remove(&Key::user(oldest));
+        }
     }
 
     pub(super) fn remove(&mut self, key: &Key) {
         let Some((packed, ())) = self.rows.remove_entry(&key_bytes(key.kind, &key.name)[..]) else { return };
         self.bytes -= packed.0.len();
-        packed.unpack().iter().for_each(|row| self.tally(&row.state, -1));
+        let Some(row) = packed.unpack() else { return };
+        self.tally(&row.state, -1);
+        if row.state == State::Deleted {
+            self.deleted.remove(&(row.created_at_ms, row.key.name));
+        }
     }
 
     /// See [`HashSamples`](mqtt_model::users::cache::HashSamples).
@@ -94,20 +114,28 @@ impl Table {
             let packed = Packed(reader.value::<&[u8]>().await?.into());
             let damaged = || io::Error::new(io::ErrorKind::InvalidData, "shard snapshot: a stored user is damaged");
             let row = packed.unpack().ok_or_else(damaged)?;
-            table.add(packed, &row.state);
+            table.add(packed, &row);
         }
         Ok(table)
     }
 
-    fn add(&mut self, packed: Packed, state: &State) {
+    fn add(&mut self, packed: Packed, row: &Row) {
         self.bytes += packed.0.len();
         self.rows.insert(packed, ());
-        self.tally(state, 1);
+        self.tally(&row.state, 1);
+        if row.state == State::Deleted {
+            self.deleted.insert((row.created_at_ms, row.key.name.clone()));
+        }
     }
 
     fn tally(&mut self, state: &State, change: i64) {
         if let State::Present(record) = state {
             self.counts[record.kind() as usize] = self.count(record.kind()).saturating_add_signed(change);
+        }
+        for role in state.user().into_iter().flat_map(|user| &user.roles) {
+            if let count @ 1.. = self.bindings.remove(&role.name).unwrap_or(0).saturating_add_signed(change) {
+                self.bindings.insert(role.name.clone(), count);
+            }
         }
         let mut first = None;
         for hash in state.user().into_iter().flat_map(|user| user.hashes()) {

@@ -738,10 +738,6 @@ impl Directory for Wire {
         ClusterVersion::NEWEST
     }
 
-    fn is_removed_user(&self, _user: Option<&str>) -> bool {
-        false
-    }
-
     fn is_memory_scarce(&self) -> bool {
         false
     }

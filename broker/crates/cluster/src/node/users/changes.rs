@@ -84,8 +84,8 @@ impl ClusterNode {
     }
 
     async fn finish_deletions(&self, deletions: Vec<Deletion>, shards: u16) -> Result<(), UserFailure> {
-        let is_file_user = |name: &str| self.users.logins.get().is_some_and(|logins| (logins.is_file_user)(name));
-        let owners = Vec::from_iter(deletions.iter().filter(|(_, name)| !is_file_user(name)).cloned());
+        let keeps_sessions = |name: &str| self.users.logins.get().is_some_and(|logins| (logins.keeps_sessions)(name));
+        let owners = Vec::from_iter(deletions.iter().filter(|(_, name)| !keeps_sessions(name)).cloned());
         if !owners.is_empty() {
             let end = |shard| self.submit_users(ShardId(shard), UserCommand::EndSessions(owners.clone()));
             try_join_all((0..shards).map(end)).await?;

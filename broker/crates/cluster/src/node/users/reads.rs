@@ -8,7 +8,7 @@ use mqtt_model::encoding::encoded_bytes;
 use mqtt_model::identity::{GroupId, ShardId};
 use mqtt_model::users::cache::HashSamples;
 use mqtt_shard::limits::ANSWER_WITHIN;
-use mqtt_shard::users::{ANSWER_BYTES_MAX, Entry, Key, Page, Row, Search, UserAnswer, UserQuery};
+use mqtt_shard::users::{ANSWER_BYTES_MAX, Key, Page, Row, Search, UserAnswer, UserQuery};
 use tokio::task::yield_now;
 use tokio::time::Instant;
 
@@ -58,18 +58,18 @@ impl ClusterNode {
         }
     }
 
-    pub(super) async fn get_users(&self, keys: Vec<Key>) -> Result<Vec<Option<Entry>>, UserFailure> {
+    pub(super) async fn get_users(&self, keys: Vec<Key>) -> Result<Vec<Option<Row>>, UserFailure> {
         let shards = self.user_shards().await?;
         let read = async |(shard, indexes): (ShardId, Vec<usize>)| {
             let keys = Vec::from_iter(indexes.iter().map(|index| keys[*index].clone()));
             self.read_rows(shard, &keys).await.map(|(rows, _)| indexes.into_iter().zip(rows))
         };
         let parts = by_shard(0..keys.len(), |index| keys[*index].shard(shards));
-        let mut entries = vec![None; keys.len()];
+        let mut rows = vec![None; keys.len()];
         for (index, row) in try_join_all(parts.into_iter().map(&read)).await?.into_iter().flatten() {
-            entries[index] = row.and_then(Row::into_entry);
+            rows[index] = row;
         }
-        Ok(entries)
+        Ok(rows)
     }
 
     pub(super) async fn search_users(&self, search: Search) -> Result<Page, UserFailure> {

@@ -78,7 +78,7 @@ impl SessionSurvey {
             tally.all.add(sizes, 1, 1);
             tally.overdue.add(sizes, overdue_bytes, bytes);
             if let Some(user) = session.user() {
-                tally.users.entry(user.clone()).or_default().add(sizes, 1, 1);
+                tally.users.entry(user.into()).or_default().add(sizes, 1, 1);
             }
         }
     }
