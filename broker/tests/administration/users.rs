@@ -9,7 +9,6 @@ use std::net::SocketAddr;
 use mqtt_test_support::broker::{Broker, free_address, passwd};
 use mqtt_test_support::client::{Client, connected, dial};
 use mqtt_test_support::cluster::Cluster;
-use mqtt_test_support::http::Request;
 use mqtt_test_support::wire::{Connect, V5};
 use serde_json::{Value, json};
 
@@ -32,7 +31,7 @@ fn start(folder: tempfile::TempDir, more: &str) -> (Broker, SocketAddr) {
 }
 
 fn start_three() -> Cluster {
-    let cluster = Cluster::start(3, ON);
+    let cluster = Cluster::start(3, "auth: { stored_users: true, no_match: deny, client_id: user }");
     cluster.until_replicated();
     ctl(&cluster.brokers[0], &DEVICE_ROLE).unwrap();
     cluster
@@ -168,7 +167,7 @@ fn mistakes_are_refused_with_their_remedy_and_repetitions_change_nothing() {
     assert!(run(&off, "user list").unwrap_err().contains("set auth.stored_users"));
     let folder = tempfile::tempdir().unwrap();
     passwd(&folder.path().join("users"), "ann", "right", &[]);
-    let (broker, address) = start(folder, "auth: { stored_users: true, password_file: FOLDER/users }");
+    let (broker, address) = start(folder, "auth: { stored_users: true, password_file: FOLDER/users, no_match: deny }");
     let rule = |permission, topic| json!({ "rules": [{ "permission": permission, "action": "all", "topic": topic }] });
     for (request, body, status, words) in [
         ("PUT stored-users/ann", json!({}), 409, "password file"),
@@ -199,7 +198,8 @@ fn mistakes_are_refused_with_their_remedy_and_repetitions_change_nothing() {
     assert!(names(&broker.call("GET /api/v1/stored-users", "").1).is_empty());
 
     let put = |header: &str, value: &str, body: &str| {
-        Request::new("PUT /api/v1/stored-users/a%2Fb%3A%20%C3%BC")
+        broker
+            .authorized("PUT /api/v1/stored-users/a%2Fb%3A%20%C3%BC")
             .header(header, value)
             .body(body)
             .send(broker.admin)
@@ -248,4 +248,62 @@ fn setting_a_role_names_the_rules_that_it_removes() {
         "{said}"
     );
     assert!(run(&broker, "role show device").unwrap().contains("$share/+/jobs/#"));
+}
+
+#[test]
+#[ignore = "e2e/test processes"]
+fn a_new_role_of_an_old_name_grants_nothing_to_the_users_of_the_old_one() {
+    let (broker, address) = start(tempfile::tempdir().unwrap(), ON);
+    let set_role = || ctl(&broker, &["role", "set", "wide", "allow all wide/#"]).unwrap();
+    set_role();
+    let user = |number| json!({ "name": format!("pump-{number}"), "password_hash": HASH, "roles": ["wide", "device"] });
+    for numbers in [0..1000, 1000..1200] {
+        let batch = json!({ "users": Vec::from_iter(numbers.map(user)) });
+        assert_eq!(broker.call("POST /api/v1/stored-users", &batch.to_string()).0, 200);
+    }
+    let count = || broker.call("GET /api/v1/stored-user-count?role=wide", "").1["users"].clone();
+    let mut pump = connected(address, &login("pump", "pump-7", "secret"));
+    set_role();
+    assert!(count() == 1200 && may_publish(&mut pump, "wide/a"), "a role that is replaced keeps its users");
+
+    run(&broker, "role delete wide").unwrap();
+    broker.until("no user lists the role", || count() == 0);
+    set_role();
+    let mut again = connected(address, &login("again", "pump-7", "secret"));
+    for client in [&mut pump, &mut again] {
+        assert_eq!(["wide/a", "of/pump-7/a"].map(|topic| may_publish(client, topic)), [false, true]);
+    }
+}
+
+/// Release 0.7 left the name of a deleted role with its users, and so does a deletion that is interrupted.
+#[test]
+#[ignore = "e2e/test processes"]
+fn a_role_is_taken_from_the_users_that_still_list_it_before_it_is_created() {
+    let (old, _) = start(tempfile::tempdir().unwrap(), ON);
+    run(&old, &format!("user create pump --role device --password-hash {HASH}")).unwrap();
+    run(&old, "backup FOLDER/backup").unwrap();
+    let lines = std::process::Command::new("zstdcat").arg(old.path("backup")).output().unwrap().stdout;
+    let renamed =
+        String::from_utf8(lines).unwrap().replace(r#""roles":[{"name":"device""#, r#""roles":[{"name":"gone""#);
+    std::fs::write(old.path("lines"), renamed).unwrap();
+    let mut pack = old.ctl(["backup", "pack"]);
+    assert!(
+        pack.arg(old.path("edited")).stdin(std::fs::File::open(old.path("lines")).unwrap()).status().unwrap().success()
+    );
+
+    let (broker, address) = start(old.kill(), &format!("{ON}\nrestore_from: FOLDER/edited"));
+    let roles = || broker.call("GET /api/v1/stored-users/pump", "").1["roles"].clone();
+    assert_eq!(roles(), json!(["gone"]));
+    let mut pump = connected(address, &login("pump", "pump", "secret"));
+    ctl(&broker, &["role", "set", "gone", "allow all #"]).unwrap();
+    assert!(roles() == json!([]) && !may_publish(&mut pump, "any"));
+}
+
+#[test]
+#[ignore = "e2e/test processes"]
+fn a_thousand_roles_are_created_in_one_request() {
+    let cluster = start_three();
+    let roles = Vec::from_iter((0..1000).map(|number| json!({ "name": format!("role-{number}"), "rules": [] })));
+    let (status, answer) = cluster.brokers[0].call("POST /api/v1/roles", &json!({ "roles": roles }).to_string());
+    assert_eq!((status, &answer["results"][999]["outcome"]), (200, &json!("created")), "{answer}");
 }

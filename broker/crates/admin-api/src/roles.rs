@@ -58,7 +58,7 @@ operations! {
 
     /// Deletes a role.
     ///
-    /// Its users lose its rules and keep its name, so a new role of that name applies to them.
+    /// Its users lose it, and a new role of that name does not apply to them.
     delete_role: DELETE "/roles/{name}" {
         path: [name: RecordName],
         query: Precondition,

@@ -15,6 +15,8 @@ operations! {
     }
 
     /// Creates up to 1,000 users, each by itself.
+    ///
+    /// It skips users that were deleted, unless `restore_deleted` is set.
     import_stored_users: POST "/stored-users" {
         body: UserBatch,
         answer: 200 BatchResults,
@@ -28,7 +30,7 @@ operations! {
 
     /// Creates the roles and the next users of a file of up to 2 MiB, as `mqtt-broker ctl user import` reads it.
     ///
-    /// Those that exist stay as they are. Repeat the request while the answer has a `next`.
+    /// Those that exist stay as they are, and deleted ones are skipped. Repeat the request while the answer has a `next`.
     import_user_file: POST "/stored-user-file" {
         body: UserFile,
         answer: 200 FileProgress,
@@ -225,6 +227,9 @@ pub struct UserBatch {
     /// Replace those that exist, like `PUT`.
     #[serde(default)]
     pub replace: bool,
+    /// Also create users that were deleted.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub restore_deleted: bool,
 }
 
 /// A file with users.
@@ -242,6 +247,9 @@ pub struct UserFile {
     /// Unknown columns with only yes and no that do not say who is disabled.
     #[serde(default)]
     pub ignored_columns: Vec<String>,
+    /// Also create users that were deleted.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub restore_deleted: bool,
     /// The `next` of the answer before.
     #[serde(default)]
     pub skip: usize,
@@ -254,6 +262,9 @@ pub struct FileProgress {
     pub created: u64,
     /// Those that existed already.
     pub kept: u64,
+    /// Those that were deleted, and stay so.
+    #[serde(default)]
+    pub skipped: u64,
     /// The generated passwords, as rows of CSV with name and password. They are never shown again.
     pub passwords: String,
     /// What is not imported, each with its place in the file.
@@ -305,6 +316,8 @@ enumeration! {
         Absent = "absent",
         /// In a batch without `replace`: it exists with other settings, which stay.
         Exists = "exists",
+        /// In a batch without `restore_deleted`: it was deleted, and stays so.
+        Skipped = "skipped",
         /// In a batch: it is refused.
         Failed = "failed",
     }

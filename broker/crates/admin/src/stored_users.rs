@@ -72,17 +72,22 @@ async fn end_previous(editor: Editor, target: Target) -> Answer {
 }
 
 async fn import(editor: Editor, body: Bytes) -> Answer<BatchResults> {
-    let UserBatch { users, replace } = read(&body)?;
-    request::check_batch(users.len())?;
-    if users.iter().filter(|user| user.password.is_some()).count() > USER_BATCH_PASSWORDS_MAX {
+    let batch: UserBatch = read(&body)?;
+    request::check_batch(batch.users.len())?;
+    if batch.users.iter().filter(|user| user.password.is_some()).count() > USER_BATCH_PASSWORDS_MAX {
         return Err(Failure::Invalid(format!(
             "more than {USER_BATCH_PASSWORDS_MAX} users have a password, which is slow to hash; send fewer, or use `mqtt-broker ctl user import`"
         )));
     }
-    make_users(&editor, users, replace).await.map(Json)
+    make_users(&editor, batch).await.map(Json)
 }
 
-async fn make_users(editor: &Editor, users: Vec<UserSettings>, replaces: bool) -> Result<BatchResults, Failure> {
-    let edit = |mut user: UserSettings| settings::replace(&user.name.take().unwrap_or_default(), user, argon2_hash);
-    request::make_batch(editor, users.into_iter().map(edit).collect::<Result<_, _>>()?, replaces).await
+async fn make_users(editor: &Editor, batch: UserBatch) -> Result<BatchResults, Failure> {
+    let UserBatch { users, replace, restore_deleted } = batch;
+    let edit = |mut user: UserSettings| {
+        let mut edit = settings::replace(&user.name.take().unwrap_or_default(), user, argon2_hash)?;
+        edit.skips_deleted = !restore_deleted;
+        Ok(edit)
+    };
+    request::make_batch(editor, users.into_iter().map(edit).collect::<Result<_, Failure>>()?, replace).await
 }

@@ -263,7 +263,7 @@ fn a_rule_of_the_file_allows_commands_and_a_placeholder_or_the_default_does_not(
     fs::write(folder.path().join("acl"), format!("pattern readwrite %c/#\nuser admin\ntopic write {TOPIC}\n")).unwrap();
     let (_broker, address) = start(
         folder,
-        "auth: { stored_users: true, password_file: FOLDER/users, acl_file: FOLDER/acl, no_match: allow }",
+        "auth: { stored_users: true, password_file: FOLDER/users, acl_file: FOLDER/acl, no_match: allow, client_id: user }",
     );
     for (client_id, user, is_allowed) in [("a", "admin", true), ("b", "ann", false), ("$CONTROL", "ann", false)] {
         assert_eq!(

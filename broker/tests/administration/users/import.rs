@@ -122,3 +122,31 @@ fn generated_passwords_outlive_an_interrupted_import_and_the_loss_of_its_node() 
         assert!(admits(cluster.addresses[(asked + 1) % 3], user, password), "{user}");
     }
 }
+
+#[test]
+#[ignore = "e2e/test processes"]
+fn an_import_skips_deleted_users_unless_told_otherwise_also_after_a_restore() {
+    let (old, _) = start(tempfile::tempdir().unwrap(), ON);
+    let list =
+        format!("name,password_hash,certificate\nkept,{HASH},\nrevoked,{HASH},\nagain,{HASH},\ncertified,,yes\n");
+    import(&old, &list, "").unwrap();
+    for words in ["user delete revoked", "user delete again", "user delete certified", "backup FOLDER/backup"] {
+        run(&old, words).unwrap();
+    }
+    let (broker, address) = start(old.kill(), &format!("{ON}\nrestore_from: FOLDER/backup"));
+    let counts = |flags: &str| {
+        let said: Value = serde_json::from_str(&import(&broker, &list, &format!("-o json {flags}")).unwrap()).unwrap();
+        ["created", "kept", "skipped"].map(|key| said[key].as_u64().unwrap())
+    };
+    assert_eq!(["", "--replace"].map(counts), [[0, 1, 3]; 2]);
+    let (_, by_console) = broker.call("POST /api/v1/stored-user-file", &json!({ "text": list }).to_string());
+    let (_, by_api) = broker.call("POST /api/v1/stored-users", r#"{"users": [{"name": "revoked"}]}"#);
+    assert_eq!((&by_console["skipped"], &by_api["results"][0]["outcome"]), (&json!(3), &json!("skipped")));
+    import(&broker, "name\nrevoked\n", "--generate FOLDER/out").unwrap();
+    assert_eq!(fs::read_to_string(broker.path("out")).unwrap(), "name,password\n");
+    assert!(!admits(address, "revoked", "secret"));
+
+    assert!(admits(address, "again", &run(&broker, "user create again").unwrap()));
+    assert_eq!(counts("--restore-deleted"), [2, 2, 0]);
+    assert!(admits(address, "revoked", "secret") && !admits(address, "again", "secret"));
+}

@@ -65,7 +65,7 @@ fn a_provisioner_creates_no_name_that_another_source_may_have() {
          client_ca_file: FOLDER/ca.crt, user_from: cn }} }}",
         free_address()
     );
-    let tokens = "jwt: [{ any_issuer: true, any_audience: true, secret_file: FOLDER/root }]";
+    let tokens = "jwt: [{ any_issuer: true, any_audience: true, secret_file: FOLDER/root }], no_match: deny";
     let server = format!("http: {{ url: 'http://{}/login' }}", free_address());
     for (listener, auth) in [(&*certificates, ""), ("", tokens), ("", &*server)] {
         let folder = tempfile::tempdir().unwrap();

@@ -66,7 +66,7 @@ pub(super) async fn remove_role(editor: &Editor, name: &str, role: &str) -> Resu
     Ok(())
 }
 
-pub(super) fn without_role(name: &str, role: &str) -> Edit {
+fn without_role(name: &str, role: &str) -> Edit {
     let removed = Arc::<str>::from(role);
     Edit::of_user(name, move |user| {
         user.roles.retain(|role| role.name != removed);

@@ -1,13 +1,11 @@
 //! The commands about roles and their ACLs, which are rules.
 
 use mqtt_admin_api::roles::{ACL_TYPES, RoleRule, RoleSettings, RuleAction, RulePermission};
-use mqtt_admin_api::stored_users::ChangeOutcome;
-use mqtt_shard::users::{CHANGES_MAX, Entry, Key, Kind, Record, Role, Search, is_rule_topic};
+use mqtt_shard::users::{Entry, Key, Record, Role, is_rule_topic};
 use serde_json::{Value, json};
 
-use super::clients::without_role;
 use super::command::{Command, without_unset};
-use crate::stored_users::editor::{Edit, Editor};
+use crate::stored_users::editor::Edit;
 use crate::stored_users::failure::Failure;
 use crate::stored_users::roles;
 
@@ -19,21 +17,6 @@ pub(super) fn create(name: &str, command: Command<'_>) -> Result<Edit, Failure> 
 
 pub(super) fn modify(name: &str, command: Command<'_>) -> Result<Edit, Failure> {
     Ok(edit(name, read(command)?))
-}
-
-/// Takes the role from its clients too, so that a new role of that name gives them nothing. A repetition finishes that.
-pub(super) async fn delete(editor: &Editor, name: &str) -> Result<(), Failure> {
-    let existed = editor.make(Edit::delete(Key::role(name))).await?.outcome == ChangeOutcome::Deleted;
-    let mut after = Some("".into());
-    while let Some(last) = after {
-        let editor = editor.renewed();
-        let page = editor
-            .search(Search { role: Some(name.into()), after: last, ..Search::all(Kind::User, CHANGES_MAX as u32) })
-            .await?;
-        editor.make_all(page.entries.iter().map(|user| without_role(&user.name, name)).collect()).await?;
-        after = page.next;
-    }
-    existed.then_some(()).ok_or_else(|| Failure::NotFound(Key::role(name)))
 }
 
 pub(super) fn add_acl(name: &str, command: Command<'_>) -> Result<Edit, Failure> {

@@ -1,6 +1,8 @@
 //! Makes every change of a user or a role: it reads the record, edits it, checks the result, stores it if the record is still the same,
 //! and logs that.
 
+mod bindings;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 use std::sync::Arc;
@@ -11,7 +13,7 @@ use mqtt_auth::{Policy, generated};
 use mqtt_cluster::node::users::{UserFailure, UserStore};
 use mqtt_frontend::listener::settings::UserFrom;
 use mqtt_model::users::DEFAULT_ROLE;
-use mqtt_shard::users::{CHANGES_MAX, Change, Condition, Entry, Key, Kind, Outcome, Page, Record, Search, User};
+use mqtt_shard::users::{CHANGES_MAX, Change, Condition, Entry, Key, Kind, Outcome, Page, Record, Row, Search, User};
 use tokio::task::spawn_blocking;
 use tokio::time::{Instant, timeout_at};
 
@@ -55,6 +57,8 @@ pub(crate) struct Edit {
     pub is_slow: bool,
     /// It fails if the record exists, also with the same settings.
     pub is_creation: bool,
+    /// It fails if the user is deleted, and a shard remembers that.
+    pub skips_deleted: bool,
     /// The revision that the record must have; 0 if there must be none.
     revision: Option<u64>,
     rewrite: Arc<Rewrite>,
@@ -76,7 +80,8 @@ impl Edit {
         key: Key,
         rewrite: impl Fn(Option<&Record>) -> Result<Option<Record>, Failure> + Send + Sync + 'static,
     ) -> Edit {
-        Edit { key, generated: None, is_slow: false, is_creation: false, revision: None, rewrite: Arc::new(rewrite) }
+        let rewrite = Arc::new(rewrite);
+        Edit { key, generated: None, is_slow: false, is_creation: false, skips_deleted: false, revision: None, rewrite }
     }
 
     pub(crate) fn delete(key: Key) -> Edit {
@@ -131,7 +136,7 @@ impl Editor {
     }
 
     pub(super) async fn get_all(&self, keys: Vec<Key>) -> Result<Vec<Option<Entry>>, Failure> {
-        self.in_time(self.store.get(keys)).await
+        Ok(self.in_time(self.store.get(keys)).await?.into_iter().map(|row| row?.into_entry()).collect())
     }
 
     pub(crate) async fn search(&self, search: Search) -> Result<Page, Failure> {
@@ -155,7 +160,8 @@ impl Editor {
         let mut results = BTreeMap::new();
         while results.len() < edits.len() {
             let open: Vec<usize> = (0..edits.len()).filter(|index| !results.contains_key(index)).collect();
-            let stored = self.get_all(open.iter().map(|index| edits[*index].key.clone()).collect()).await?;
+            let keys = open.iter().map(|index| edits[*index].key.clone()).collect();
+            let stored = self.in_time(self.store.get(keys)).await?;
             let drafting =
                 Vec::from_iter(open.iter().zip(stored).map(|(index, stored)| self.draft(&edits[*index], stored)));
             let drafted: Vec<_> = stream::iter(drafting).buffered(PASSWORD_HASHES_MAX).collect().await;
@@ -172,7 +178,7 @@ impl Editor {
                 results.extend(role.map(|role| (*index, Err(Failure::UnknownRole(role.name.to_string())))));
                 role.is_none()
             });
-            let outcomes = self.store(&drafts).await?;
+            let outcomes = self.store_drafts(&drafts).await?;
             for ((index, draft), outcome) in drafts.into_iter().zip(outcomes) {
                 match outcome {
                     Outcome::Changed(revision) if draft.is_first_step => {
@@ -185,12 +191,16 @@ impl Editor {
         Ok(results.into_values().collect())
     }
 
-    async fn draft(&self, edit: &Edit, stored: Option<Entry>) -> Result<Draft, Failure> {
-        let (revision, old) = stored.map(|entry| (entry.revision, entry.record)).unzip();
+    async fn draft(&self, edit: &Edit, stored: Option<Row>) -> Result<Draft, Failure> {
+        let has_row = stored.is_some();
+        let (revision, old) = stored.and_then(Row::into_entry).map(|entry| (entry.revision, entry.record)).unzip();
         match &old {
             Some(_) if edit.is_creation => return Err(Failure::Exists(edit.key.clone())),
             Some(old) => self.check_author(&edit.key.name, old)?,
             None => self.check_new_name(&edit.key)?,
+        }
+        if edit.skips_deleted && has_row && old.is_none() {
+            return Err(Failure::Deleted(edit.key.clone()));
         }
         let new = self.rewrite(edit, &old).await?;
         if let Some(new) = &new {
@@ -225,7 +235,7 @@ impl Editor {
         Ok(Draft { change, new_roles, password, words, is_first_step })
     }
 
-    /// A shard keeps a tombstone only of a user without a password. Where certificates name users, every user needs one, or its
+    /// A shard keeps a tombstone for good only of a user without a password. Where certificates name users, every user needs one, or its
     /// certificate would get the rights of a name without a record. So a deletion removes the password first.
     fn before_deletion(&self, user: &User) -> Option<Record> {
         let has_certificates = self.shared.node.listener_states.iter().any(|one| one.user_from != UserFrom::Nothing);
@@ -279,10 +289,28 @@ impl Editor {
         Ok(absent)
     }
 
+    /// A role has no users when it is created, and loses them when it is deleted.
+    async fn store_drafts(&self, drafts: &[(usize, Draft)]) -> Result<Vec<Outcome>, Failure> {
+        let roles = |is_wanted: fn(&Change) -> bool| {
+            let changes = drafts.iter().map(|(_, draft)| &draft.change).filter(|change| is_wanted(change));
+            Vec::from_iter(changes.map(|change| change.key.clone()).filter(|key| key.kind == Kind::Role))
+        };
+        let new = roles(|change| change.record.is_some() && change.condition == Condition::Absent);
+        self.clone().unbind_all(new).await?;
+        let changes = drafts.iter().map(|(_, draft)| (draft.change.clone(), draft.words.clone()));
+        let outcomes = self.store(changes.collect()).await?;
+        let deleted = roles(|change| change.record.is_none());
+        if !deleted.is_empty() {
+            // The rules are gone already, so a role with very many users is answered before the last of them has lost its name.
+            let _ = timeout_at(self.deadline, tokio::spawn(self.clone().unbind_all(deleted))).await;
+        }
+        Ok(outcomes)
+    }
+
     /// A record that stays the same is stored too: only that answer says that every node has closed its connections (K20).
-    async fn store(&self, drafts: &[(usize, Draft)]) -> Result<Vec<Outcome>, Failure> {
-        let changes = drafts.iter().map(|(_, draft)| draft.change.clone()).collect();
-        let logged: Vec<_> = drafts.iter().map(|(_, draft)| (draft.change.key.clone(), draft.words.clone())).collect();
+    async fn store(&self, changes: Vec<(Change, String)>) -> Result<Vec<Outcome>, Failure> {
+        let logged = Vec::from_iter(changes.iter().map(|(change, words)| (change.key.clone(), words.clone())));
+        let changes = changes.into_iter().map(|(change, _)| change).collect();
         let Editor { shared, store, author, address, .. } = self.clone();
         // A task of its own, so that the change is logged although its author hangs up.
         let task = tokio::spawn(async move {

@@ -18,6 +18,8 @@ pub(crate) enum Failure {
     Conflict(String),
     /// It was only to be created.
     Exists(Key),
+    /// An import has met a deleted user.
+    Deleted(Key),
     /// It is not at the revision that was named.
     Stale(Key),
     Full,
@@ -62,6 +64,7 @@ impl fmt::Display for Failure {
             Failure::Exists(Key { kind, name }) => {
                 write!(f, "the {} {name:?} exists with other settings; change it, or choose another name", noun(*kind))
             }
+            Failure::Deleted(key) => write!(f, "the stored user {:?} was deleted; set restore_deleted", key.name),
             Failure::Stale(Key { kind, name }) => {
                 write!(f, "the {} {name:?} has changed meanwhile; read it again", noun(*kind))
             }
@@ -76,7 +79,7 @@ impl IntoResponse for Failure {
             Failure::Invalid(_) => StatusCode::BAD_REQUEST,
             Failure::Forbidden(_) => StatusCode::FORBIDDEN,
             Failure::NotFound(_) => StatusCode::NOT_FOUND,
-            Failure::UnknownRole(_) | Failure::Conflict(_) => StatusCode::CONFLICT,
+            Failure::UnknownRole(_) | Failure::Conflict(_) | Failure::Deleted(_) => StatusCode::CONFLICT,
             Failure::Exists(_) | Failure::Stale(_) => StatusCode::PRECONDITION_FAILED,
             Failure::Full => StatusCode::INSUFFICIENT_STORAGE,
             Failure::Unavailable(_) => StatusCode::SERVICE_UNAVAILABLE,

@@ -3,7 +3,7 @@
 
 use axum::Json;
 use axum::body::Bytes;
-use mqtt_admin_api::stored_users::{ChangeOutcome, Changed, FileProgress, UserFile, UserSettings};
+use mqtt_admin_api::stored_users::{ChangeOutcome, Changed, FileProgress, UserBatch, UserFile, UserSettings};
 use mqtt_import::user_file::{self, Contents, Options, password_rows};
 use mqtt_model::text::decode_file;
 use mqtt_shard::users::CHANGES_MAX;
@@ -15,7 +15,7 @@ use super::{Answer, make_users, request, roles};
 use crate::limits::USER_BATCH_PASSWORDS_MAX;
 
 pub(super) async fn import(editor: Editor, body: Bytes) -> Answer<FileProgress> {
-    let UserFile { text, roles, certificate, ignored_columns, skip } = request::read(&body)?;
+    let UserFile { text, roles, certificate, ignored_columns, restore_deleted, skip } = request::read(&body)?;
     let options = Options { roles, certificate, generates: true, ignored_columns, ..Options::default() };
     // A program may have put the file into the request as it is, with its byte order mark.
     let read = spawn_blocking(move || user_file::read(&decode_file(text.as_bytes())?, &options))
@@ -31,11 +31,14 @@ pub(super) async fn import(editor: Editor, body: Bytes) -> Answer<FileProgress> 
     }
 
     let step = first_step(users.get(skip..).unwrap_or_default());
-    let made = make_users(&editor, step.iter().map(|(_, user)| user.clone()).collect(), false).await?;
-    let (mut created, mut kept, mut passwords) = (0, 0, Vec::new());
+    let batch =
+        UserBatch { users: step.iter().map(|(_, user)| user.clone()).collect(), replace: false, restore_deleted };
+    let made = make_users(&editor, batch).await?;
+    let (mut created, mut kept, mut skipped, mut passwords) = (0, 0, 0, Vec::new());
     for ((place, _), Changed { name, outcome, password, error, .. }) in step.iter().zip(made.results) {
         created += u64::from(outcome == ChangeOutcome::Created);
         kept += u64::from(matches!(outcome, ChangeOutcome::Unchanged | ChangeOutcome::Exists));
+        skipped += u64::from(outcome == ChangeOutcome::Skipped);
         passwords.extend(password.map(|password| [name, password]));
         errors.extend(error.map(|error| (*place, error)));
     }
@@ -44,6 +47,7 @@ pub(super) async fn import(editor: Editor, body: Bytes) -> Answer<FileProgress> 
     Ok(Json(FileProgress {
         created,
         kept,
+        skipped,
         passwords: password_rows(&passwords),
         errors: errors.into_iter().map(|(place, error)| format!("{unit} {place}: {error}")).collect(),
         notes,

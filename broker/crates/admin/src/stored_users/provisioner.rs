@@ -49,8 +49,8 @@ impl Provisioner {
         }
     }
 
-    /// A stored user takes its name from every other source. The broker cannot ask a server or an authority which names it has, so only
-    /// prefixes keep the provisioner away from those.
+    /// A stored user has the topics of `%u`, and locks out the user of that name of a later source or a certificate. The broker cannot ask
+    /// a server or an authority which names it has, so only prefixes keep the provisioner away from those.
     pub(super) fn check_creation(&self, node: &AdminState, policy: &Policy) -> Result<(), Failure> {
         match unlisted_source(node, policy).filter(|_| self.name_prefixes.is_none()) {
             None => Ok(()),

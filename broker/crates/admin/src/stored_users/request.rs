@@ -105,6 +105,7 @@ pub(super) async fn make_batch(editor: &Editor, edits: Vec<Edit>, replaces: bool
     let results = made.into_iter().zip(names).map(|(made, name)| match made {
         Ok(changed) => changed,
         Err(Failure::Exists(_)) => Changed { name, outcome: ChangeOutcome::Exists, ..Changed::default() },
+        Err(Failure::Deleted(_)) => Changed { name, outcome: ChangeOutcome::Skipped, ..Changed::default() },
         Err(failure) => {
             Changed { name, outcome: ChangeOutcome::Failed, error: Some(failure.to_string()), ..Changed::default() }
         }

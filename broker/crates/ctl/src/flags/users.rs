@@ -87,7 +87,7 @@ pub enum UserAction {
         #[arg(long, value_name = "N", default_value_t = 1000, value_parser = at_least_one)]
         limit: usize,
     },
-    /// Create the users of a file. Those that exist stay as they are, so it can be repeated
+    /// Create the users of a file. Those that exist stay as they are and deleted ones are skipped, so it can be repeated
     Import(UserImport),
 }
 
@@ -140,6 +140,9 @@ pub struct UserImport {
     /// Replace the users and roles that exist, with their passwords
     #[arg(long)]
     pub(crate) replace: bool,
+    /// Also create the users that were deleted, with the passwords that the files have for them
+    #[arg(long)]
+    pub(crate) restore_deleted: bool,
     /// An unknown column with only yes and no that does not say who is disabled; repeat it for several
     #[arg(long, value_name = "HEADING")]
     pub(crate) ignore_column: Vec<String>,
@@ -171,7 +174,7 @@ pub enum RoleAction {
         #[arg(long, value_name = "TEXT")]
         description: Option<String>,
     },
-    /// Delete a role; its users lose its rules
+    /// Delete a role, and take it from its users
     Delete {
         /// The name of the role
         name: String,

@@ -30,7 +30,7 @@ pub(crate) fn run(asked: &CtlArguments, brokers: &[AdminClient], wanted: &UserIm
     let file = wanted.file.display();
     let text = read_input(&wanted.file, FILE_BYTES_MAX)?;
     let mut contents = user_file::read(&text, &options(wanted)).with_context(|| file.to_string())?;
-    let sender = Sender::open(brokers, wanted.replace)?;
+    let sender = Sender::open(brokers, wanted)?;
     contents.notes.iter().for_each(|words| note!("{}", printable(words)));
     let roles = contents.take_results_of_roles(sender.roles(&contents.roles)?);
     let generated =
@@ -39,19 +39,24 @@ pub(crate) fn run(asked: &CtlArguments, brokers: &[AdminClient], wanted: &UserIm
     let (mut counts, mut unused) = (BTreeMap::<_, u64>::new(), BTreeSet::new());
     for ((place, user), Changed { outcome, error, .. }) in contents.users.iter().zip(results) {
         *counts.entry(outcome.name()).or_default() += 1;
-        unused.extend(matches!(outcome, ChangeOutcome::Exists | ChangeOutcome::Failed).then(|| name(user)));
+        let is_unused = matches!(outcome, ChangeOutcome::Exists | ChangeOutcome::Skipped | ChangeOutcome::Failed);
+        unused.extend(is_unused.then(|| name(user)));
         contents.errors.extend(error.map(|error| (*place, error)));
     }
     generated.map(|file| file.forget(&unused)).transpose()?;
     let count = |outcome: ChangeOutcome| counts.get(outcome.name()).copied().unwrap_or(0);
     let (created, replaced) = (count(ChangeOutcome::Created), count(ChangeOutcome::Changed));
     let kept = count(ChangeOutcome::Unchanged) + count(ChangeOutcome::Exists);
+    let skipped = count(ChangeOutcome::Skipped);
     contents.errors.sort();
     let key = if contents.counts_users { "user" } else { "line" };
     let errors = Vec::from_iter(contents.errors.iter().map(|(place, error)| json!({ key: place, "error": error })));
-    let json = json!({ "created": created, "replaced": replaced, "kept": kept, "roles": roles, "errors": errors });
+    let json = json!({ "created": created, "replaced": replaced, "kept": kept, "skipped": skipped, "roles": roles, "errors": errors });
     let said = say(&answer(asked, &json, || {
         tell_errors(&contents, &file.to_string());
+        if skipped > 0 {
+            note!("skipped {}; --restore-deleted creates deleted users again", counted(skipped, "deleted user"));
+        }
         let roles = if roles > 0 { format!("; {}", counted(roles, "role")) } else { String::new() };
         format!("{} created, {replaced} replaced, {kept} existed already{roles}\n", counted(created, "user"))
     }));

@@ -7,25 +7,27 @@ import { field, input, note, select } from "../parts.js";
 import { ask, explain, Failure } from "../requests.js";
 import { linesOf, roleFields } from "./role_choice.js";
 
-/** @typedef {{ created: number, kept: number, passwords: string, errors: string[], notes: string[] }} Imported */
+/** @typedef {{ created: number, kept: number, skipped: number, passwords: string, errors: string[], notes: string[] }} Imported */
 
 const FILE_BYTES_MAX = 2 << 20;
 const SHOWN_ERRORS = 20;
 const LOGINS = [["", "Get generated passwords"], ["certificate", "Log in by certificates"]];
+const DELETED = [["", "Stay deleted"], ["restore", "Are created again"]];
 
 export function importUsers() {
   const [file, login, ignored] = [input({ type: "file", required: true }), select(LOGINS), input({ placeholder: "As with --ignore-column" })];
-  const roles = roleFields([]);
+  const [roles, deleted] = [roleFields([]), select(DELETED)];
   confirm({
     title: "Import users",
     consequence: prose("It reads CSV with the column name, and Mosquitto's password file or dynamic-security.json. Users that exist stay as they are. "
       + "For more than 2 MiB, EMQX's hashes and other flags, use `mqtt-broker ctl user import`."),
-    fields: [field("File", file, "whole"), ...roles.fields, field("Users without a password", login, "wide"), field("Columns to ignore", ignored, "wide")],
+    fields: [field("File", file, "whole"), ...roles.fields, field("Users without a password", login, "wide"), field("Columns to ignore", ignored, "wide"),
+      field("Users that were deleted", deleted, "wide")],
     action: "Import",
     act: async (progress, isWanted) => {
       const chosen = /** @type {FileList} */ (file.files)[0];
       const body = { text: await textOf(chosen), roles: roles.chosen(), certificate: Boolean(login.value), ignored_columns: linesOf(ignored.value.replaceAll(",", "\n")) };
-      const all = await send(body, progress, isWanted);
+      const all = await send({ ...body, ...(deleted.value ? { restore_deleted: true } : {}) }, progress, isWanted);
       // After the question has closed.
       setTimeout(() => showResult(chosen.name, all));
       return summary(all);
@@ -56,7 +58,7 @@ async function textOf(file) {
  */
 async function send(body, progress, isWanted) {
   /** @type {Imported} */
-  const all = { created: 0, kept: 0, passwords: "", errors: [], notes: [] };
+  const all = { created: 0, kept: 0, skipped: 0, passwords: "", errors: [], notes: [] };
   /** @type {number | null} */
   let skip = 0;
   try {
@@ -66,6 +68,7 @@ async function send(body, progress, isWanted) {
       const step = await ask("POST", "stored-user-file", {}, { body: { ...body, skip } });
       all.created += step.created;
       all.kept += step.kept;
+      all.skipped += step.skipped ?? 0;
       all.passwords += step.passwords;
       all.errors = all.errors.concat(step.errors);
       all.notes = all.notes.concat(step.notes);
@@ -80,7 +83,8 @@ async function send(body, progress, isWanted) {
 }
 
 /** @param {Imported} all */
-const summary = ({ created, kept, errors }) => `${count(created, "user")} created, ${number(kept)} existed already, ${count(errors.length, "error")}.`;
+const summary = ({ created, kept, skipped, errors }) =>
+  `${count(created, "user")} created, ${number(kept)} existed already, ${skipped ? `${count(skipped, "deleted user")} skipped, ` : ""}${count(errors.length, "error")}.`;
 
 /**
  * @param {string} name

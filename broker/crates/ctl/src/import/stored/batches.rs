@@ -18,6 +18,7 @@ use tokio::time::Instant;
 
 use crate::admin_client::{AdminClient, is_final};
 use crate::backup::bar::Bar;
+use crate::flags::UserImport;
 
 /// As many as one broker reads at a time.
 const IN_FLIGHT: usize = 3;
@@ -33,23 +34,23 @@ type Results = Vec<Changed>;
 
 pub(super) struct Sender<'b> {
     brokers: &'b [AdminClient],
-    replace: bool,
+    wanted: &'b UserImport,
     /// The broker that has answered last.
     current: AtomicUsize,
 }
 
 impl Sender<'_> {
     /// Fails at once on a wrong address or token, or if stored users are off.
-    pub(super) fn open(brokers: &[AdminClient], replace: bool) -> Result<Sender<'_>> {
+    pub(super) fn open<'b>(brokers: &'b [AdminClient], wanted: &'b UserImport) -> Result<Sender<'b>> {
         brokers[0].ask(list_stored_users(&UserQuery { limit: Some(1), ..UserQuery::default() }))?;
-        Ok(Sender { brokers, replace, current: AtomicUsize::new(0) })
+        Ok(Sender { brokers, wanted, current: AtomicUsize::new(0) })
     }
 
     pub(super) fn roles(&self, roles: &[(usize, RoleSettings)]) -> Result<Results> {
         self.send_all(&split(roles, |_| false), &|batch| {
             Ok(import_roles(&RoleBatch {
                 roles: roles[batch].iter().map(|(_, role)| role.clone()).collect(),
-                replace: self.replace,
+                replace: self.wanted.replace,
             }))
         })
     }
@@ -57,7 +58,8 @@ impl Sender<'_> {
     pub(super) fn users(&self, users: &[(usize, UserSettings)]) -> Result<Results> {
         self.send_all(&split(users, |user| user.password.is_some()), &|batch| {
             let users = users[batch].iter().map(|(_, user)| hashed(user.clone())).collect::<Result<_>>()?;
-            Ok(import_stored_users(&UserBatch { users, replace: self.replace }))
+            let &UserImport { replace, restore_deleted, .. } = self.wanted;
+            Ok(import_stored_users(&UserBatch { users, replace, restore_deleted }))
         })
     }
 
