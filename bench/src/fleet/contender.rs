@@ -162,7 +162,8 @@ impl Contender {
                 }
                 for (command, node) in commands.iter_mut().zip(&nodes).filter(|_| access.is_some()) {
                     command.args(["--listen", &format!("mqtts://{node}"), "--tls-cert", &cert, "--tls-key", &key]);
-                    command.args(["--password-file", &passwords]);
+                    // Earlier builds ignore the variable, and would refuse the flag.
+                    command.args(["--password-file", &passwords]).env("MQTT_BROKER_NO_MATCH", "allow");
                 }
                 Ok((commands, nodes))
             }

@@ -56,7 +56,8 @@ impl Nodes {
             let file = folder.path().join(PASSWORD_FILE);
             write_users(program, &file, options.devices + options.early_clients(), password)?;
             for command in &mut commands {
-                command.arg("--password-file").arg(&file);
+                // Earlier builds ignore the variable, and would refuse the flag.
+                command.arg("--password-file").arg(&file).env("MQTT_BROKER_NO_MATCH", "allow");
             }
         }
         if options.presence {

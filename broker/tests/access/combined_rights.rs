@@ -92,8 +92,7 @@ impl Setup {
         let rules = self.rules_of(user);
         let has_rule = rules.iter().any(|(allows, _, name)| *allows && why.contains(name));
         let has_setting = self.allows_unmatched && why.contains("auth.no_match") && !topic.starts_with("$dead");
-        let is_unrestricted = user == "filed" && self.lists.len() == 2 && !self.allows_unmatched;
-        assert!(has_rule || has_setting || is_unrestricted, "{user} may use {topic}: {why}\n{self:?}");
+        assert!(has_rule || has_setting, "{user} may use {topic}: {why}\n{self:?}");
         let of_group = Vec::from_iter(rules.iter().filter(|(_, filter, _)| filter.starts_with("$share/g/")));
         let is_kept_out = !of_group.is_empty() && of_group.iter().all(|(allows, ..)| !allows);
         assert!(!(is_kept_out && topic.starts_with("$share/g/")), "{user} has joined {topic}: {why}\n{self:?}");
@@ -128,6 +127,9 @@ impl Setup {
         }
         if self.allows_unmatched {
             auth["no_match"] = "allow".into();
+        } else if self.lists.len() == 2 {
+            // The roles are the only rules.
+            auth["no_match"] = "deny".into();
         }
         let tls = format!("{}, client_ca_file: FOLDER/ca.crt, user_from: cn", certificates(&["server"]));
         let listeners = format!("[{{ url: 'mqtt://{plain}' }}, {{ url: 'mqtts://{address}', tls: {{ {tls} }} }}]");

@@ -33,7 +33,7 @@ fn slow_silent_and_storming_clients_keep_nobody_waiting() {
             "
 node: {{ workers: 1 }}
 limits: {{ connect_ms: 3000 }}
-auth: {{ password_file: FOLDER/users }}
+auth: {{ password_file: FOLDER/users, no_match: allow }}
 listeners:
   - {{ url: \"mqtt://{plain}\", allow_anonymous: true }}
   - {{ url: \"mqtt://{users}\" }}

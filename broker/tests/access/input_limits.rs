@@ -27,7 +27,7 @@ fn every_file_has_a_limit_that_its_error_names() {
     write("deep", &format!("log: {}", "[".repeat(200_000)));
     write("filter", &format!("log: {{filter: {}}}", "a".repeat(20_000)));
     write("lines", &"\n".repeat(4_000_001));
-    write("keys", "auth: {jwt: [{issuer: i, audience: [a], jwks_file: huge}]}");
+    write("keys", "auth: {no_match: allow, jwt: [{issuer: i, audience: [a], jwks_file: huge}]}");
     write("login", "auth: {http: {url: 'http://127.0.0.1:1/', token_file: huge}}");
     write("admin", "admin: {listen: '127.0.0.1:1', read_token_file: huge}");
     let huge = |limit: u64| format!("huge: has 200000000 bytes, more than the limit of {limit} bytes");
@@ -64,6 +64,10 @@ fn ctl_refuses_an_answer_that_is_too_large_or_too_deep() {
         let listener = TcpListener::bind("127.0.0.1:0").unwrap();
         let address = listener.local_addr().unwrap();
         std::thread::spawn(move || {
+            // The first request asks for a generated token.
+            let (first, _) = listener.accept().unwrap();
+            mqtt_test_support::http::read_request(&first);
+            mqtt_test_support::http::respond(first, "404 Not Found", "");
             let (mut stream, _) = listener.accept().unwrap();
             // An answer that comes before the request is an error of its own.
             stream.read_exact(&mut [0]).unwrap();
@@ -130,7 +134,7 @@ fn files_of_many_users_and_a_configuration_from_a_windows_pipe_are_read() {
 #[ignore = "e2e/test processes"]
 fn a_secret_in_an_encoding_that_is_not_read_is_refused_with_its_file_and_the_remedy() {
     let folder = tempfile::tempdir().unwrap();
-    let config = "auth: {jwt: [{issuer: i, audience: [a], secret_file: saved}]}";
+    let config = "auth: {no_match: allow, jwt: [{issuer: i, audience: [a], secret_file: saved}]}";
     fs::write(folder.path().join("broker.yaml"), config).unwrap();
     for (bytes, cause) in [
         (&b"s\0e\0"[..], "line 1 has a NUL, like UTF-16 without a byte order mark"),

@@ -86,7 +86,9 @@ pub(crate) struct Device(Child);
 impl Listener {
     pub(crate) fn start(folder: TempDir, tls: &str) -> Listener {
         let address = free_address();
-        let config = format!("node: {{workers: 1}}\nlisteners: [{{url: 'mqtts://{address}', tls: {{{tls}}}}}]");
+        let config = format!(
+            "node: {{workers: 1}}\nauth: {{no_match: allow}}\nlisteners: [{{url: 'mqtts://{address}', tls: {{{tls}}}}}]"
+        );
         Listener { broker: Broker::start(folder, &config), address }
     }
 

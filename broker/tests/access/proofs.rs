@@ -74,7 +74,8 @@ impl Node {
 fn a_verified_password_outlasts_a_kill_a_roll_and_a_reload_but_not_its_change() {
     let lines: Vec<String> = (0..DEVICES).map(|device| line(device, "secret")).collect();
     let plan = Plan::new(3);
-    let more = "data_dir: FOLDER/data\nreplication: { shards: 2 }\nauth: { password_file: FOLDER/users }\n";
+    let more =
+        "data_dir: FOLDER/data\nreplication: { shards: 2 }\nauth: { password_file: FOLDER/users, no_match: allow }\n";
     let [first, second, third] = [0, 1, 2].map(|node| {
         let (folder, config) = (tempfile::tempdir().unwrap(), plan.config(node, 1) + more);
         fs::write(folder.path().join("users"), lines.concat()).unwrap();
@@ -115,7 +116,9 @@ fn bcrypt_is_computed_once_and_a_salted_digest_needs_no_proof() {
     let users = "device-0:$2a$04$abcdefghijklmnopqrstuu2r9OfJnfCsdneAXAGHnS4UpFFP8WIrW\n\
                  device-1:$sha256$suffix$c2FsdA==$+E+iFJ27Yu1ODPH1UNKUmzOmUT06dwfghQJRHHnMsO4=\n";
     fs::write(folder.path().join("users"), users).unwrap();
-    let config = format!("auth: {{ password_file: FOLDER/users }}\nlisteners: [{{ url: \"mqtt://{address}\" }}]");
+    let config = format!(
+        "auth: {{ password_file: FOLDER/users, no_match: allow }}\nlisteners: [{{ url: \"mqtt://{address}\" }}]"
+    );
     let node = Node { broker: Broker::start(folder, &config), address, config };
     assert!([0, 1, 0, 1].into_iter().all(|device| node.accepts(device, "secret")));
     assert_eq!((node.metric(HASHES), node.metric(PROOFS)), (1, 1));

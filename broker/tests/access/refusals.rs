@@ -112,7 +112,7 @@ fn k13_a_storm_of_refused_connects_costs_few_lines_which_say_how_many_were_left_
     let (address, folder) = (free_address(), tempfile::tempdir().unwrap());
     passwd(&folder.path().join("users"), "ann", "right", &[]);
     let config = format!(
-        "auth: {{ password_file: FOLDER/users }}\nlisteners: [{{ url: \"mqtt://{address}\" }}]\nlog: {{ format: json }}"
+        "auth: {{ password_file: FOLDER/users, no_match: allow }}\nlisteners: [{{ url: \"mqtt://{address}\" }}]\nlog: {{ format: json }}"
     );
     let broker = Broker::start(folder, &config);
     let start = std::time::Instant::now();

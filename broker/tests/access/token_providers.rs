@@ -109,7 +109,7 @@ fn start(folder: tempfile::TempDir, urls: &[&str], variables: &[(&str, &str)]) -
     let address = free_address();
     let ca_file = Some(folder.path().join("ca.crt")).filter(|path| path.exists());
     let issuer = |url| json!({"issuer": url, "audience": ["mqtt"], "jwks_url": url, "jwks_ca_file": ca_file});
-    let auth = json!({"jwt": urls.iter().map(issuer).collect::<Vec<_>>()});
+    let auth = json!({"no_match": "allow", "jwt": urls.iter().map(issuer).collect::<Vec<_>>()});
     let config = format!("node: {{ workers: 1 }}\nauth: {auth}\nlisteners: [{{ url: \"mqtt://{address}\" }}]");
     (Broker::start_with_variables(folder, &config, variables), address)
 }

@@ -136,7 +136,7 @@ fn with_optional_certificates_a_removed_user_loses_the_connections_that_came_by_
     passwd(&users, "bob", "right", &[]);
     let config = format!(
         "
-auth: {{ password_file: FOLDER/users }}
+auth: {{ password_file: FOLDER/users, no_match: allow }}
 listeners:
   - url: mqtts://{address}
     tls:

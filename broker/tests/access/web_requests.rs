@@ -29,6 +29,26 @@ fn status(address: SocketAddr, headers: &str) -> String {
 
 #[test]
 #[ignore = "e2e/test processes"]
+fn a_listener_on_loopback_without_logins_admits_only_the_pages_of_this_machine() {
+    let [address, open] = [free_address(), free_address()];
+    let config = format!("listeners: [{{url: 'ws://{address}'}}, {{url: 'ws://{open}', origins: ['*']}}]");
+    let _broker = Broker::start(tempfile::tempdir().unwrap(), &config);
+    for (host, origin, expected) in [
+        ("localhost", "https://other.example", "403"),
+        ("localhost", "null", "403"),
+        // A name that was rebound to this machine.
+        ("other.example", "http://other.example", "403"),
+        ("localhost", "http://localhost:3000", "101"),
+        ("127.0.0.1", "http://127.0.0.1:2883", "101"),
+    ] {
+        let headers = format!("Host: {host}\r\nOrigin: {origin}\r\nUser-Agent: Mozilla/5.0");
+        assert_eq!([status(address, &headers), status(open, &headers)], [expected, "101"], "{origin}");
+    }
+    assert_eq!(status(address, "Host: localhost"), "101");
+}
+
+#[test]
+#[ignore = "e2e/test processes"]
 fn a_library_may_name_the_broker_as_its_origin_and_a_browser_may_not() {
     let (_broker, address) = start();
     for (host, origin, more, expected) in [

@@ -17,7 +17,7 @@ fn start(rules: &str, more: &str) -> (Broker, SocketAddr) {
     let (address, folder) = (free_address(), tempfile::tempdir().unwrap());
     std::fs::write(folder.path().join("acl"), rules).unwrap();
     let config = format!(
-        "node: {{ workers: 2 }}\nauth: {{ acl_file: FOLDER/acl, {more} }}\nlisteners: [{{ url: \"mqtt://{address}\" }}]"
+        "node: {{ workers: 2 }}\nauth: {{ acl_file: FOLDER/acl, client_id: any, {more} }}\nlisteners: [{{ url: \"mqtt://{address}\" }}]"
     );
     (Broker::start(folder, &config), address)
 }

@@ -93,7 +93,7 @@ fn a_banned_user_is_refused_before_its_password_and_after_its_token_and_takes_no
     let (folder, key) = (tempfile::tempdir().unwrap(), TokenKey::new("one"));
     std::fs::write(folder.path().join("keys"), key_set(&[&key])).unwrap();
     passwd(&folder.path().join("users"), "ann", "secret", &[]);
-    let auth = "auth: { password_file: FOLDER/users, client_id: any, jwt: [{ issuer: 'https://login', audience: [mqtt], jwks_file: FOLDER/keys }] }";
+    let auth = "auth: { password_file: FOLDER/users, no_match: allow, client_id: any, jwt: [{ issuer: 'https://login', audience: [mqtt], jwks_file: FOLDER/keys }] }";
     let (broker, address) = start(folder, "", auth);
     let login = |client_id, user: Option<&str>, password: &str| Connect {
         user: user.map(Into::into),

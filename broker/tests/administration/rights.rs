@@ -5,6 +5,7 @@ use std::net::SocketAddr;
 use mqtt_test_support::broker::{Broker, free_address, passwd};
 use mqtt_test_support::client::Client;
 use mqtt_test_support::cluster::Cluster;
+use mqtt_test_support::http::Request;
 use mqtt_test_support::numbered::connected;
 use mqtt_test_support::wire::{Connect, V3, V5};
 use serde_json::{Value, json};
@@ -111,6 +112,10 @@ fn any_node_reports_suspended_subscriptions_and_ends_those_of_a_session_or_a_use
     ] {
         assert!(brokers.iter().any(|broker| broker.ask_with(path, "").contains(expected)), "{path}");
     }
+    let open =
+        String::from_iter(brokers.iter().map(|broker| Request::new("GET /metrics").send(broker.admin).unwrap().body));
+    assert!(open.contains("mqtt_broker_suspension_seconds_left{users=\"some users\""), "{open}");
+    assert!(!["fleet", "backend", "plant/"].iter().any(|name| open.contains(name)), "{open}");
 
     let end = |of: &str| ctl(&brokers[1], &["suspensions", "end", of, "--yes"]).unwrap();
     assert!(ctl(&brokers[1], &["suspensions", "end", "--yes"]).unwrap_err().contains("--user"));

@@ -188,13 +188,13 @@ fn a_proxy_header_counts_from_anywhere_if_all_addresses_are_listed() {
 #[ignore = "e2e/test processes"]
 fn another_user_takes_over_a_session_only_if_any_client_id_is_allowed() {
     let take_over = |rule: &str| {
-        let auth = format!("auth: {{ password_file: FOLDER/users, {rule} }}");
+        let auth = format!("auth: {{ password_file: FOLDER/users, no_match: allow, {rule} }}");
         let (broker, address) = start(&[("users", &users(&["ann", "bob"]))], &auth);
         connected(address, &as_user("ann", Connect::kept(V5, "device"))).disconnect();
         (broker, connack(address, &as_user("bob", Connect::kept(V5, "device"))).1)
     };
     let (broker, answer) = take_over("");
-    assert!(answer.body[1] == 0x87 && answer.words(2).contains("auth.client_id: any"), "{answer:?}");
+    assert!(answer.body[1] == 0x87 && answer.words(2).contains("session of another user"), "{answer:?}");
     assert!(!has_logged(&broker, &["WARN", "auth.client_id"]));
 
     let (broker, answer) = take_over("client_id: any");
@@ -257,7 +257,7 @@ fn messages_of_a_revoked_publisher_are_delivered_if_that_is_allowed_from_the_sta
 #[ignore = "e2e/test processes"]
 fn a_password_file_may_end_in_a_short_hash_without_a_line_break() {
     let file = format!("{}\n{}", password_line("ann", 32), password_line("bob", 16));
-    let (broker, address) = start(&[("users", &file)], "auth: { password_file: FOLDER/users }");
+    let (broker, address) = start(&[("users", &file)], "auth: { password_file: FOLDER/users, no_match: allow }");
     connected(address, &as_user("bob", Connect::clean(V5, "bob")));
     until_logged(&broker, &["WARN", "line 2", "add a line break"]);
 

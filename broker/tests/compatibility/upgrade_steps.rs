@@ -91,7 +91,7 @@ fn a_public_key_needs_no_step_for_the_text_around_its_block() {
     let block = "-----BEGIN PUBLIC KEY-----\nMCowBQYDK2VwAyEAGb9ECWmEzf6FQbrBZ9w7lshQhqowtrbLDFw4rXAxZuE=\n-----END PUBLIC KEY-----\n";
     std::fs::write(&file, [b"# Zo\xeb\n", block.as_bytes()].concat()).unwrap();
     let issuer = format!("{{ issuer: a, audience: [b], public_key_file: {} }}", file.path().display());
-    let (is_valid, said) = check_config(&format!("auth: {{ jwt: [{issuer}] }}"));
+    let (is_valid, said) = check_config(&format!("auth: {{ no_match: allow, jwt: [{issuer}] }}"));
     assert!(is_valid, "{said}");
 }
 

@@ -49,7 +49,7 @@ impl Stage {
         let [plain, users, web] = std::array::from_fn(|_| free_address());
         let folder = tempfile::tempdir().unwrap();
         passwd(&folder.path().join("users"), USER_NAME, PASSWORD, &["--scram"]);
-        let acl_file = acl.map_or("", |acl| {
+        let acl_file = acl.map_or(", no_match: allow", |acl| {
             std::fs::write(folder.path().join("acl"), acl).unwrap();
             ", acl_file: FOLDER/acl"
         });

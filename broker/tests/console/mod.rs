@@ -42,7 +42,8 @@ fn the_console_shows_in_a_browser_who_is_there_and_who_was_refused() {
     let folder = tempfile::tempdir().unwrap();
     passwd(&folder.path().join("users"), "ann", "right", &["--scram"]);
     let config = format!(
-        "listeners: [{{ url: \"mqtt://{address}\" }}]\nauth: {{ password_file: FOLDER/users }}\npresence: {{ enabled: true }}"
+        "listeners: [{{ url: \"mqtt://{address}\" }}]\nauth: {{ password_file: FOLDER/users, no_match: allow }}\npresence: {{ enabled: true }}\n\
+         admin: {{ allow_anonymous: true }}"
     );
     let broker = Broker::start(folder, &config);
     // Text from a client is never markup.

@@ -62,7 +62,7 @@ class Plant {
       const config = this.file(`node-${node}.yaml`);
       const edited = fs.readFileSync(config, "utf8")
         .replace(/:([1-4])88([3-5])\b/g, (_, kind, last) => `:${ports[(kind - 1) * 3 + (last - 3)]}`)
-        .replace("auth:", "auth:\n  stored_users: true")
+        .replace("auth:", "auth:\n  stored_users: true\n  client_id: user")
         .replace("admin: {", `admin: { token_file: "${this.file("write")}", read_token_file: "${this.file("read")}",`);
       fs.writeFileSync(config, edited);
       const log = fs.openSync(this.file(`node-${node}.log`), "a");

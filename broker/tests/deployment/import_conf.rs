@@ -183,7 +183,7 @@ fn each_line_that_is_left_out_is_named_and_nobody_gains_a_right() {
         ("max_connections -1;protocol mqtt;listener 1", "", "1"),
         ("allow_anonymous true;port 1", "", "allowAnonymous 1a"),
         ("acl_file acl", "", "acls passwords 1883"),
-        ("password_file mixed", "./mixed:2 ./mixed:3", "passwords 1883"),
+        ("password_file mixed", "./mixed:2 ./mixed:3", "noMatch passwords 1883"),
         ("allow_anonymous true;listener 1 127.0.0.1;listener 2;listener 2 ::", "m.conf:4", "allowAnonymous 1a 2a"),
         (
             "allow_anonymous true;password_file passwd;plugin acl.so;plugin_opt_key hunter2;listener 1883",

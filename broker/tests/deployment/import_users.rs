@@ -56,7 +56,9 @@ fn users_of_any_name_keep_their_passwords() {
     std::fs::write(folder.path().join("new"), file).unwrap();
     let _broker = Broker::start(
         folder,
-        &format!("auth: {{ password_file: FOLDER/new }}\nlisteners: [{{ url: \"mqtt://{address}\" }}]"),
+        &format!(
+            "auth: {{ password_file: FOLDER/new, no_match: allow }}\nlisteners: [{{ url: \"mqtt://{address}\" }}]"
+        ),
     );
     for name in names {
         let dial = |password: String| {

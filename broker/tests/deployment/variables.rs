@@ -109,7 +109,9 @@ fn half_of_a_user_is_ignored_with_a_warning_and_opens_nothing() {
         let (mut shell, mqtt) = (Shell::new(), free_address());
         shell.fails(&format!("{variable}=alice {}", check_in_image()), "there are no users");
         shell.run("echo secret | mqtt-broker passwd users bob");
-        shell.start(&format!("{variable}=alice mqtt-broker --password-file users --listen mqtt://{mqtt}"));
+        shell.start(&format!(
+            "{variable}=alice mqtt-broker --password-file users --no-match allow --listen mqtt://{mqtt}"
+        ));
         let publish = format!("mosquitto_pub -p {} -q 1 -t a -m b", mqtt.port());
         shell.until(&format!("{publish} -u bob -P secret"));
         let log = shell.read("log");

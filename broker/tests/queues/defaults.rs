@@ -72,7 +72,7 @@ fn a_reader_that_may_not_join_learns_the_rule_and_takes_no_job() {
     let folder = tempfile::tempdir().unwrap();
     let rules = folder.path().join("acl");
     fs::write(&rules, format!("topic readwrite jobs/#\nclient worker\ntopic read {SHARED}\n")).unwrap();
-    let scene = Scene::configured(&format!("auth: {{ acl_file: {} }}", rules.display()));
+    let scene = Scene::configured(&format!("auth: {{ acl_file: {}, client_id: any }}", rules.display()));
     declare_jobs(&scene.broker);
     scene.store(&["job"]);
     for (client_id, qos, code, words) in

@@ -15,7 +15,7 @@ fn start_with_class(folder: tempfile::TempDir) -> (Broker, SocketAddr) {
     let config = format!(
         "replication: {{ shards: 1 }}\ndata_dir: FOLDER/data\n\
          listeners: [{{ url: \"mqtt://{address}\", allow_anonymous: true }}]\n\
-         auth: {{ password_file: FOLDER/passwords, client_id: any }}\n\
+         auth: {{ password_file: FOLDER/passwords, no_match: allow, client_id: any }}\n\
          queues: {{ messages_max: 2, classes: [{{ name: billing, user: \"a*\", overflow: refuse }}] }}"
     );
     (Broker::start(folder, &config), address)

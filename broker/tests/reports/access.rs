@@ -95,7 +95,7 @@ fn many_clients_of_one_address_log_in_at_once_and_none_is_refused_for_it() {
     let folder = tempfile::tempdir().unwrap();
     // Quick hashes, as Mosquitto writes them, so that the test is quick: what is tried is the queue.
     crate::reports::quick_passwords(folder.path(), 300);
-    let (broker, address) = start_in(folder, "auth: { password_file: FOLDER/users }");
+    let (broker, address) = start_in(folder, "auth: { password_file: FOLDER/users, no_match: allow }");
     let clients: Vec<(usize, Client)> = (0..300)
         .map(|number| {
             let mut client = Client::dial(address, V5);
@@ -117,7 +117,7 @@ fn many_clients_of_one_address_log_in_at_once_and_none_is_refused_for_it() {
 fn wrong_passwords_of_one_user_keep_no_right_password_out() {
     let folder = tempfile::tempdir().unwrap();
     crate::reports::quick_passwords(folder.path(), 30);
-    let (_broker, address) = start_in(folder, "auth: { password_file: FOLDER/users }");
+    let (_broker, address) = start_in(folder, "auth: { password_file: FOLDER/users, no_match: allow }");
     let wrong = |number: usize| {
         let mut client = Client::dial(address, V5);
         let connect = as_user(Connect::clean(V5, "wrong"), "device-0");
@@ -141,7 +141,7 @@ fn wrong_passwords_of_one_user_keep_no_right_password_out() {
 fn scram_gives_users_and_others_a_salt_that_stays() {
     let folder = tempfile::tempdir().unwrap();
     crate::reports::passwords(folder.path(), &["ann"]);
-    let (_broker, address) = start_in(folder, "auth: { password_file: FOLDER/users }");
+    let (_broker, address) = start_in(folder, "auth: { password_file: FOLDER/users, no_match: allow }");
     let challenge = |user: &str| {
         let mut client = Client::dial(address, V5);
         let first = format!("n,,n={user},r=nonce");
@@ -165,7 +165,7 @@ fn scram_gives_users_and_others_a_salt_that_stays() {
 fn scram_exchanges_that_begin_together_are_delayed_by_each_others_failures() {
     let folder = tempfile::tempdir().unwrap();
     crate::reports::passwords(folder.path(), &["ann"]);
-    let (_broker, address) = start_in(folder, "auth: { password_file: FOLDER/users }");
+    let (_broker, address) = start_in(folder, "auth: { password_file: FOLDER/users, no_match: allow }");
     let with = |data: &str| [string(AUTH_METHOD, "SCRAM-SHA-256"), string(AUTH_DATA, data)].concat();
     let begin = |_| {
         let mut client = Client::dial(address, V5);
@@ -206,7 +206,7 @@ fn a_password_file_is_taken_when_it_is_whole() {
     crate::reports::passwords(folder.path(), &["ann", "bob"]);
     let whole = std::fs::read_to_string(folder.path().join("users")).unwrap();
     std::fs::write(folder.path().join("users"), format!("\u{feff}{whole}")).unwrap();
-    let (broker, address) = start_in(folder, "auth: { password_file: FOLDER/users }");
+    let (broker, address) = start_in(folder, "auth: { password_file: FOLDER/users, no_match: allow }");
     let mut ann = connected(address, &as_user(Connect::clean(V5, "ann"), "ann"));
     for bad in ["", "# nobody\n", &whole[..20], &whole[..whole.len() - 10]] {
         std::fs::write(broker.path("users"), bad).unwrap();

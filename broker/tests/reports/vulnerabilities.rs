@@ -158,7 +158,7 @@ fn a_packet_that_is_longer_than_its_websocket_frame_is_not_published() {
 fn a_wildcard_as_client_id_fills_in_no_pattern() {
     let folder = tempfile::tempdir().unwrap();
     std::fs::write(folder.path().join("acl"), "pattern readwrite dev/%c/#\n").unwrap();
-    let (_broker, address) = start_in(folder, "auth: { acl_file: FOLDER/acl }");
+    let (_broker, address) = start_in(folder, "auth: { acl_file: FOLDER/acl, client_id: any }");
     let mut owner = connected(address, &Connect::clean(V5, "lamp"));
     assert_eq!(owner.subscribe("dev/lamp/#", 1), 1);
     for client_id in ["+", "#"] {

@@ -498,6 +498,12 @@ fn the_warning_names_the_largest_queue_well_before_publishers_wait() {
         "{words}"
     );
     assert!(broker.ask("GET /metrics").contains("largest_queue_bytes{kind=\"session\",name=\"away\"}"));
+    // This request may not use the API, since its host name could be somebody else's.
+    let open =
+        mqtt_test_support::http::Request::new("GET /metrics").host("other.example").send(broker.admin).unwrap().body;
+    assert!(open.contains("largest_queue_bytes{kind=\"session\",name=\"no. 1\"}"), "{open}");
+    assert!(open.contains("command=\"sessions --sort queued_bytes\""), "{open}");
+    assert!(!open.lines().any(|line| !line.starts_with('#') && line.contains("away")), "{open}");
     assert_eq!(broker.call("GET /api/v1/sessions", "").1["sessions"][0]["dropped_messages"], 0);
 }
 

@@ -162,7 +162,8 @@ fn restore(directories: &[PathBuf]) -> (Broker, SocketAddr) {
     let output = export(folder.path(), directories);
     assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
     std::fs::write(folder.path().join("acl"), ACL).unwrap();
-    let alone = Alone::new(&format!("{FILES}\nrestore_from: FOLDER/backup\nauth: {{ acl_file: FOLDER/acl }}"));
+    let alone =
+        Alone::new(&format!("{FILES}\nrestore_from: FOLDER/backup\nauth: {{ acl_file: FOLDER/acl, client_id: any }}"));
     (alone.start(&program(), folder), alone.address)
 }
 

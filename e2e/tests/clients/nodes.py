@@ -73,9 +73,13 @@ class Node:
         """Status and body from the admin API; status 0 if it does not answer."""
 
         def exchange():
+            headers = {"content-type": "application/json"} if body else {}
+            # A node with logins generates its token.
+            with contextlib.suppress(FileNotFoundError):
+                headers["authorization"] = "Bearer " + (self.data / f"admin-token-{self.port + ADMIN_PORT_OFFSET}").read_text().strip()
             connection = http.client.HTTPConnection(self.admin_address(), timeout=seconds)
             with contextlib.closing(connection), contextlib.suppress(OSError, http.client.HTTPException):
-                connection.request(method, path, body and json.dumps(body), {"content-type": "application/json"} if body else {})
+                connection.request(method, path, body and json.dumps(body), headers)
                 response = connection.getresponse()
                 return response.status, response.read().decode()
             return 0, ""

@@ -26,7 +26,7 @@ pub(crate) async fn what_is_wrong_is_said_in_words(cluster: &Cluster) -> Result<
     let volumeless = Resource::named(cluster, SIDE, "volumeless");
     let crashing = Resource::named(cluster, SIDE, "crashing");
     nowhere.apply(&small(json!({ "podTemplate": { "spec": { "nodeSelector": { "no": "such" } } } }))).await?;
-    secretless.apply(&small(json!({ "auth": { "passwords": { "secretName": "users" } } }))).await?;
+    secretless.apply(&small(json!({ "auth": { "passwords": { "secretName": "users" }, "noMatch": "Allow" } }))).await?;
     volumeless
         .apply(&small(
             json!({ "persistence": { "size": "64Mi", "storageClassName": "none", "deletionPolicy": "Delete" } }),

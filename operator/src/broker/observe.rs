@@ -38,7 +38,7 @@ use crate::{
         names::{BROKER_LABEL, Names, USER_FILES_MAX, broker_of},
         peer_pki::{Kept, admin_token, certified_names, not_after},
         resize::Resize,
-        validate::ValidBroker,
+        validate::{Invalid, ValidBroker, check_acl},
     },
     broker_client::{BrokerClient, BrokerError, Node},
     kubernetes::{certificate::Certificate, kind::Kind, pod_monitor::PodMonitor, watched::Watched},
@@ -440,12 +440,14 @@ where
 }
 
 /// Reads the Secrets that the resource names. They have no label of the operator, so no cache contains them and no watch reports them.
+/// The result says whether brokers would start with the access control list among them.
 pub(crate) async fn look_for_named_secrets(
     observed: &mut Observed,
     broker: &ValidBroker,
     client: &Client,
-) -> Result<(), kube::Error> {
+) -> Result<Result<(), Invalid>, kube::Error> {
     let api: Api<Secret> = Api::namespaced(client.clone(), &broker.names.namespace);
+    let mut verdict = Ok(());
     for (name, keys) in broker.spec.named_secrets() {
         let Some(found) = api.get_opt(&name).await? else {
             observed.missing_secrets.push(missing(broker, &name, observed.knows_certificates));
@@ -460,6 +462,9 @@ pub(crate) async fn look_for_named_secrets(
         {
             observed.database_url = data.get(key).and_then(|url| String::from_utf8(url.0.clone()).ok());
         }
+        let acl =
+            broker.spec.auth.acls.as_ref().filter(|acls| acls.secret_name == name).and_then(|acls| data.get(&acls.key));
+        verdict = acl.map_or(verdict, |acl| check_acl(&broker.spec.auth, &String::from_utf8_lossy(&acl.0)));
         let certificate = data.get("tls.crt").filter(|_| keys.contains("tls.crt"));
         let certificate = certificate.and_then(|pem| std::str::from_utf8(&pem.0).ok());
         if let Some(pem) = certificate {
@@ -468,7 +473,7 @@ pub(crate) async fn look_for_named_secrets(
         }
         observed.certificates.extend(certificate.and_then(not_after).map(|end| (name, end)));
     }
-    secret_folders::look_for(observed, broker, &api).await
+    secret_folders::look_for(observed, broker, &api).await.map(|()| verdict)
 }
 
 fn lacks_key(secret: &str, key: &str) -> String {

@@ -14,12 +14,14 @@ mod login;
 mod network;
 mod pod_template;
 mod queues;
+mod rights;
 mod storage;
 
 use std::sync::Arc;
 
 use kube::ResourceExt;
 
+pub(crate) use self::rights::check_acl;
 use crate::{
     broker::names::Names,
     kubernetes::quantity,
@@ -156,7 +158,7 @@ pub(crate) fn is_paused(broker: &MqttBroker) -> bool {
 }
 
 /// Checks what depends on the operator: what its settings let a resource ask for. Whoever may write an `MqttBroker` shall get no other
-/// right by it.
+/// right by it. The rights of clients are checked here too, so that `MqttUser`s go on following a last applied spec that lacks a line.
 pub(crate) fn permit(broker: &ValidBroker, settings: &Settings) -> Result<(), Invalid> {
     let mut errors = Vec::new();
     let mut refuse = |field: &str, message: String| errors.push(ValidationError { field: field.to_owned(), message });
@@ -180,6 +182,7 @@ pub(crate) fn permit(broker: &ValidBroker, settings: &Settings) -> Result<(), In
             refuse("spec.image", format!("is {image}, and the operator allows images of {} only", allowed.join(", ")));
         }
     }
+    rights::check(spec, &mut refuse);
     if !settings.unrestricted_pod_template {
         errors.extend(pod_template::refused(&spec.pod_template));
     }

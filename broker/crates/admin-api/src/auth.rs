@@ -5,6 +5,14 @@ use serde::{Deserialize, Serialize};
 
 use crate::topics::TopicName;
 
+/// Where a broker says, without a token, in which file it has generated its admin token.
+pub const TOKEN_FILE_PATH: &str = "/token-file";
+
+/// The name of that file. A client reads no other, whatever the server at this port says.
+pub fn generated_token_name(port: u16) -> String {
+    format!("admin-token-{port}")
+}
+
 operations! {
     /// The sources of logins and rights in their order, each as every node sees it.
     list_auth_sources: GET "/auth/sources" {
@@ -13,7 +21,8 @@ operations! {
 
     /// Has all nodes forget what sources have answered about a user, or about all users.
     ///
-    /// The next PUBLISH, SUBSCRIBE or login asks again. Existing subscriptions stay. 503 if a node has not answered; repeat it then.
+    /// The next PUBLISH, SUBSCRIBE or login asks again. The logins, subscriptions and wills of connected clients are checked again after the
+    /// answer, one client after another. 503 if a node has not answered; repeat it then.
     clear_auth_cache: DELETE "/auth/cache" {
         query: CacheQuery,
         answer: 200 ClearedCache,

@@ -86,6 +86,9 @@ fn caller(shared: &Shared, request: &Request) -> Result<Caller, Response> {
         ),
         ([], _) => Ok(Caller::Administrator),
         _ if publishes => Err(no_publisher()),
+        _ if let Some(file) = &tokens.generated_file => {
+            Err(unauthorized(&format!("send `Authorization: Bearer TOKEN` with the token in {}", file.display())))
+        }
         _ => Err(unauthorized("send `Authorization: Bearer TOKEN` with the token of admin.token_file")),
     }
 }
@@ -110,19 +113,24 @@ fn no_publisher() -> Response {
     response
 }
 
-/// Checks whether a request may read `/metrics`.
-pub(super) async fn authorize_metrics(State(shared): State<Arc<Shared>>, request: Request, next: Next) -> Response {
-    let tokens = (shared.node.tokens)();
-    let bears_one = tokens.write.iter().chain(&tokens.read).any(|token| bears(&request, token));
-    if shared.node.open_metrics
-        || bears_one
-        || (tokens.write.is_empty() && is_local(&request) && names_this_machine(host(&request)))
-    {
+/// Checks whether a request may read `/metrics`. It has a [`Caller`] if it may also read the API, and so the names of clients.
+pub(super) async fn authorize_metrics(State(shared): State<Arc<Shared>>, mut request: Request, next: Next) -> Response {
+    let may_read = caller(&shared, &request).is_ok();
+    if may_read {
+        request.extensions_mut().insert(Caller::Reader);
+    }
+    if shared.node.open_metrics || may_read {
         return next.run(request).await;
     }
     unauthorized(
         "admin.open_metrics is false: send `Authorization: Bearer TOKEN` with the token of admin.read_token_file",
     )
+}
+
+/// Lets `ctl` on this machine find a generated token. Only the broker's own user can read that file.
+pub(super) async fn token_file(State(shared): State<Arc<Shared>>) -> Result<String, Response> {
+    let file = (shared.node.tokens)().generated_file.map(|file| file.display().to_string());
+    file.ok_or_else(|| refuse(StatusCode::NOT_FOUND, "this broker has generated no token"))
 }
 
 /// Serves the console only where its requests can succeed.

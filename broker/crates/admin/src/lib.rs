@@ -129,6 +129,8 @@ pub struct AdminState {
 pub struct Tokens {
     /// For all requests; empty if none is required.
     pub write: Vec<Arc<String>>,
+    /// The file with one of them, if the broker has made it.
+    pub generated_file: Option<Arc<std::path::PathBuf>>,
     /// For requests that only read.
     pub read: Option<Arc<String>>,
     /// For requests about the stored users of some roles.

@@ -16,6 +16,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
+use axum::Extension;
 use axum::extract::State;
 use axum::http::{StatusCode, header};
 use axum::response::{IntoResponse as _, Response};
@@ -32,6 +33,7 @@ use prometheus_client::metrics::counter::ConstCounter;
 use prometheus_client::metrics::gauge::ConstGauge;
 use prometheus_client::registry::Registry;
 
+use super::authorization::Caller;
 use super::cluster::{shard_counts, why_not_failover_ready};
 use super::probe::Findings;
 use super::{Shared, health};
@@ -39,16 +41,17 @@ use super::{Shared, health};
 /// Worker counters that can also decrease.
 const GAUGES: [&str; 2] = ["connections", "sessions"];
 
-pub(super) async fn scrape(State(shared): State<Arc<Shared>>) -> Response {
+pub(super) async fn scrape(State(shared): State<Arc<Shared>>, caller: Option<Extension<Caller>>) -> Response {
+    let names_clients = caller.is_some();
     let of_queues = message_queues::registry(&shared).await;
     let mut registry = Registry::with_prefix("mqtt_broker");
     registry.register_collector(Box::new(Snapshot::of(&shared)));
-    registry.register_collector(Box::new(outlook::Metrics::of(&shared)));
+    registry.register_collector(Box::new(outlook::Metrics::of(&shared, names_clients)));
     registry.register_collector(Box::new(quotas::Metrics::of(&shared)));
     registry.register_collector(Box::new(faults::Metrics::of(&shared)));
     registry.register_collector(Box::new(auth_sources::Metrics::of(&shared)));
     registry.register_collector(Box::new(consumers::Metrics::of(&shared)));
-    registry.register_collector(Box::new(suspensions::Metrics::of(&shared)));
+    registry.register_collector(Box::new(suspensions::Metrics::of(&shared, names_clients)));
     registry.register_collector(Box::new(network::Metrics::of(&shared)));
     let mut out = String::new();
     let encoded = text::encode_registry(&mut out, &registry)

@@ -12,7 +12,7 @@ use axum::{Json, Router};
 use serde_json::Value;
 
 use super::audit::audit;
-use super::authorization::{authorize, authorize_console, authorize_metrics};
+use super::authorization::{authorize, authorize_console, authorize_metrics, token_file};
 use super::{
     Shared, auth_sources, backup, bans, clients, cluster, console, figures, health, large_bodies, limits,
     message_queues, metrics, monitoring, node, presence, publish, queue_limits, quotas, rebalance, recovery, refuse,
@@ -94,6 +94,7 @@ pub(super) fn for_all(shared: Arc<Shared>) -> Router {
             "/metrics",
             get(metrics::scrape).layer(middleware::from_fn_with_state(shared.clone(), authorize_metrics)),
         )
+        .route(mqtt_admin_api::auth::TOKEN_FILE_PATH, get(token_file))
         .nest("/api/v1", api)
         .merge(console::routes().route_layer(middleware::from_fn_with_state(shared.clone(), authorize_console)))
         .method_not_allowed_fallback(wrong_method)

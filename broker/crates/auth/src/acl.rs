@@ -105,7 +105,7 @@ pub(crate) struct ClientRules<'a> {
     lists: [&'a [Rule]; 9],
 }
 
-/// The list of a broker whose only rules are roles. Clients other than stored users may use every topic, as without a list, except
+/// The list of a broker whose only rules are roles. Its only other client, the user of `MQTT_BROKER_USER`, may use every topic except
 /// `$CONTROL`: dynamic security manages the stored users there, and its responses name them.
 pub fn open_acl() -> Acl {
     Acl {
@@ -128,6 +128,13 @@ impl Acl {
     /// The same list with these rules for the users that it does not name.
     pub fn with_devices(self, devices: DeviceRules) -> Acl {
         Acl { devices, ..self }
+    }
+
+    /// The first pattern or heading that gives a client topics for its id.
+    pub fn allowing_by_client_id(&self) -> Option<String> {
+        let heading =
+            || self.clients.iter().find(|(_, rules)| !rules.split().1.is_empty()).map(|(id, _)| format!("client {id}"));
+        self.patterns.allowing_by_client_id().map(|rule| rule.to_string()).or_else(heading)
     }
 
     /// Lines of the file that probably do not do what their author expects.

@@ -59,7 +59,7 @@ enum Matching {
 }
 
 /// What a client wants to do with a topic.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Action {
     /// To publish a message, or to leave a will.
     Publish,
@@ -160,6 +160,11 @@ impl Rules {
         Rules(self.0.into_iter().map(|rule| Rule { actions: rule.actions | ADMIT, ..rule }).collect())
     }
 
+    /// The first rule that gives a client topics for its id.
+    pub fn allowing_by_client_id(&self) -> Option<Arc<str>> {
+        self.0.iter().find(|rule| rule.allows_by_client_id()).map(Rule::label)
+    }
+
     pub(crate) fn as_slice(&self) -> &[Rule] {
         &self.0
     }
@@ -193,6 +198,13 @@ impl Rule {
     /// Whether it is about one subscription, and not about the topics of a filter.
     pub(crate) fn needs_same_text(&self) -> bool {
         self.matching == Matching::SameText
+    }
+
+    pub(crate) fn allows_by_client_id(&self) -> bool {
+        let is_in_topic = |pattern: &Template| pattern.placeholders().any(|one| *one == Placeholder::ClientId);
+        self.allows
+            && (matches!(&self.topics, Topics::Pattern(pattern) if is_in_topic(&pattern.0))
+                || self.conditions.as_deref().is_some_and(Conditions::has_client_id))
     }
 
     /// Whether the names of a client and the topic of a message are all that it takes to apply the rule to that message.

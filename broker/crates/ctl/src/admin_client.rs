@@ -1,12 +1,13 @@
 //! The client of the admin API as the commands use it: it blocks, and its errors name flags.
 
-use std::net::SocketAddr;
+use std::net::{SocketAddr, UdpSocket};
 use std::path::{Path, PathBuf};
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
 use anyhow::{Context as _, Result, anyhow};
 use bytes::Bytes;
 use hyper::StatusCode;
+use mqtt_admin_api::auth::{TOKEN_FILE_PATH, generated_token_name};
 use mqtt_admin_api::limits::{ADMIN_PAGE_MAX, ANSWER_BYTES_MAX};
 use mqtt_admin_api::{Client, Connection, Dial, Error, Page, Request, Verbatim};
 use mqtt_http::tls;
@@ -64,7 +65,8 @@ impl Token {
 #[derive(Clone)]
 pub(crate) struct AdminClient {
     pub address: SocketAddr,
-    token: Option<Token>,
+    /// Unset until the broker has said whether it has generated one.
+    token: Arc<OnceLock<Option<Token>>>,
     answer_bytes_max: usize,
     /// Opens connections with TLS.
     dial: Option<Dial>,
@@ -72,6 +74,9 @@ pub(crate) struct AdminClient {
 
 impl AdminClient {
     pub(crate) fn new(address: SocketAddr, token: Option<Token>) -> AdminClient {
+        // Only an address of this machine can be bound.
+        let is_known = token.is_some() || UdpSocket::bind((address.ip(), 0)).is_err();
+        let token = Arc::new(if is_known { OnceLock::from(token) } else { OnceLock::new() });
         AdminClient { address, token, answer_bytes_max: PLAIN_ANSWER_BYTES_MAX, dial: None }
     }
 
@@ -146,17 +151,29 @@ impl AdminClient {
     }
 
     fn client(&self) -> Result<Client> {
-        let token = self.token.as_ref().map(Token::read).transpose()?;
-        let client = Client::new(self.address, token.map(|token| token.trim().to_owned()));
-        Ok(Client { answer_bytes_max: self.answer_bytes_max, dial: self.dial.clone().unwrap_or(client.dial), ..client })
+        let client = Client::new(self.address, None);
+        let client = Client {
+            answer_bytes_max: self.answer_bytes_max,
+            dial: self.dial.clone().unwrap_or(client.dial),
+            ..client
+        };
+        if self.token.get().is_none() {
+            let _ = self.token.set(generated_token(&client)?);
+        }
+        let token = self.token().map(Token::read).transpose()?;
+        Ok(Client { token: token.map(|token| token.trim().to_owned()), ..client })
+    }
+
+    fn token(&self) -> Option<&Token> {
+        self.token.get()?.as_ref()
     }
 
     fn explain(&self, error: Error) -> anyhow::Error {
         let (address, Some(status)) = (self.address, error.status()) else { return error.into() };
-        let what = match (status, &self.token) {
+        let what = match (status, self.token()) {
             (StatusCode::UNAUTHORIZED, None) => format!(
                 "the broker at {address} needs the token of its admin.token_file; give --token-file, or its configuration with --config, \
-                 or set {ADMIN_TOKEN}"
+                 or set {ADMIN_TOKEN}. A token that it has generated is in the file that its log names, which only its own user can read"
             ),
             (StatusCode::UNAUTHORIZED, Some(token)) => format!(
                 "the token in {} is wrong for the broker at {address}; give --token-file with that of its admin.token_file",
@@ -166,6 +183,16 @@ impl AdminClient {
         };
         Refusal { is_temporary: status.is_server_error(), what }.into()
     }
+}
+
+/// The token that a broker of this machine has generated, if this user may read it.
+fn generated_token(client: &Client) -> Result<Option<Token>> {
+    let file = match block_on(client.send(&Request::<()>::get(TOKEN_FILE_PATH)))? {
+        Err(error) if error.status().is_some() => return Ok(None),
+        answer => PathBuf::from(&*String::from_utf8_lossy(&answer?)),
+    };
+    let is_usable = file.ends_with(generated_token_name(client.address.port())) && std::fs::File::open(&file).is_ok();
+    Ok(is_usable.then_some(Token::File(file)))
 }
 
 /// Whether a broker has refused a request for good.

@@ -45,7 +45,8 @@ pub struct AdminAccess {
     /// configuration, or without one 127.0.0.1:2883]
     #[arg(long, global = true, value_name = "HOST:PORT", env = "MQTT_BROKER_ADMIN", value_delimiter = ',')]
     pub admin: Vec<String>,
-    /// File with the token of the admin API [default: the token in MQTT_BROKER_ADMIN_TOKEN, or that of the configuration]
+    /// File with the token of the admin API [default: the token in MQTT_BROKER_ADMIN_TOKEN, that of the configuration, or the one that a
+    /// broker of this machine has generated]
     #[arg(long, global = true, value_name = "FILE")]
     pub token_file: Option<PathBuf>,
     /// Authority of the certificate of an admin API at https:// (PEM) [default: those of the system]

@@ -40,7 +40,7 @@ fn local_broker(config: Option<&Path>) -> Result<LocalBroker> {
     let Config { admin, listeners, .. } = Config::load(&run)?;
     Ok(LocalBroker {
         admin: admin.as_ref().map(|admin| admin.listen),
-        token_file: admin.and_then(|admin| admin.token_file),
+        token_file: admin.and_then(|admin| admin.without_generated_token().token_file),
         token: Credentials::of_process().admin_token()?,
         listeners: listeners.into_iter().map(|listener| listener.url).collect(),
     })

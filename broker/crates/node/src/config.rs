@@ -17,6 +17,7 @@ mod login;
 mod otel_variables;
 mod presence;
 mod proxies;
+mod rights;
 pub(crate) mod source;
 mod storage;
 mod telemetry;
@@ -41,6 +42,7 @@ use mqtt_shard::space::quota::Quotas;
 use mqtt_storage::Place;
 use rustls_pki_types::ServerName;
 pub use storage::StorageSize;
+pub(crate) use storage::password_is_protected;
 
 pub use self::credentials::{Credentials, PASSWORD_VERBATIM, User};
 use self::otel_variables::Variables;
@@ -123,6 +125,8 @@ pub struct Config {
     pub devices: Option<Devices>,
     /// Which client ids a user may have.
     pub client_id: ClientIdRule,
+    /// `auth.client_id` is no default, so rules may allow by the client id.
+    pub is_client_id_written: bool,
     /// Whose signed tokens are accepted as passwords.
     pub jwt: Vec<IssuerSettings>,
     /// The server that decides about logins that neither a password nor a token decides.
@@ -194,6 +198,8 @@ pub struct Admin {
     pub probe_listen: Option<std::net::SocketAddr>,
     /// File with the token for all requests to `/api`.
     pub token_file: Option<PathBuf>,
+    /// No setting names `token_file`: the broker makes it.
+    pub generates_token: bool,
     /// The token of the environment variable, which is valid beside that of `token_file`.
     pub token: Option<Secret>,
     /// File with the token for requests that only read.
@@ -215,6 +221,7 @@ impl Admin {
             listen,
             probe_listen: None,
             token_file: None,
+            generates_token: false,
             token: None,
             read_token_file: None,
             open_metrics: true,
@@ -325,6 +332,7 @@ impl Config {
             edge_packet_bytes_max: self.edge_packet_bytes_max,
             strategy: self.shared_subscriptions,
             client_id: self.client_id.clone(),
+            moved_users: self.auth_sources.moved_users.clone(),
             allow_control_characters: self.allow_control_characters,
             allow_revoked_publishers: self.allow_revoked_publishers,
             copy_per_subscription_identifier: self.copy_per_subscription_identifier,
@@ -350,7 +358,9 @@ impl Config {
         let node = file.node.unwrap_or_default();
         let replication = file.replication.unwrap_or_default();
         let limits = file.limits.unwrap_or_default();
-        let auth = file.auth.unwrap_or_default();
+        let mut auth = file.auth.unwrap_or_default();
+        auth.no_match = run.no_match.clone().or(auth.no_match);
+        auth.client_id = run.client_ids.clone().or(auth.client_id);
         let password_file = run.password_file.clone().or(auth.password_file.clone());
         let user = credentials.user(password_file.as_deref())?;
         let has_passwords = password_file.is_some() || user.is_some();
@@ -367,7 +377,7 @@ impl Config {
         let uses_certificate = !urls.is_empty() && listeners.iter().any(|listen| listen.tls.is_some());
         let authenticates = has_users || listeners.iter().any(Listen::has_certified_users);
         let node_name = node_name(run.node_name.as_deref(), node.name)?;
-        let config = Config {
+        let mut config = Config {
             source: None,
             zone: zone(run.zone.as_deref(), node.zone)?,
             workers: workers(run.workers, node.workers)?,
@@ -385,6 +395,7 @@ impl Config {
             user,
             devices: auth.devices.map(|typed| Devices::new(typed, has_passwords)).transpose()?,
             password_file,
+            is_client_id_written: auth.client_id.is_some(),
             client_id: client_id_rule(auth.client_id, authenticates)?,
             jwt,
             login_server,
@@ -450,6 +461,7 @@ impl Config {
             shared_subscriptions: strategy(file.shared_subscriptions.and_then(|shared| shared.strategy))?,
         };
         config.check_restore()?;
+        config.protect_admin(run);
         Ok(config)
     }
 
@@ -636,6 +648,7 @@ fn admin(run: &Run, file: Option<file::Admin>, credentials: &Credentials) -> Res
         open_metrics: file.as_ref().and_then(|file| file.open_metrics).unwrap_or(true),
         read_token_file,
         token_file,
+        generates_token: false,
         token,
     }))
 }

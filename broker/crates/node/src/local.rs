@@ -19,7 +19,7 @@ use mqtt_runtime::stop_signals::StopSignals;
 
 use self::files::Node;
 use crate::cli::LocalArguments;
-use crate::reload::{read_acl, read_passwords};
+use crate::reload::read_passwords;
 
 /// The variable that all nodes but the first get, so that a cluster warns only once of an unoptimised build.
 pub const NO_BUILD_WARNING: &str = "MQTT_NO_BUILD_WARNING";
@@ -91,12 +91,11 @@ fn prepare(local: &LocalArguments) -> Result<(Vec<Node>, Vec<String>)> {
     check_ports(local)?;
     let LocalArguments { data_dir, password_file, acl_file, .. } = local;
     password_file.as_deref().map(read_passwords).transpose().context("--password-file")?;
-    acl_file.as_deref().map(read_acl).transpose().context("--acl-file")?;
     // The printed commands work in every directory.
     let absolute = |file: &Option<PathBuf>| file.as_ref().map(std::path::absolute).transpose();
     let (password_file, acl_file) = (absolute(password_file)?, absolute(acl_file)?);
     fs::create_dir_all(data_dir).with_context(|| format!("creating {}", data_dir.display()))?;
-    files::prepare(&LocalArguments { data_dir: data_dir.canonicalize()?, password_file, acl_file, ..*local })
+    files::prepare(&LocalArguments { data_dir: data_dir.canonicalize()?, password_file, acl_file, ..local.clone() })
 }
 
 fn check_ports(local: &LocalArguments) -> Result<()> {

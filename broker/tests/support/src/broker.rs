@@ -4,6 +4,7 @@ use std::io::Write as _;
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::process::{Command, ExitStatus, Stdio};
+use std::sync::OnceLock;
 use std::time::{Duration, Instant};
 
 use mqtt_admin_api::cluster::{Cluster, get_cluster};
@@ -23,6 +24,8 @@ pub struct Broker {
     pub folder: tempfile::TempDir,
     pub admin: SocketAddr,
     process: Process,
+    /// The file of the admin token that it has generated, if it has one.
+    token_file: OnceLock<Option<PathBuf>>,
 }
 
 /// The program to test: the one in `BROKER`, such as a release build, or the one that was built with the running test, which
@@ -111,12 +114,16 @@ impl Broker {
         if !names_a_store(&command, &config) {
             command.env("MQTT_BROKER_STORAGE_URL", "memory:");
         }
+        // A broker without a directory generates its admin token there.
+        if !format!("{command:?}").contains("DEFAULT_DATA_DIR") {
+            command.env("MQTT_BROKER_DEFAULT_DATA_DIR", folder.path());
+        }
         std::fs::write(folder.path().join("broker.yaml"), config).unwrap();
         std::fs::write(folder.path().join("log"), "").unwrap();
         command.arg("--config").arg(folder.path().join("broker.yaml"));
         let mut process = Process::new(command, folder.path().join("log"));
         process.start().unwrap();
-        Broker { folder, admin, process }
+        Broker { folder, admin, process, token_file: OnceLock::new() }
     }
 
     fn ready(self) -> Broker {
@@ -171,7 +178,7 @@ impl Broker {
     /// use [`Broker::call`], which shares no type with the server.
     pub fn answer<A: serde::de::DeserializeOwned>(&self, request: mqtt_admin_api::Request<A>) -> Option<A> {
         let line = format!("{} {}", request.method, request.target);
-        let response = Request::new(&line).body(&request.body).send(self.admin).ok()?;
+        let response = self.authorized(&line).body(&request.body).send(self.admin).ok()?;
         // A broker that is killed may cut its answer short.
         (200..300).contains(&response.status).then(|| serde_json::from_value(response.json()).ok())?
     }
@@ -199,8 +206,21 @@ impl Broker {
         self.until(&what, || self.call("GET /api/v1/cluster", "").1["cluster_version"] == version);
     }
 
+    /// A request with the admin token that this broker has generated, if it has one. A test that sets a token sends it itself.
+    pub fn authorized(&self, line: &str) -> Request {
+        if self.token_file.get().is_none()
+            && !["GET /healthz", "GET /readyz"].contains(&line)
+            && let Ok(response) = Request::new("GET /token-file").send(self.admin)
+        {
+            let _ = self.token_file.set((response.status == 200).then(|| response.body.into()));
+        }
+        let token = self.token_file.get().and_then(|file| std::fs::read_to_string(file.as_ref()?).ok());
+        Request::new(line)
+            .header("authorization", &token.map(|token| format!("Bearer {}", token.trim())).unwrap_or_default())
+    }
+
     fn request(&self, line: &str, body: &str) -> Response {
-        Request::new(line).body(body).send(self.admin).unwrap_or_default()
+        self.authorized(line).body(body).send(self.admin).unwrap_or_default()
     }
 
     /// The names of the queue segments in `FOLDER/data`, sorted.

@@ -60,7 +60,7 @@ pub(super) async fn gather(
 
     let stored = observed.cluster_record.as_deref().and_then(ClusterRecord::read);
     let valid = places::with_the_one_they_leave(&valid, observed, stored.as_ref())?.into_owned();
-    look_for_named_secrets(observed, &valid, &context.client).await.map_err(Error::observe)?;
+    look_for_named_secrets(observed, &valid, &context.client).await.map_err(Error::observe)??;
     let (credentials, renews_certificates) = complete_credentials(&valid, observed, context)?;
     let salt_key = stored.and_then(|record| record.salt_key).map_or_else(new_token, Ok).map_err(Error::Pki)?;
     let foundation = complete_record(&valid, broker, &salt_key, observed, context).await?;

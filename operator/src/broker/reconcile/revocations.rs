@@ -56,7 +56,7 @@ async fn write(
     context: &Context,
 ) -> Result<bool, Error> {
     look_for_secrets(observed, valid, &context.client).await.map_err(Error::observe)?;
-    look_for_named_secrets(observed, valid, &context.client).await.map_err(Error::observe)?;
+    look_for_named_secrets(observed, valid, &context.client).await.map(drop).map_err(Error::observe)?;
     users::look_for_issuer(observed, valid, &context.client).await;
     let verdicts = users::reconcile(valid, observed, salt_key, context).await?;
     let accounts: Vec<Account> = verdicts.iter().filter_map(|(_, verdict)| verdict.clone().ok()).collect();

@@ -13,6 +13,11 @@ impl Outlook {
     /// What to do about the largest holder, as a clause, and the arguments of `ctl` that do it, quoted for a shell. Each command that
     /// deletes something asks first.
     pub fn remedy(&self) -> (&'static str, String) {
+        self.remedy_for(true)
+    }
+
+    /// The same for a reader who may or may not see client ids.
+    pub fn remedy_for(&self, names_clients: bool) -> (&'static str, String) {
         let list_sessions = || ("find the largest sessions", "sessions --sort queued_bytes".to_owned());
         let mut holders = self.largest_holders();
         holders.retain(|holder| holder.kind != HolderKind::User);
@@ -30,7 +35,9 @@ impl Outlook {
                 "delete the sessions that have been away for a time of your choice",
                 "session prune --absent-for 1d".to_owned(),
             ),
-            (HolderKind::Session, Some(id)) => ("delete a session that nobody needs", format!("session end {id}")),
+            (HolderKind::Session, Some(id)) if names_clients => {
+                ("delete a session that nobody needs", format!("session end {id}"))
+            }
             (HolderKind::MessageQueue, Some(name)) => ("give up a queue's messages", format!("queue purge {name}")),
             (HolderKind::RetainedMessages, _) => ("find retained messages to delete", "retained".to_owned()),
             (HolderKind::Wills, _) => ("find clients with wills to disconnect", "clients".to_owned()),

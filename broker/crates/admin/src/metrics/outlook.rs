@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 use std::fmt;
 
-use mqtt_admin_api::node::{Contents, Outlook, Waiting};
+use mqtt_admin_api::node::{Contents, HolderKind, LargeHolder, Outlook, Waiting};
 use prometheus_client::collector::Collector;
 use prometheus_client::encoding::{DescriptorEncoder, EncodeMetric as _};
 use prometheus_client::metrics::MetricType::Gauge;
@@ -19,14 +19,15 @@ pub(super) struct Metrics {
     /// The largest of many short queues change all the time, and each name is a new series. So names appear only with a warning.
     is_filling: bool,
     waiting: Waiting,
+    names_clients: bool,
 }
 
 impl Metrics {
-    pub(super) fn of(shared: &Shared) -> Metrics {
+    pub(super) fn of(shared: &Shared, names_clients: bool) -> Metrics {
         let status = shared.node.cluster.status.borrow();
         let outlook = shared.node.monitor.outlook(&status, shared.node.cluster.contents.borrow().as_ref());
         let waiting = shared.node.monitor.waiting(&status).unwrap_or_default();
-        Metrics { is_filling: outlook.is_filling(status.fill.percent), outlook, waiting }
+        Metrics { is_filling: outlook.is_filling(status.fill.percent), outlook, waiting, names_clients }
     }
 }
 
@@ -38,10 +39,12 @@ impl Collector for Metrics {
         if let Some(seconds) = self.outlook.seconds_until_full {
             gauge(seconds).encode(metric)?;
         }
-        let holders = self.outlook.largest_holders().into_iter().rev().filter(|_| self.is_filling);
-        let holders: BTreeMap<_, _> =
-            holders.map(|holder| ((holder.kind.words(), label_value(&holder.name)), holder.bytes)).collect();
-        let help = "Size of the five largest holders by kind and name, while health warns that the store fills";
+        let holders = self.outlook.largest_holders().into_iter().enumerate().rev().filter(|_| self.is_filling);
+        let holders = BTreeMap::from_iter(holders.map(|(index, LargeHolder { kind, name, bytes })| {
+            let is_shown = self.names_clients || kind == HolderKind::MessageQueue || name.is_empty();
+            ((kind.words(), if is_shown { label_value(&name) } else { format!("no. {}", index + 1) }), bytes)
+        }));
+        let help = "Size of the five largest holders by kind and name, while health warns that the store fills; without a token, sessions and users have their rank for a name";
         let mut family = encoder.encode_descriptor("storage_largest_queue_bytes", help, None, Gauge)?;
         for ((kind, name), bytes) in &holders {
             gauge(*bytes).encode(family.encode_family(&[("kind", kind.as_str()), ("name", name.as_str())])?)?;
@@ -49,7 +52,7 @@ impl Collector for Metrics {
         let help = "1 while health warns that the store fills; the label has the arguments of ctl that free it or show what to delete";
         let mut family = encoder.encode_descriptor("storage_remedy", help, None, Gauge)?;
         if self.is_filling {
-            let (_, command) = self.outlook.remedy();
+            let (_, command) = self.outlook.remedy_for(self.names_clients);
             gauge(1).encode(family.encode_family(&[("command", command.as_str())])?)?;
         }
         let help =

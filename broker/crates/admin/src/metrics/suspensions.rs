@@ -18,11 +18,16 @@ use crate::monitoring::suspensions::{rule_of, users_of};
 pub(super) struct Metrics {
     summary: SuspensionSummary,
     cluster_ms: u64,
+    names_clients: bool,
 }
 
 impl Metrics {
-    pub(super) fn of(shared: &Shared) -> Metrics {
-        Metrics { summary: shared.node.monitor.suspensions(), cluster_ms: shared.node.clock.cluster_ms() }
+    pub(super) fn of(shared: &Shared, names_clients: bool) -> Metrics {
+        Metrics {
+            summary: shared.node.monitor.suspensions(),
+            cluster_ms: shared.node.clock.cluster_ms(),
+            names_clients,
+        }
     }
 }
 
@@ -30,17 +35,19 @@ impl Collector for Metrics {
     fn encode(&self, mut encoder: DescriptorEncoder<'_>) -> fmt::Result {
         let (mut counts, mut seconds_left) = (BTreeMap::<_, u64>::new(), BTreeMap::new());
         for group in &self.summary.groups {
-            let labels = [
-                ("users", label_value(&users_of(group))),
-                ("rule", label_value(rule_of(group))),
-                ("collecting", (!group.first.has_stopped).to_string()),
-            ];
+            // A rule may have the name of a user, too.
+            let (users, rule) = match self.names_clients {
+                true => (label_value(&users_of(group)), label_value(rule_of(group))),
+                false => ("some users".to_owned(), "`ctl suspensions` has their names and the rule".to_owned()),
+            };
+            let labels = [("users", users), ("rule", rule), ("collecting", (!group.first.has_stopped).to_string())];
             if let Some(at_ms) = group.first.ends_at_ms.filter(|_| !group.first.has_stopped) {
-                seconds_left.insert(labels.clone(), at_ms.saturating_sub(self.cluster_ms) / 1000);
+                let least = seconds_left.entry(labels.clone()).or_insert(u64::MAX);
+                *least = (at_ms.saturating_sub(self.cluster_ms) / 1000).min(*least);
             }
             *counts.entry(labels).or_default() += group.subscriptions;
         }
-        let of_counts = "Suspended subscriptions in the shards that this node leads, by users, rule, and whether they still collect messages";
+        let of_counts = "Suspended subscriptions in the shards that this node leads, by users, rule, and whether they still collect messages; users and rules are named only to a token";
         let of_seconds = "Time until the first of those stops collecting";
         for (name, help, values) in
             [("suspended_subscriptions", of_counts, counts), ("suspension_seconds_left", of_seconds, seconds_left)]

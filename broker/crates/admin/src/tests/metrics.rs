@@ -102,7 +102,8 @@ async fn the_list_of_metrics_in_the_documentation_is_made_of_what_is_served() {
         "# Metrics of a broker\n\n\
          <!-- Generated from what `/metrics` serves, by `UPDATE_DOCS=1 cargo test --lib the_list_of_metrics`. -->\n\n\
          `GET /metrics` of the admin address answers in the text format of OpenMetrics. It needs no token unless\n\
-         `admin.open_metrics` is false. Each broker reports about itself, or about the cluster as it sees it. The names are stable.\n\n\
+         `admin.open_metrics` is false, but names clients, users and rules only to a request that may also read the admin API.\n\
+         Each broker reports about itself, or about the cluster as it sees it. The names are stable.\n\n\
          | metric | type | meaning |\n| --- | --- | --- |\n",
     );
     let mut help = "";

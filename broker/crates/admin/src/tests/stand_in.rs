@@ -212,6 +212,7 @@ pub(super) fn state(cluster: ClusterHandle, workers: Vec<WorkerHandle>, token: O
         listener_states: vec![ListenerState::plain(true)],
         tokens: Box::new(move || Tokens {
             write: write.iter().cloned().collect(),
+            generated_file: None,
             read: read.clone(),
             provisioners: Arc::default(),
         }),
@@ -262,6 +263,7 @@ pub(super) fn workers(count: u16, counted: Counters) -> Vec<WorkerHandle> {
                     AdminRequest::Disconnect { client_id, answer }
                     | AdminRequest::DisconnectWithoutWill { client_id, answer } => drop(answer.send(client_id == own)),
                     AdminRequest::AskAboutWill { answer, .. } => drop(answer.send(None)),
+                    AdminRequest::FollowPolicy(answer) | AdminRequest::Recheck { answer, .. } => _ = answer.send(()),
                     AdminRequest::Subscriptions { answer, .. } => {
                         let client_id = own.as_str().into();
                         let one = Subscribed { client_id, filter: Some("a/#".into()), qos: 1, connected: true };

@@ -1,6 +1,8 @@
 //! The rules of `auth.devices`, which stand in for the heading that a device lacks in the access control list. Unlike `pattern` lines,
 //! they neither widen nor narrow the rights of a user who has a heading.
 
+use std::sync::Arc;
+
 use crate::rules::Rules;
 
 /// The rules of devices, and the names that devices have.
@@ -18,6 +20,11 @@ impl DeviceRules {
     pub fn parse(user_prefixes: Vec<String>, rules: &[String]) -> Result<DeviceRules, (String, String)> {
         let rules = Rules::of_mosquitto(rules.iter().map(String::as_str));
         Ok(DeviceRules { user_prefixes, rules: rules.map_err(|(rule, error)| (rule.to_owned(), error.to_string()))? })
+    }
+
+    /// The first rule that gives a device topics for its client id.
+    pub fn allowing_by_client_id(&self) -> Option<Arc<str>> {
+        self.rules.allowing_by_client_id()
     }
 
     /// The rules of a user without a heading, if its name may be that of a device.

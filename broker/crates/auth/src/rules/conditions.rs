@@ -56,6 +56,10 @@ impl Conditions {
         Ok((!conditions.is_empty()).then_some(Conditions(conditions)))
     }
 
+    pub(super) fn has_client_id(&self) -> bool {
+        self.0.iter().any(|condition| matches!(condition, Condition::ClientId(_) | Condition::ClientIdMatches(_)))
+    }
+
     /// Whether they hold; `None` if that depends on something that is not known.
     pub(super) fn hold(&self, requester: Requester<'_>, request: TopicRequest<'_>) -> Option<bool> {
         let mut all = Some(true);

@@ -71,6 +71,8 @@ pub struct AccessSettings {
     pub checks_topics: bool,
     /// That is so only for the roles of stored users.
     pub has_only_roles: bool,
+    /// `auth.client_id` is written, so roles and tokens may allow by an id that nothing ties to the login.
+    pub trusts_client_ids: bool,
     /// A topic that nothing decides is allowed.
     pub allows_unmatched: bool,
     /// A denied PUBLISH or SUBSCRIBE ends the connection.

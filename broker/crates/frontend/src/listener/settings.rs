@@ -8,6 +8,11 @@ use mqtt_runtime::rate::SendRate;
 pub use mqtt_shard::ban::Network;
 use serde::Deserialize;
 
+/// Among [`Listen::origins`], the pages that come from a loopback address or from `localhost`.
+pub const LOCAL_ORIGINS: &str = "localhost";
+/// Among [`Listen::origins`], all pages.
+pub const ALL_ORIGINS: &str = "*";
+
 /// A listener for clients.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Listen {

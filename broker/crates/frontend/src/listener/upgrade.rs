@@ -2,13 +2,13 @@
 
 use std::future::poll_fn;
 use std::io::{self, IoSlice};
-use std::net::SocketAddr;
+use std::net::{IpAddr, SocketAddr};
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use tokio::time::timeout;
 
-use super::settings::Network;
+use super::settings::{ALL_ORIGINS, LOCAL_ORIGINS, Network};
 use super::{HandshakeError, forwarded};
 use crate::limits::{HTTP_DISCARD_TIMEOUT, HTTP_DISCARDED_BYTES_MAX, HTTP_HEAD_BYTES_MAX, HTTP_HEADERS_MAX};
 use crate::transport::Stream;
@@ -172,7 +172,7 @@ fn accept(
     if let Some(origins) = origins
         && !values("origin")
             .map(str::trim)
-            .all(|origin| origins.iter().any(|allowed| allowed.eq_ignore_ascii_case(origin)) || is_own(origin))
+            .all(|origin| origins.iter().any(|allowed| admits(allowed, origin)) || is_own(origin))
     {
         return Err((
             "403 Forbidden",
@@ -210,6 +210,19 @@ fn serves(path: &str, asked: &str, is_upgrade: bool) -> bool {
         "" => asked == USUAL_PATH || is_upgrade,
         USUAL_PATH => asked == USUAL_PATH || (asked == "/" && is_upgrade),
         _ => asked == path,
+    }
+}
+
+/// Whether an entry of `listeners[].origins` admits a page.
+fn admits(allowed: &str, origin: &str) -> bool {
+    let authority = origin.split_once("://").map_or("", |(_, authority)| authority);
+    let host =
+        authority.rsplit_once(':').filter(|(_, port)| port.parse::<u16>().is_ok()).map_or(authority, |(host, _)| host);
+    let is_loopback = || host.trim_matches(['[', ']']).parse().is_ok_and(|address: IpAddr| address.is_loopback());
+    match allowed {
+        ALL_ORIGINS => true,
+        LOCAL_ORIGINS => host == "localhost" || host.ends_with(".localhost") || is_loopback(),
+        _ => allowed.eq_ignore_ascii_case(origin),
     }
 }
 
@@ -285,6 +298,29 @@ mod tests {
             assert_eq!(from(other).unwrap_err(), "403 Forbidden", "{other}");
         }
         assert!(accept(&head(|line| Some(line.to_owned())), "/mqtt", Some(&allowed), None).is_ok());
+    }
+
+    #[test]
+    fn localhost_stands_for_the_pages_of_this_machine() {
+        for own in [
+            "http://localhost",
+            "https://app.localhost:3000",
+            "http://127.0.0.1:2883",
+            "http://[::1]",
+            "http://[::1]:80",
+        ] {
+            assert!(admits(LOCAL_ORIGINS, own), "{own}");
+        }
+        for other in [
+            "null",
+            "localhost",
+            "http://localhost.example",
+            "http://127.0.0.1.example:80",
+            "http://192.0.2.1",
+            "file://",
+        ] {
+            assert!(!admits(LOCAL_ORIGINS, other) && admits(ALL_ORIGINS, other), "{other}");
+        }
     }
 
     #[test]

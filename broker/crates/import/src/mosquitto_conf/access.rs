@@ -28,6 +28,8 @@ pub(super) struct Access {
     has_unguarded_listener: bool,
     stores_users: bool,
     has_rules: bool,
+    /// What a broker with logins needs if it has no list.
+    no_match: Option<&'static str>,
     /// The operator finds no way for a bridge without one.
     pub has_plain_listener: bool,
 }
@@ -62,7 +64,13 @@ impl Access {
         }
         let acl =
             acl.or_else(|| (stores_users || served.has_plugin && passwords.is_some()).then(|| NEW_FILE.to_owned()));
+        // Otherwise the operator makes the users, which have their own rules.
+        let has_own_users = served.has_anonymous || translation.writes_folder();
+        let has_logins = passwords.is_some()
+            || has_own_users
+                && (served.has_certified_users || served.listeners.iter().any(|one| one["allowAnonymous"] == false));
         Ok(Access {
+            no_match: has_logins.then_some(if served.has_plugin { "Deny" } else { "Allow" }),
             passwords,
             users,
             acl,
@@ -134,6 +142,7 @@ impl Access {
     /// Adds the Secrets, and returns the field `auth` of the `MqttBroker`.
     pub(super) fn into_auth(self, translation: &mut Translation<'_>) -> Result<Value> {
         let mut auth = json!({
+            "noMatch": self.no_match.filter(|_| self.acl.is_none()),
             "allowAnonymous": self.has_anonymous.then_some(true),
             "storedUsers": self.stores_users.then_some(true),
             "clientId": "Any",

@@ -113,9 +113,15 @@ pub struct LocalArguments {
     /// Password file, written by `mqtt-broker passwd` [default: clients need no password]
     #[arg(long, value_name = "FILE")]
     pub password_file: Option<PathBuf>,
-    /// Access control list (Mosquitto format) [default: every client may use every topic]
+    /// Access control list (Mosquitto format). With --password-file, give this or --no-match allow
     #[arg(long, value_name = "FILE")]
     pub acl_file: Option<PathBuf>,
+    /// What happens to a topic that no rule decides. Without rules, `allow` lets every client use every topic
+    #[arg(long, value_name = "WHAT", value_parser = ["deny", "allow"])]
+    pub no_match: Option<String>,
+    /// The client ids that a user may have. Rules with %c need it
+    #[arg(long, value_name = "RULE", value_parser = ["any", "user", "prefix"])]
+    pub client_ids: Option<String>,
     /// Start nothing: print one line per node, `HOST:PORT COMMAND`, with the command that starts that node
     #[arg(long)]
     pub print: bool,

@@ -1,13 +1,28 @@
-//! The parts of the section `admin` that a provisioning service needs: a token of its own, and TLS.
+//! The protection of the admin API: a token where none is written, the tokens of provisioning services, and TLS.
 
 use std::net::SocketAddr;
 
 use mqtt_frontend::listener::settings::{CertificateFiles, ClientCertificates, ListenTls, TlsVersion, UserFrom};
+use mqtt_storage::Place;
 
-use super::{ConfigError, file, listen};
+use super::flags::Run;
+use super::{Config, ConfigError, file, listen, storage};
 
 /// Every request is compared with each of their tokens.
 const PROVISIONERS_MAX: usize = 32;
+
+impl Config {
+    /// Where clients log in, the other users of this machine must not read their messages through the API.
+    pub(super) fn protect_admin(&mut self, run: &Run) {
+        let has_logins = self.has_logins();
+        let Some(admin) = self.admin.as_mut().filter(|admin| has_logins && !admin.allow_anonymous) else { return };
+        if admin.token.is_none() && admin.token_file.is_none() {
+            let folder = if let Place::Directory(own) = &self.storage { own } else { &storage::default_directory(run) };
+            let file = folder.join(mqtt_admin_api::auth::generated_token_name(admin.listen.port()));
+            (admin.token_file, admin.generates_token) = (Some(std::path::absolute(&file).unwrap_or(file)), true);
+        }
+    }
+}
 
 pub(super) fn tls(
     file::AdminTls { listen, cert_file, key_file }: file::AdminTls,

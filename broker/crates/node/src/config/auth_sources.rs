@@ -5,7 +5,7 @@ use std::time::Duration;
 use mqtt_auth::limits::SOURCES_MAX;
 use mqtt_auth::sources::{AccessSettings, Kind, Options, SourceSettings, http, postgres};
 use mqtt_auth::{IssuerSettings, Rules};
-use mqtt_settings::sources::file::{AuthSource, OnDeny, WithoutAnswer};
+use mqtt_settings::sources::file::{AuthSource, MovedUsers, OnDeny, WithoutAnswer};
 
 use super::login::{
     self, CACHE_SECONDS_DEFAULT, CACHE_SECONDS_MAX, KNOWN_SECONDS_DEFAULT, KNOWN_SECONDS_MAX, TIMEOUT_MS_MIN, within,
@@ -13,6 +13,7 @@ use super::login::{
 use super::{Config, ConfigError, file};
 
 const NAME_BYTES_MAX: usize = 40;
+const MOVED_USERS_MAX: usize = 16;
 const TIMEOUT_MS_DEFAULT: u64 = 5_000;
 const TIMEOUT_MS_MAX: u64 = 30_000;
 const REQUESTS_DEFAULT: u64 = 128;
@@ -24,9 +25,10 @@ const SUSPENSION_SECONDS_MAX: u64 = 31_536_000;
 /// `auth.sources`, and the keys that apply to all sources.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct AuthSources {
-    listed: Vec<SourceSettings>,
-    access: AccessSettings,
+    pub(super) listed: Vec<SourceSettings>,
+    pub(super) access: AccessSettings,
     pub(crate) stored_users: bool,
+    pub(crate) moved_users: Vec<MovedUsers>,
 }
 
 impl AuthSources {
@@ -60,6 +62,7 @@ impl AuthSources {
         let access = AccessSettings {
             checks_topics: !listed.is_empty() || auth.no_match.is_some(),
             has_only_roles: false,
+            trusts_client_ids: false,
             allows_unmatched: is_second("auth.no_match", auth.no_match.clone(), ["deny", "allow"])?,
             disconnects_on_denial: auth.disconnect_on_denial == Some(true),
             acknowledges_denial: auth.disconnect_on_denial == Some(false),
@@ -67,7 +70,12 @@ impl AuthSources {
             uses_unverified_user_names: auth.unverified_user_names == Some(true),
             suspension: Duration::from_secs(within("auth.suspension_seconds", suspension, 0, SUSPENSION_SECONDS_MAX)?),
         };
-        Ok(AuthSources { listed, access, stored_users: auth.stored_users == Some(true) })
+        let moved_users = auth.moved_users.clone().unwrap_or_default();
+        if moved_users.len() > MOVED_USERS_MAX {
+            let remedy = format!("list at most {MOVED_USERS_MAX}; remove those whose clients have all connected");
+            return Err(ConfigError::value("auth.moved_users", moved_users.len(), &remedy));
+        }
+        Ok(AuthSources { listed, access, stored_users: auth.stored_users == Some(true), moved_users })
     }
 
     /// Whether one of them decides about logins.
@@ -93,8 +101,11 @@ impl Config {
 
     pub(crate) fn access(&self) -> AccessSettings {
         let access = self.auth_sources.access;
+        // `no_match: allow` without any rule leaves nothing to check.
+        let is_open = access.allows_unmatched && !self.has_rules() && !self.auth_sources.stored_users;
         let access = AccessSettings {
-            checks_topics: access.checks_topics || self.jwt.iter().any(IssuerSettings::has_ordered_rules),
+            checks_topics: access.checks_topics && !is_open || self.jwt.iter().any(IssuerSettings::has_ordered_rules),
+            trusts_client_ids: self.is_client_id_written,
             ..access
         };
         if self.auth_sources.stored_users { access.with_roles() } else { access }

@@ -140,8 +140,8 @@ pub struct Node {
 #[derive(Clone, Debug, Default, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Storage {
-    /// `postgres://USER:PASSWORD@HOST/DATABASE` for a PostgreSQL database, `redis://:PASSWORD@HOST` for Redis or Valkey (`rediss://`
-    /// with TLS), `file:DIR` for a directory, which is the same as `data_dir: DIR`, or `memory:` for no durable state. The environment variable `MQTT_BROKER_STORAGE_URL` keeps a password out of
+    /// `postgres://USER:PASSWORD@HOST/DATABASE` for a PostgreSQL database, `rediss://:PASSWORD@HOST` for Redis or Valkey (`redis://`
+    /// without TLS), `file:DIR` for a directory, which is the same as `data_dir: DIR`, or `memory:` for no durable state. The environment variable `MQTT_BROKER_STORAGE_URL` keeps a password out of
     /// this file.
     /// Default: none; `data_dir` decides.
     pub url: Option<String>,
@@ -229,8 +229,9 @@ pub struct Listener {
     /// Default: `trusted_proxies` at the top of the file, or none.
     pub trusted_proxies: Option<Vec<String>>,
     /// Origins (`https://HOST[:PORT]`) whose web pages may connect to `ws` and `wss`. A client that is not a browser may connect if it
-    /// sends no origin or, like Paho, the address in its `Host` header.
-    /// Default: all.
+    /// sends no origin or, like Paho, the address in its `Host` header. `localhost` stands for all pages that this machine serves on
+    /// loopback, and `*` for all pages.
+    /// Default: `localhost` on a loopback address that accepts anonymous clients, otherwise all.
     pub origins: Option<Vec<String>>,
     /// Number of connections at the same time. Further ones are closed.
     /// Default: no limit.
@@ -324,14 +325,14 @@ pub struct Admin {
     /// Default: none.
     pub probe_listen: Option<String>,
     /// File with the token that `/api` asks for.
-    /// Default: none; the API answers to this machine alone.
+    /// Default: where clients log in, the broker generates `admin-token-PORT` in its data directory. Otherwise the API answers to this machine alone.
     /// Reload: yes.
     pub token_file: Option<PathBuf>,
     /// File with a token that may read from `/api` but change nothing.
     /// Default: none.
     /// Reload: yes.
     pub read_token_file: Option<PathBuf>,
-    /// Whether `/metrics` answers without a token.
+    /// Whether `/metrics` answers without a token. It then names no client, user or rule.
     /// Default: `true`.
     pub open_metrics: Option<bool>,
     /// Serve `/api` and the console without a token to every machine, under any host name. Excludes the token files.

@@ -30,9 +30,15 @@ pub struct Run {
     /// File of users and password hashes, written by `mqtt-broker passwd`; Mosquitto's format is read too
     #[arg(long, value_name = "FILE", env = "MQTT_BROKER_PASSWORD_FILE")]
     pub password_file: Option<PathBuf>,
-    /// Access control list (Mosquitto format). Without one, every client may publish and subscribe to every topic
+    /// Access control list (Mosquitto format). Clients that log in need rules, or --no-match allow
     #[arg(long, value_name = "FILE", env = "MQTT_BROKER_ACL_FILE")]
     pub acl_file: Option<PathBuf>,
+    /// What happens to a topic that no rule decides. Without rules, `allow` lets every client use every topic
+    #[arg(long, value_name = "WHAT", env = "MQTT_BROKER_NO_MATCH", value_parser = ["deny", "allow"])]
+    pub no_match: Option<String>,
+    /// The client ids that a user may have, like auth.client_id: any, user, prefix, or a beginning with %u. Rules with %c need it
+    #[arg(long, value_name = "RULE", env = "MQTT_BROKER_CLIENT_IDS")]
+    pub client_ids: Option<String>,
     /// Directory for durable state
     #[arg(long, value_name = "DIR", env = "MQTT_BROKER_DATA_DIR")]
     pub data_dir: Option<PathBuf>,
@@ -40,7 +46,7 @@ pub struct Run {
     #[arg(long, value_name = "DIR", env = "MQTT_BROKER_DEFAULT_DATA_DIR")]
     pub default_data_dir: Option<PathBuf>,
     /// Where durable state is stored, instead of --data-dir: file:DIR, postgres://USER:PASSWORD@HOST/DATABASE,
-    /// redis://:PASSWORD@HOST or memory:. Other users of this machine see flags, so set the environment variable if there is a password
+    /// rediss://:PASSWORD@HOST or memory:. Other users of this machine see flags, so set the environment variable if there is a password
     #[arg(long, value_name = "URL", env = "MQTT_BROKER_STORAGE_URL", hide_env_values = true)]
     pub storage_url: Option<String>,
     /// File with that URL, if --storage-url is not given
@@ -65,7 +71,7 @@ pub struct Run {
     /// Address of the HTTP server for health, metrics and the admin API
     #[arg(long, value_name = "HOST:PORT", env = "MQTT_BROKER_ADMIN")]
     pub admin: Option<String>,
-    /// Serve the admin API without a token to every machine [default: only to this one]
+    /// Serve the admin API without a token to every machine [default: only to this one, and only if clients need no login]
     #[arg(long, env = "MQTT_BROKER_ADMIN_ALLOW_ANONYMOUS")]
     pub admin_allow_anonymous: bool,
     /// Number of worker threads [default: one per core]

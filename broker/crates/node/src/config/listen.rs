@@ -3,7 +3,7 @@
 use std::net::{SocketAddr, ToSocketAddrs as _};
 
 use mqtt_frontend::listener::settings::{
-    CertificateFiles, ClientCertificates, Listen, ListenTls, Network, TlsVersion, UserFrom,
+    ALL_ORIGINS, CertificateFiles, ClientCertificates, LOCAL_ORIGINS, Listen, ListenTls, Network, TlsVersion, UserFrom,
 };
 use mqtt_runtime::rate::SendRate;
 
@@ -130,10 +130,13 @@ fn settings(place: &str, key: &str, asked: file::Listener, shared: Shared<'_>) -
         }
         let is_origin = |text: &&String| {
             let host = text.split_once("://").map(|(_, host)| host);
-            host.is_none_or(|host| host.is_empty() || host.contains(['/', '*']))
+            host.map_or(![LOCAL_ORIGINS, ALL_ORIGINS].contains(&text.as_str()), |host| {
+                host.is_empty() || host.contains(['/', '*'])
+            })
         };
         if let Some(bad) = origins.iter().find(is_origin) {
-            let remedy = "write it as browsers do: https://HOST, or https://HOST:PORT";
+            let remedy =
+                "write it as browsers do: https://HOST, or https://HOST:PORT; or write localhost, or '*' for all";
             return Err(ConfigError::value(&key, format!("{bad:?}"), remedy));
         }
     }
@@ -147,7 +150,8 @@ fn settings(place: &str, key: &str, asked: file::Listener, shared: Shared<'_>) -
             Some(listed) => proxies::of_listener(place, is_web, listed)?,
             None => shared.trusted_proxies.to_vec(),
         },
-        origins: asked.origins,
+        // Without a login, any page that a browser of this machine opens could connect.
+        origins: asked.origins.or_else(|| (is_web && is_local && anonymous).then(|| vec![LOCAL_ORIGINS.to_owned()])),
         connections_max: asked.connections_max,
         connections_per_second: rate.transpose()?,
         rate: send_rate,

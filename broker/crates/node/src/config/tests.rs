@@ -67,7 +67,7 @@ fn the_place_of_durable_state_is_a_directory_or_a_url() {
     assert_eq!(place("storage: {url: \"memory:\"}"), Place::Memory);
     let database = place("storage: {url: \"postgres://me:secret@db/x\"}");
     assert!(matches!(database, Place::Postgres(_)) && !format!("{database:?}").contains("secret"), "{database:?}");
-    let redis = place("storage: {url: \"redis://:secret@db\"}");
+    let redis = place("storage: {url: \"rediss://:secret@db\"}");
     assert!(matches!(redis, Place::Redis(_)) && !format!("{redis:?}").contains("secret"), "{redis:?}");
     let flag = Run { storage_url: Some("file:/flag".into()), ..Run::default() };
     assert_eq!(load_with("data_dir: /data", &flag).unwrap().storage, Place::Directory("/flag".into()));
@@ -194,6 +194,7 @@ fn a_value_out_of_range_is_named_with_its_place_and_what_to_write() {
     refused("data_dir: \"\"", &["broker.yaml:1: data_dir: \"\": name a directory"]);
     refused("storage: {url: \"file:\"}", &["broker.yaml:1: storage.url: file:: name a directory"]);
     refused("data_dir: /x\nstorage: {url: \"memory:\"}", &["data_dir: /x: storage.url names another place"]);
+    refused("storage: {url: \"valkey://:secret@db\"}", &["storage.url", "write rediss://"]);
     refused("storage: {url: /data}", &["storage.url: no URL: write postgres://"]);
     refused("storage: {url: \"postgres://db/x\", schema: \"a b\"}", &["storage.schema: \"a b\": choose from 1 to 63"]);
     refused("storage: {url: \"postgres:///x\"}", &["storage.url: postgres:…: it names no host; write"]);

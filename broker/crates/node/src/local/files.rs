@@ -36,7 +36,8 @@ pub(super) fn prepare(local: &LocalArguments) -> Result<(Vec<Node>, Vec<String>)
         let name = format!("node-{index}");
         let file = local.data_dir.join(format!("{name}.yaml"));
         let text = with_checksum(&settings(local, index));
-        let wanted = Config::check(&Run::default(), &text)?;
+        let wanted = Config::check(&Run::default(), &text)?.with_rights()?;
+        crate::reload::acl_of(&wanted).context("--acl-file")?;
         let present = match bounded_file::read_to_string(&file, CONFIG_BYTES_MAX) {
             Ok(present) => Some(present),
             Err(error) if error.kind() == ErrorKind::NotFound => None,
@@ -140,11 +141,14 @@ fn settings(local: &LocalArguments, index: u16) -> String {
         format!("listeners:\n  - url: mqtt://127.0.0.1:{port}"),
     ];
     lines.extend(local.websocket_port.map(|first| format!("  - url: ws://127.0.0.1:{}/mqtt", first + index)));
-    if local.password_file.is_some() || local.acl_file.is_some() {
-        lines.push("auth:".to_owned());
-        lines.extend(local.password_file.iter().map(|file| format!("  password_file: {}", quoted(file))));
-        lines.extend(local.acl_file.iter().map(|file| format!("  acl_file: {}", quoted(file))));
-    }
+    let auth = [
+        ("password_file", local.password_file.as_deref().map(quoted)),
+        ("acl_file", local.acl_file.as_deref().map(quoted)),
+        ("no_match", local.no_match.clone()),
+        ("client_id", local.client_ids.clone()),
+    ];
+    let auth = String::from_iter(auth.into_iter().filter_map(|(key, value)| Some(format!("\n  {key}: {}", value?))));
+    lines.extend((!auth.is_empty()).then(|| format!("auth:{auth}")));
     lines.extend([
         format!("admin: {{ listen: \"127.0.0.1:{}\" }}", port + ADMIN_PORT_OFFSET),
         format!("cluster:\n  listen: {0}\n  advertise: {0}", peer(index)),

@@ -25,7 +25,11 @@ fn cluster(folder: &Path, nodes: u16, port: u16) -> LocalArguments {
 
 fn with_users(folder: &Path) -> LocalArguments {
     fs::write(folder.join("users"), "").unwrap();
-    LocalArguments { password_file: Some(folder.join("users")), ..cluster(folder, 3, 1883) }
+    LocalArguments {
+        password_file: Some(folder.join("users")),
+        no_match: Some("allow".into()),
+        ..cluster(folder, 3, 1883)
+    }
 }
 
 #[test]
@@ -57,6 +61,18 @@ fn flags_that_cannot_work_are_named() {
     let missing = Some(folder.path().join("missing"));
     assert!(error(LocalArguments { password_file: missing.clone(), ..valid() }).contains("--password-file"));
     assert!(error(LocalArguments { acl_file: missing, ..valid() }).contains("--acl-file"));
+}
+
+#[test]
+fn users_need_rules_and_rules_with_the_client_id_need_their_flag() {
+    let folder = tempfile::tempdir().unwrap();
+    let local = LocalArguments { no_match: None, ..with_users(folder.path()) };
+    let error = |local: &LocalArguments| format!("{:#}", prepare(local).unwrap_err());
+    assert!(error(&local).contains("--no-match allow"));
+    fs::write(folder.path().join("acl"), "pattern of/%c").unwrap();
+    let local = LocalArguments { acl_file: Some(folder.path().join("acl")), ..local };
+    assert!(error(&local).contains("--client-ids prefix"));
+    prepare(&LocalArguments { client_ids: Some("prefix".into()), ..local }).unwrap();
 }
 
 #[test]

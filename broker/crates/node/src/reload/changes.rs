@@ -11,7 +11,7 @@ use crate::limits::ClientLimits;
 impl Reloader {
     /// Applies the parts of a new configuration that can change, and reports the others.
     pub(super) fn take_config(&mut self, new: Config, report: &mut Report) {
-        let old = &mut self.config;
+        let (before, old) = (self.config.clone(), &mut self.config);
         // Destructured, so that a new key does not compile until it is handled here.
         let Config {
             source,
@@ -29,6 +29,7 @@ impl Reloader {
             acl_mode,
             devices,
             client_id,
+            is_client_id_written,
             jwt,
             login_server,
             mut auth_sources,
@@ -175,6 +176,16 @@ impl Reloader {
         );
         take(report, "quotas", &mut old.quotas, quotas);
         take(report, "auth.client_id", &mut old.client_id, client_id);
+        old.is_client_id_written = is_client_id_written;
+        if old.steps_of_rights().next().is_some() {
+            // Logins that stay until the restart keep their rules.
+            let Config { acl_file, devices, jwt, login_server, auth_sources, client_id, is_client_id_written, .. } =
+                before;
+            (old.acl_file, old.devices, old.jwt, old.login_server) = (acl_file, devices, jwt, login_server);
+            (old.auth_sources, old.client_id, old.is_client_id_written) =
+                (auth_sources, client_id, is_client_id_written);
+            report.restart_needed.push("auth".to_owned());
+        }
         take(report, "shared_subscriptions.strategy", &mut old.shared_subscriptions, shared_subscriptions);
         take(report, "sessions.absence_seconds_max", &mut old.absence_seconds_max, absence_seconds_max);
         take(report, "presence", &mut old.presence, presence);

@@ -20,8 +20,8 @@ pub(crate) fn one_at_start(settings: SourceSettings) -> Result<Arc<Entry>> {
     Entry::open(settings).and_then(|entry| entry.reload().map(|()| entry)).context(key)
 }
 
-/// If the files of a new or changed source cannot be read, the previous list stays as a whole: a part of it could allow more.
-pub(super) fn reload(config: &Config, before: &Sources, report: &mut Report) -> Sources {
+/// `None` if the files of a new or changed source cannot be read. The previous list then stays as a whole: a part of it could allow more.
+pub(super) fn reload(config: &Config, before: &Sources, report: &mut Report) -> Option<Sources> {
     let reload = |settings: SourceSettings| {
         let what = match &settings.kind {
             Kind::PasswordFile(_) => return Entry::open(settings).ok(),
@@ -38,10 +38,7 @@ pub(super) fn reload(config: &Config, before: &Sources, report: &mut Report) -> 
         entry
     };
     let entries: Vec<Option<Arc<Entry>>> = config.all_sources().into_iter().map(reload).collect();
-    entries
-        .into_iter()
-        .collect::<Option<_>>()
-        .map_or_else(|| before.clone(), |entries| Sources { entries, access: config.access() })
+    entries.into_iter().collect::<Option<_>>().map(|entries| Sources { entries, access: config.access() })
 }
 
 /// A new source, with the keys that an earlier issuer had from the same place.

@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 
 use mqtt_auth::AclMode;
-use mqtt_settings::sources::file::{AuthSource, Jwt, LoginServer};
+use mqtt_settings::sources::file::{AuthSource, Jwt, LoginServer, MovedUsers};
 use serde::Deserialize;
 
 /// The section `auth`.
@@ -16,7 +16,7 @@ pub struct Auth {
     /// Reload: yes.
     pub password_file: Option<PathBuf>,
     /// Access control list in Mosquitto's format, extended by `client ID` headings. A folder is read like that of `password_file`.
-    /// Default: none; every client may publish and subscribe to every topic.
+    /// Default: none. A broker with logins needs rules, or `no_match`.
     /// Reload: yes.
     pub acl_file: Option<PathBuf>,
     /// How the rules of `acl_file`, of tokens and of `http` apply. `mosquitto`: a subscription is granted if the client may read some of its
@@ -39,8 +39,9 @@ pub struct Auth {
     /// [Sources of logins and rights](../back-ends.md), in the order in which they are asked. Each has one of the keys `http`, `postgres`,
     /// `jwt`, `password_file` and `rules`.
     pub sources: Option<Vec<AuthSource>>,
-    /// What happens to a topic that no rule and no source decides, for all clients: `deny` or `allow`.
-    /// Default: `deny` where there are rules or sources.
+    /// What happens to a topic that no rule and no source decides, for all clients: `deny` or `allow`. Without any rules,
+    /// `allow` lets every client do everything.
+    /// Default: `deny` where there are rules or sources; required where there are logins and no rules.
     /// Reload: yes.
     pub no_match: Option<String>,
     /// `true` disconnects every client whose PUBLISH or SUBSCRIBE is denied. `false` disconnects none: before MQTT 5.0, a denied message is
@@ -58,7 +59,7 @@ pub struct Auth {
     /// Reload: yes.
     pub suspension_seconds: Option<u64>,
     /// Let rules and sources use a user name that nobody has checked: that of an anonymous client, or of a login that does not send or
-    /// bind it. Every such client can then claim the rights of any user. It also lets tokens and servers name a stored user.
+    /// bind it. Every such client can then claim the rights of any user.
     /// Default: `false`.
     /// Reload: yes.
     pub unverified_user_names: Option<bool>,
@@ -67,10 +68,13 @@ pub struct Auth {
     /// Default: none.
     /// Reload: yes.
     pub ignored_rule_fields: Option<Vec<String>>,
-    /// The client ids that a user may have. `any`: every id. `user`: every id that no session of another user has. `prefix`: the
+    /// [Users who have moved to another source](../logins.md#moving-users-to-another-source), and keep their sessions.
+    pub moved_users: Option<Vec<MovedUsers>>,
+    /// The client ids that a user may have. `user`: every id that no session of another user has. `any`: the same, but the sessions that
+    /// clients open belong to nobody. `prefix`: the
     /// same, and the id must begin with the user name. A text with `%u` for the user name: the same, and the id must begin with
     /// that text.
-    /// Default: `user` where clients authenticate, otherwise `any`.
+    /// Default: `user` where clients authenticate, otherwise `any`; required where a rule allows by the client id.
     /// Reload: yes.
     pub client_id: Option<String>,
 }

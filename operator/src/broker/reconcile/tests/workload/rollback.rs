@@ -221,7 +221,7 @@ async fn a_deleted_user_loses_access_after_the_rollback_of_an_edit_that_had_reac
         stage.server.insert(&format!("{USERS}/{name}"), json!(*user(name, "{allow: [{topic: '#'}]}")));
     }
     settle(&mut stage).await;
-    change(&mut stage, "{auth: {passwords: {secretName: pwf}}}").await;
+    change(&mut stage, "{auth: {passwords: {secretName: pwf}, noMatch: Allow}}").await;
     make_pods(&mut stage, [false; 3]).await;
     wait::<1>(&mut stage).await;
     make_pods(&mut stage, [true; 3]).await;
@@ -231,6 +231,28 @@ async fn a_deleted_user_loses_access_after_the_rollback_of_an_edit_that_had_reac
     settle(&mut stage).await;
     assert!(!acls(&stage).contains("user ann") && acls(&stage).contains("user bob"), "{}", acls(&stage));
     assert_eq!(stage.server.get(&format!("{USERS}/bob")).unwrap()["status"]["conditions"][0]["reason"], "Known");
+}
+
+#[tokio::test]
+async fn users_without_rules_and_a_list_by_client_ids_reach_no_pod() {
+    let mut stage = with_whole_pods("{}").await;
+    // `pattern of/%c`
+    stage.make("ns/secrets/own", "Secret", json!({"data": {"passwords": "YQ==", "acls": "cGF0dGVybiBvZi8lYw=="}}));
+    let applied = |stage: &Stage| {
+        let paths = ["/apis/apps/v1/namespaces/ns/statefulsets/mqtt", "/api/v1/namespaces/ns/configmaps/mqtt-config"];
+        paths.map(|path| stage.server.get(path).unwrap())
+    };
+    let before = applied(&stage);
+    for (rules, words) in
+        [("", "auth.noMatch: Allow"), ("acls: {secretName: own}", "line 1 of its list allows by the client id")]
+    {
+        change(&mut stage, &format!("{{auth: {{passwords: {{secretName: own}}, {rules}}}}}")).await;
+        let degraded = &stage.broker.status.as_ref().unwrap().condition("Degraded").unwrap().message;
+        assert!(degraded.contains(words), "{degraded}");
+        assert_eq!(applied(&stage), before);
+    }
+    change(&mut stage, "{auth: {passwords: {secretName: own}, acls: {secretName: own}, clientId: Prefix}}").await;
+    assert_ne!(applied(&stage), before);
 }
 
 const CLIENT_SERVICE: &str = "/api/v1/namespaces/ns/services/mqtt";
