@@ -81,7 +81,7 @@ spec:
                     nullable: true
                     type: string
                   acls:
-                    description: Secret with the access control list, in the format of Mosquitto. Without it, users of `passwords` may use every topic.
+                    description: Secret with the access control list, in the format of Mosquitto. The users of `passwords` need it, other rules, or `noMatch`.
                     nullable: true
                     properties:
                       key:
@@ -113,8 +113,8 @@ spec:
                   clientId:
                     description: |-
                       The client ids that a user may have. `User`: every id that no session of another user has. `Prefix`: the same, and the id must begin
-                      with the user name. `Any`: every id, so that a device may change its user name, and every user can take over the session of another.
-                      Defaults to `User` where clients log in.
+                      with the user name. `Any`: new sessions belong to nobody, so a device may change its user name, and every user can take them over.
+                      Defaults to `User` where clients log in. It is required where a rule allows by the client id.
                     enum:
                     - Any
                     - User
@@ -580,7 +580,7 @@ spec:
                           nullable: true
                           type: string
                         userPrefix:
-                          description: Text before the user names of this issuer, so that it can't name users of others. Defaults to none.
+                          description: Text before the user names of this issuer, by which rules tell them from other users. Defaults to none.
                           maxLength: 253
                           minLength: 1
                           nullable: true
@@ -600,10 +600,39 @@ spec:
                     x-kubernetes-list-map-keys:
                     - issuer
                     x-kubernetes-list-type: map
+                  movedUsers:
+                    description: Users who log in at another source now, and keep their sessions. Without an entry, a session needs the source that has opened it.
+                    items:
+                      description: Users who log in at another source now, and keep their sessions.
+                      properties:
+                        from:
+                          description: The source at which they have opened their sessions, as the brokers' log names it.
+                          maxLength: 512
+                          minLength: 1
+                          type: string
+                        to:
+                          description: The source at which they log in now.
+                          maxLength: 512
+                          minLength: 1
+                          type: string
+                        user:
+                          description: |-
+                            A user whom many clients have shared. Each of its sessions goes to the first user of `to` who has its client id. Unset: each
+                            user keeps its name.
+                          maxLength: 256
+                          minLength: 1
+                          nullable: true
+                          type: string
+                      required:
+                      - from
+                      - to
+                      type: object
+                    maxItems: 16
+                    type: array
                   noMatch:
                     description: |-
                       What holds for a topic that no rule and no source decides. `Allow` also applies to `MqttUser`s, and to topics that begin with `$`.
-                      With `sources`, it defaults to `Deny`.
+                      With `sources`, it defaults to `Deny`. Where there are logins and no rules, it is required.
                     enum:
                     - Allow
                     - Deny
@@ -864,8 +893,8 @@ spec:
                               type: boolean
                             errorPagesDeny:
                               description: |-
-                                With the format `Emqx`, take a 404 or an HTML page in answer to a check of a topic as the server's answer, instead of as an outage.
-                                Defaults to false.
+                                Take an error page in answer to a check of a topic as the server's answer, instead of as an outage: a 404 with a page, and with the
+                                format `Emqx` any 404 or HTML page. Defaults to false.
                               nullable: true
                               type: boolean
                             format:
@@ -1320,7 +1349,7 @@ spec:
                               nullable: true
                               type: string
                             userPrefix:
-                              description: Text before the user names of this issuer, so that it can't name users of others. Defaults to none.
+                              description: Text before the user names of this issuer, by which rules tell them from other users. Defaults to none.
                               maxLength: 253
                               minLength: 1
                               nullable: true

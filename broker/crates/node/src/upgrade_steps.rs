@@ -29,7 +29,7 @@ pub(crate) const CHANGES: Changes<Run> = Changes {
         ("sessions.drop_for_other_receivers", "delete it, since it had no effect"),
         ("cluster.initial_version", "delete it: a cluster that exists keeps its version, and a new one has the newest"),
     ],
-    rules: &[],
+    rules: &[crate::config::password_is_protected],
 };
 
 /// Each removed word of `ctl`, between the words before it and its replacement.
