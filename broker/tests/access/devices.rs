@@ -131,9 +131,12 @@ fn by_password(count: usize) -> Fleet {
     fleet.expect("the new password", &second[staying.len()..], 0);
     assert_eq!(fleet.previous_logins(), others.len());
 
-    fleet.change("passwd devices --end-previous");
-    fleet.expect("the ended password", &first, BAD_PASSWORD);
     publish(&mut connected, staying);
+
+    fleet.change("passwd devices --end-previous");
+    connected.iter_mut().for_each(|(client, _)| client.ended(NOT_AUTHORIZED));
+    fleet.expect("the ended password", &first, BAD_PASSWORD);
+    let mut connected = fleet.connect(&second[..staying.len()]);
 
     fleet.change(&format!("head -n {} names | passwd devices --delete --users-from -", count / 2));
     connected.iter_mut().for_each(|(client, _)| client.ended(NOT_AUTHORIZED));

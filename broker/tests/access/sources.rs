@@ -2,7 +2,9 @@
 
 mod http;
 mod outages;
+mod owners;
 mod postgres;
+mod rechecks;
 mod suspensions;
 mod tokens;
 

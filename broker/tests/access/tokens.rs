@@ -79,9 +79,10 @@ fn a_token_is_a_password_and_hostile_ones_are_refused_alike() {
     std::fs::write(broker.path("keys"), key_set(&[&other])).unwrap();
     assert!(broker.ask("POST /api/v1/reload").contains("keys of https://login"));
     dial(address, &by_password(V5, "late", None, &token)).refused(0x86, 4);
-    dial(address, &by_password(V5, "early", None, &other.sign(&claims("ann", 600)))).accepted();
-    // Who is connected stays, but for an issuer that is not accepted any more.
-    ann.nothing();
+    ann.ended(0x87);
+    let mut ann = dial(address, &by_password(V5, "early", None, &other.sign(&claims("ann", 600))));
+    ann.accepted();
+    // An issuer that is not accepted any more takes its clients along.
     let path = broker.path("broker.yaml");
     let config = std::fs::read_to_string(&path).unwrap().replace("\"https://login\"", "\"https://new\"");
     std::fs::write(&path, config).unwrap();
@@ -96,7 +97,7 @@ fn an_expired_token_ends_the_connection_unless_a_new_one_comes() {
     let key = TokenKey::new("one");
     std::fs::write(folder.path().join("keys"), key_set(&[&key])).unwrap();
     let config = format!(
-        "auth: {{ jwt: [{{ issuer: \"https://login\", audience: [mqtt], jwks_file: FOLDER/keys, clock_skew_seconds: 0 }}] }}\n\
+        "auth: {{ no_match: allow, jwt: [{{ issuer: \"https://login\", audience: [mqtt], jwks_file: FOLDER/keys, clock_skew_seconds: 0 }}] }}\n\
          listeners: [{{ url: \"mqtt://{address}\" }}]"
     );
     let _broker = Broker::start(folder, &config);
@@ -148,7 +149,7 @@ fn keys_are_fetched_again_when_a_token_has_a_new_one_and_a_dead_server_takes_non
     let served = key_server(web);
     *served.lock().unwrap() = key_set(&[&old]);
     let config = format!(
-        "auth: {{ jwt: [{{ issuer: \"https://login\", audience: [mqtt], jwks_url: \"http://{web}/keys\" }}] }}\n\
+        "auth: {{ no_match: allow, jwt: [{{ issuer: \"https://login\", audience: [mqtt], jwks_url: \"http://{web}/keys\" }}] }}\n\
          listeners: [{{ url: \"mqtt://{address}\" }}]"
     );
     let broker = Broker::start(tempfile::tempdir().unwrap(), &config);

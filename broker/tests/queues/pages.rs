@@ -152,6 +152,36 @@ fn a_reader_that_peeks_commits_nothing_and_disturbs_neither_members_nor_the_read
 }
 
 #[test]
+fn a_role_admits_a_reader_until_it_loses_a_right() {
+    let address = free_address();
+    let config = format!("auth: {{ stored_users: true }}\nlisteners: [{{ url: 'mqtt://{address}' }}]");
+    let broker = Broker::start(tempfile::tempdir().unwrap(), &config);
+    let ctl = |words: &[&str]| {
+        let output = broker.ctl(words.iter().copied()).output().unwrap();
+        assert!(output.status.success(), "{output:?}");
+        String::from_utf8(output.stdout).unwrap().trim().to_owned()
+    };
+    let set_role = |rules: &[&str]| ctl(&[&["role", "set", "bridge"], rules].concat());
+    let rules = ["allow all jobs/#", "allow publish $bridges/jobs.sql"];
+    set_role(&rules);
+    let password = ctl(&["user", "create", "sql", "--role", "bridge"]);
+    let login = Connect { user: Some("sql".into()), password: Some(password.into()), ..Connect::clean(V5, "") };
+    declare(&broker, "jobs", jobs());
+    for (rest, words) in [(&rules[..1], "only a bridge"), (&rules[1..], "jobs/#")] {
+        set_role(&rules);
+        let (mut client, code, _) = subscribed(address, &login, TOPIC, None);
+        assert_eq!(code, 1);
+        connected(address, &login).0.publishes(0x02, "jobs/a", &[], "1");
+        commits(&mut client, &["1"]);
+        until_figure(&broker, "jobs", "/backlog", 0);
+        set_role(rest);
+        client.ended(0x87);
+        let refused = refusal(address, &login, TOPIC, None);
+        assert!(refused.0 == 0x87 && refused.1.contains(words), "{refused:?}");
+    }
+}
+
+#[test]
 fn a_reader_gets_user_names_and_never_a_message_that_it_may_not_read() {
     let (address, folder) = (free_address(), tempfile::tempdir().unwrap());
     ["ann", "sql"].iter().for_each(|name| passwd(&folder.path().join("users"), name, "secret", &[]));

@@ -79,7 +79,11 @@ impl Question for MemberQuestion {
             MemberQuestion::Sources => {
                 Part::of((1..).zip(auth.sources().entries.iter()).map(shown).collect(), usize::MAX)
             }
-            MemberQuestion::ClearCache(CacheQuery { user }) => Answered::part(auth.clear_caches(user.as_deref())),
+            MemberQuestion::ClearCache(CacheQuery { user }) => {
+                let count = auth.clear_caches(user.as_deref());
+                ask_workers(shared, |answer| AdminRequest::Recheck { user: user.clone(), answer }).await?;
+                Answered::part(count)
+            }
             MemberQuestion::Decisions(DecisionQuery { client_id, topic }) => {
                 let count = AUTH_DECISIONS_MAX + 1;
                 let ask = |answer| {

@@ -136,7 +136,7 @@ impl Question for Disconnect {
         if let Some(asked) = ask_workers(shared, ask).await?.into_iter().flatten().next()
             && let Ok(Ok(Ok(decisions))) = timeout(WILL_CHECK_WAIT, asked).await
         {
-            is_will_denied = decisions.values().any(|decision| !decision.allows());
+            is_will_denied = !decisions.allow_all();
         }
         let ask = |answer| match is_will_denied {
             true => AdminRequest::DisconnectWithoutWill { client_id: client_id.clone(), answer },

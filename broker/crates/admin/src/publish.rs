@@ -131,8 +131,7 @@ impl Attempt {
         self.topic = Some(publication.topic.clone());
         let (message, packet_bytes) = publication.into_message(packet_bytes_max)?;
         if let Some(user) = &self.user {
-            let acl = shared.node.auth.clone().policy().acl.clone();
-            let rate = acl.and_then(|acl| acl.limits_of(user)).unwrap_or_default().rate;
+            let rate = shared.node.auth.clone().policy().limits_of(user).unwrap_or_default().rate;
             if !publishes.rates.admit(user, rate, packet_bytes as u64, shared.node.clock.steady_ms()) {
                 let what = "the user sends more than its limit in the access control list allows; try again later";
                 return Err(Failure(StatusCode::TOO_MANY_REQUESTS, what.to_owned()));

@@ -9,8 +9,8 @@ use tokio::time::Instant;
 
 use super::checking::{Checked, Verdict};
 use super::scram::{Exchange, METHOD, ScramError, ScramVerifier};
-use super::sources::{Entry, Kind, Purpose, Subject};
-use super::{AuthHandle, Policy, stored, tokens};
+use super::sources::{Entry, Kind, Purpose, Sources, Subject};
+use super::{AuthHandle, HashId, Login, Policy, stored, tokens};
 
 /// The credentials of a CONNECT.
 #[derive(Clone, Copy, Debug, Default)]
@@ -44,8 +44,8 @@ impl Claim<'_> {
 /// The result of a CONNECT's authentication so far.
 #[derive(Debug)]
 pub enum AuthResult {
-    /// The client is authenticated; `None`: anonymous.
-    Accepted(Option<Arc<str>>),
+    /// The client has this login, if the policy [confirms](Policy::confirm) it.
+    Accepted(Login),
     /// The client is refused with this reason code.
     Refused(Explained),
     /// A password is being checked.
@@ -95,11 +95,11 @@ impl AuthHandle {
         }
         match name_to_check(policy, &claim) {
             Some(user) if policy.has_users() => match self.check_password(policy, user, &claim, now) {
-                Checked::Right => AuthResult::Accepted(Some(user.into())),
+                Checked::Right(hash) => AuthResult::Accepted(Login::of_password(user.into(), Some(hash))),
                 Checked::Wait(answer) => AuthResult::Pending { user: user.into(), answer },
                 Checked::Busy => AuthResult::Refused(busy()),
             },
-            _ if claim.anonymous => AuthResult::Accepted(None),
+            _ if claim.anonymous => AuthResult::Accepted(Login::anonymous()),
             None => {
                 let why = "the broker accepts no anonymous clients: send a user name and a password";
                 AuthResult::Refused(ReasonCode::NOT_AUTHORIZED.with_reason(why))
@@ -110,21 +110,15 @@ impl AuthHandle {
 
     /// The user of a certificate needs no record if other rules can cover it, but one that it has applies.
     fn check_certified(&self, policy: &Policy, user: &Arc<str>, claim: &Claim<'_>) -> AuthResult {
-        if policy.stored_users().is_none() || policy.has_file_user(user) {
-            return AuthResult::Accepted(Some(user.clone()));
-        }
-        if !stored::may_be_name(user) {
-            return match policy.covers_certificate(user) {
-                true => AuthResult::Accepted(Some(user.clone())),
-                false => AuthResult::Refused(ReasonCode::NOT_AUTHORIZED.with_reason(stored::NOT_ENROLLED)),
-            };
+        if policy.stored_users().is_none() || policy.has_file_user(user) || !stored::may_be_name(user) {
+            return AuthResult::Accepted(Login::of_certificate(user.clone()));
         }
         // Refusals count for this user, and not for all that send no name from the same address.
         let subject = Arc::new(Subject { username: Some(user.clone()), ..Subject::clone(&claim.subject()) });
         let bytes = claim.bytes + claim.user.map_or(0, str::len) + claim.password.len();
         match policy.sources.log_in(&self.checker, subject, &[], Purpose::Certificate(user.clone()), bytes) {
             Checked::Wait(answer) => AuthResult::Pending { user: user.clone(), answer },
-            Checked::Right | Checked::Busy => AuthResult::Refused(busy()),
+            Checked::Right(_) | Checked::Busy => AuthResult::Refused(busy()),
         }
     }
 
@@ -134,8 +128,10 @@ impl AuthHandle {
             return self.checker.check(claim.address, user, proofs, claim.password, claim.bytes, now);
         }
         let is_of_file = proofs.own.is_some() && policy.sources.begins_with_password_file();
-        if is_of_file && self.checker.recognizes((claim.address, user), proofs.clone(), claim.password, now) {
-            return Checked::Right;
+        if is_of_file
+            && let Some(hash) = self.checker.recognizes((claim.address, user), proofs.clone(), claim.password, now)
+        {
+            return Checked::Right(hash);
         }
         policy.sources.log_in(&self.checker, claim.subject(), claim.password, Purpose::Password(proofs), claim.bytes)
     }
@@ -144,20 +140,35 @@ impl AuthHandle {
     pub fn check_token(&self, policy: &Policy, token: &[u8], subject: Arc<Subject>, bytes: usize) -> AuthResult {
         match policy.sources.log_in(&self.checker, subject, token, Purpose::Token, bytes) {
             Checked::Wait(answer) => AuthResult::Pending { user: "".into(), answer },
-            Checked::Right | Checked::Busy => AuthResult::Refused(busy()),
+            Checked::Right(_) | Checked::Busy => AuthResult::Refused(busy()),
         }
     }
 
-    /// Like [`Exchange::finish`], and counts a login with the previous password.
+    /// Takes a login through the sources again, up to its own; `None` if no server has a say in it. An attempt that `is_repeated` asks
+    /// nobody while an earlier source is known to be out.
+    pub fn prove_again(&self, policy: &Policy, login: &Login, client: Subject, is_repeated: bool) -> Option<Checked> {
+        let (credentials, entries) = (login.credentials.as_ref()?, &policy.sources.entries);
+        let own = entries.iter().position(|entry| login.source.as_ref() == Some(&entry.settings.name))?;
+        if is_repeated && entries[..own].iter().any(|entry| entry.can_block() && entry.status().outage.is_some()) {
+            return Some(Checked::Busy);
+        }
+        let sources = Sources { entries: entries[..=own].into(), ..policy.sources.clone() };
+        let subject = Arc::new(Subject { username: credentials.username.clone(), ..client });
+        let proofs = policy.passwords.as_ref().map(|file| file.proofs_of(subject.username())).unwrap_or_default();
+        Some(sources.log_in(&self.checker, subject, &credentials.password, Purpose::Password(proofs), 0))
+    }
+
+    /// Like [`Exchange::finish`], with the login. Counts one with the previous password.
     ///
     /// # Errors
     /// If the message is invalid or the proof is wrong.
-    pub fn finish(&self, exchange: &Exchange, last: &[u8]) -> Result<String, ScramError> {
+    pub fn finish(&self, exchange: &Exchange, last: &[u8]) -> Result<(String, Login), ScramError> {
         let (last, previous) = exchange.judge(last)?;
         if let Some(previous) = previous {
             self.checker.note_previous(&exchange.user, previous);
         }
-        Ok(last)
+        let verifier = previous.and_then(|previous| previous.scram.as_ref()).unwrap_or(&exchange.verifier);
+        Ok((last, Login::of_password((*exchange.user).into(), Some(HashId::of_scram(verifier)))))
     }
 
     /// Asks when the proof of an exchange may be judged, which is later after wrong ones. `None` means now. `bytes` is the memory that
@@ -173,7 +184,7 @@ impl AuthHandle {
         now: Instant,
     ) -> Result<Option<oneshot::Receiver<Verdict>>, Explained> {
         match self.checker.turn(address, &exchange.user, bytes, now) {
-            Checked::Right => Ok(None),
+            Checked::Right(_) => Ok(None),
             Checked::Wait(delay) => Ok(Some(delay)),
             Checked::Busy => Err(busy()),
         }

@@ -24,12 +24,12 @@ use self::recent::Recent;
 use super::passwords::{Passwords, Previous, Proofs};
 use super::scram::array;
 use super::verified::{Page, VerifiedPasswords};
-use crate::Login;
 use crate::limits::{
     CHECK_COPIES_MAX, CHECK_DELAY_MAX, CHECK_DELAY_MIN, CHECK_FAILURES_FREE, CHECK_FAILURES_KNOWN_MAX,
     CHECK_FAILURES_REMEMBERED, CHECK_NAME_BYTES_MAX, CHECK_PENDING_PER_USER_MAX, CHECK_QUEUE_BYTES_MAX,
     CHECK_QUEUE_MAX, SOURCE_LOGINS_MAX,
 };
+use crate::{HashId, Login};
 
 /// The least time between two searches of a full queue for clients that have gone.
 const SWEEP_INTERVAL: Duration = Duration::from_millis(20);
@@ -37,8 +37,8 @@ const SWEEP_INTERVAL: Duration = Duration::from_millis(20);
 /// The result of asking for a check.
 #[derive(Debug)]
 pub enum Checked {
-    /// The password is known to be correct, or there is no delay.
-    Right,
+    /// The password is known to match this hash, or there is no delay.
+    Right(HashId),
     /// A thread will check the password.
     Wait(oneshot::Receiver<Verdict>),
     /// Too many passwords wait to be checked.
@@ -50,8 +50,8 @@ pub enum Checked {
 pub enum Verdict {
     /// The password is not that of the password file.
     Wrong,
-    /// The password is correct, or the delay is over.
-    Right,
+    /// The password matches this hash, or the delay is over.
+    Right(HashId),
     /// A source accepts the client, and names the user.
     Login(Box<Login>),
     /// No source accepts it. Their names and reasons are for the log alone, because a client must not learn them.
@@ -195,15 +195,15 @@ impl PasswordChecker {
         self.submit((peer, user), proofs, password, Task::Login, bytes + 2 * (user.len() + password.len()), now)
     }
 
-    /// Whether a password of the password file is known to be correct.
+    /// The hash of the password file that a password is known to match.
     pub(crate) fn recognizes(
         &self,
         client: (Option<IpAddr>, &str),
         proofs: Proofs,
         password: &[u8],
         now: Instant,
-    ) -> bool {
-        self.unless_recognized(client, proofs, password, now).is_none()
+    ) -> Option<HashId> {
+        self.recognize(client, proofs, password, now).ok()
     }
 
     /// Queues a task, unless the password is known to match.
@@ -216,24 +216,24 @@ impl PasswordChecker {
         bytes: usize,
         now: Instant,
     ) -> Checked {
-        let check = self.unless_recognized(client, proofs, password, now);
-        check.map_or(Checked::Right, |check| self.enqueue(client.0, client.1, Some(check), task, bytes, now))
+        let enqueue = |check| self.enqueue(client.0, client.1, Some(check), task, bytes, now);
+        self.recognize(client, proofs, password, now).map_or_else(enqueue, Checked::Right)
     }
 
-    fn unless_recognized(
+    /// The hash that a password is known to match, or else the check that it needs.
+    fn recognize(
         &self,
         (peer, user): (Option<IpAddr>, &str),
         proofs: Proofs,
         password: &[u8],
         now: Instant,
-    ) -> Option<Check> {
+    ) -> Result<HashId, Check> {
         let tag = self.shared.memory.tag(user, &proofs, password);
         let check = Check { user: user.into(), proofs, password: password.to_vec(), tag };
         if self.shared.memory.recognizes(client_key(peer, user), &check, now) {
-            self.shared.memory.note_login(&check);
-            return None;
+            return Ok(self.shared.memory.note_login(&check));
         }
-        Some(check)
+        Err(check)
     }
 
     /// `None` if too many logins wait for sources, of all clients or of this address.
@@ -256,7 +256,7 @@ impl PasswordChecker {
     /// Asks when a user may be authenticated in another way. [`Checked::Right`] means now.
     pub fn turn(&self, peer: Option<IpAddr>, user: &str, bytes: usize, now: Instant) -> Checked {
         if !self.is_delayed(peer, user, now) {
-            return Checked::Right;
+            return Checked::Right(HashId::default());
         }
         self.enqueue(peer, user, None, Task::Login, bytes, now)
     }
@@ -333,8 +333,8 @@ impl Shared {
         let proven = queue.extract(|job| job.check.as_ref().is_some_and(is_proven));
         drop(queue);
         for job in proven {
-            job.check.iter().for_each(|check| self.memory.note_login(check));
-            let _ = job.answer.send(Verdict::Right);
+            let hash = job.check.map(|check| self.memory.note_login(&check));
+            let _ = job.answer.send(Verdict::Right(hash.unwrap_or_default()));
         }
     }
 }
@@ -347,38 +347,36 @@ fn work(shared: &Arc<Shared>) {
 
 fn run(shared: &Shared, Job { client, check, task, answer, .. }: Job) {
     let Some(check) = check else {
-        let _ = answer.send(Verdict::Right);
+        let _ = answer.send(Verdict::Right(HashId::default()));
         return;
     };
     // A client that has disconnected needs no check, and its password does not count as wrong.
     if answer.is_closed() {
         return;
     }
-    let is_right = match task {
+    let _ = answer.send(match task {
         Task::Run(work) => {
             work();
-            true
+            Verdict::Right(HashId::default())
         }
         task => judge(shared, client, &check, &task),
-    };
-    let _ = answer.send(if is_right { Verdict::Right } else { Verdict::Wrong });
+    });
 }
 
 /// These threads have no runtime, and simulations do not use them, so they read the real time.
-fn judge(shared: &Shared, client: ClientKey, check: &Check, task: &Task) -> bool {
+fn judge(shared: &Shared, client: ClientKey, check: &Check, task: &Task) -> Verdict {
     match shared.memory.verify(check, !matches!(task, Task::ForeignHash), Instant::now()) {
         Outcome::Wrong => {
             if matches!(task, Task::Login) {
                 lock(&shared.queue).failures.add(client, Instant::now());
             }
-            return false;
+            return Verdict::Wrong;
         }
         Outcome::NewProof => shared.accept_proven(std::slice::from_ref(&check.user)),
         Outcome::Right => {}
     }
-    shared.memory.note_login(check);
     shared.memory.note_right(client.0, check.tag, Instant::now());
-    true
+    Verdict::Right(shared.memory.note_login(check))
 }
 
 /// Waits for the next job.
@@ -570,11 +568,11 @@ mod tests {
         let proofs = || Passwords::parse(&lines).unwrap().proofs_of("ann");
         let now = Instant::now();
         let Checked::Wait(answer) = checker.check(None, "ann", proofs(), b"secret", 0, now) else { panic!() };
-        assert!(matches!(answer.await, Ok(Verdict::Right)));
-        assert!(matches!(checker.check(None, "ann", proofs(), b"secret", 0, now), Checked::Right));
+        assert!(matches!(answer.await, Ok(Verdict::Right(_))));
+        assert!(matches!(checker.check(None, "ann", proofs(), b"secret", 0, now), Checked::Right(_)));
         assert!(matches!(checker.check(None, "bob", proofs(), b"secret", 0, now), Checked::Wait(_)));
         let later = now + Duration::from_secs(365 * 24 * 3600);
-        assert!(matches!(checker.check(None, "ann", proofs(), b"secret", 0, later), Checked::Right));
+        assert!(matches!(checker.check(None, "ann", proofs(), b"secret", 0, later), Checked::Right(_)));
         let changed = Passwords::parse(&super::super::hash_password("ann", b"other", false).unwrap()).unwrap();
         assert!(matches!(checker.check(None, "ann", changed.proofs_of("ann"), b"secret", 0, now), Checked::Wait(_)));
     }
@@ -586,7 +584,7 @@ mod tests {
         let [device, other_device, guesser] = [1, 2, 3].map(|host| Some(IpAddr::from([192, 0, 2, host])));
         checker.verified().add("ann", &proofs().own.unwrap(), b"secret");
         let is_right = |address, password: &[u8]| {
-            matches!(checker.check(address, "ann", proofs(), password, 0, now), Checked::Right)
+            matches!(checker.check(address, "ann", proofs(), password, 0, now), Checked::Right(_))
         };
         assert!(is_right(device, b"secret"));
         for guess in 0..=CHECK_FAILURES_FREE {
@@ -614,8 +612,8 @@ mod tests {
             let checks: Vec<_> = (0..100).map(|host| check_ann(&checker, &file, host, password)).collect();
             for check in checks {
                 let is_right = match check {
-                    Checked::Right => true,
-                    Checked::Wait(answer) => matches!(answer.await.unwrap(), Verdict::Right),
+                    Checked::Right(_) => true,
+                    Checked::Wait(answer) => matches!(answer.await.unwrap(), Verdict::Right(_)),
                     Checked::Busy => panic!("the queue has room"),
                 };
                 assert_eq!(is_right, password == "secret");
@@ -639,9 +637,9 @@ mod tests {
         judge(&other.shared, job.client, &job.check.unwrap(), &job.task);
 
         checker.learn(other.verified().page(Position::default(), &[]), &file);
-        assert!(matches!(right.try_recv(), Ok(Verdict::Right)));
+        assert!(matches!(right.try_recv(), Ok(Verdict::Right(_))));
         assert!(matches!(wrong.try_recv(), Err(oneshot::error::TryRecvError::Empty)));
-        assert!(matches!(check_ann(&checker, &file, 1, "secret"), Checked::Right));
+        assert!(matches!(check_ann(&checker, &file, 1, "secret"), Checked::Right(_)));
     }
 
     #[test]
@@ -649,7 +647,7 @@ mod tests {
         let (password, lines) = generate_password("ann", true).unwrap();
         let (checker, file) = (PasswordChecker::idle(), Passwords::parse(&lines).unwrap());
         assert!(file.scram_of("ann").unwrap().is_of(password.as_bytes()));
-        assert!(matches!(check_ann(&checker, &file, 1, &password), Checked::Right));
+        assert!(matches!(check_ann(&checker, &file, 1, &password), Checked::Right(_)));
         for guess in (0..=CHECK_FAILURES_FREE).map(|guess| guess.to_string()).chain([password]) {
             assert!(matches!(check_ann(&checker, &file, 2, &guess), Checked::Busy));
         }
@@ -776,10 +774,10 @@ mod tests {
         }
         let start = Instant::now();
         assert!(matches!(checker.turn(address, "ann", 0, start), Checked::Wait(_)), "so does another way to prove it");
-        assert!(matches!(checker.turn(address, "bob", 0, start), Checked::Right));
+        assert!(matches!(checker.turn(address, "bob", 0, start), Checked::Right(_)));
         let check = checker.check(address, "ann", right.proofs_of("ann"), b"secret", 0, start);
         let Checked::Wait(answer) = check else { panic!() };
-        assert!(matches!(answer.await, Ok(Verdict::Right)));
+        assert!(matches!(answer.await, Ok(Verdict::Right(_))));
         assert!(start.elapsed() >= CHECK_DELAY_MIN);
     }
 

@@ -4,6 +4,7 @@
 //! Deliberately absent: packets, and the sockets of clients. Nothing here makes a worker wait: slow hashes are computed on the threads
 //! of [`PasswordChecker`], and servers are asked on that of [`sources`].
 
+mod access;
 mod acl;
 mod authenticate;
 mod checking;
@@ -12,6 +13,7 @@ pub mod generated;
 pub mod limits;
 mod lines;
 mod login;
+mod owners;
 mod passwords;
 mod rights;
 mod rules;
@@ -22,21 +24,21 @@ pub mod verified;
 
 use std::fmt;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
+pub use access::Access;
 pub use acl::{Acl, AclError, AclMode, Client, Confinement, DeviceRules, Grant, is_open_acl, open_acl};
 pub use authenticate::{AuthResult, Claim, busy, exchange};
 pub use checking::{Checked, PasswordChecker, Verdict};
 pub use decision::{Decider, Decision, Ruling};
 pub use lines::{Warning, entries, line_count};
-pub use login::{Granted, Login, LoginFailure, Proof, Review};
+pub use login::{Credentials, Granted, Login, LoginFailure, Proof, Review};
 use mqtt_model::identity::Principal;
 use mqtt_model::shared_subscription::Strategy;
-use mqtt_runtime::rate::LimitedUsers;
+use mqtt_runtime::rate::{LimitedUsers, UserLimits};
 pub use passwords::{
-    PasswordError, Passwords, Proofs, Verifier, WrittenPassword, check_user_name, generate_password, hash_password,
-    without_previous, without_users,
+    HashId, PasswordError, Passwords, Proofs, Verifier, WrittenPassword, check_user_name, generate_password,
+    hash_password, without_previous, without_users,
 };
 pub use rights::{AbsentClient, Reading, Rights};
 pub use rules::{Action, Rules, TopicRequest};
@@ -45,7 +47,8 @@ use sources::Sources;
 pub use sources::login_server::LoginServerSettings;
 pub use sources::stored;
 pub use tokens::{
-    Algorithm, AlgorithmFamily, Issuer, IssuerSettings, KeySet, KeySource, METHOD as TOKEN_METHOD, Waivers,
+    Algorithm, AlgorithmFamily, Issuer, IssuerSettings, KeyFingerprint, KeySet, KeySource, METHOD as TOKEN_METHOD,
+    Waivers,
 };
 use tokio::sync::watch;
 
@@ -66,7 +69,7 @@ pub struct Policy {
     pub passwords: Option<Arc<Passwords>>,
     /// The sources of logins and rights.
     pub sources: Sources,
-    /// The access control list; `None`: every client may publish and subscribe to every topic.
+    /// The access control list; `None`: every client may use every topic. A connection asks its [`Access`] instead.
     pub acl: Option<Arc<Acl>>,
     /// The limits of clients.
     pub limits: ClientLimits,
@@ -78,6 +81,8 @@ pub struct Policy {
     pub strategy: Strategy,
     /// Which client ids a user may have.
     pub client_id: ClientIdRule,
+    /// The users who keep their sessions at another source.
+    pub moved_users: Vec<mqtt_settings::sources::file::MovedUsers>,
     /// Client ids, topics and properties may have control characters.
     pub allow_control_characters: bool,
     /// Retained messages and wills are delivered without a new check of their publisher's rights.
@@ -91,7 +96,7 @@ pub struct Policy {
 /// Which client ids a user may have, and with them the sessions.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub enum ClientIdRule {
-    /// Every user may have every client id.
+    /// The sessions that clients open belong to nobody, so every user may have their client ids.
     #[default]
     Any,
     /// While a client id has a session, only the user who created the session may have it.
@@ -119,8 +124,14 @@ impl ClientIdRule {
 impl Policy {
     /// Whether a client may publish to a topic: by name, by alias, or as its will. `$SYS` is the broker's own, the level
     /// itself and all below it, except for the state that a bridge reports of itself.
-    pub fn may_publish(&self, client: Client<'_>, topic: &str) -> bool {
+    fn may_publish(&self, client: Client<'_>, topic: &str) -> bool {
         !is_closed(client.client_id, topic) && self.acl.as_ref().is_none_or(|acl| acl.may_publish(client, topic))
+    }
+
+    /// False if every client may use every topic outside of `$SYS`.
+    #[inline]
+    pub fn has_rules(&self) -> bool {
+        self.acl.is_some()
     }
 
     /// The largest packet that a client may send after CONNECT.
@@ -129,9 +140,9 @@ impl Policy {
         self.limits.packet_bytes_max.max(if is_edge { self.edge_packet_bytes_max } else { 0 })
     }
 
-    /// Whether a client may have a subscription.
-    pub fn may_subscribe(&self, client: Client<'_>, filter: &str) -> bool {
-        self.acl.as_ref().is_none_or(|acl| acl.may_subscribe(client, filter))
+    /// The limits of a user, if it has any.
+    pub fn limits_of(&self, user: &str) -> Option<UserLimits> {
+        self.acl.as_ref()?.limits_of(user)
     }
 
     /// The confinement of a user, if it has one.
@@ -139,16 +150,10 @@ impl Policy {
         self.acl.as_ref()?.confinement_of(user)
     }
 
-    /// The decision about a client whose rights [need no state](Policy::needs_rights).
-    pub fn decide_by_acl(&self, client: Client<'_>, request: TopicRequest<'_>) -> Decision {
+    /// The decision about a client without [`Rights`].
+    fn decide_by_acl(&self, client: Client<'_>, request: TopicRequest<'_>) -> Decision {
         let by_acl = || self.acl.as_ref().map_or_else(Decision::unrestricted, |acl| acl.decide(client, request));
         refuse_reserved(client.client_id, request).unwrap_or_else(by_acl)
-    }
-
-    /// Whether a connection needs [`Rights`]: its topics go through the sources, or a rule depends on more than its names.
-    pub fn needs_rights(&self, client: Client<'_>) -> bool {
-        let is_simple = |acl: &Arc<Acl>| acl.rules_of(client, None).all().all(|rule| rule.depends_only_on_names());
-        self.sources.access.checks_topics || !self.acl.as_ref().is_none_or(is_simple)
     }
 
     /// Whether the author of a will or of a retained message may still publish to its topic. What a source allows is known only while
@@ -183,8 +188,8 @@ impl Policy {
         self.passwords.is_some() || self.sources.has_other_users()
     }
 
-    /// Whether a user may stay connected. A user with a certificate or a token needs no password.
-    pub fn knows(&self, principal: &Principal) -> bool {
+    /// Whether the author of a will is still a user. One with a certificate or a token needs no password.
+    fn knows(&self, principal: &Principal) -> bool {
         match (&principal.user, &self.passwords) {
             (None, _) => true,
             _ if principal.certified => true,
@@ -232,13 +237,12 @@ pub struct AuthHandle {
     policy: watch::Receiver<Arc<Policy>>,
     checker: Arc<PasswordChecker>,
     limited_users: Arc<LimitedUsers>,
-    cache_clears: Arc<AtomicU64>,
 }
 
 impl AuthHandle {
     /// Follows the changes of `policy`.
     pub fn new(policy: watch::Receiver<Arc<Policy>>, checker: Arc<PasswordChecker>) -> AuthHandle {
-        AuthHandle { policy, checker, limited_users: Arc::default(), cache_clears: Arc::default() }
+        AuthHandle { policy, checker, limited_users: Arc::default() }
     }
 
     /// Accepts every client.
@@ -257,12 +261,6 @@ impl AuthHandle {
         self.policy.borrow().limits.clone()
     }
 
-    /// Whether the password file is the only source of users, and does not have this one.
-    pub fn is_removed(&self, user: &str) -> bool {
-        let Policy { passwords, sources, .. } = &**self.policy.borrow();
-        !sources.has_other_users() && passwords.as_ref().is_some_and(|passwords| !passwords.contains(user))
-    }
-
     /// The sources in force.
     pub fn sources(&self) -> Sources {
         self.policy.borrow().sources.clone()
@@ -270,15 +268,7 @@ impl AuthHandle {
 
     /// Forgets what sources have answered about a user, or about all. Returns the number of answers.
     pub fn clear_caches(&self, user: Option<&str>) -> usize {
-        let count = self.sources().clear_caches(user);
-        self.cache_clears.fetch_add(1, Ordering::Release);
-        count
-    }
-
-    /// How often that was done. Connections then drop their copies of the answers.
-    #[inline]
-    pub fn cache_clears(&self) -> u64 {
-        self.cache_clears.load(Ordering::Acquire)
+        self.sources().clear_caches(user)
     }
 
     /// Whether the policy has changed since the last [`AuthHandle::policy`].

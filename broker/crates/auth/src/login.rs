@@ -1,22 +1,26 @@
 //! What every source answers about a client that it accepts, and how long that holds.
 
 use std::collections::BTreeMap;
+use std::fmt;
 use std::sync::Arc;
 use std::time::Duration;
 
-use mqtt_model::users::cache::Watched;
+use mqtt_model::identity::Principal;
+use mqtt_model::identity::source::{CERTIFICATES, PASSWORD_FILE};
 use serde_json::{Map, Value};
 
 use crate::rules::{Rule, Rules};
 use crate::sources::Subject;
 use crate::sources::rules::is_true;
 use crate::stored::{self, StoredLogin};
-use crate::{Issuer, Policy, UNKNOWN_USER, Verdict, WRONG_PASSWORD};
+use crate::{HashId, Issuer, KeyFingerprint, Policy, UNKNOWN_USER, Verdict, WRONG_PASSWORD};
+
+const PROOF_IS_GONE: &str = "the password or the signing key was withdrawn while it was checked";
 
 /// A client's identity and rights.
 #[derive(Clone, Debug)]
 pub struct Login {
-    /// The user.
+    /// The user; empty for an anonymous client.
     pub user: Arc<str>,
     /// The source has checked that the client is this user. Otherwise the client has chosen the name, which then gives it no rights.
     pub is_name_proven: bool,
@@ -30,21 +34,41 @@ pub struct Login {
     pub source: Option<Arc<str>>,
     /// What it rests on.
     pub proof: Proof,
-    /// The record that a stored user of the same name would have, if the login is of another source. That user ends it.
-    pub namesake: Option<Arc<Watched>>,
+    /// What the client has sent, if a server has accepted that or could have denied it.
+    pub credentials: Option<Arc<Credentials>>,
+    /// A stored user has the same name, so the sessions of that name from before cluster version 9 are not this client's.
+    pub has_stored_namesake: bool,
 }
 
 /// What a login rests on. It ends when that does.
 #[derive(Clone, Debug)]
 pub enum Proof {
-    /// A line of the password file.
-    PasswordFile,
+    /// Nothing: the listener accepts anonymous clients.
+    Anonymous,
+    /// The name in a client certificate. The listener knows for how long that holds.
+    Certificate,
+    /// This hash in the password file; `None`: the user's password hash in the policy that has [confirmed](Policy::confirm) the login.
+    PasswordFile(Option<HashId>),
     /// The answer of a server or a database.
     Server,
-    /// A token of this issuer.
-    Token(Arc<Issuer>),
+    /// A token of this issuer, signed with this key. [`Issuer::has_key`] tells whether it still has that.
+    Token(Arc<Issuer>, KeyFingerprint),
     /// The record of a stored user.
     Stored(Arc<StoredLogin>),
+}
+
+/// The credentials of a CONNECT, with which servers are [asked again](crate::AuthHandle::prove_again).
+pub struct Credentials {
+    pub(crate) username: Option<Arc<str>>,
+    pub(crate) password: Box<[u8]>,
+    /// A source that could have denied them has not answered.
+    pub(crate) has_passed_outage: bool,
+}
+
+impl fmt::Debug for Credentials {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("Credentials")
+    }
 }
 
 /// The rules in a signed token, in the answer of a server, or in the roles of a stored user.
@@ -60,6 +84,8 @@ pub struct Granted {
     pub(crate) attributes: BTreeMap<String, String>,
     /// The client has only what rules allow, also under an [open list](crate::open_acl).
     pub(crate) is_restricted: bool,
+    /// Neither the record of the user nor a claim of the token ties the login to its client id.
+    pub(crate) has_any_client_id: bool,
     /// No rule of the access control list or of another source counts the client's user name.
     pub(crate) hides_name: bool,
 }
@@ -91,8 +117,31 @@ pub enum LoginFailure {
 impl Login {
     /// The login of a user that a server has named. It has no rules and no end.
     pub fn of_user(user: Arc<str>) -> Login {
-        let (valid_for, proof, (granted, source, namesake)) = (Duration::MAX, Proof::Server, Default::default());
-        Login { user, is_name_proven: true, keeps_username: false, granted, valid_for, source, proof, namesake }
+        let (valid_for, proof, (granted, source, has_stored_namesake)) =
+            (Duration::MAX, Proof::Server, Default::default());
+        Login {
+            user,
+            is_name_proven: true,
+            keeps_username: false,
+            granted,
+            valid_for,
+            source,
+            proof,
+            credentials: None,
+            has_stored_namesake,
+        }
+    }
+
+    pub(crate) fn anonymous() -> Login {
+        Login { proof: Proof::Anonymous, ..Login::of_user(Arc::default()) }
+    }
+
+    pub(crate) fn of_certificate(user: Arc<str>) -> Login {
+        Login { proof: Proof::Certificate, ..Login::of_user(user) }
+    }
+
+    pub(crate) fn of_password(user: Arc<str>, hash: Option<HashId>) -> Login {
+        Login { proof: Proof::PasswordFile(hash), ..Login::of_user(user) }
     }
 
     /// The login of a client under the user name of its CONNECT.
@@ -100,21 +149,50 @@ impl Login {
         Login { keeps_username: true, granted: granted.shared(), ..Login::of_user(subject.claimed_user()) }
     }
 
-    /// Whether a connection needs more of it than the user.
-    pub fn must_be_kept(&self) -> bool {
-        !matches!(self.proof, Proof::PasswordFile)
+    /// The name of its source, which no restart, reload or other order of the sources changes; `None` for an anonymous client. The
+    /// password files are one source, wherever they stand in the list. So are certificates, whether or not their users are stored.
+    pub fn source_name(&self) -> Option<&str> {
+        match &self.proof {
+            Proof::Anonymous => None,
+            Proof::PasswordFile(_) => Some(PASSWORD_FILE),
+            _ if self.is_of_certificate() => Some(CERTIFICATES),
+            _ => self.source.as_deref(),
+        }
+    }
+
+    /// The user, also if the client has chosen that name; `None` for an anonymous client.
+    pub fn name(&self) -> Option<&Arc<str>> {
+        (!matches!(self.proof, Proof::Anonymous)).then_some(&self.user)
+    }
+
+    /// Whether a client certificate names the user.
+    pub fn is_of_certificate(&self) -> bool {
+        match &self.proof {
+            Proof::Stored(stored) => stored.is_of_certificate(),
+            proof => matches!(proof, Proof::Certificate),
+        }
+    }
+
+    /// Whether it has to be proven again, because a source that could have denied it has not answered.
+    pub fn is_provisional(&self) -> bool {
+        self.credentials.as_ref().is_some_and(|credentials| credentials.has_passed_outage)
+    }
+
+    /// The author of its client's will.
+    pub fn principal(&self) -> Principal {
+        let certified = !matches!(self.proof, Proof::Anonymous | Proof::PasswordFile(_));
+        Principal { user: self.name().cloned(), certified }
     }
 
     /// The issuer, if it rests on a token. Such a login can be renewed.
     pub fn issuer(&self) -> Option<&Arc<Issuer>> {
-        if let Proof::Token(issuer) = &self.proof { Some(issuer) } else { None }
+        if let Proof::Token(issuer, _) = &self.proof { Some(issuer) } else { None }
     }
 
     /// Compares it with the records that it rests on.
     pub fn review(&self) -> Review {
         match &self.proof {
             Proof::Stored(stored) => stored.review(),
-            _ if self.namesake.as_deref().is_some_and(stored::is_taken) => Review::Revoked(stored::NAME_IS_STORED),
             _ => Review::Same,
         }
     }
@@ -127,7 +205,9 @@ impl Login {
     /// What the client is told when its time is over.
     pub fn why_expired(&self) -> &'static str {
         match self.proof {
-            Proof::Stored(_) => "the previous password of the user has expired: connect again with the new one",
+            Proof::PasswordFile(_) | Proof::Stored(_) => {
+                "the previous password of the user has expired: connect again with the new one"
+            }
             _ => "the token of the client has expired: connect again with a new one",
         }
     }
@@ -157,6 +237,12 @@ impl Granted {
         self.after_acl.iter().flat_map(|rules| rules.as_slice())
     }
 
+    /// Whether a rule gives the client topics for an id that it has chosen freely.
+    pub(crate) fn allows_by_any_id(&self) -> bool {
+        self.has_any_client_id
+            && self.beside_acl.as_slice().iter().chain(self.later_rules()).any(Rule::allows_by_client_id)
+    }
+
     /// `None` if there is nothing in it.
     pub(crate) fn shared(self) -> Option<Arc<Granted>> {
         (self != Granted::default()).then(|| Arc::new(self))
@@ -180,21 +266,29 @@ impl Policy {
     /// # Errors
     /// Why the client is not logged in.
     pub fn conclude(&self, username: &Arc<str>, verdict: Verdict) -> Result<Login, LoginFailure> {
-        let mut login = match verdict {
-            Verdict::Right => Login { proof: Proof::PasswordFile, ..Login::of_user(username.clone()) },
+        self.confirm(match verdict {
+            Verdict::Right(hash) => Login::of_password(username.clone(), Some(hash)),
             Verdict::Login(login) => *login,
             Verdict::Wrong => return Err(LoginFailure::Refused(self.wrong_credential(username).to_owned())),
             Verdict::Refused(reasons) => return Err(self.refusal(reasons)),
             Verdict::Outage(source) => return Err(LoginFailure::Outage(source)),
             Verdict::Busy => return Err(LoginFailure::Busy),
-        };
+        })
+    }
+
+    /// A new login as it holds under this policy.
+    ///
+    /// # Errors
+    /// Why the client is not logged in.
+    pub fn confirm(&self, mut login: Login) -> Result<Login, LoginFailure> {
         match login.review() {
             Review::Same => {}
             Review::Changed(changed) => login = *changed,
             Review::Revoked(why) => return Err(self.refusal(vec![(stored::NAME.into(), why)])),
             Review::Invalid => return Err(LoginFailure::Outage(stored::NAME.into())),
         }
-        if let Some(why) = self.objection(&login) {
+        login = self.find_password(login);
+        if let Some(why) = self.objection(&login).or_else(|| self.lacks_proof(&login).then_some(PROOF_IS_GONE)) {
             return Err(LoginFailure::Refused(why.to_owned()));
         }
         if !login.is_name_proven && !self.sources.access.uses_unverified_user_names {
@@ -206,6 +300,26 @@ impl Policy {
     /// Whether a client with this login may be connected.
     pub fn accepts(&self, login: &Login) -> bool {
         self.objection(login).is_none()
+    }
+
+    /// Whether the password hash or the signing key that has admitted a client is gone.
+    pub fn lacks_proof(&self, login: &Login) -> bool {
+        match &login.proof {
+            Proof::PasswordFile(_) => login.valid_for.is_zero(),
+            Proof::Token(issuer, key) => {
+                !self.sources.issuers().any(|one| one.settings.issuer == issuer.settings.issuer && one.has_key(*key))
+            }
+            _ => false,
+        }
+    }
+
+    /// Gives a login by the password file the time that its hash has left here, which is none if that is gone.
+    pub(crate) fn find_password(&self, login: Login) -> Login {
+        let (Proof::PasswordFile(Some(hash)), Some(file)) = (&login.proof, &self.passwords) else { return login };
+        match file.id_of(&login.user) == Some(*hash) {
+            true => Login { proof: Proof::PasswordFile(None), valid_for: Duration::MAX, ..login },
+            false => Login { valid_for: file.time_left(&login.user, *hash).unwrap_or_default(), ..login },
+        }
     }
 
     /// Which part of a failed login by the password file was wrong, for administrators only. Both cases take the same steps.
@@ -226,13 +340,23 @@ impl Policy {
                 false,
                 "a file has the user name, and the login does not prove it; send ${username} to the server, or bind it in `claims`",
             ),
-            Proof::PasswordFile => (has_password, UNKNOWN_USER),
+            Proof::Anonymous => return None,
+            Proof::PasswordFile(_) => (has_password, UNKNOWN_USER),
             Proof::Server => {
                 let is_there = |name| self.sources.of_logins().any(|entry| entry.settings.name == name);
                 let has_source = login.source.clone().map_or_else(|| self.sources.login_server().is_some(), is_there);
                 (has_source, "the source that has accepted the client is removed")
             }
-            Proof::Token(issuer) => {
+            Proof::Token(..)
+                if !self.sources.access.trusts_client_ids
+                    && login.granted.as_deref().is_some_and(Granted::allows_by_any_id) =>
+            {
+                (
+                    false,
+                    "a rule of the token allows by the client id, which no claim proves; bind it in `claims`, or set auth.client_id",
+                )
+            }
+            Proof::Token(issuer, _) => {
                 let mut same = self.sources.issuers().filter(|known| known.settings.issuer == issuer.settings.issuer);
                 let is_accepted = same.any(|known| !known.settings.known_users || has_heading);
                 (is_accepted, "the access control list does not name the user of the token")
@@ -240,7 +364,7 @@ impl Policy {
             Proof::Stored(stored) if stored.has_record() => {
                 (!self.has_file_user(&login.user), "the stored user is ignored, since a file has its name")
             }
-            Proof::Stored(_) => (self.covers_certificate(&login.user), stored::NOT_ENROLLED),
+            Proof::Certificate | Proof::Stored(_) => (self.covers_certificate(&login.user), stored::NOT_ENROLLED),
         };
         (!is_accepted).then_some(why)
     }

@@ -6,8 +6,10 @@ mod imported;
 mod previous;
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::hash::BuildHasher as _;
 use std::num::NonZeroU32;
 use std::sync::Arc;
+use std::time::Duration;
 
 use argon2::{Algorithm, Argon2, Params, PasswordHash, PasswordHasher as _, Version};
 use aws_lc_rs::{constant_time, digest, pbkdf2, rand};
@@ -68,6 +70,21 @@ struct User {
     password: Option<Arc<Verifier>>,
     scram: Option<Arc<ScramVerifier>>,
     previous: Option<Arc<Previous>>,
+}
+
+/// Tells the hashes of one user apart, so that a connection need not keep the one that has admitted it. It never decides whether a
+/// password is right.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct HashId(u32);
+
+impl HashId {
+    pub(crate) fn of(hash: &Verifier) -> HashId {
+        HashId(foldhash::quality::FixedState::default().hash_one(hash.fingerprint()) as u32)
+    }
+
+    pub(crate) fn of_scram(scram: &ScramVerifier) -> HashId {
+        HashId::of(&Verifier::Scram(scram.clone()))
+    }
 }
 
 /// The hashes that a password is checked against. A refusal takes equally long for all user names, whether or not
@@ -239,6 +256,11 @@ impl Passwords {
         self.devices.as_ref()
     }
 
+    /// Whether a user who exists is in that file alone.
+    pub(crate) fn is_device(&self, user: &str) -> bool {
+        self.devices.is_some() && !self.users.contains_key(user)
+    }
+
     fn make_decoys(&mut self) {
         let files = || [Some(&*self), self.devices.as_deref()].into_iter().flatten();
         let mut costs: BTreeMap<Cost, usize> = BTreeMap::new();
@@ -291,6 +313,21 @@ impl Passwords {
     /// The user's previous password, while it is valid.
     pub(super) fn previous_of(&self, user: &str) -> Option<&Arc<Previous>> {
         self.user(user)?.previous.as_ref().filter(|previous| previous.is_valid())
+    }
+
+    /// That of the user's password hash.
+    pub(crate) fn id_of(&self, user: &str) -> Option<HashId> {
+        self.password_of(user).map(|hash| HashId::of(hash))
+    }
+
+    /// For how long another hash of a user is still valid; `None` if the user does not have it.
+    pub(crate) fn time_left(&self, user: &str, id: HashId) -> Option<Duration> {
+        let User { scram, previous, .. } = self.user(user)?;
+        let is_it = |scram: Option<&ScramVerifier>| scram.map(HashId::of_scram) == Some(id);
+        if is_it(scram.as_deref()) {
+            return Some(Duration::MAX);
+        }
+        previous.as_ref().filter(|one| HashId::of(&one.hash) == id || is_it(one.scram.as_ref()))?.time_left()
     }
 
     /// The hashes for a check of this user name.

@@ -49,7 +49,7 @@ pub enum ScramError {
 pub struct Exchange {
     /// The claimed user name.
     pub user: Box<str>,
-    verifier: ScramVerifier,
+    pub(super) verifier: ScramVerifier,
     /// The user's previous password, which is accepted too if its verifier has the same salt.
     pub(super) previous: Option<Arc<Previous>>,
     /// The user exists.

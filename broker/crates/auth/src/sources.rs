@@ -34,7 +34,7 @@ pub use self::login::{Attempt, LoginReply, Purpose};
 pub use self::settings::{AccessSettings, Kind, Options, SourceSettings, check_web_address, read_secret};
 pub use self::subject::{CertificateNames, Subject, user_of_token, without_token};
 pub(crate) use self::topics::Remote;
-pub use self::topics::{Check, Decisions};
+pub use self::topics::{Answers, Check, Decisions};
 pub(crate) use self::values::Values;
 use crate::{Issuer, Rules, Ruling};
 

@@ -15,8 +15,8 @@ use std::task::Waker;
 pub(crate) use input::{Chunk, Input};
 pub(crate) use layout::{Content, Form, Layouts, Piece, packet_bytes};
 use mqtt_auth::sources::Decisions;
-use mqtt_auth::{Acl, Client, Decision, Exchange, Login, Policy, Rights, TopicRequest, Verdict};
-use mqtt_model::identity::{ClientId, ConnectionId, Map, Principal};
+use mqtt_auth::{Access, Exchange, Policy, Verdict};
+use mqtt_model::identity::{ClientId, ConnectionId, Map};
 use mqtt_model::protocol::ReasonCode;
 use mqtt_model::sparse::{EmptyValue, Sparse};
 use mqtt_runtime::rate::LimitedConnection;
@@ -30,8 +30,9 @@ use crate::client_log::Happened;
 use crate::listener::{ConnectionInfo, ConnectionPermit};
 use crate::session::{Opening, Session};
 use crate::transport::{ClientAddress, Stream};
+use crate::worker::access::rechecks::Recheck;
 use crate::worker::access::restrictions::Restrictions;
-use crate::worker::topic_checks::TopicChecks;
+use crate::worker::topic_checks::SourceWait;
 
 /// Identifies a connection within its worker.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -82,10 +83,8 @@ pub(crate) struct Connection {
     pub listener_state: ConnectionPermit,
     /// The client's address, possibly from a PROXY header.
     pub peer: Option<ClientAddress>,
-    /// The user name: from a certificate at first, later from CONNECT. `None`: anonymous.
-    pub user: Option<Arc<str>>,
-    /// The user name comes from a certificate or a signed token.
-    pub certified: bool,
+    /// Its login and its rights. Before CONNECT, it has the user name of its certificate.
+    pub access: Access,
     /// Its messages and bytes.
     pub traffic: Traffic,
     /// State that most connections never need.
@@ -98,79 +97,32 @@ const _: () = assert!(size_of::<Connection>() <= 192);
 /// State that most connections never need.
 #[derive(Debug, Default)]
 pub(crate) struct Extras {
-    /// The topic of the last PUBLISH and whether it was allowed; only with an access control list.
-    pub verdict: Option<(String, bool)>,
-    /// The rules that each message for the client must pass; only if it may read just a part of a subscription.
-    pub read_rules: Option<Arc<Acl>>,
     /// The result of enhanced authentication (AUTH).
     pub authentication: Option<Box<Authentication>>,
     /// The publishers that wait for this connection, if it is slow.
     pub congestion: Option<Congestion>,
     /// What the client was denied last, why, and at which tick.
     pub denied: Option<((Happened, ReasonCode), u32)>,
-    /// Topic of the will; only with an access control list.
-    pub will_topic: Option<Box<str>>,
-    /// The login of the client, unless its user is all that there is to it.
-    pub login: Option<Box<KeptLogin>>,
     /// The stored subscriptions that the client may not read, or only in part.
     pub restrictions: Option<Box<Restrictions>>,
-    /// What the sources of rights have decided; only if the client [needs that](mqtt_auth::Policy::needs_rights).
-    pub topic_checks: Option<Box<TopicChecks>>,
+    /// What its next packet, or its CONNACK, waits for.
+    pub source_wait: SourceWait,
+    /// When servers are asked about it again.
+    pub recheck: Recheck,
     /// Only of a user with limits.
     pub limited: Option<Box<LimitedConnection>>,
     /// The large PUBLISH that is next has waited for room, and is admitted.
     pub is_admitted: bool,
 }
 
-/// The login of a connected client.
-#[derive(Debug)]
-pub(crate) struct KeptLogin {
-    /// What its source has said.
-    pub login: Login,
-    /// When it expires, by the steady clock.
-    pub ends_at_ms: u64,
-}
-
-impl Extras {
-    /// The client with these names, for questions about its rights.
-    #[inline]
-    pub(crate) fn client<'a>(&'a self, user: Option<&'a str>, client_id: &'a str) -> Client<'a> {
-        Client { user, client_id, granted: self.login.as_ref().and_then(|kept| kept.login.granted.as_deref()) }
-    }
-
-    /// What the sources of rights have decided.
-    #[inline]
-    pub(crate) fn rights(&self) -> Option<&Rights> {
-        self.topic_checks.as_ref().map(|checks| &checks.rights)
-    }
-
-    /// Whether the client with these names may get a message, or every message that matches a filter.
-    #[inline]
-    pub(crate) fn may_receive(
-        &self,
-        acl: &Acl,
-        (user, client_id): (Option<&str>, &str),
-        asked: &str,
-        as_member: bool,
-    ) -> bool {
-        match self.rights() {
-            Some(rights) => rights.may_receive(acl, asked, as_member),
-            None => acl.may_receive(self.client(user, client_id), asked),
-        }
-    }
-}
-
 impl EmptyValue for Extras {
     const EMPTY: &'static Self = &Extras {
-        verdict: None,
-        read_rules: None,
         authentication: None,
         congestion: None,
         denied: None,
-        will_topic: None,
-        login: None,
         restrictions: None,
-        topic_checks: None,
+        source_wait: SourceWait::NONE,
+        recheck: Recheck::NONE,
         limited: None,
         is_admitted: false,
     };
@@ -282,7 +234,7 @@ pub(crate) enum Pause {
     TimeSlice,
     /// The client has sent more than it may in a second.
     Rate,
-    /// The session has ended, and the output is withheld until its shard has stored that.
+    /// The session has ended, and the output is withheld until its shard has stored that, or until the client's turn to learn it.
     Close,
 }
 
@@ -353,46 +305,28 @@ impl Connection {
             qos_levels: 0,
             listener_state,
             peer,
-            certified: user.is_some(),
-            user,
+            access: Access::new(user),
             traffic: Traffic::NONE,
             extras: Sparse::NONE,
         }
     }
 
-    /// The authenticated identity of the client.
-    pub(crate) fn principal(&self) -> Principal {
-        Principal { user: self.user.clone(), certified: self.certified }
+    /// The client id of its session; empty without one.
+    #[inline]
+    pub(crate) fn client_id(&self) -> &str {
+        self.session().map_or("", |session| &session.params.client_id)
     }
 
-    /// The client with this id, for questions about its rights.
-    pub(crate) fn client_with<'a>(&'a self, client_id: &'a str) -> Client<'a> {
-        self.extras.client(self.user.as_deref(), client_id)
-    }
-
-    /// The client of its session, if it has one.
-    pub(crate) fn client(&self) -> Option<Client<'_>> {
-        Some(self.client_with(&self.session()?.params.client_id))
-    }
-
-    /// The decision of the current rules about a subscription that the client has; `None` if a server would have to be asked.
-    pub(crate) fn decide_again(&self, policy: &Policy, request: TopicRequest<'_>) -> Option<Decision> {
-        match self.extras.rights() {
-            Some(rights) => rights.decide_again(policy, request),
-            None => Some(policy.decide_by_acl(self.client()?, request)),
-        }
-    }
-
-    /// Whether the client may get a message that matches one of its subscriptions.
+    /// See [`Access::may_read`].
     #[inline]
     pub(crate) fn may_read(&self, topic: &str, as_member: bool) -> bool {
-        self.extras.read_rules.as_ref().is_none_or(|acl| self.may_receive(acl, topic, as_member))
+        self.access.reads_all() || self.session().is_some() && self.access.may_read(self.client_id(), topic, as_member)
     }
 
-    /// Whether the client of its session may get any message with this topic, or every message that matches this filter.
-    pub(crate) fn may_receive(&self, acl: &Acl, asked: &str, as_member: bool) -> bool {
-        let names = self.session().map(|session| (self.user.as_deref(), &*session.params.client_id));
-        names.is_some_and(|names| self.extras.may_receive(acl, names, asked, as_member))
+    /// See [`Access::may_receive`].
+    #[inline]
+    pub(crate) fn may_receive(&self, policy: &Policy, asked: &str, as_member: bool) -> bool {
+        self.access.may_receive(policy, self.client_id(), asked, as_member)
     }
 
     /// The session, if it has one.

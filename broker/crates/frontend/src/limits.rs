@@ -324,10 +324,17 @@ pub(crate) const HANDSHAKE_CLOSE_POLL: Duration = Duration::from_secs(1);
 pub const CHECK_TIMEOUT_MS: u64 = 30_000;
 /// Filters of one packet that a worker compares with the rules of `auth.sources` itself. More go to the sources' thread.
 pub(crate) const FILTERS_DECIDED_AT_ONCE_MAX: usize = 16;
-/// The shortest pause before a server is asked again about a stored subscription that it has restricted.
+/// The shortest pause before a server is asked again about the subscriptions of a client.
 pub(crate) const RECHECK_PAUSE_MIN_MS: u64 = 2_000;
-/// The longest such pause.
+/// The longest such pause while it denies one of them, or does not answer.
 pub(crate) const RECHECK_PAUSE_MAX_MS: u64 = 60_000;
+/// Clients of one worker about which servers are asked again at a time, so that packets which wait for an answer find few before them.
+pub(crate) const RECHECKS_MAX: usize = 64;
+/// Clients of one worker that are rechecked, or told of a lost right, in one tick. More are if these would take longer than
+/// [`SPREAD_TICKS_MAX`].
+pub(crate) const SPREAD_CLIENTS_PER_TICK: usize = 10;
+/// Ticks over which that is spread at most.
+pub(crate) const SPREAD_TICKS_MAX: usize = 300;
 
 /// The longest time for which a client is not read because of its rate. Then one packet is read, so that a client far beyond it
 /// still has its PINGREQ answered.

@@ -20,8 +20,7 @@ use mqtt_cluster::control::state::{RUN_BITS, process};
 use mqtt_cluster::links::net::alone::AloneNet;
 use mqtt_cluster::links::net::tls::{TlsFiles, TlsNet};
 use mqtt_cluster::node::api::{
-    self, ClusterChannels, ClusterConfig, ClusterHandle, ClusterRequest, ClusterWorld, Founding, IsRemovedUser,
-    TakeOver,
+    self, ClusterChannels, ClusterConfig, ClusterHandle, ClusterRequest, ClusterWorld, Founding, TakeOver,
 };
 use mqtt_cluster::node::users::{Logins, UserStore};
 use mqtt_frontend::client_log::ClientLog;
@@ -46,7 +45,7 @@ use tokio::time::{Instant, sleep, timeout};
 pub use zone_file::with_zone_from_file;
 
 use crate::config::flags::Run;
-use crate::config::{Config, Listen, Peers, StorageSize};
+use crate::config::{Config, Peers, StorageSize};
 use crate::limits;
 use crate::reload::{AdminTokens, QueueReloader, ReloadRequest, Reloader, SetLogFilter};
 
@@ -70,6 +69,10 @@ pub struct Node {
 /// If a file, directory or address cannot be used; the error names it.
 #[expect(clippy::disallowed_methods, reason = "what is random in a process begins here")]
 pub async fn start(config: Config, run: Run, set_log_filter: Option<SetLogFilter>) -> Result<Node> {
+    if config.steps_of_rights().next().is_some() {
+        // It names those steps, and the faults of the files with them.
+        check_files(&config)?;
+    }
     let store = open_store(&config).await?;
     let origin = started(&store);
     identity::seed_hashes(rand::random::<u64>());
@@ -86,7 +89,7 @@ pub async fn start(config: Config, run: Run, set_log_filter: Option<SetLogFilter
         None => None,
         Some(asked) => {
             let tls_listen = asked.tls.as_ref().map(|(address, _)| *address);
-            Some((mqtt_admin::bind(asked.listen, asked.probe_listen, tls_listen).await?, AdminTokens::read(asked)?))
+            Some((mqtt_admin::bind(asked.listen, asked.probe_listen, tls_listen).await?, AdminTokens::at_start(asked)?))
         }
     };
     let (policy, auth) = start_auth(&config)?;
@@ -195,7 +198,8 @@ pub async fn start(config: Config, run: Run, set_log_filter: Option<SetLogFilter
     };
     let quotas_in_force = quotas.subscribe();
     let (told, absence) = (monitor.clone(), absence_seconds_max.clone());
-    tokio::spawn(reloader.run(requests, queues, move |report, Reloader { config, .. }| {
+    let workers = handles.iter().map(|worker| worker.admin_requests.clone()).collect();
+    tokio::spawn(reloader.run(requests, queues, workers, move |report, Reloader { config, .. }| {
         told.reloaded(report);
         quotas.send_replace(config.quotas.clone());
         absence.store(config.absence_seconds_max, Ordering::Relaxed);
@@ -239,8 +243,8 @@ pub async fn start(config: Config, run: Run, set_log_filter: Option<SetLogFilter
 /// Connects the source of `auth.stored_users`, if there is one, with the cluster thread.
 pub async fn serve_stored_users(policy: watch::Receiver<Arc<Policy>>, cluster: &ClusterHandle) {
     let Some((cache, lookups)) = policy.borrow().stored_users().and_then(|source| source.connect()) else { return };
-    let is_file_user = Box::new(move |name: &str| policy.borrow().has_file_user(name));
-    UserStore::new(cluster.requests.clone()).serve(Logins { cache, is_file_user }, lookups).await;
+    let keeps_sessions = Box::new(move |name: &str| policy.borrow().keeps_sessions_of_stored(name));
+    UserStore::new(cluster.requests.clone()).serve(Logins { cache, keeps_sessions }, lookups).await;
 }
 
 /// Each listener with its sockets.
@@ -416,27 +420,27 @@ fn spawn_cluster(
 /// Reads every file that a configuration names, like [`start`], without using it.
 ///
 /// # Errors
-/// A line for each listener, source or section with a file that cannot be read or is invalid, with its key and name.
+/// A line for each step that its rules need, and for each listener, source or section with a file that cannot be read or is invalid, with its key and name.
 pub fn check_files(config: &Config) -> Result<()> {
     let listeners = config.listeners.iter().map(|listen| {
         Listener::new(listen, &Arc::default()).map(drop).with_context(|| format!("listener {}", listen.url))
     });
     let sources = config.all_sources().into_iter().map(|settings| crate::reload::source_at_start(settings).map(drop));
     let sections = [
-        config.acl_file.as_deref().map(crate::reload::read_acl).transpose().map(drop).context("auth.acl_file"),
+        crate::reload::acl_of(config).map(drop).context("auth.acl_file"),
         crate::reload::passwords_at_start(config).map(drop),
-        config.admin.as_ref().map(AdminTokens::read).transpose().map(drop),
+        config.admin.as_ref().map(|admin| AdminTokens::read(&admin.without_generated_token())).transpose().map(drop),
         config.telemetry.as_ref().map(spans::check).transpose().map(drop).context("telemetry"),
         config.cluster.as_ref().map(|peers| peer_files(peers).load()).transpose().map(drop).context("cluster.tls"),
     ];
     let errors = listeners.chain(sources).chain(sections).filter_map(Result::err);
-    let errors = Vec::from_iter(errors.map(|error| format!("{error:#}")));
+    let errors = Vec::from_iter(config.steps_of_rights().chain(errors.map(|error| format!("{error:#}"))));
     anyhow::ensure!(errors.is_empty(), errors.join("\n"));
     Ok(())
 }
 
 fn policy(config: &Config) -> Result<Policy> {
-    let acl = config.acl_file.as_deref().map(crate::reload::read_acl).transpose().context("auth.acl_file")?;
+    let acl = crate::reload::acl_of(config).context("auth.acl_file")?;
     let sources = crate::reload::sources_at_start(config)?;
     Ok(Policy {
         passwords: crate::reload::passwords_at_start(config)?,
@@ -535,7 +539,6 @@ fn cluster_config(config: &Config, store: Store, shared: Shared) -> ClusterConfi
             }
         }),
         is_memory_scarce: Box::new(move || memory.is_shared_out()),
-        is_removed_user: removed_users(config, auth.clone()),
         initial_version: version_of_tests().unwrap_or(ClusterVersion::NEWEST),
         congestion: Box::new(move || Duration::from_millis(auth.limits().stall_ms)),
         thread_times: Box::new(event_loop::thread_times),
@@ -574,16 +577,6 @@ fn nodes_awaited(config: &Config) -> Box<dyn Fn() -> Result<Option<usize>, Strin
         size.map(Some).map_err(|what| {
             format!("the file {} {what}; write the number of nodes into it, or remove it", file.display())
         })
-    })
-}
-
-/// Tells which users can log in no more. The users of client certificates are in no list, so with these it is never certain.
-fn removed_users(config: &Config, auth: AuthHandle) -> IsRemovedUser {
-    let anonymous = config.listeners.iter().any(|listen| listen.anonymous);
-    let certified = config.listeners.iter().any(Listen::has_certified_users);
-    Box::new(move |user| match user {
-        None => !anonymous,
-        Some(user) => !certified && auth.is_removed(user),
     })
 }
 

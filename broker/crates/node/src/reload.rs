@@ -6,6 +6,7 @@
 //! links, which notifications do not report reliably.
 
 mod changes;
+mod generated_token;
 mod issuer_keys;
 mod passwords;
 mod queues;
@@ -28,13 +29,14 @@ use mqtt_auth::sources::Sources;
 use mqtt_auth::{Acl, Issuer, Passwords, Policy, Warning, is_open_acl, open_acl};
 use mqtt_frontend::listener::ListenerState;
 use mqtt_frontend::listener::tls;
+use mqtt_frontend::worker::AdminRequest;
 use mqtt_runtime::bounded_file;
 use mqtt_runtime::credential_variables::Secret;
 use mqtt_runtime::limits::REVOCATION_FILES_MAX;
 use mqtt_runtime::settings_file::{self, is_stream};
-use tokio::sync::{mpsc, watch};
+use tokio::sync::{mpsc, oneshot, watch};
 use tokio::task::spawn_blocking;
-use tokio::time::{MissedTickBehavior, interval};
+use tokio::time::{MissedTickBehavior, interval, timeout};
 
 pub(crate) use self::passwords::at_start as passwords_at_start;
 pub use self::passwords::of_user as passwords_of_user;
@@ -49,6 +51,9 @@ use crate::limits::VALUE_FILE_BYTES_MAX;
 /// while it is being written.
 const LOOK: Duration = Duration::from_secs(1);
 
+/// How long a reload waits for the workers to apply it.
+const WORKERS_TIMEOUT: Duration = Duration::from_secs(10);
+
 /// Warnings about the lines of one file that are logged.
 const WARNINGS_MAX: usize = 20;
 
@@ -59,6 +64,8 @@ pub struct AdminTokens {
     pub of_variable: Option<Arc<String>>,
     /// Token for all requests, from the file.
     pub write: ArcSwapOption<String>,
+    /// That file, if the broker has made it.
+    pub generated_file: ArcSwapOption<PathBuf>,
     /// Token for requests that only read.
     pub read: ArcSwapOption<String>,
     /// Tokens that only manage stored users.
@@ -78,6 +85,7 @@ impl AdminTokens {
         Ok(AdminTokens {
             of_variable: admin.token.clone().map(|token| Arc::new(token.0)),
             write: ArcSwapOption::from_pointee(read("admin.token_file", &admin.token_file)?),
+            generated_file: ArcSwapOption::from_pointee(admin.generated_token_file().map(Path::to_owned)),
             read: ArcSwapOption::from_pointee(read("admin.read_token_file", &admin.read_token_file)?),
             provisioners: ArcSwap::from_pointee(
                 admin.provisioners.iter().map(read_provisioner).collect::<Result<_>>()?,
@@ -88,7 +96,8 @@ impl AdminTokens {
 
     pub(crate) fn in_force(&self) -> Tokens {
         let write = self.of_variable.iter().cloned().chain(self.write.load_full()).collect();
-        Tokens { write, read: self.read.load_full(), provisioners: self.provisioners.load_full() }
+        let (read, provisioners) = (self.read.load_full(), self.provisioners.load_full());
+        Tokens { write, generated_file: self.generated_file.load_full(), read, provisioners }
     }
 
     /// A provisioner whose file cannot be read keeps its token, and gets its new roles and prefixes.
@@ -121,9 +130,6 @@ pub type SetLogFilter = Box<dyn Fn(&str) -> Result<()> + Send>;
 /// The log filter, if neither the configuration nor the environment sets one.
 pub const LOG_FILTER_DEFAULT: &str = "info,openraft=error";
 
-const NO_RULES_LEFT: &str = "the configuration has no access control list and no source of rights any more, so every client except stored \
-                             users may use every topic; to deny them instead, set auth.no_match: deny";
-
 /// Reads files again and applies them.
 pub struct Reloader {
     /// The arguments of the process.
@@ -149,6 +155,7 @@ impl Reloader {
         mut self,
         mut requests: mpsc::Receiver<ReloadRequest>,
         mut queues: QueueReloader,
+        workers: Vec<mpsc::Sender<AdminRequest>>,
         mut tell: impl FnMut(&Report, &Reloader),
     ) -> Result<()> {
         use tokio::signal::unix::{SignalKind, signal};
@@ -167,7 +174,7 @@ impl Reloader {
         let mut last = Report { config_sha256: self.config.source.as_ref().and_then(Source::sha256), ..self.report() };
         let mut followed: Vec<Weak<Issuer>> = Vec::new();
         loop {
-            issuer_keys::follow(self.policy.borrow().sources.issuers(), &mut followed);
+            issuer_keys::follow(&self.policy, &mut followed);
             self.policy.borrow().sources.start_probing();
             let asked = tokio::select! {
                 request = requests.recv() => match request {
@@ -178,8 +185,8 @@ impl Reloader {
                     }
                     Some(ReloadRequest::Check(text, answer)) => {
                         let run = self.run.clone();
-                        let verdict = spawn_blocking(move || Config::check(&run, &text).map(drop)).await?;
-                        let _ = answer.send(verdict.map_err(|error| error.to_string()));
+                        let verdict = spawn_blocking(move || Config::check(&run, &text).and_then(Config::with_rights)).await?;
+                        let _ = answer.send(verdict.map(drop).map_err(|error| error.to_string()));
                         continue;
                     }
                     None => return Ok(()),
@@ -203,6 +210,10 @@ impl Reloader {
             // Large files take a while, and this thread accepts connections and answers health checks.
             let mut report;
             (report, self) = spawn_blocking(move || (self.reload(), self)).await?;
+            if timeout(WORKERS_TIMEOUT, await_workers(&workers)).await.is_err() {
+                let seconds = WORKERS_TIMEOUT.as_secs();
+                report.failed.push(format!("a worker has not applied the new rules within {seconds} s; reload again"));
+            }
             queues.reload(&self.config, &mut report).await;
             report.ignored.iter().for_each(|words| tracing::warn!("{words}"));
             for key in &report.restart_needed {
@@ -239,19 +250,27 @@ impl Reloader {
         let mut policy = self.config.policy();
         let before = self.policy.borrow().clone();
         policy.passwords = passwords::reload(&self.config, before.passwords.as_ref(), &mut report);
-        if let Some(path) = &self.config.acl_file {
-            let read = read_acl(path);
+        if let Some(read) = acl_of(&self.config).transpose() {
             policy.acl = read.as_ref().ok().cloned().or(before.acl.clone());
+            if read.is_err() && !self.config.is_client_id_written {
+                // The list that stays may rely on it.
+                policy.client_id = before.client_id.clone();
+            }
             note(&mut report, "auth.acl_file".to_owned(), read);
         }
-        policy.sources = sources::reload(&self.config, &before.sources, &mut report);
-        policy.acl = acl_in_force(&self.config, &policy.sources, policy.acl);
-        if has_rules(&before) && !has_rules(&policy) {
-            tracing::warn!("{NO_RULES_LEFT}");
-        }
+        let sources = sources::reload(&self.config, &before.sources, &mut report);
+        // A list that sources were to replace stays until they work.
+        let acl = policy.acl.or_else(|| before.acl.clone().filter(|_| sources.is_none()));
+        policy.sources = sources.unwrap_or_else(|| before.sources.clone());
+        policy.acl = acl_in_force(&self.config, &policy.sources, acl);
         self.policy.send_replace(Arc::new(policy));
         if let Some(admin) = &self.config.admin {
             self.tokens.reload_provisioning(admin, &mut report);
+            let generated = admin.generated_token_file();
+            report.failed.extend(
+                generated.and_then(|file| generated_token::generate(file).err()).map(|error| format!("{error:#}")),
+            );
+            self.tokens.generated_file.store(generated.map(|file| Arc::new(file.to_owned())));
             let files = [
                 ("admin.token_file", &admin.token_file, &self.tokens.write),
                 ("admin.read_token_file", &admin.read_token_file, &self.tokens.read),
@@ -283,7 +302,7 @@ impl Reloader {
             }
         };
         let known = self.config.warnings();
-        self.take_config(config, report);
+        self.take_config(config.with_rights()?, report);
         for warning in self.config.warnings().iter().filter(|warning| !known.contains(warning)) {
             tracing::warn!("{warning}");
         }
@@ -323,9 +342,16 @@ impl Reloader {
     }
 }
 
-/// Whether all clients have only the topics that a rule or `auth.no_match` allows.
-fn has_rules(policy: &Policy) -> bool {
-    policy.acl.as_deref().is_some_and(|acl| !is_open_acl(acl))
+/// Returns when each worker has applied the newest policy to its connections, or has ended.
+async fn await_workers(workers: &[mpsc::Sender<AdminRequest>]) {
+    let mut answers = Vec::new();
+    for worker in workers {
+        let (answer, answered) = oneshot::channel();
+        answers.extend(worker.send(AdminRequest::FollowPolicy(answer)).await.is_ok().then_some(answered));
+    }
+    for answered in answers {
+        let _ = answered.await;
+    }
 }
 
 /// Adds what was read, or why it was not, to the report.
@@ -353,6 +379,16 @@ pub fn read_acl(path: &Path) -> Result<Arc<Acl>> {
     let acl = Acl::parse(&text.whole).map_err(|error| anyhow::anyhow!("{}: {}", text.place(error.line), error.what))?;
     log_warnings(path, &text, acl.warnings());
     Ok(Arc::new(acl))
+}
+
+/// Reads the access control list of a configuration, if it has one.
+pub(crate) fn acl_of(config: &Config) -> Result<Option<Arc<Acl>>> {
+    let Some(path) = &config.acl_file else { return Ok(None) };
+    let acl = read_acl(path)?;
+    match acl.allowing_by_client_id().and_then(|rule| config.refusal_of_client_id(&rule)) {
+        Some(why) => anyhow::bail!("{}: {why}", path.display()),
+        None => Ok(Some(acl)),
+    }
 }
 
 fn log_warnings(path: &Path, text: &Text, warnings: &[Warning]) {

@@ -15,7 +15,7 @@ use tokio::time::Instant;
 use super::recent::Recent;
 use super::{Check, ClientKey, Failures, Tag, keyed_tag, random_key};
 use crate::limits::{CHECK_FAILURES_FREE, CHECKED_REMEMBERED, CHECKED_REMEMBERED_MAX};
-use crate::passwords::{Previous, Proofs, Verifier};
+use crate::passwords::{HashId, Previous, Proofs, Verifier};
 use crate::verified::VerifiedPasswords;
 
 pub(super) struct Memory {
@@ -95,8 +95,8 @@ impl Memory {
         self.previous_logins.load(Ordering::Relaxed)
     }
 
-    /// Notes a password that was accepted, if it is the user's previous one. A slow hash has a proof by then.
-    pub(super) fn note_login(&self, Check { user, proofs, password, .. }: &Check) {
+    /// Returns the hash that an accepted password matches, and notes it if it is the user's previous one. A slow hash has a proof by then.
+    pub(super) fn note_login(&self, Check { user, proofs, password, .. }: &Check) -> HashId {
         let is_of = |hash: &Verifier| {
             if hash.is_fast() { hash.verify(password) } else { self.verified.proves(user, hash, password) }
         };
@@ -105,7 +105,9 @@ impl Memory {
             && !proofs.own.as_deref().is_some_and(is_of)
         {
             self.note_previous(user, previous);
+            return HashId::of(&previous.hash);
         }
+        proofs.own.as_deref().map(HashId::of).unwrap_or_default()
     }
 
     pub(super) fn note_previous(&self, user: &str, previous: &Previous) {

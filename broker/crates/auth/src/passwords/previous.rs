@@ -8,11 +8,12 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::time::{SystemTime, UNIX_EPOCH};
+use std::time::Duration;
 
 use super::{Verifier, split_entry};
 use crate::lines::{entries, lines};
 use crate::scram::{METHOD, ScramVerifier};
+use crate::wall_time;
 
 /// Stands between a hash and the previous password.
 const SEPARATOR: &str = ":previous:";
@@ -48,21 +49,21 @@ impl Previous {
     }
 
     pub(super) fn is_valid(&self) -> bool {
-        seconds_now() < self.until
+        self.time_left().is_some()
+    }
+
+    /// `None` if it has expired.
+    pub(super) fn time_left(&self) -> Option<Duration> {
+        Duration::from_secs(self.until).checked_sub(wall_time()).filter(|left| !left.is_zero())
     }
 
     /// Names the user in the log, once until the file is read again.
     pub(crate) fn log_use(&self, user: &str) {
         if !self.is_logged.swap(true, Ordering::Relaxed) {
-            let seconds_left = self.until.saturating_sub(seconds_now());
+            let seconds_left = self.until.saturating_sub(wall_time().as_secs());
             tracing::info!(user, seconds_left, "a client has logged in with the previous password");
         }
     }
-}
-
-#[expect(clippy::disallowed_methods, reason = "the file has wall time, and simulations rotate no passwords")]
-fn seconds_now() -> u64 {
-    SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default().as_secs()
 }
 
 /// The password of a user as a file spells it, for a rotation.
@@ -100,7 +101,7 @@ impl<'a> WrittenPassword<'a> {
         let hashes: Vec<String> = hash.into_iter().chain(self.scram.as_ref().map(ToString::to_string)).collect();
         // An exchange names its salt before the client proves a password, so both verifiers need the same.
         let scram = self.scram.as_ref().map(|scram| format!("{user}:{}\n", scram.for_password(password)));
-        let until = seconds_now().saturating_add(seconds);
+        let until = wall_time().as_secs().saturating_add(seconds);
         format!("{first}{SEPARATOR}{until}:{}\n{}", hashes.join(":"), scram.as_deref().unwrap_or(new_scram))
     }
 }

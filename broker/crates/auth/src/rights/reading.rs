@@ -9,7 +9,7 @@ use mqtt_model::read_rules::{ReadRules, Restriction};
 
 use super::Rights;
 use crate::sources::Subject;
-use crate::{Client, Decider, Decision, Grant, Login, Policy, TopicRequest, stored};
+use crate::{Access, Client, Decider, Decision, Grant, Login, Policy, TopicRequest, stored};
 
 /// What the rules say, with the reason in words.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -36,20 +36,12 @@ pub struct AbsentClient<'a> {
 
 impl Reading {
     /// Whether a connected client may read a topic that one of its filters matches, or else all topics of that filter.
-    pub fn of_client(
-        policy: &Policy,
-        client: Client<'_>,
-        rights: Option<&Rights>,
-        filter: &str,
-        topic: Option<&str>,
-    ) -> Reading {
-        let Some(acl) = &policy.acl else { return Reading::Allowed };
-        let may_receive =
-            |topic| rights.map_or_else(|| acl.may_receive(client, topic), |one| one.may_receive(acl, topic, false));
-        if topic.is_some_and(may_receive) && !TopicRequest::subscribe(filter, QoS::AtMostOnce).is_shared() {
+    pub fn of_client(policy: &Policy, access: &Access, client_id: &str, filter: &str, topic: Option<&str>) -> Reading {
+        let is_plain = !TopicRequest::subscribe(filter, QoS::AtMostOnce).is_shared();
+        if topic.is_some_and(|topic| is_plain && access.may_receive(policy, client_id, topic, false)) {
             return Reading::Allowed;
         }
-        Reading::of(&policy.decision_in_force(client, rights, filter), topic)
+        Reading::of(&access.decision_in_force(policy, client_id, filter), topic)
     }
 
     fn of(decision: &Decision, topic: Option<&str>) -> Reading {
@@ -62,16 +54,6 @@ impl Reading {
             }
             (Grant::Part, denial) => Reading::Partial(denial.to_string().replacen("denied", "denied in part", 1)),
         }
-    }
-}
-
-impl Policy {
-    /// The decision by which a connected client has a subscription.
-    pub fn decision_in_force(&self, client: Client<'_>, rights: Option<&Rights>, subscription: &str) -> Decision {
-        let request = TopicRequest::subscribe(subscription, QoS::AtMostOnce);
-        let kept =
-            |rights: &Rights| rights.of_subscription(subscription).cloned().or_else(|| rights.decide(self, request));
-        rights.and_then(kept).unwrap_or_else(|| self.decide_by_acl(client, request))
     }
 }
 
@@ -101,7 +83,9 @@ impl<'a> AbsentClient<'a> {
         if client.user.is_none() && policy.has_users() && acl.grant(client, filter) == Grant::Nothing {
             return Reading::Unknown("its session names no user, so its rights are known only while it is connected");
         }
-        let (by_acl, has_own_rules) = (Reading::of_client(policy, client, None, filter, topic), self.may_bring_rules());
+        let by_name = Access::new(client.user.map(Arc::from));
+        let by_acl = Reading::of_client(policy, &by_name, client.client_id, filter, topic);
+        let has_own_rules = self.may_bring_rules();
         // As a topic, a filter stands for those of its topics that no rule names.
         let asked = topic.unwrap_or(request.without_share());
         let by_rules =
@@ -127,7 +111,7 @@ impl<'a> AbsentClient<'a> {
     fn by_roles(&self, request: TopicRequest<'_>, topic: Option<&str>) -> Option<Reading> {
         let login = self.stored.as_ref().ok()?.clone()?;
         let mut rights = Rights::new(Arc::new(Subject::new(self.client.user, self.client.client_id, None)));
-        rights.identify(self.policy, Some(login.user.clone()), Some(login));
+        rights.identify(self.policy, Some(login.user.clone()), Some(Arc::new(login)));
         let decision = rights.decide(self.policy, request).filter(|decision| match &decision.by {
             Decider::Acl(_) | Decider::Broker(_) => true,
             Decider::Source(name, _) => **name == *stored::NAME,

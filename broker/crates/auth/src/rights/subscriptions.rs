@@ -30,6 +30,10 @@ impl Subscriptions {
         self.position(is_topic(subscription), subscription).ok().map(|at| &*self.0[at].decision)
     }
 
+    pub(super) fn iter(&self) -> impl Iterator<Item = (&str, &Decision)> {
+        self.0.iter().map(|one| (&*one.subscription, &*one.decision))
+    }
+
     pub(super) fn put(&mut self, subscription: Arc<str>, decision: Decision) {
         let filter_at = shared_filter(&subscription).map_or(0, |filter| subscription.len() - filter.len()) as u16;
         let decided = Decided { is_topic: is_topic(&subscription), subscription, filter_at, decision: decision.into() };

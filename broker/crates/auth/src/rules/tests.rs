@@ -121,7 +121,7 @@ fn with_role(rules: &[(bool, RuleAction, &str)], client_id: &str) -> (Policy, Ri
     rights.identify(
         &policy,
         Some("ann".into()),
-        Some(Login { granted, source: Some("stored".into()), ..Login::of_user("ann".into()) }),
+        Some(Login { granted, source: Some("stored".into()), ..Login::of_user("ann".into()) }.into()),
     );
     (policy, rights)
 }

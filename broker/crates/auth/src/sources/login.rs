@@ -17,7 +17,7 @@ use super::gate::{Answer, Answered, Caller, Class, Failure};
 use super::{Entry, Gate, Kind, Sources, Subject, Unavailable, Values, executor};
 use crate::checking::Task;
 use crate::limits::{SOURCE_GRACE, SOURCE_TIMEOUTS_MAX};
-use crate::{Checked, Login, PasswordChecker, Proofs, Verdict};
+use crate::{Checked, Credentials, HashId, Login, PasswordChecker, Proof, Proofs, Verdict};
 
 /// One login.
 pub struct Attempt {
@@ -89,7 +89,7 @@ impl Sources {
             let mut verdict = decide(&entries, &attempt).await;
             if let Verdict::Login(login) = &mut verdict
                 && let Some(stored) = sources.stored_users().filter(|_| !sources.access.uses_unverified_user_names)
-                && stored.watch_namesake(login, &attempt).await.is_err()
+                && stored.note_namesake(login, &attempt).await.is_err()
             {
                 verdict = Verdict::Outage(super::stored::NAME.into());
             }
@@ -119,6 +119,7 @@ async fn decide(entries: &[Arc<Entry>], attempt: &Rc<Attempt>) -> Verdict {
         let reply = if entry.is_down() && may_be_passed() {
             let mut task = spawn_local(asking);
             let Ok(reply) = timeout(SOURCE_GRACE, &mut task).await else {
+                tally.has_passed_outage |= entry.can_block();
                 postponed.push((entry, task));
                 continue;
             };
@@ -133,14 +134,14 @@ async fn decide(entries: &[Arc<Entry>], attempt: &Rc<Attempt>) -> Verdict {
             LoginReply::Unavailable => !may_be_passed(),
             _ => false,
         };
-        match tally.add(entry, reply) {
+        match tally.add(entry, reply, attempt) {
             Some(verdict) => return verdict,
             None if stops => break,
             None => {}
         }
     }
     for (entry, task) in postponed {
-        if let Some(verdict) = tally.add(entry, task.await.unwrap_or(LoginReply::Unavailable)) {
+        if let Some(verdict) = tally.add(entry, task.await.unwrap_or(LoginReply::Unavailable), attempt) {
             return verdict;
         }
     }
@@ -173,6 +174,11 @@ impl Entry {
         self.gate.is_unreachable() || self.timeouts.load(Ordering::Relaxed) >= SOURCE_TIMEOUTS_MAX
     }
 
+    /// Whether it is a server or a database whose denial keeps out the users of later sources.
+    pub(crate) fn can_block(&self) -> bool {
+        self.role().is_remote && self.issuer().is_none() && self.settings.options.stops_at_denial
+    }
+
     fn has_timed_out(&self, began: Instant) -> bool {
         let timeout = self.settings.options.timeout;
         !timeout.is_zero() && began.elapsed() >= timeout
@@ -185,16 +191,29 @@ struct Tally {
     reasons: Vec<(Arc<str>, &'static str)>,
     is_denied: bool,
     unavailable: Option<Arc<str>>,
+    /// A source that [can block](Entry::can_block) was asked.
+    has_passed_server: bool,
+    /// Such a source has not answered.
+    has_passed_outage: bool,
 }
 
 impl Tally {
     /// Returns the verdict, if this reply is one.
-    fn add(&mut self, entry: &Entry, reply: LoginReply) -> Option<Verdict> {
+    fn add(&mut self, entry: &Entry, reply: LoginReply, attempt: &Attempt) -> Option<Verdict> {
         let name = entry.settings.name.clone();
         self.is_denied |= matches!(reply, LoginReply::Denied(_));
+        self.has_passed_server |= entry.can_block();
+        self.has_passed_outage |= entry.can_block() && matches!(reply, LoginReply::Unavailable);
         match reply {
             LoginReply::Accepted(login) => {
-                return Some(Verdict::Login(Box::new(Login { source: Some(name), ..*login })));
+                let has_passed_outage = self.has_passed_outage;
+                let is_asked_again =
+                    matches!(login.proof, Proof::Server) || self.has_passed_server || has_passed_outage;
+                let credentials = is_asked_again.then(|| {
+                    let (username, password) = (attempt.subject.username.clone(), attempt.password[..].into());
+                    Arc::new(Credentials { username, password, has_passed_outage })
+                });
+                return Some(Verdict::Login(Box::new(Login { source: Some(name), credentials, ..*login })));
             }
             LoginReply::Busy => return Some(Verdict::Busy),
             LoginReply::Unavailable => drop(self.unavailable.get_or_insert(name)),
@@ -243,9 +262,14 @@ impl Attempt {
 
     /// Whether the password matches a hash; `None` if too many passwords wait to be checked.
     pub(super) async fn verify(&self, proofs: Proofs, task: Task) -> Option<bool> {
+        self.find_hash(proofs, task).await.map(|hash| hash.is_some())
+    }
+
+    /// The same, with the hash that it matches.
+    pub(super) async fn find_hash(&self, proofs: Proofs, task: Task) -> Option<Option<HashId>> {
         let client = (self.subject.ip(), self.subject.username());
         let answer = match self.checker.submit(client, proofs, &self.password, task, self.bytes, Instant::now()) {
-            Checked::Right => return Some(true),
+            Checked::Right(hash) => return Some(Some(hash)),
             Checked::Busy => return None,
             Checked::Wait(answer) => answer,
         };
@@ -253,7 +277,7 @@ impl Attempt {
             self.verdict.borrow_mut().as_mut().map_or(std::task::Poll::Ready(()), |sender| sender.poll_closed(context))
         });
         tokio::select! {
-            verdict = answer => Some(matches!(verdict.ok()?, Verdict::Right)),
+            verdict = answer => Some(if let Verdict::Right(hash) = verdict.ok()? { Some(hash) } else { None }),
             () = gone => None,
         }
     }

@@ -4,7 +4,7 @@ use futures_util::future::LocalBoxFuture;
 
 use super::{Attempt, Gate, LoginReply, Purpose, Role, Source};
 use crate::checking::Task;
-use crate::{Login, Proof, UNKNOWN_USER, WRONG_PASSWORD};
+use crate::{Login, UNKNOWN_USER, WRONG_PASSWORD};
 
 pub(super) struct PasswordFile;
 
@@ -18,12 +18,11 @@ impl Source for PasswordFile {
             let Purpose::Password(proofs @ crate::Proofs { own: Some(_), .. }) = &attempt.purpose else {
                 return LoginReply::Unknown(UNKNOWN_USER);
             };
-            match attempt.verify(proofs.clone(), Task::FileHash).await {
-                Some(true) => {
-                    let login = Login::of_user(attempt.subject.username().into());
-                    LoginReply::Accepted(Box::new(Login { proof: Proof::PasswordFile, ..login }))
+            match attempt.find_hash(proofs.clone(), Task::FileHash).await {
+                Some(Some(hash)) => {
+                    LoginReply::Accepted(Box::new(Login::of_password(attempt.subject.username().into(), Some(hash))))
                 }
-                Some(false) => LoginReply::Denied(WRONG_PASSWORD),
+                Some(None) => LoginReply::Denied(WRONG_PASSWORD),
                 None => LoginReply::Busy,
             }
         })

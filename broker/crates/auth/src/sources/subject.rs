@@ -34,8 +34,8 @@ pub struct Subject {
     pub protocol_level: u8,
     /// When its CONNECT came. Earlier answers about topics do not count for it.
     pub since: Instant,
-    /// What a token or a server has said of it.
-    pub login: Option<Login>,
+    /// Its login, unless the user is all that rules need of it.
+    pub login: Option<Arc<Login>>,
 }
 
 /// The names in a client's certificate.

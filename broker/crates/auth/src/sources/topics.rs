@@ -16,8 +16,11 @@ use super::{Entry, Subject, Unavailable, Values, executor};
 use crate::acl::{ClientRules, no_rule_of};
 use crate::decision::{Draft, Naming};
 use crate::limits::{TOPIC_CHECK_RETRY_PAUSE, TOPIC_CHECK_RETRY_TIME, TOPIC_CHECKS_PER_CLIENT_MAX};
-use crate::rules::names_group;
-use crate::{Action, Decider, Decision, Login, Policy, Rules, Ruling, TopicRequest, refuse_reserved, wall_time};
+use crate::rules::{Rule, names_group};
+use crate::{
+    Action, Decider, Decision, Grant, Granted, Login, Policy, Proof, Rules, Ruling, TopicRequest, refuse_reserved,
+    wall_time,
+};
 
 /// What `auth.no_match: allow` means. Dead letters have the messages of all topics, so only a rule opens them.
 static UNMATCHED: LazyLock<Rules> = LazyLock::new(|| Rules::allowing_all_but("$dead"));
@@ -32,8 +35,35 @@ pub struct Check<'a> {
     pub(super) request: TopicRequest<'a>,
 }
 
-/// The decisions about the topics of one packet, each with its QoS; or the source that has not answered.
-pub type Decisions = Result<BTreeMap<(Arc<str>, QoS), Decision>, Arc<str>>;
+/// What the sources have decided about some requests.
+#[derive(Debug, Default)]
+pub struct Answers(BTreeMap<(Action, Arc<str>, QoS), Decision>);
+
+/// The answers, or the source that has not answered.
+pub type Decisions = Result<Answers, Arc<str>>;
+
+impl Answers {
+    /// The decision about a request.
+    pub fn get(&self, request: TopicRequest<'_>) -> Option<&Decision> {
+        if self.is_empty() { None } else { self.0.get(&(request.action, request.topic.into(), request.qos)) }
+    }
+
+    /// Whether there is none.
+    pub fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+
+    /// Whether they allow all of each request.
+    pub fn allow_all(&self) -> bool {
+        self.0.values().all(|decision| decision.grant == Grant::All)
+    }
+
+    /// Each subscription with its decision.
+    pub fn into_subscriptions(self) -> impl Iterator<Item = (Arc<str>, Decision)> {
+        let subscriptions = self.0.into_iter().filter(|((action, ..), _)| *action == Action::Subscribe);
+        subscriptions.map(|((_, filter, _), decision)| (filter, decision))
+    }
+}
 
 /// What to do at a source that depends on a server.
 #[derive(Clone, Copy)]
@@ -47,20 +77,21 @@ pub(crate) enum Remote<'a> {
 }
 
 impl Policy {
-    /// Has the sources decide about the topics of one packet, which differ from `request` only in topic and QoS.
+    /// Has the sources decide about some requests of one client.
     pub(crate) fn ask_sources(
         self: Arc<Policy>,
         subject: Arc<Subject>,
-        request: TopicRequest<'static>,
-        topics: Vec<(Arc<str>, QoS)>,
+        requests: &[TopicRequest<'_>],
     ) -> oneshot::Receiver<Decisions> {
+        let owned = |one: &TopicRequest<'_>| ((one.action, Arc::from(one.topic), one.qos), one.retain);
+        let topics = Vec::from_iter(requests.iter().map(owned));
         let (sender, receiver) = oneshot::channel();
         executor::spawn(async move || {
             let has_gone = || sender.is_closed();
-            let decide = async |(topic, qos): (Arc<str>, QoS)| {
-                let decision =
-                    self.decide_with_retries(&subject, TopicRequest { topic: &topic, qos, ..request }, &has_gone).await;
-                decision.map(|decision| ((topic, qos), decision))
+            let decide = async |((action, topic, qos), retain): ((Action, Arc<str>, QoS), bool)| {
+                let request = TopicRequest { action, topic: &topic, qos, retain };
+                let decision = self.decide_with_retries(&subject, request, &has_gone).await;
+                decision.map(|decision| ((action, topic, qos), decision))
             };
             let decisions = async {
                 let (mut topics, mut decisions) = (topics.into_iter(), BTreeMap::new());
@@ -72,7 +103,7 @@ impl Policy {
                     decisions.extend([decision?]);
                     tokio::task::coop::consume_budget().await;
                 }
-                Ok(decisions)
+                Ok(Answers(decisions))
             };
             let decisions = decisions.await;
             let _ = sender.send(decisions);
@@ -142,8 +173,8 @@ impl Policy {
         }
         let join = request.to(Action::Join);
         let by_acl = (None, Ruling::of(of_acl.all(), of_acl.requester, join));
-        let by_login = subject.login.iter().filter_map(|Login { source, granted, .. }| {
-            Some((source.as_ref(), Ruling::of(granted.as_ref()?.later_rules(), subject.requester(), join)))
+        let by_login = subject.login.as_deref().into_iter().filter_map(|Login { source, granted, .. }| {
+            Some((source.as_ref(), Ruling::of(self.rules_of_login(granted.as_ref()?), subject.requester(), join)))
         });
         let by_sources = self.sources.entries.iter().filter_map(|entry| {
             let (name, rules) = (Some(&entry.settings.name), entry.source.rules()?);
@@ -167,8 +198,14 @@ impl Policy {
             entry.source.rules().is_some_and(|rules| names_group(rules.as_slice(), seen.requester(), request))
         };
         self.superuser_source(subject).is_some()
-            || granted.is_some_and(|granted| names_group(granted.later_rules(), subject.requester(), request))
+            || granted.is_some_and(|granted| names_group(self.rules_of_login(granted), subject.requester(), request))
             || self.sources.entries.iter().any(in_list)
+    }
+
+    /// A stored role cannot be refused at the start like a list. It allows nothing by an id that the client has chosen freely.
+    fn rules_of_login<'g>(&self, granted: &'g Granted) -> impl Iterator<Item = &'g Rule> + Clone + use<'g> {
+        let trusts_id = self.sources.access.trusts_client_ids || !granted.has_any_client_id;
+        granted.later_rules().filter(move |rule| trusts_id || !rule.allows_by_client_id())
     }
 
     /// Adds what the rules of the login say. True if that decides.
@@ -176,8 +213,10 @@ impl Policy {
         if let Some(name) = self.superuser_source(subject) {
             return draft.add(Ruling::superuser(), of_source(name)).is_some();
         }
-        let Some(Login { source: Some(name), granted: Some(granted), .. }) = &subject.login else { return false };
-        let ask = |request| Ruling::of(granted.later_rules(), subject.requester(), request);
+        let Some(Login { source: Some(name), granted: Some(granted), .. }) = subject.login.as_deref() else {
+            return false;
+        };
+        let ask = |request| Ruling::of(self.rules_of_login(granted), subject.requester(), request);
         if request.action == Action::Subscribe {
             draft.add_vetoes(ask(request.to(Action::Receive)), of_source(name));
         }
@@ -222,12 +261,23 @@ impl Policy {
 
     /// The source that makes a user of the password file a superuser.
     fn superuser_source(&self, subject: &Subject) -> Option<&Arc<str>> {
-        self.sources.with_superuser(subject.user.as_ref().filter(|_| subject.login.is_none())?)
+        let is_of_file = subject.login.as_ref().is_none_or(|login| matches!(login.proof, Proof::PasswordFile(_)));
+        self.sources.with_superuser(subject.user.as_ref().filter(|_| is_of_file)?)
     }
 
     /// Who denies what nobody has a rule for.
     fn undecided(&self, subject: &Subject) -> Decider {
-        match subject.login.as_ref().and_then(Login::role_names) {
+        let granted = subject.login.as_ref().and_then(|login| login.granted.as_ref());
+        match subject.login.as_deref().and_then(Login::role_names) {
+            Some(_)
+                if granted
+                    .is_some_and(|granted| self.rules_of_login(granted).count() < granted.later_rules().count()) =>
+            {
+                Decider::NoMatch(
+                    "no role allows it; a rule with %c needs auth.client_id, or a user that is tied to its client id"
+                        .into(),
+                )
+            }
             Some(roles) if roles.is_empty() => Decider::NoMatch("the user has no role".into()),
             Some(roles) => Decider::NoMatch(format!("no rule of the roles {} is about it", roles.join(", ")).into()),
             None if self.sources.access.checks_topics => Decider::NoMatch(NO_SOURCE.into()),

@@ -26,6 +26,8 @@ pub(crate) struct Reader {
     pub peeks: bool,
     /// `None` until the catalog has come.
     pub source: Option<ReaderSource>,
+    /// The rules have allowed it to read that.
+    pub is_admitted: bool,
     /// `None` until SUBACK.
     pub pages: Option<Pages>,
     /// The client has unsubscribed. It may still acknowledge the pages that it has.

@@ -1,84 +1,89 @@
-//! What an authenticated client may publish and subscribe to. `mqtt_auth` makes the decisions. [`restrictions`] tells the shard of a
-//! persistent session about them, and [`review`] applies changed rules to connected clients.
+//! What an authenticated client may publish and subscribe to. Its [`mqtt_auth::Access`] makes the decisions. [`restrictions`] tells the
+//! shard of a persistent session about them. [`review`] applies changed rules to connected clients, [`rechecks`] the changed answers of
+//! servers, and [`dismissals`] ends the connections that lose by them.
 
+pub(crate) mod dismissals;
+pub(crate) mod rechecks;
 pub(crate) mod restrictions;
 pub(crate) mod review;
 
 use std::sync::Arc;
 
-use mqtt_auth::{Action, Client, Decider, Decision, Grant, PARTLY_READABLE, Policy, TopicRequest, is_reserved};
+use mqtt_auth::{Action, Decider, Decision, PARTLY_READABLE, Policy, TopicRequest, is_reserved};
 use mqtt_model::identity::ClientId;
 use mqtt_model::protocol::{Explained, Publish, ReasonCode};
-use mqtt_pages::{BRIDGE_ID_PREFIX, Partition};
 use mqtt_shard::bus::ToCluster;
 
-use super::Core;
 use super::observe::events::Who;
+use super::{Core, Ending};
 use crate::client_log::Happened;
-use crate::connection::{Connection, ConnectionKey};
+use crate::connection::{Connection, ConnectionKey, State};
+use crate::limits::TICK_MS;
+use crate::listener::tls::CertificateFault;
 
 impl Core {
-    /// Whether a client whose topics go through no source may send a PUBLISH. Costs two comparisons without an access control list, and
-    /// otherwise one more with the last topic.
+    /// Whether a client may send a PUBLISH; `None` if that has to wait for a server, and the client is paused. Costs two comparisons
+    /// where there are no rules.
     #[inline(always)]
-    pub(crate) fn may_publish(&mut self, key: ConnectionKey, publish: &Publish<'_>) -> bool {
+    pub(crate) fn may_publish(&mut self, key: ConnectionKey, publish: &Publish<'_>) -> Option<bool> {
         match publish.topic.as_bytes() {
             [] => self.may_publish_by_alias(key, publish),
-            [first, ..] if *first != b'$' && self.policy.acl.is_none() => true,
-            _ => self.may_publish_to(key, publish.topic),
+            [first, ..] if *first != b'$' && !self.policy.has_rules() => Some(true),
+            _ => self.may_publish_to(key, TopicRequest::publish(publish.topic, publish.qos, publish.retain)),
         }
     }
 
     /// An unknown alias ends the connection.
-    fn may_publish_by_alias(&mut self, key: ConnectionKey, publish: &Publish<'_>) -> bool {
-        let topic = self.connections.session(key).and_then(|session| session.aliased_topic(publish));
-        topic.is_some_and(|topic| self.may_publish_to(key, &topic))
+    fn may_publish_by_alias(&mut self, key: ConnectionKey, publish: &Publish<'_>) -> Option<bool> {
+        match self.connections.session(key).and_then(|session| session.aliased_topic(publish)) {
+            Some(topic) => self.may_publish_to(key, TopicRequest::publish(&topic, publish.qos, publish.retain)),
+            None => Some(false),
+        }
     }
 
-    fn may_publish_to(&mut self, key: ConnectionKey, topic: &str) -> bool {
-        if self.policy.acl.is_none() && !is_reserved(topic) {
-            return true;
-        }
-        let Some(connection) = self.connections.get(key) else { return false };
-        if let Some(verdict) = &connection.extras.verdict
-            && verdict.0 == topic
-        {
-            return verdict.1;
-        }
-        let Some(client) = connection.client() else { return false };
-        let allowed = self.policy.may_publish(client, topic)
-            || (connection.listener_state.is_of_administrators() && !is_reserved(topic));
-        connection.extras.verdict = Some((topic.to_owned(), allowed));
-        allowed
+    #[inline]
+    fn may_publish_to(&mut self, key: ConnectionKey, request: TopicRequest<'_>) -> Option<bool> {
+        let now_ms = u64::from(self.now()) * TICK_MS;
+        let Some(Connection { state: State::Open(session), access, listener_state, .. }) = self.connections.get(key)
+        else {
+            return Some(false);
+        };
+        let Some(allows) = access.may_publish(&self.policy, &session.params.client_id, request, now_ms) else {
+            self.wait_for_sources(key, &[request]);
+            return None;
+        };
+        Some(allows || (listener_state.is_of_administrators() && !is_reserved(request.topic)))
     }
 
     /// The decision about a topic or filter of the current packet; `None` if a source would have to be asked, as after a reload.
     pub(crate) fn decide(&self, key: ConnectionKey, request: TopicRequest<'_>) -> Option<Decision> {
         let connection = self.connections.at(key.slot)?;
-        match connection.extras.rights() {
-            Some(rights) => rights.decide(&self.policy, request),
-            None => Some(self.policy.decide_by_acl(connection.client()?, request)),
-        }
+        connection.access.decide(&self.policy, &connection.session()?.params.client_id, request)
     }
 
     /// The decision of the sources about the last such PUBLISH of a client.
     pub(crate) fn last_publish(&self, key: ConnectionKey, request: TopicRequest<'_>) -> Option<Decision> {
-        self.connections.at(key.slot)?.extras.rights()?.last_publish(request)
+        self.connections.at(key.slot)?.access.rights()?.last_publish(request)
     }
 
-    /// Keeps the decision about a subscription that a client has. Unless it allows all of the subscription, each message is checked from
-    /// now on; no subscription may be routed without this call.
+    /// Keeps the decision about a subscription that a client has. No subscription may be routed without this call.
     pub(crate) fn keep_decision(&mut self, key: ConnectionKey, filter: &Arc<str>, decision: Decision) {
         if self.restrict(key, filter, &decision) && !decision.allows() {
             self.log_lost_subscription(key, "the subscription is suspended", filter, &decision);
         }
-        let Some(connection) = self.connections.get(key) else { return };
-        if decision.grant != Grant::All {
-            connection.extras.read_rules.clone_from(&self.policy.acl);
+        self.recheck_after(key, &decision);
+        if let Some(connection) = self.connections.get(key) {
+            connection.access.keep(&self.policy, filter, decision);
         }
-        if let Some(checks) = connection.topic_checks() {
-            checks.rights.keep(&self.policy, filter, decision);
-        }
+    }
+
+    /// Ends the session of a client whose login no longer holds.
+    pub(crate) fn end_access(&mut self, key: ConnectionKey, lost: LostAccess) {
+        let (words, ending) = match self.policy.allow_revoked_publishers {
+            true => (lost.words, Ending::WithWill),
+            false => (lost.words_without_will, Ending::WithoutWill),
+        };
+        self.dismiss(key, ReasonCode::NOT_AUTHORIZED.with_reason(words), ending);
     }
 
     /// Logs a denied topic or filter, with the source and the rule that deny it.
@@ -113,7 +118,7 @@ impl Core {
     /// Counts and logs a refused subscription.
     pub(crate) fn deny_subscription(&mut self, key: ConnectionKey, request: TopicRequest<'_>, denial: &Decision) {
         self.connections.counters.subscriptions_denied += 1;
-        let user = self.connections.get(key).and_then(|connection| connection.user.as_deref());
+        let user = self.connections.get(key).and_then(|connection| connection.access.user_name());
         let words = match self.policy.confinement_of(user) {
             Some(confinement) if !confinement.has_subscription(request.topic) => OUTSIDE_SUBSCRIPTION,
             _ if denial.has_readable_part() => PARTLY_READABLE,
@@ -159,51 +164,43 @@ pub(crate) struct LostAccess {
     words_without_will: &'static str,
 }
 
-/// Whether the user of a client has been removed, or confined to other client ids, or its certificate revoked, since it was authenticated.
+/// Whether a client has lost its user, its password, its key or its certificate, or was confined to other client ids, since it was
+/// authenticated.
 pub(crate) fn lost_access(policy: &Policy, connection: &Connection, client_id: &str) -> Option<LostAccess> {
-    let is_accepted = match (&connection.extras.login, &connection.user) {
-        (Some(kept), _) => policy.accepts(&kept.login),
-        (None, Some(user)) if connection.certified => policy.covers_certificate(user),
-        (None, _) => policy.knows(&connection.principal()),
-    };
-    if !is_accepted {
+    let login = connection.access.login();
+    if !policy.accepts(&login) {
         return Some(LOST_USER);
     }
-    if policy.confinement_of(connection.user.as_deref()).is_some_and(|one| !one.has_client_id(client_id)) {
+    if policy.lacks_proof(&login) {
+        return Some(LOST_PROOF);
+    }
+    if policy.confinement_of(connection.access.user_name()).is_some_and(|one| !one.has_client_id(client_id)) {
         return Some(OUTSIDE_CLIENT_ID);
     }
-    connection.listener_state.has_revoked(&connection.stream).then_some(REVOKED_CERTIFICATE)
+    lost_certificate(connection)
 }
 
-/// Whether the confinement of a user, if it has one, includes the queue in the filter of a reader of pages.
-pub(crate) fn may_read_pages(policy: &Policy, user: Option<&str>, filter: &str) -> bool {
-    let confinement = policy.confinement_of(user);
-    confinement.is_none_or(|one| Partition::parse(filter).is_some_and(|partition| one.has_queue(partition.queue)))
-}
-
-/// Whether a client may take the messages of a group, beyond peeking at them. That needs the right to publish the status of a bridge,
-/// which its client id names or which has the default name, or else a rule for the pages themselves.
-pub(crate) fn may_commit_pages(policy: &Policy, client: Client<'_>, filter: &str) -> bool {
-    let (Some(acl), Some(Partition { queue, group, .. })) = (&policy.acl, Partition::parse(filter)) else {
-        return true;
+macro_rules! lost {
+    ($words:literal) => {
+        LostAccess {
+            words: $words,
+            words_without_will: concat!($words, "; a will is withheld unless allow_revoked_publishers is set"),
+        }
     };
-    let named = client.client_id.strip_prefix(BRIDGE_ID_PREFIX).and_then(|rest| rest.rsplit_once('-'));
-    let mut names = named.map(|(name, _)| name.to_owned()).into_iter().chain([format!("{queue}.{group}")]);
-    names.any(|name| !name.contains(['/', '+', '#']) && acl.may_publish(client, &format!("$bridges/{name}")))
-        || acl.may_receive(client, filter)
 }
 
-const LOST_USER: LostAccess = LostAccess {
-    words: "the user is not known any more",
-    words_without_will: "the user is not known any more; a will is withheld unless allow_revoked_publishers is set",
-};
-pub(crate) const REVOKED_CERTIFICATE: LostAccess = LostAccess {
-    words: "the client's certificate is revoked",
-    words_without_will: "the client's certificate is revoked; a will is withheld unless allow_revoked_publishers is set",
-};
-pub(crate) const OUTSIDE_CLIENT_ID: LostAccess = LostAccess {
-    words: "the client id begins with no prefix of the user's confinement",
-    words_without_will: "the client id begins with no prefix of the user's confinement; a will is withheld unless allow_revoked_publishers is set",
-};
+/// Whether the certificate of a client would be refused now, whether or not it names the user.
+pub(crate) fn lost_certificate(connection: &Connection) -> Option<LostAccess> {
+    Some(match connection.listener_state.certificate_fault(&connection.stream)? {
+        CertificateFault::Expired => lost!("the client's certificate has expired"),
+        CertificateFault::Untrusted => lost!("the client's CA is not trusted any more"),
+        CertificateFault::Revoked => lost!("the client's certificate is revoked"),
+    })
+}
+
+const LOST_USER: LostAccess = lost!("the user is not known any more");
+const LOST_PROOF: LostAccess = lost!("the client's password or signing key is withdrawn");
+pub(crate) const OUTSIDE_CLIENT_ID: LostAccess = lost!("the client id begins with no prefix of the user's confinement");
 const OUTSIDE_SUBSCRIPTION: &str = "the filter or its group begins with no prefix of the user's confinement";
+const LOST_WILL: &str = "the client may not publish to the topic of its will any more";
 pub(crate) const LOST_SUBSCRIPTION: &str = "the client may not have one of its subscriptions any more";

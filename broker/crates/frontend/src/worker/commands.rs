@@ -51,7 +51,7 @@ impl Core {
             ToWorker::AwaitWills { connection } => self.connections.set_awaits_wills(connection.into(), true),
             ToWorker::WillsArrived { connection } => self.connections.set_awaits_wills(connection.into(), false),
             ToWorker::ExchangeEnded { connection, packet_id: BARRIER_PACKET_ID, .. } => {
-                self.close_stored(connection.into())
+                self.release_close(connection.into())
             }
             ToWorker::ExchangeEnded { connection, packet_id, outcome } => {
                 self.exchange_ended(connection.into(), packet_id, &outcome)

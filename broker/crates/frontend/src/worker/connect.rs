@@ -32,7 +32,7 @@ impl Core {
         if let Err(why) = self.check_connect(&connect) {
             return self.refuse_connect(key, &connect, why);
         }
-        let certified = self.connections.get(key).and_then(|connection| connection.user.clone());
+        let certified = self.connections.get(key).and_then(|connection| connection.access.user().cloned());
         if !self.refuse_if_banned(key, &connect, certified.as_deref().or(connect.user_name)) {
             self.authenticate(key, connect);
         }

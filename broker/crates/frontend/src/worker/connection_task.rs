@@ -243,8 +243,6 @@ impl Core {
         let is_limited = self.connections.get(key).is_some_and(|connection| {
             connection.extras.limited.is_some() || !connection.listener_state.rate.is_unlimited()
         });
-        let checks = self.connections.get(key).and_then(Connection::topic_checks);
-        let checks_topics = checks.map(|checks| checks.rights.follow_clears(self.auth.cache_clears())).is_some();
         self.connections.read_bytes = bytes.len();
         // After the read: these packets were sent before any SUBACK that has not waited for this node.
         let may_route = self.may_route();
@@ -300,12 +298,11 @@ impl Core {
                 Ok(Some((Packet::Publish(ref publish), _)))
                     if qos_levels != level_bit(publish.qos) && self.waits_for_fence(key, publish) => {}
                 Ok(Some((Packet::Subscribe(ref subscribe), _)))
-                    if checks_topics && self.subscribe_waits_for_source(key, subscribe) => {}
+                    if self.policy.has_rules() && self.subscribe_waits_for_source(key, subscribe) => {}
                 Ok(Some((Packet::Subscribe(_) | Packet::Unsubscribe(_), _))) if !self.try_admit_change(key) => {}
                 Ok(Some((ref packet, length))) => {
                     let is_allowed = match packet {
-                        Packet::Publish(publish) if checks_topics => self.check_publish(key, publish),
-                        Packet::Publish(publish) => Some(self.may_publish(key, publish)),
+                        Packet::Publish(publish) => self.may_publish(key, publish),
                         _ => Some(true),
                     };
                     let Some(is_allowed) = is_allowed else { continue };

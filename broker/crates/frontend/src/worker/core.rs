@@ -13,6 +13,8 @@ use mqtt_shard::bus::ToCluster;
 use rand::SeedableRng;
 use rand::rngs::SmallRng;
 
+use super::access::dismissals::Dismissals;
+use super::access::rechecks::Rechecks;
 use super::access::review::UserReviews;
 use super::availability::Availability;
 use super::cluster_link::ClusterLink;
@@ -57,6 +59,8 @@ pub(crate) struct Core {
     pub availability: Availability,
     pub banning: Banning,
     pub user_reviews: UserReviews,
+    pub rechecks: Rechecks,
+    pub dismissals: Dismissals,
     pub admission: AdmissionQueue,
     pub openings: Openings,
     /// The session that the last command opened, until its subscriptions are routed.
@@ -103,6 +107,8 @@ impl Core {
             availability: Availability::default(),
             banning: Banning::default(),
             user_reviews: UserReviews::default(),
+            rechecks: Rechecks::default(),
+            dismissals: Dismissals::new(),
             openings: Openings::default(),
             restoring: None,
             takeovers: Takeovers::new(),
@@ -155,6 +161,8 @@ impl Core {
         }
         self.check_promises();
         self.follow_policy();
+        self.continue_rechecks();
+        self.continue_dismissals();
         self.track_some();
         self.router.tick();
         self.observers.end_traces();

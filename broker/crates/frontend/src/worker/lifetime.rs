@@ -145,12 +145,14 @@ impl Core {
         if let Some(extras) = connection.extras.if_any() {
             // It makes room for another client of its user.
             extras.limited = None;
-            extras.topic_checks.iter_mut().for_each(|checks| checks.cancel());
+            // Its requests need not be sent.
+            extras.source_wait = Default::default();
         }
         connection.input = Default::default();
         let key = ConnectionKey { slot, generation: connection.generation };
         self.connections.end_congestion(slot);
         self.cancel_requests(key);
+        self.cancel_recheck(key);
         self.connections.check_at(key, deadline);
         self.connections.mark_dirty(slot);
     }
@@ -239,7 +241,7 @@ impl Core {
 
     fn end_session(&mut self, key: ConnectionKey, mut session: Session, why: Option<Explained>, ending: Ending) {
         self.connections.counters.sessions -= 1;
-        if let Some(user) = self.connections.at(key.slot).and_then(|connection| connection.user.as_ref()) {
+        if let Some(user) = self.connections.at(key.slot).and_then(|connection| connection.access.user()) {
             self.observers.user_left(user);
         }
         self.leave_routes(key.slot, &mut session);

@@ -32,7 +32,8 @@ impl Core {
         let Some(qos) = session.subscriptions.get(subscription).map(|options| options.qos) else { return };
         let (receive_maximum, request) = (session.params.receive_maximum, TopicRequest::subscribe(subscription, qos));
         // The subscription may be older than the group, or than the rules.
-        let is_named = connection.decide_again(&self.policy, request).is_some_and(|decision| decision.admits_member());
+        let decision = connection.access.decide_again(&self.policy, &session.params.client_id, request);
+        let is_named = decision.is_some_and(|decision| decision.admits_member());
         if self.check_member(ConnectionKey { slot, generation: connection.generation }, request, is_named).is_err() {
             return self.leave_group(slot, subscription);
         }

@@ -70,11 +70,12 @@ impl Core {
         };
         let listener = &connection.listener_state;
         let node = settings.client_events_node.as_ref().filter(|_| !listener.is_of_requests());
-        if (params.is_assigned && node.is_none()) || !settings.covers(connection.user.as_deref(), &params.client_id) {
+        if (params.is_assigned && node.is_none()) || !settings.covers(connection.access.user_name(), &params.client_id)
+        {
             return None;
         }
         let peer = Peer {
-            user: connection.user.clone(),
+            user: connection.access.user().cloned(),
             address: connection.peer.map(|address| address.to_string().into()),
             offline_delay_seconds: settings.offline_delay_seconds,
             offline_expiry_seconds: settings.offline_expiry_seconds,

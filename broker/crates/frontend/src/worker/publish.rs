@@ -111,7 +111,7 @@ impl Core {
     fn accept_publish(&mut self, publisher: &Publisher, publish: &Publish<'_>, whole: Option<&Bytes>, permitted: bool) {
         let key = publisher.key;
         let author = match publish.retain {
-            true => self.connections.get(key).and_then(|connection| connection.user.clone()),
+            true => self.connections.get(key).and_then(|connection| connection.access.user().cloned()),
             false => None,
         };
         let once =

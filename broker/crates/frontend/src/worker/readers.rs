@@ -1,8 +1,9 @@
 //! Readers: clients that get a partition of a message queue in pages, as `docs/internals/pages.md` explains.
 //!
-//! [`subscribing`] leads to SUBACK. This file sends the pages and commits them. A reader's subscription has no route and its session has
+//! [`subscribing`] leads to SUBACK, if [`rights`] agrees. This file sends the pages and commits them. A reader's subscription has no route and its session has
 //! no other, so nothing that a client publishes can pass for a page.
 
+mod rights;
 mod subscribing;
 
 use bytes::Bytes;
@@ -30,7 +31,7 @@ impl Core {
     pub(crate) fn reader_answered(&mut self, key: ConnectionKey, number: u64, answer: ReaderAnswer) {
         let Some(reader) = self.reader(key).filter(|reader| reader.number == number) else { return };
         match answer {
-            ReaderAnswer::Catalog(Some((catalog, shards))) => self.open_group(key, &catalog, shards),
+            ReaderAnswer::Catalog(Some((catalog, shards))) => self.find_group(key, &catalog, shards),
             ReaderAnswer::Catalog(None) => self.disconnect_to_retry(key, Outage::Timeout),
             ReaderAnswer::Outcome(outcome) if reader.pages.is_none() => self.group_opened(key, &outcome),
             ReaderAnswer::Outcome(outcome) => self.commit_answered(key, &outcome),
@@ -90,7 +91,7 @@ impl Core {
     #[inline]
     pub(crate) fn name_author(&mut self, key: ConnectionKey, Routed { message, recipients, .. }: &mut Routed) {
         if recipients.iter().any(|recipient| PartitionAddress::parse(&recipient.text).is_some())
-            && let Some(user) = self.connections.get(key).and_then(|connection| connection.user.clone())
+            && let Some(user) = self.connections.get(key).and_then(|connection| connection.access.user().cloned())
         {
             message.fields_mut().author = Some(user);
         }
@@ -151,8 +152,8 @@ impl Core {
             Page::decode(payload).inspect_err(|error| tracing::error!(%error, "a leader sent no page")).ok()?.entries;
         self.connections.work += entries.len() as u64;
         // The partition may have messages of earlier or newer filters than those that SUBSCRIBE has checked.
-        if let Some((acl, connection)) = self.policy.acl.as_ref().zip(self.connections.get(key))
-            && let Some(denied) = entries.iter().find(|entry| !connection.may_receive(acl, entry.topic, false))
+        if let Some(connection) = self.connections.get(key).filter(|_| self.policy.has_rules())
+            && let Some(denied) = entries.iter().find(|entry| !rights::may_have(&self.policy, connection, entry.topic))
         {
             let words =
                 "the reader may not read the topic of the message at offset {}; allow it, or use `ctl queue seek`";

@@ -112,8 +112,8 @@ impl Core {
         }
     }
 
-    /// The shard has discarded the will of this connection, so its client may learn that it has ended.
-    pub(super) fn close_stored(&mut self, key: ConnectionKey) {
+    /// The client of this connection may learn now that it has ended.
+    pub(super) fn release_close(&mut self, key: ConnectionKey) {
         if let Some(connection) = self.connections.get(key) {
             connection.pauses.lift(Pause::Close);
             self.connections.mark_dirty(key.slot);
@@ -139,7 +139,7 @@ impl Core {
         found
     }
 
-    /// Ends the session now, and the connection in [`Core::close_stored`]. A CONNECT through another node that reached the shard before
+    /// Ends the session now, and the connection in [`Core::release_close`]. A CONNECT through another node that reached the shard before
     /// the end would be a takeover, which publishes the will.
     fn disconnect_candidate(&mut self, id: ConnectionId) -> Option<()> {
         if id.worker != self.index || !self.availability.is_serving() {

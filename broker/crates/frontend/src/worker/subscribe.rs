@@ -180,7 +180,7 @@ impl Core {
         }
         self.check_filter_text(key, filter)?;
         let wanted = TopicRequest::subscribe(filter, qos);
-        let decision = match self.policy.acl.is_some().then(|| self.decide(key, wanted)) {
+        let decision = match self.policy.has_rules().then(|| self.decide(key, wanted)) {
             None => None,
             Some(Some(decision)) if decision.allows() => Some(decision),
             Some(Some(denial)) => {

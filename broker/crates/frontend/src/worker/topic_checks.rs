@@ -4,13 +4,12 @@
 //! that client waits, and its order holds. Without an answer the connection ends, and the packet is neither acknowledged nor refused.
 
 use std::pin::Pin;
-use std::sync::Arc;
 use std::task::{Context, Poll};
 
 use mqtt_auth::sources::{Decisions, Subject};
 use mqtt_auth::{Policy, Rights, TopicRequest};
 use mqtt_model::message::QoS;
-use mqtt_model::protocol::{Connect, Explained, Publish, ReasonCode, Subscribe, Version};
+use mqtt_model::protocol::{Connect, Explained, ReasonCode, Subscribe, Version};
 use tokio::sync::oneshot;
 
 use super::Core;
@@ -26,27 +25,16 @@ use crate::transport::poll_after_others;
 const USER_SHARD_SILENT: &str = "a shard with stored users has not answered in time; try again in a moment";
 const NO_ANSWER: &str = "a source of rights does not answer; connect again, and repeat what was not acknowledged";
 
-/// The state of a connection whose topics go through the sources.
-#[derive(Debug)]
-pub(crate) struct TopicChecks {
-    pub rights: Rights,
+/// What a connection waits for while it has [`Pause::Source`].
+#[derive(Debug, Default)]
+pub(crate) struct SourceWait {
     answer: Option<oneshot::Receiver<Decisions>>,
     /// The session whose subscriptions wait for the answer.
     restoring: Option<Box<Restoring>>,
-    /// The QoS and the RETAIN flag of the client's will.
-    will_flags: (QoS, bool),
 }
 
-impl TopicChecks {
-    pub(crate) fn new(subject: Arc<Subject>) -> Box<TopicChecks> {
-        let will_flags = (QoS::AtMostOnce, false);
-        Box::new(TopicChecks { rights: Rights::new(subject), answer: None, restoring: None, will_flags })
-    }
-
-    /// The connection ends, so its requests need not be sent.
-    pub(crate) fn cancel(&mut self) {
-        (self.answer, self.restoring) = (None, None);
-    }
+impl SourceWait {
+    pub(crate) const NONE: SourceWait = SourceWait { answer: None, restoring: None };
 }
 
 impl Connection {
@@ -66,63 +54,30 @@ impl Connection {
 
     /// Tells the sources of rights who the client has proven to be, if it needs them.
     pub(crate) fn identify(&mut self, policy: &Policy, client_id: &str, version: Version) {
-        let is_needed =
-            || !self.listener_state.is_of_administrators() && policy.needs_rights(self.client_with(client_id));
-        if self.extras.topic_checks.is_none() && is_needed() {
-            let subject = self.subject(self.user.as_deref(), client_id, version);
-            self.extras.topic_checks = Some(TopicChecks::new(subject.into()));
+        if self.access.lacks_rights(policy, client_id) && !self.listener_state.is_of_administrators() {
+            let subject = self.subject(self.access.user_name(), client_id, version);
+            self.access.describe(subject.into());
         }
-        let (user, login) = (self.user.clone(), self.extras.login.as_ref().map(|kept| kept.login.clone()));
-        if let Some(checks) = self.topic_checks() {
-            checks.rights.identify(policy, user, login);
-        }
-    }
-
-    /// `None` unless its topics go through the sources.
-    #[inline]
-    pub(crate) fn topic_checks(&mut self) -> Option<&mut TopicChecks> {
-        self.extras.if_any()?.topic_checks.as_deref_mut()
+        self.access.identify(policy);
     }
 }
 
 impl Core {
-    /// Whether the sources allow a PUBLISH; `None` if it has to wait for one, and its client is paused.
-    #[inline]
-    pub(crate) fn check_publish(&mut self, key: ConnectionKey, publish: &Publish<'_>) -> Option<bool> {
-        let aliased;
-        let mut request = TopicRequest::publish(publish.topic, publish.qos, publish.retain);
-        if publish.topic.is_empty() {
-            aliased = self.connections.session(key).and_then(|session| session.aliased_topic(publish));
-            // An unknown alias ends the connection.
-            let Some(topic) = &aliased else { return Some(false) };
-            request.topic = topic;
-        }
-        let now_ms = u64::from(self.now()) * TICK_MS;
-        let connection = self.connections.get(key).filter(|connection| matches!(connection.state, State::Open(_)));
-        let Some(checks) = connection.and_then(Connection::topic_checks) else { return Some(false) };
-        let allows = checks.rights.may_publish(&self.policy, request, now_ms);
-        if allows.is_none() {
-            self.wait_for_sources(key, request, vec![(request.topic.into(), request.qos)]);
-        }
-        allows
-    }
-
     /// Whether a SUBSCRIBE has to wait for a source. If so, its client is paused.
     #[cold]
     pub(crate) fn subscribe_waits_for_source(&mut self, key: ConnectionKey, subscribe: &Subscribe<'_>) -> bool {
         let filters = subscribe.filters.iter().take(self.connections.limits.subscriptions_max);
         !self.concerns_pages(key, subscribe)
-            && self.filters_wait(key, filters.map(|(filter, options)| (filter, options.qos)).collect())
+            && self.filters_wait(key, filters.map(|(filter, options)| (filter, options.qos)))
     }
 
     /// Begins to restore the subscriptions of a session, at once or when the sources have decided about them.
     pub(crate) fn restore_when_checked(&mut self, restoring: Box<Restoring>) {
         let key = restoring.key;
-        if self.connections.get(key).is_some_and(|connection| connection.extras.topic_checks.is_some())
-            && self.filters_wait(key, restoring.filters().collect())
-            && let Some(checks) = self.connections.get(key).and_then(Connection::topic_checks)
+        if self.filters_wait(key, restoring.filters())
+            && let Some(connection) = self.connections.get(key)
         {
-            checks.restoring = Some(restoring);
+            connection.extras.source_wait.restoring = Some(restoring);
         } else {
             self.restoring = Some(restoring);
         }
@@ -130,8 +85,7 @@ impl Core {
 
     /// Whether a session does not have all its stored subscriptions yet.
     pub(crate) fn is_restoring(&self, key: ConnectionKey) -> bool {
-        let checks = self.connections.at(key.slot).and_then(|connection| connection.extras.topic_checks.as_ref());
-        checks.is_some_and(|checks| checks.restoring.is_some())
+        self.connections.at(key.slot).is_some_and(|connection| connection.extras.source_wait.restoring.is_some())
             || self.restoring.as_ref().is_some_and(|one| one.key == key)
     }
 
@@ -139,18 +93,13 @@ impl Core {
     pub(crate) fn check_will(&mut self, key: ConnectionKey, connect: Connect<'_>) -> Option<bool> {
         let now_ms = u64::from(self.now()) * TICK_MS;
         let (Some(will), Some(connection)) = (connect.will, self.connections.get(key)) else { return Some(true) };
-        let Some(TopicChecks { rights, will_flags, .. }) = connection.topic_checks() else {
-            return Some(self.policy.may_publish(connection.client_with(connect.client_id), will.topic));
-        };
-        *will_flags = (will.qos, will.retain);
-        let request = TopicRequest::publish(will.topic, will.qos, will.retain);
-        rights.follow_clears(self.auth.cache_clears());
-        let Some(allows) = rights.may_publish(&self.policy, request, now_ms) else {
-            let answer = rights.ask(&self.policy, request, vec![(will.topic.into(), will.qos)]);
+        let (access, request) = (&mut connection.access, TopicRequest::publish(will.topic, will.qos, will.retain));
+        let Some(allows) = access.may_publish(&self.policy, connect.client_id, request, now_ms) else {
+            let answer = access.rights_mut()?.ask(&self.policy, &[request]);
             self.keep_connect(key, connect, ProofStep::Will(answer));
             return None;
         };
-        if let Some(decision) = rights.last_publish(request).filter(|_| !allows) {
+        if !allows && let Some(decision) = self.last_publish(key, request) {
             let (who, words) = (Who { user: "", ..(&connect).into() }, format!("its will is {decision}"));
             self.log_as(key.slot, Happened::PublishDenied, who, (ReasonCode::NOT_AUTHORIZED, &words), will.topic);
         }
@@ -159,62 +108,53 @@ impl Core {
 
     /// Asks the sources whether a connected client may still publish its will; `None` if they have no say in that.
     pub(crate) fn ask_about_will(&self, slot: u32) -> Option<oneshot::Receiver<Decisions>> {
-        let extras = &self.connections.at(slot).filter(|_| !self.policy.allow_revoked_publishers)?.extras;
-        let TopicChecks { rights, will_flags: (qos, retain), .. } = extras.topic_checks.as_deref()?;
-        let topics = vec![(extras.will_topic.as_deref()?.into(), *qos)];
-        Some(rights.ask_again(&self.policy, TopicRequest::publish("", *qos, *retain), topics))
+        let access = &self.connections.at(slot).filter(|_| !self.policy.allow_revoked_publishers)?.access;
+        Some(access.rights()?.ask_again(&self.policy, &[access.will()?]))
     }
 
     /// Continues with a CONNECT whose will the sources have decided about.
     pub(crate) fn will_checked(&mut self, key: ConnectionKey, connect: Connect<'_>, decisions: Decisions) {
-        let Some(connection) = self.connections.get(key) else { return };
-        match (decisions, connection.user.clone(), connection.topic_checks()) {
-            (Ok(decisions), user, Some(checks)) => {
-                checks.rights.follow_clears(self.auth.cache_clears());
-                checks.rights.set_answers(decisions);
-                self.admit(key, connect, user);
+        match (decisions, self.connections.get(key).and_then(|connection| connection.access.rights_mut())) {
+            (Ok(answers), Some(rights)) => {
+                rights.set_answers(answers);
+                self.admit(key, connect);
             }
-            (decisions, ..) => self.refuse_for_outage(key, &connect, &decisions.err().unwrap_or_default()),
+            (decisions, _) => self.refuse_for_outage(key, &connect, &decisions.err().unwrap_or_default()),
         }
     }
 
     /// Ready when the connection no longer waits for sources.
     pub(crate) fn poll_sources(&mut self, key: ConnectionKey, context: &mut Context<'_>) -> Poll<()> {
-        let cache_clears = self.auth.cache_clears();
-        if let Some(checks) = self.connections.get(key).and_then(Connection::topic_checks) {
-            if let Some(answer) = &mut checks.answer {
-                let decisions = std::task::ready!(Pin::new(answer).poll(context));
-                checks.answer = None;
-                checks.rights.follow_clears(cache_clears);
-                match decisions.unwrap_or_else(|_| Err("auth.sources".into())) {
-                    Ok(decisions) => checks.rights.set_answers(decisions),
-                    Err(source) => {
-                        self.end_for_outage(key, &source);
-                        return Poll::Ready(());
-                    }
+        let Some(Connection { access, extras, .. }) = self.connections.get(key) else { return Poll::Ready(()) };
+        let wait = &mut extras.source_wait;
+        if let Some((answer, rights)) = wait.answer.as_mut().zip(access.rights_mut()) {
+            let decisions = std::task::ready!(Pin::new(answer).poll(context));
+            wait.answer = None;
+            match decisions.unwrap_or_else(|_| Err("auth.sources".into())) {
+                Ok(answers) => rights.set_answers(answers),
+                Err(source) => {
+                    self.end_for_outage(key, &source);
+                    return Poll::Ready(());
                 }
             }
-            if let Some(restoring) = checks.restoring.take()
-                && let Some(rest) = self.restore_until(restoring, self.work() + COMMANDS_WORK_MAX)
-                && let Some(checks) = self.connections.get(key).and_then(Connection::topic_checks)
-            {
-                checks.restoring = Some(rest);
-                poll_after_others(context);
-                return Poll::Pending;
-            }
         }
-        if let Some(connection) = self.connections.get(key) {
-            connection.pauses.lift(Pause::Source);
+        let rest = wait.restoring.take().and_then(|one| self.restore_until(one, self.work() + COMMANDS_WORK_MAX));
+        let Some(connection) = self.connections.get(key) else { return Poll::Ready(()) };
+        if rest.is_some() {
+            connection.extras.source_wait.restoring = rest;
+            poll_after_others(context);
+            return Poll::Pending;
         }
+        connection.pauses.lift(Pause::Source);
         Poll::Ready(())
     }
 
     /// All filters of a SUBSCRIBE or of a resumed session are processed.
     pub(crate) fn filters_checked(&mut self, key: ConnectionKey) {
-        if let Some(Connection { state: State::Open(session), extras, .. }) = self.connections.get(key)
-            && let Some(checks) = extras.if_any().and_then(|extras| extras.topic_checks.as_mut())
+        if let Some(Connection { state: State::Open(session), access, .. }) = self.connections.get(key)
+            && let Some(rights) = access.rights_mut()
         {
-            checks.rights.end_packet(session.subscriptions.len(), |filter| session.subscriptions.contains(filter));
+            rights.end_packet(session.subscriptions.len(), |filter| session.subscriptions.contains(filter));
         }
         self.report_rights(key);
     }
@@ -246,33 +186,29 @@ impl Core {
         ReasonCode::SERVER_UNAVAILABLE.with_reason(words)
     }
 
-    fn filters_wait(&mut self, key: ConnectionKey, filters: Vec<(&str, QoS)>) -> bool {
-        let connection = self.connections.get(key).filter(|connection| connection.session().is_some());
-        let Some(TopicChecks { rights, .. }) = connection.and_then(Connection::topic_checks) else { return false };
-        let is_decided =
-            |(filter, qos): &(&str, QoS)| rights.decide(&self.policy, TopicRequest::subscribe(filter, *qos)).is_some();
-        if rights.has_answers() || filters.len() <= FILTERS_DECIDED_AT_ONCE_MAX && filters.iter().all(is_decided) {
+    fn filters_wait<'f>(&mut self, key: ConnectionKey, filters: impl Iterator<Item = (&'f str, QoS)>) -> bool {
+        let rights =
+            self.connections.get(key).filter(|one| one.session().is_some()).and_then(|one| one.access.rights());
+        if rights.is_none_or(Rights::has_answers) {
+            return false;
+        }
+        let requests = Vec::from_iter(filters.map(|(filter, qos)| TopicRequest::subscribe(filter, qos)));
+        if requests.len() <= FILTERS_DECIDED_AT_ONCE_MAX && requests.iter().all(|one| self.decide(key, *one).is_some())
+        {
             return false;
         }
         // Other clients need its place in the window of requests to the cluster.
         self.finish_request((key, None));
         self.connections.turn.ask();
-        let filters = filters.into_iter().map(|(filter, qos)| (filter.into(), qos)).collect();
-        self.wait_for_sources(key, TopicRequest::subscribe("", QoS::AtMostOnce), filters)
+        self.wait_for_sources(key, &requests)
     }
 
     /// Asks, and pauses the client. False if it has gone.
     #[cold]
-    fn wait_for_sources(
-        &mut self,
-        key: ConnectionKey,
-        request: TopicRequest<'_>,
-        topics: Vec<(Arc<str>, QoS)>,
-    ) -> bool {
+    pub(crate) fn wait_for_sources(&mut self, key: ConnectionKey, requests: &[TopicRequest<'_>]) -> bool {
         let Some(connection) = self.connections.get(key) else { return false };
-        let Some(checks) = connection.topic_checks() else { return false };
-        checks.rights.follow_clears(self.auth.cache_clears());
-        checks.answer = Some(checks.rights.ask(&self.policy, request, topics));
+        let Some(rights) = connection.access.rights_mut() else { return false };
+        connection.extras.source_wait.answer = Some(rights.ask(&self.policy, requests));
         connection.pauses.set(Pause::Source);
         connection.wake();
         true

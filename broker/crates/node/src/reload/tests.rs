@@ -69,11 +69,11 @@ async fn a_change_during_the_start_is_reloaded_and_not_reported_before() {
     let text = "limits: {receive_maximum: 7}";
     fs::write(&file, text).unwrap();
     let ((ask, requests), (answer, first), (tell, mut told)) =
-        (mpsc::channel(1), oneshot::channel(), mpsc::unbounded_channel());
+        (mpsc::channel(1), oneshot::channel(), mpsc::unbounded_channel::<Report>());
     ask.send(ReloadRequest::Last(answer)).await.unwrap();
     let (_channels, cluster) = mqtt_cluster::node::api::channels();
     let queues = QueueReloader::new(cluster, &reloader.config, watch::Sender::new(false));
-    tokio::spawn(reloader.run(requests, queues, move |report, _| tell.send(report.clone()).unwrap()));
+    tokio::spawn(reloader.run(requests, queues, Vec::new(), move |report, _| tell.send(report.clone()).unwrap()));
     assert_eq!(first.await.unwrap().config_sha256, Some(source::sha256("")));
     let report = tokio::time::timeout(10 * LOOK, told.recv()).await.unwrap().unwrap();
     assert_eq!((report.config_sha256, report.reloaded), (Some(source::sha256(text)), vec!["limits".to_owned()]));

@@ -7,7 +7,7 @@ use tokio::time::Instant;
 
 use super::*;
 use crate::verified::Position;
-use crate::{Checked, PasswordChecker, Passwords, Policy, Verdict, exchange};
+use crate::{Access, Checked, HashId, Login, PasswordChecker, Passwords, Policy, Verdict, exchange};
 
 /// A line with a hash of so many iterations.
 fn line(user: &str, password: &str, iterations: u32) -> String {
@@ -23,8 +23,8 @@ fn rotated(before: &str, iterations: u32, seconds: u64) -> String {
 
 async fn accepts(checker: &PasswordChecker, file: &Passwords, password: &str) -> bool {
     match checker.check(None, "ann", file.proofs_of("ann"), password.as_bytes(), 0, Instant::now()) {
-        Checked::Wait(answer) => matches!(answer.await, Ok(Verdict::Right)),
-        checked => matches!(checked, Checked::Right),
+        Checked::Wait(answer) => matches!(answer.await, Ok(Verdict::Right(_))),
+        checked => matches!(checked, Checked::Right(_)),
     }
 }
 
@@ -57,7 +57,7 @@ async fn the_previous_password_ends_without_a_reload() {
     assert!(accepts(&checker, &file, "old").await);
     assert_eq!(checker.previous_logins(), 1);
     let until = file.previous_of("ann").unwrap().until;
-    while seconds_now() < until {
+    while wall_time().as_secs() < until {
         tokio::time::sleep(Duration::from_millis(50)).await;
     }
     assert!(!accepts(&checker, &file, "old").await && accepts(&checker, &file, "new").await);
@@ -131,5 +131,27 @@ fn scram_takes_both_passwords() {
         let policy = Policy { passwords: Some(file), ..Policy::default() };
         let verdicts = ["new", "old", "wrong"].map(|password| scram_login(&policy, password));
         assert_eq!(verdicts, [Some(false), Some(true), None]);
+    }
+}
+
+#[test]
+fn a_login_by_hash_or_by_scram_lasts_through_a_rotation_and_no_longer() {
+    let scram = ScramVerifier::of(b"old", b"salt");
+    let policy =
+        |text: &str| Policy { passwords: Some(Arc::new(Passwords::parse(text).unwrap())), ..Policy::default() };
+    for text in [format!("{}ann:{scram}\n", line("ann", "old", 1)), format!("ann:{scram}\n")] {
+        let rotating = rotated(&text, 1, 600);
+        let policies =
+            [&text, &text, &rotating, &rotating, &without_previous(&rotating, |_| true).0].map(|one| policy(one));
+        for hash in [policies[0].passwords.as_ref().unwrap().id_of("ann"), Some(HashId::of_scram(&scram))] {
+            let mut access = Access::new(None);
+            access.log_in(policies[0].confirm(Login::of_password("ann".into(), hash)).unwrap(), 0);
+            let follow = |pair: &[Policy]| {
+                let has_end = access.follow_password(&pair[0], &pair[1], 0);
+                (has_end, pair[1].lacks_proof(&access.login()))
+            };
+            let seen = Vec::from_iter(policies.windows(2).map(follow));
+            assert_eq!(seen, [(false, false), (true, false), (true, false), (true, true)]);
+        }
     }
 }

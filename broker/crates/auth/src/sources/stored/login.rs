@@ -48,8 +48,10 @@ impl StoredLogin {
             return Review::Same;
         }
         let valid_for = self.time_left(user.state.as_ref()).unwrap_or(Duration::MAX);
+        let has_any_client_id = user.state.as_ref().and_then(State::user).is_none_or(|user| user.client_id.is_none());
         let stored = StoredLogin { user: Some(user), roles: roles.into(), ..self.clone() };
-        let granted = Granted { after_acl: stored.rules(), is_restricted: true, ..Granted::default() };
+        let granted =
+            Granted { after_acl: stored.rules(), is_restricted: true, has_any_client_id, ..Granted::default() };
         Review::Changed(Box::new(Login {
             valid_for,
             granted: Some(Arc::new(granted)),
@@ -57,6 +59,11 @@ impl StoredLogin {
             proof: Proof::Stored(Arc::new(stored)),
             ..Login::of_user(self.record.key.name.clone())
         }))
+    }
+
+    /// Whether a certificate has named the user, instead of a password.
+    pub(crate) fn is_of_certificate(&self) -> bool {
+        self.proof.is_none()
     }
 
     /// False for a certificate whose user is not stored.

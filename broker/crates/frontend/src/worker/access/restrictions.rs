@@ -6,22 +6,18 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use mqtt_auth::sources::Decisions;
-use mqtt_auth::{Decision, Grant, TopicRequest};
-use mqtt_model::message::{MessageView, QoS};
+use mqtt_auth::{Decision, Grant};
+use mqtt_model::message::MessageView;
 use mqtt_model::protocol::ReasonCode;
 use mqtt_model::read_rules::{RULE_LIST_BYTES_MAX, Restriction, may_read};
 use mqtt_model::shared_subscription::Member;
 use mqtt_shard::bus::ToCluster;
 use mqtt_shard::{Delivery, RightsChange, RightsReport};
-use tokio::sync::oneshot::{self, error::TryRecvError};
 
-use super::LOST_SUBSCRIPTION;
 use crate::client_log::Happened;
 use crate::connection::{Connection, ConnectionKey, State};
-use crate::limits::{RECHECK_PAUSE_MAX_MS, RECHECK_PAUSE_MIN_MS};
 use crate::session::Session;
-use crate::worker::{Core, ticks};
+use crate::worker::Core;
 
 /// The restrictions of one connection. Most connections have none.
 #[derive(Debug, Default)]
@@ -41,18 +37,6 @@ pub(crate) struct Restrictions {
     grace: Option<Duration>,
     /// A message was withheld here, so the later ones are discarded too until the leader sends them again.
     is_discarding: bool,
-    recheck: Option<Recheck>,
-}
-
-/// The repeated question to servers that have restricted a subscription, since nothing tells the broker when they change their mind.
-#[derive(Debug)]
-struct Recheck {
-    /// The ticks of the first restriction, and of the next question.
-    since: u32,
-    due: u32,
-    /// See [`mqtt_auth::AuthHandle::cache_clears`].
-    cache_clears: u64,
-    answer: Option<oneshot::Receiver<Decisions>>,
 }
 
 impl Restrictions {
@@ -62,11 +46,6 @@ impl Restrictions {
         let member_of = message.recipient.and_then(Member::parse).map(|member| member.subscription);
         let reads_of = |filter: &str| self.by_filter.get(filter).map(|restriction| &restriction.reads);
         (self.grace.is_some() || self.is_queued) && !may_read(subscriptions, reads_of, message.topic, member_of)
-    }
-
-    /// The rules have changed, so a server may answer otherwise.
-    pub(super) fn recheck_soon(&mut self) {
-        self.recheck.iter_mut().for_each(|recheck| (recheck.due, recheck.answer) = (0, None));
     }
 
     pub(super) fn has(&self, filter: &str) -> bool {
@@ -154,24 +133,13 @@ impl Core {
 
     /// Notes the decision about a subscription for the next report. True if it differs from the last one.
     pub(super) fn restrict(&mut self, key: ConnectionKey, filter: &Arc<str>, decision: &Decision) -> bool {
-        let (now, cache_clears) = (self.now(), self.auth.cache_clears());
         let Some(connection) = self.connections.get(key) else { return false };
         let is_persistent = connection.session().is_some_and(|session| session.params.persistent);
         if !is_persistent || (decision.grant == Grant::All && connection.extras.restrictions.is_none()) {
             return false;
         }
         let restrictions = connection.extras.restrictions.get_or_insert_default();
-        let has_changed = restrictions.set(filter, decision.restriction(filter, restrictions.room_for(filter)));
-        if let Some(valid_for) = decision.remote_time().filter(|_| decision.grant != Grant::All) {
-            let recheck =
-                restrictions.recheck.get_or_insert(Recheck { since: now, due: u32::MAX, cache_clears, answer: None });
-            // A server that denies for hours is asked less often than one that has just begun to.
-            let pause =
-                ticks(valid_for.as_millis().min(RECHECK_PAUSE_MAX_MS.into()) as u64).max((now - recheck.since) / 4);
-            recheck.due = recheck.due.min(now + pause.clamp(ticks(RECHECK_PAUSE_MIN_MS), ticks(RECHECK_PAUSE_MAX_MS)));
-            self.connections.check_at(key, now + 1);
-        }
-        has_changed
+        restrictions.set(filter, decision.restriction(filter, restrictions.room_for(filter)))
     }
 
     /// An administrator has removed a subscription from the session.
@@ -251,42 +219,5 @@ impl Core {
         if let Some(restrictions) = self.connections.get(key).and_then(Connection::restrictions) {
             restrictions.is_discarding = false;
         }
-    }
-
-    /// Asks servers again about the subscriptions that they have restricted, and applies their answers. Returns the tick of the next call.
-    pub(crate) fn recheck_rights(&mut self, key: ConnectionKey) -> u32 {
-        let (now, cache_clears) = (self.now(), self.auth.cache_clears());
-        let Some(Connection { state: State::Open(session), extras, .. }) = self.connections.get(key) else {
-            return u32::MAX;
-        };
-        let Some(extras) = extras.if_any() else { return u32::MAX };
-        let Some((restrictions, checks)) = extras.restrictions.as_mut().zip(extras.topic_checks.as_ref()) else {
-            return u32::MAX;
-        };
-        let Some(recheck) = &mut restrictions.recheck else { return u32::MAX };
-        match recheck.answer.as_mut().map(oneshot::Receiver::try_recv) {
-            Some(Err(TryRecvError::Empty)) => return now + 1,
-            Some(Ok(Ok(decisions))) => {
-                (recheck.answer, recheck.due) = (None, u32::MAX);
-                let decisions = decisions.into_iter().map(|((filter, _), decision)| (filter, decision)).collect();
-                if !self.apply_decisions(key, decisions) {
-                    self.disconnect(key.slot, ReasonCode::NOT_AUTHORIZED.with_reason(LOST_SUBSCRIPTION));
-                }
-                return now + 1;
-            }
-            // An outage changes nothing.
-            Some(_) => (recheck.answer, recheck.due) = (None, now + ticks(RECHECK_PAUSE_MIN_MS)),
-            None if recheck.due == u32::MAX => restrictions.recheck = None,
-            None if session.is_held() || (now < recheck.due && recheck.cache_clears == cache_clears) => {}
-            None => {
-                let qos_of = |filter: &Arc<str>| Some((filter.clone(), session.subscriptions.get(filter)?.qos));
-                let subscriptions = restrictions.by_filter.keys().filter_map(qos_of).collect();
-                let request = TopicRequest::subscribe("", QoS::AtMostOnce);
-                recheck.answer = Some(checks.rights.ask_again(&self.policy, request, subscriptions));
-                recheck.cache_clears = cache_clears;
-                return now + 1;
-            }
-        }
-        now + ticks(RECHECK_PAUSE_MIN_MS) / 2
     }
 }

@@ -4,18 +4,17 @@
 use std::collections::VecDeque;
 use std::sync::Arc;
 
+use mqtt_auth::sources::Answers;
 use mqtt_auth::{Decision, Grant, Login, Policy, Review, TopicRequest};
-use mqtt_model::message::{QoS, Subscription};
+use mqtt_model::message::Subscription;
 use mqtt_model::protocol::{Explained, ReasonCode};
 
-use super::{LOST_SUBSCRIPTION, lost_access, may_commit_pages, may_read_pages};
+use super::{LOST_SUBSCRIPTION, LOST_WILL, lost_access};
 use crate::connection::{Connection, ConnectionKey, State};
 use crate::limits::{BAN_CHECKS_MAX, BAN_DISCONNECTS_MAX};
-use crate::session::Reader;
 use crate::worker::availability::Outage;
 use crate::worker::{Core, Ending};
 
-const LOST_WILL: &str = "the client may not publish to the topic of its will any more";
 const LOST_SUBSCRIPTION_AND_WILL: &str = "the client may not have one of its subscriptions any more; its will is withheld unless allow_revoked_publishers is set";
 
 /// The passes over the connections that the cluster thread waits for.
@@ -46,76 +45,76 @@ impl Core {
             .iter()
             .map(|(slot, one)| ConnectionKey { slot: slot as u32, generation: one.generation });
         for key in keys.collect::<Vec<_>>() {
-            if let Some((words, ending)) = self.apply_policy(key) {
-                self.close(key.slot, Some(ReasonCode::NOT_AUTHORIZED.with_reason(words)), ending);
-            }
+            self.apply_policy(key, &before);
         }
     }
 
-    /// Returns why and how the connection must end, if it must.
-    fn apply_policy(&mut self, key: ConnectionKey) -> Option<(&'static str, Ending)> {
-        let connection = self.connections.get(key)?;
+    fn apply_policy(&mut self, key: ConnectionKey, before: &Policy) {
+        let (now, now_ms) = (self.now(), self.connections.promises.clock().steady_ms());
+        let Some(connection) = self.connections.get(key) else { return };
         if let Some((limited, user)) =
-            connection.extras.if_any().and_then(|all| all.limited.as_mut()).zip(connection.user.as_ref())
+            connection.extras.if_any().and_then(|all| all.limited.as_mut()).zip(connection.access.user())
         {
-            limited.limits = self.policy.acl.as_ref().and_then(|acl| acl.limits_of(user)).unwrap_or_default();
+            limited.limits = self.policy.limits_of(user).unwrap_or_default();
         }
-        if let Some(lost) =
-            connection.client().and_then(|client| lost_access(&self.policy, connection, client.client_id))
-        {
-            return Some(match self.policy.allow_revoked_publishers {
-                true => (lost.words, Ending::WithWill),
-                false => (lost.words_without_will, Ending::WithoutWill),
-            });
+        let has_session = connection.session().is_some();
+        let is_ending = connection.access.follow_password(before, &self.policy, now_ms);
+        if has_session && let Some(lost) = lost_access(&self.policy, connection, connection.client_id()) {
+            return self.end_access(key, lost);
+        }
+        if is_ending && has_session {
+            self.connections.check_at(key, now + 1);
         }
         if self.review_rights(key) {
-            return None;
+            return;
         }
         // The node that publishes the will may not have loaded the new rules yet.
-        let (policy, connection) = (&self.policy, self.connections.at(key.slot)?);
-        let may_publish_will =
-            connection.extras.will_topic.as_ref().zip(connection.client()).is_none_or(|(topic, client)| {
-                if connection.extras.topic_checks.is_some() {
-                    policy.may_keep(client, topic)
-                } else {
-                    policy.may_publish(client, topic)
-                }
-            });
-        Some(match may_publish_will || policy.allow_revoked_publishers {
+        let keeps_will =
+            |connection: &Connection| connection.access.may_keep_will(&self.policy, connection.client_id());
+        let (words, ending) = match self.connections.at(key.slot).is_none_or(keeps_will) {
             true => (LOST_SUBSCRIPTION, Ending::WithWill),
             false => (LOST_SUBSCRIPTION_AND_WILL, Ending::WithoutWill),
-        })
+        };
+        self.dismiss(key, ReasonCode::NOT_AUTHORIZED.with_reason(words), ending);
     }
 
     /// Applies changed rules to the subscriptions of a client. False if the connection must be closed: it has lost a subscription that
     /// cannot be suspended, a server would have to be asked, or a message that waits for it is denied.
     pub(crate) fn review_rights(&mut self, key: ConnectionKey) -> bool {
+        self.recheck_for_new_rules(key);
         let Some(connection) = self.connections.get(key) else { return true };
         follow_rules(&self.policy, connection);
         let Some(session) = connection.session() else { return true };
         let mut decisions = Vec::new();
         for Subscription { filter, options } in session.subscriptions.iter() {
-            let decision = connection.decide_again(&self.policy, TopicRequest::subscribe(filter, options.qos));
+            let request = TopicRequest::subscribe(filter, options.qos);
+            let decision = connection.access.decide_again(&self.policy, &session.params.client_id, request);
             let was_restricted = connection.extras.restrictions.as_ref().is_some_and(|all| all.has(filter));
             match decision {
                 Some(decision)
-                    if decision.grant == Grant::All && !was_restricted && connection.extras.rights().is_none() => {}
+                    if decision.grant == Grant::All && !was_restricted && connection.access.rights().is_none() => {}
                 Some(decision) => decisions.push((filter.clone(), decision)),
                 None => return false,
             }
         }
-        self.apply_decisions(key, decisions)
+        self.review_reader(key, &Answers::default()) && self.apply_decisions(key, decisions)
     }
 
     /// Suspends and resumes subscriptions of a connected client. False if the connection must be closed.
     pub(super) fn apply_decisions(&mut self, key: ConnectionKey, decisions: Vec<(Arc<str>, Decision)>) -> bool {
-        if !self.suspends(key) && decisions.iter().any(|(_, decision)| !decision.allows()) {
+        let Some(session) = self.connections.session_at(key.slot) else { return true };
+        let is_lost =
+            |(filter, decision): &(Arc<str>, Decision)| !decision.allows() && session.subscriptions.contains(filter);
+        if !self.suspends(key) && decisions.iter().any(is_lost) {
             return false;
         }
         for (filter, decision) in decisions {
             let Some(connection) = self.connections.get(key) else { return true };
             let Some(session) = connection.session() else { return true };
-            let Some(&options) = session.subscriptions.get(&filter) else { continue };
+            let Some(&options) = session.subscriptions.get(&filter) else {
+                connection.access.keep(&self.policy, &filter, decision);
+                continue;
+            };
             let (client_id, was_suspended) = (session.params.client_id.clone(), connection.is_suspended(&filter));
             self.keep_decision(key, &filter, decision);
             match (was_suspended, self.connections.get(key).is_some_and(|one| one.is_suspended(&filter))) {
@@ -175,20 +174,20 @@ impl Core {
         let connection = self.connections.at(slot)?;
         let key = ConnectionKey { slot, generation: connection.generation };
         let work = 1 + connection.session().map_or(0, |session| session.subscriptions.len());
-        match connection.extras.login.as_ref()?.login.review() {
+        let review = connection.access.login().review();
+        match review {
             Review::Same => return None,
-            Review::Changed(login) => self.change_rights(key, *login),
+            Review::Changed(login) => self.change_login(key, *login),
             Review::Revoked(words) => self.revoke(key, ReasonCode::NOT_AUTHORIZED.with_reason(words)),
             Review::Invalid => self.close(slot, Some(Outage::CutOff.explained()), Ending::WithWill),
         }
         Some(work)
     }
 
-    fn change_rights(&mut self, key: ConnectionKey, login: Login) {
+    /// Gives a client another login of its user, with other rules or another end.
+    pub(super) fn change_login(&mut self, key: ConnectionKey, login: Login) {
         let had_will = self.may_publish_will(key);
-        self.keep_login(key, login);
-        // Its password may have an end now.
-        self.connections.check_at(key, self.now() + 1);
+        self.renew_login(key, login);
         let keeps = self.review_rights(key);
         if had_will && !self.may_publish_will(key) && !self.policy.allow_revoked_publishers {
             self.close(key.slot, Some(ReasonCode::NOT_AUTHORIZED.with_reason(LOST_WILL)), Ending::WithoutWill);
@@ -199,9 +198,8 @@ impl Core {
 
     /// Whether the client has a will that is allowed without a question to a server.
     fn may_publish_will(&self, key: ConnectionKey) -> bool {
-        let topic = self.connections.at(key.slot).and_then(|connection| connection.extras.will_topic.as_ref());
-        let decision = topic.and_then(|topic| self.decide(key, TopicRequest::publish(topic, QoS::AtMostOnce, false)));
-        decision.is_some_and(|decision| decision.allows())
+        let will = self.connections.at(key.slot).and_then(|connection| connection.access.will());
+        will.and_then(|will| self.decide(key, will)).is_some_and(|decision| decision.allows())
     }
 
     fn revoke(&mut self, key: ConnectionKey, why: Explained) {
@@ -229,25 +227,11 @@ fn follow_rules(policy: &Policy, connection: &mut Connection) {
         connection.identify(policy, &client_id, version);
     }
     let session = if let State::Open(session) = &connection.state { Some(session) } else { None };
-    let Some(extras) = connection.extras.if_any() else { return };
-    (extras.verdict, extras.read_rules) = (None, None);
-    extras.restrictions.iter_mut().for_each(|restrictions| restrictions.recheck_soon());
-    if let Some(checks) = &mut extras.topic_checks {
-        checks.rights.follow_rules(policy, |filter| session.is_some_and(|one| one.subscriptions.contains(filter)));
-    }
+    connection.access.follow_rules(policy, |filter| session.is_some_and(|one| one.subscriptions.contains(filter)));
 }
 
-/// Whether a client may still read the pages that it reads, and the messages that wait for it on this worker.
+/// Whether a client may still read the messages that wait for it on this worker.
 fn may_read_what_waits(policy: &Policy, connection: &Connection) -> bool {
-    let (Some(acl), Some(session), Some(client)) = (&policy.acl, connection.session(), connection.client()) else {
-        return true;
-    };
-    let may_go_on = |reader: &Reader| {
-        let mut filters = reader.source.iter().flat_map(|source| source.filters.iter());
-        may_read_pages(policy, client.user, &reader.topic)
-            && (reader.peeks || may_commit_pages(policy, client, &reader.topic))
-            && filters.all(|filter| connection.may_receive(acl, filter, false))
-    };
-    session.extras.reader.as_deref().is_none_or(may_go_on)
-        && session.held_messages().all(|message| connection.may_receive(acl, &message.topic, true))
+    let session = connection.session().filter(|_| policy.has_rules());
+    session.is_none_or(|one| one.held_messages().all(|message| connection.may_receive(policy, &message.topic, true)))
 }

@@ -4,9 +4,8 @@
 //! everybody's messages would wait for them at each hop. So only a few are in flight at a time, and the others wait here.
 
 use std::collections::HashMap;
-use std::sync::Arc;
 
-use mqtt_auth::is_bridge_state;
+use mqtt_auth::{TopicRequest, is_bridge_state};
 use mqtt_model::flow::Window;
 use mqtt_model::identity::ClientId;
 use mqtt_model::protocol::{Connect, Explained, ReasonCode, ReasonString};
@@ -18,7 +17,7 @@ use crate::client_log::Happened;
 use crate::connection::{ConnectionKey, Pause, State};
 use crate::limits::{LARGE_WILL_BYTES_MIN, LARGE_WILLS_BYTES_MAX, WAITING_WILLS_BYTES_MAX};
 use crate::session::request;
-use crate::worker::access::{OUTSIDE_CLIENT_ID, REVOKED_CERTIFICATE};
+use crate::worker::access::{OUTSIDE_CLIENT_ID, lost_certificate};
 use crate::worker::observe::events::Who;
 use crate::worker::{Connections, Core, ticks};
 
@@ -43,12 +42,12 @@ impl Openings {
 
 impl Core {
     /// Continues with a CONNECT whose client is authenticated or may be anonymous: has its shard open the session.
-    pub(crate) fn admit(&mut self, key: ConnectionKey, connect: Connect<'_>, user: Option<Arc<str>>) {
+    pub(crate) fn admit(&mut self, key: ConnectionKey, connect: Connect<'_>) {
+        let user = self.connections.get(key).and_then(|connection| connection.access.user().cloned());
         if self.refuse_if_banned(key, &connect, user.as_deref()) {
             return;
         }
         let Some(connection) = self.connections.get(key) else { return };
-        connection.user = user;
         connection.identify(&self.policy, connect.client_id, connect.version);
         let Some(may_leave_will) = self.check_will(key, connect) else { return };
         let open = match self.begin_opening(key, &connect, may_leave_will) {
@@ -77,11 +76,14 @@ impl Core {
         let id = self.id_of(key);
         let Connections { slab, counters, limits, .. } = &mut self.connections;
         let connection = slab.get_mut(key.slot as usize).ok_or(ReasonCode::UNSPECIFIED_ERROR)?;
-        // A list may have arrived since the handshake. Asking the shard would already take over the session.
-        if connection.listener_state.has_revoked(&connection.stream) {
-            return Err(ReasonCode::NOT_AUTHORIZED.with_reason(REVOKED_CERTIFICATE.words));
+        // The files may have changed since the handshake. Asking the shard would already take over the session.
+        if let Some(lost) = lost_certificate(connection) {
+            return Err(ReasonCode::NOT_AUTHORIZED.with_reason(lost.words));
         }
-        let principal = connection.principal();
+        let login = connection.access.login().into_owned();
+        let principal = login.principal();
+        let owners = self.policy.owners(&login, connect.user_name);
+        let owner = (self.policy.client_id.is_exclusive() || owners != [("", "")]).then(|| Owner::claim(owners));
         let user = principal.user.as_deref();
         if !connect.client_id.is_empty() && !self.policy.client_id.permits(user, connect.client_id) {
             counters.refused_client_id += 1;
@@ -90,7 +92,7 @@ impl Core {
         }
         let confinement = self.policy.confinement_of(user);
         let told =
-            connection.extras.rights().map(|rights| rights.subject().client_id.clone()).filter(|id| !id.is_empty());
+            connection.access.rights().map(|rights| rights.subject().client_id.clone()).filter(|id| !id.is_empty());
         let assigned = || told.unwrap_or_else(|| self.ids.client_id());
         let client_id: ClientId = match (connect.client_id, confinement) {
             ("", None) => assigned(),
@@ -102,9 +104,7 @@ impl Core {
             counters.refused_client_id += 1;
             return Err(ReasonCode::CLIENT_IDENTIFIER_NOT_VALID.with_reason(OUTSIDE_CLIENT_ID.words));
         }
-        if let Some(checks) = connection.topic_checks() {
-            checks.rights.set_client_id(&client_id);
-        }
+        connection.access.set_client_id(&client_id);
         let denied_will = connect.will.filter(|_| !may_leave_will);
         let drops_will = self.policy.sources.access.drops_denied_will;
         // Mosquitto adds that will to each of its bridges, which work without it.
@@ -112,7 +112,7 @@ impl Core {
             return Err(ReasonCode::NOT_AUTHORIZED.with_reason("the client may not publish to the topic of its will"));
         }
         let permitted = Connect { will: connect.will.filter(|_| denied_will.is_none()), ..*connect };
-        if let Some((user, limits)) = user.and_then(|user| Some((user, self.policy.acl.as_ref()?.limits_of(user)?))) {
+        if let Some((user, limits)) = user.and_then(|user| Some((user, self.policy.limits_of(user)?))) {
             let Some(limited) = self.auth.limited_users().enter(user, ClientId::clone(&client_id), limits) else {
                 counters.refused_user_connections += 1;
                 let words = "the user has {} clients on this node already, as many as it may have";
@@ -135,12 +135,12 @@ impl Core {
             clean_start: connect.clean_start,
             session_expiry_seconds: params.session_expiry_seconds,
             receive_maximum: params.receive_maximum,
-            owner: self.policy.client_id.is_exclusive().then(|| Owner::of(principal.user.as_ref())),
+            owner,
             user: if self.policy.client_id.is_exclusive() { None } else { principal.user.clone() },
             will: request::will(&permitted, &params.client_id, principal).map(Box::new),
         };
-        if let Some(will) = permitted.will.filter(|_| self.policy.acl.is_some()) {
-            connection.extras.will_topic = Some(will.topic.into());
+        if let Some(will) = permitted.will.filter(|_| self.policy.has_rules()) {
+            connection.access.keep_will(TopicRequest::publish(will.topic, will.qos, will.retain));
         } else if let Some(will) = permitted.will {
             self.observers.note_will(key.slot, will.topic);
         }

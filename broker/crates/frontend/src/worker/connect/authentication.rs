@@ -5,21 +5,22 @@ use std::sync::Arc;
 
 use mqtt_auth::sources::Subject;
 use mqtt_auth::{
-    AuthResult, Claim, Exchange, Login, LoginFailure, SCRAM_METHOD, ScramError, TOKEN_METHOD, Verdict, busy, exchange,
+    AuthResult, Claim, Exchange, Login, LoginFailure, Policy, SCRAM_METHOD, ScramError, TOKEN_METHOD, Verdict, busy,
+    exchange,
 };
 use mqtt_model::protocol::{Auth, Connect, Packet, PropertiesBuilder, PropertyId, ReasonCode, Version};
 use tokio::time::Instant;
 
 use crate::client_log::Happened;
-use crate::connection::{Authentication, ConnectionKey, KeptLogin, Pause, ProofStep, Renewal, State};
+use crate::connection::{Authentication, ConnectionKey, Pause, ProofStep, Renewal, State};
 use crate::session::request;
 use crate::worker::access::LOST_SUBSCRIPTION;
 use crate::worker::observe::events::Who;
-use crate::worker::topic_checks::TopicChecks;
-use crate::worker::{Core, ticks};
+use crate::worker::{Core, Ending, ticks};
 
 /// A login is checked at least this often, because the timer stands still while the machine is suspended.
 const LOGIN_CHECK_INTERVAL_MS: u64 = 60_000;
+const CERTIFICATE_EXPIRED: &str = "the client's certificate has expired: connect again with a new one";
 const OTHER_USER: &str = "a client cannot change its user name when it authenticates again";
 const NOT_OF_THE_EXCHANGE: &str = "AUTH that does not belong to the current exchange";
 
@@ -33,7 +34,7 @@ impl Core {
         let method = connect.properties.text(PropertyId::AuthenticationMethod);
         let will = connect.will.map_or(0, |will| will.size());
         let claim = Claim {
-            certified: connection.user.as_ref(),
+            certified: connection.access.user(),
             anonymous: connection.listener_state.anonymous,
             address: connection.peer.map(|peer| peer.ip()),
             method: method.map(|method| (method, connect.properties.binary(PropertyId::AuthenticationData))),
@@ -49,7 +50,7 @@ impl Core {
                 self.connections.counters.authentications_failed += u64::from(is_wrong);
                 return self.refuse_connect(key, &connect, why);
             }
-            AuthResult::Accepted(user) => return self.admit(key, connect, user),
+            AuthResult::Accepted(login) => return self.log_in(key, connect, |policy| policy.confirm(login)),
             AuthResult::Pending { user, answer } => ProofStep::Password { user, answer },
             AuthResult::Method => ProofStep::Scram(None),
             AuthResult::Challenge(exchange) => ProofStep::Scram(Some(exchange)),
@@ -70,28 +71,33 @@ impl Core {
             connection.subject(connect.user_name, assigned.as_deref().unwrap_or(connect.client_id), connect.version);
         let subject = Arc::new(Subject { is_assigned: assigned.is_some(), ..subject });
         if checks_topics {
-            connection.extras.topic_checks = Some(TopicChecks::new(subject.clone()));
+            connection.access.describe(subject.clone());
         }
         Some(subject)
     }
 
-    /// Continues with a CONNECT whose credentials for this user name were checked.
-    pub(super) fn log_in(&mut self, key: ConnectionKey, connect: Connect<'_>, username: &Arc<str>, verdict: Verdict) {
+    /// Continues with a CONNECT whose credentials were checked. Every way in ends here, with what `conclude` makes of the newest policy.
+    pub(super) fn log_in(
+        &mut self,
+        key: ConnectionKey,
+        connect: Connect<'_>,
+        conclude: impl FnOnce(&Policy) -> Result<Login, LoginFailure>,
+    ) {
         self.follow_policy();
+        let now_ms = self.connections.promises.clock().steady_ms();
         let Some(connection) = self.connections.get(key) else { return };
         // The client is not told whether the user name or the password is wrong.
-        let told =
-            if connection.certified { ReasonCode::NOT_AUTHORIZED } else { ReasonCode::BAD_USER_NAME_OR_PASSWORD };
-        match self.policy.conclude(username, verdict) {
+        let has_certificate = connection.access.user().is_some();
+        let told = if has_certificate { ReasonCode::NOT_AUTHORIZED } else { ReasonCode::BAD_USER_NAME_OR_PASSWORD };
+        match conclude(&self.policy) {
             Ok(login) => {
                 let method = connect.properties.text(PropertyId::AuthenticationMethod);
                 if login.issuer().is_some() && method == Some(TOKEN_METHOD) {
                     let authentication = Authentication { method: TOKEN_METHOD, last: String::new(), renewal: None };
                     connection.extras.authentication = Some(Box::new(authentication));
                 }
-                let user = login.user.clone();
-                self.keep_login(key, login);
-                self.admit(key, connect, Some(user));
+                connection.access.log_in(login, now_ms);
+                self.admit(key, connect);
             }
             Err(LoginFailure::Refused(why)) => {
                 self.connections.counters.authentications_failed += 1;
@@ -103,30 +109,39 @@ impl Core {
         }
     }
 
-    /// Remembers the login of a client.
-    pub(crate) fn keep_login(&mut self, key: ConnectionKey, login: Login) {
-        let valid_for_ms = u64::try_from(login.valid_for.as_millis()).unwrap_or(u64::MAX);
-        let ends_at_ms = self.connections.promises.clock().steady_ms().saturating_add(valid_for_ms);
-        let Some(connection) = self.connections.get(key).filter(|_| login.must_be_kept()) else { return };
-        connection.certified = true;
-        connection.extras.login = Some(Box::new(KeptLogin { login, ends_at_ms }));
+    /// Gives a client another login of its user.
+    pub(crate) fn renew_login(&mut self, key: ConnectionKey, login: Login) {
+        let now_ms = self.connections.promises.clock().steady_ms();
+        if let Some(connection) = self.connections.get(key) {
+            connection.access.log_in(login, now_ms);
+            connection.access.identify(&self.policy);
+            // It may end earlier.
+            self.connections.check_at(key, self.now() + 1);
+        }
     }
 
-    /// The tick at which a client's login has to be checked again; `u32::MAX` if there is none. Disconnects the client and returns
+    /// The tick at which a client's login has to be checked again; `u32::MAX` if it has no end. Dismisses the client and returns
     /// `None` if the login has expired.
     pub(crate) fn check_login(&mut self, key: ConnectionKey) -> Option<u32> {
-        let connection = self.connections.get(key)?;
-        let Some(kept) = connection.extras.login.as_ref().filter(|_| matches!(connection.state, State::Open(_))) else {
-            return Some(u32::MAX);
-        };
-        let (ends_at_ms, words) = (kept.ends_at_ms, kept.login.why_expired());
-        match ends_at_ms.saturating_sub(self.connections.promises.clock().steady_ms()) {
-            0 => {
-                self.disconnect(key.slot, ReasonCode::MAXIMUM_CONNECT_TIME.with_reason(words));
-                None
-            }
-            left_ms => Some(self.now() + ticks(left_ms.min(LOGIN_CHECK_INTERVAL_MS))),
+        let Some((left_ms, words)) = self.time_of_login(key) else { return Some(u32::MAX) };
+        if left_ms == 0 {
+            self.dismiss(key, ReasonCode::MAXIMUM_CONNECT_TIME.with_reason(words), Ending::WithWill);
+            return None;
         }
+        Some(self.now() + ticks(left_ms.min(LOGIN_CHECK_INTERVAL_MS)))
+    }
+
+    /// The milliseconds until the login or the certificate of a connected client expires, and what it is told then.
+    pub(super) fn time_of_login(&self, key: ConnectionKey) -> Option<(u64, &'static str)> {
+        let connection = self.connections.at(key.slot).filter(|connection| connection.session().is_some())?;
+        let (access, clock) = (&connection.access, self.connections.promises.clock());
+        let of_login =
+            access.ends_at_ms().map(|end_ms| (end_ms.saturating_sub(clock.steady_ms()), access.login().why_expired()));
+        let of_certificate = connection
+            .stream
+            .certificate_proof()
+            .map(|proof| (proof.expires_at.saturating_mul(1000).saturating_sub(clock.wall_ms()), CERTIFICATE_EXPIRED));
+        of_login.into_iter().chain(of_certificate).min()
     }
 
     /// Handles an AUTH packet.
@@ -191,11 +206,11 @@ impl Core {
     /// Ends the exchange that CONNECT has started, with the client's last message.
     pub(super) fn judge(&mut self, key: ConnectionKey, connect: Connect<'_>, exchange: Exchange, data: &[u8]) {
         match self.auth.finish(&exchange, data) {
-            Ok(last) => {
+            Ok((last, login)) => {
                 let Some(connection) = self.connections.get(key) else { return };
                 let authentication = Authentication { method: SCRAM_METHOD, last, renewal: None };
                 connection.extras.authentication = Some(Box::new(authentication));
-                self.log_in(key, connect, &exchange.user.into(), Verdict::Right);
+                self.log_in(key, connect, |policy| policy.confirm(login));
             }
             Err(error) => {
                 self.note_failure(key, &exchange.user);
@@ -216,7 +231,7 @@ impl Core {
 
     /// Re-authentication (section 4.12.1); the session continues meanwhile.
     fn prove_again(&mut self, key: ConnectionKey, reason: ReasonCode, again: Option<Box<Exchange>>, data: &[u8]) {
-        let user = self.connections.get(key).and_then(|connection| connection.user.clone());
+        let user = self.connections.get(key).and_then(|connection| connection.access.user().cloned());
         match (reason, again) {
             // The client is known already, so one wrong answer ends the exchange.
             (ReasonCode::RE_AUTHENTICATE, None) => match exchange(&self.policy, data) {
@@ -236,7 +251,14 @@ impl Core {
                 }
             },
             (ReasonCode::CONTINUE_AUTHENTICATION, Some(exchange)) => match self.auth.finish(&exchange, data) {
-                Ok(last) => self.send_auth(key.slot, SCRAM_METHOD, ReasonCode::SUCCESS, Some(&last)),
+                Ok((last, login)) => match self.policy.confirm(login) {
+                    // From now on the client depends on this password, and no longer on that of its CONNECT.
+                    Ok(login) => {
+                        self.renew_login(key, login);
+                        self.send_auth(key.slot, SCRAM_METHOD, ReasonCode::SUCCESS, Some(&last));
+                    }
+                    Err(_) => self.disconnect(key.slot, ScramError::Refused.explained()),
+                },
                 Err(error) => {
                     self.note_failure(key, &exchange.user);
                     self.disconnect(key.slot, error.explained());
@@ -253,9 +275,9 @@ impl Core {
         }
         let Some(connection) = self.connections.get(key) else { return };
         let Some(params) = connection.session().map(|session| &session.params) else { return };
-        let known = connection.extras.rights().map(|rights| rights.subject().clone());
+        let known = connection.access.rights().map(|rights| rights.subject().clone());
         let subject = known.unwrap_or_else(|| {
-            connection.subject(connection.user.as_deref(), &params.client_id, params.version).into()
+            connection.subject(connection.access.user_name(), &params.client_id, params.version).into()
         });
         match self.auth.check_token(&self.policy, token, subject, 0) {
             AuthResult::Pending { answer, .. } => {
@@ -278,12 +300,11 @@ impl Core {
             authentication.renewal = None;
         }
         connection.pauses.lift(Pause::Authentication);
-        let user = connection.user.clone().unwrap_or_default();
+        let user = connection.access.user().cloned().unwrap_or_default();
         let words = match self.policy.conclude(&user, verdict) {
             Ok(login) if login.user != user => OTHER_USER,
             Ok(login) => {
-                self.keep_login(key, login);
-                self.connections.check_at(key, self.now() + 1);
+                self.renew_login(key, login);
                 if self.review_rights(key) {
                     return self.send_auth(key.slot, TOKEN_METHOD, ReasonCode::SUCCESS, None);
                 }

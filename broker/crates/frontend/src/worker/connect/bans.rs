@@ -84,7 +84,7 @@ impl Core {
         let is_named = |connection: &Connection| {
             let client_id = connection.session().map(|session| &session.params.client_id);
             client_id.is_some_and(|id| {
-                self.banning.naming(connection, id, connection.user.as_deref(), self.now_ms()).is_some()
+                self.banning.naming(connection, id, connection.access.user_name(), self.now_ms()).is_some()
             })
         };
         let is_banned = !self.banning.bans.is_empty() && self.connections.at(slot).is_some_and(is_named);
@@ -113,7 +113,7 @@ impl Core {
         if opening.params.clean_start {
             return None;
         }
-        let who = Who { user: connection.user.as_deref().unwrap_or_default(), ..(&opening.params).into() };
+        let who = Who { user: connection.access.user_name().unwrap_or_default(), ..(&opening.params).into() };
         let params = self.log_if_banned(key.slot, who).then(|| opening.params.clone())?;
         self.send_refusal(key.slot, params.version, ReasonCode::BANNED.into(), params.packet_bytes_max);
         Some(params.client_id)

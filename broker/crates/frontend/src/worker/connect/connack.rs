@@ -2,14 +2,16 @@
 
 use std::sync::Arc;
 
+use mqtt_auth::sources::without_token;
 use mqtt_auth::{Policy, TopicRequest};
 use mqtt_model::identity::ClientId;
+use mqtt_model::identity::source::ANONYMOUS;
 use mqtt_model::message::{QoS, Subscription};
 use mqtt_model::protocol::{ConnAck, Explained, Packet, PropertiesBuilder, PropertyId, ReasonCode, Version};
 use mqtt_pages::WAITS_WHEN_FULL;
 use mqtt_shard::bus::ToCluster;
 use mqtt_shard::refusal_cause::NO_MEMORY;
-use mqtt_shard::{Close, CloseCause, Outcome, Refusal, RetainedPosition};
+use mqtt_shard::{Close, CloseCause, Outcome, Owner, Refusal, RetainedPosition};
 
 use crate::client_log::Happened;
 use crate::connection::{Connection, ConnectionKey, Pause, State};
@@ -78,8 +80,10 @@ impl Core {
                 self.restore_when_checked(Box::new(Restoring { key, subscriptions, retained_backlog, connack }));
             }
             (State::Opening(opening), outcome) => {
-                let why = count_refusal(&outcome, &mut self.connections.counters);
-                self.refuse_opening(key.slot, &opening.params, why);
+                let (params, why) = (&opening.params, count_refusal(&outcome, &mut self.connections.counters));
+                let Outcome::OwnedBy(owner) = outcome else { return self.refuse_opening(key.slot, params, why) };
+                self.log_as(key.slot, Happened::Refused, params.into(), (why.reason, &words_about(&owner)), "");
+                self.send_refusal(key.slot, params.version, why, params.packet_bytes_max);
             }
             (orphan, outcome) => {
                 self.remove(key.slot);
@@ -118,19 +122,19 @@ impl Core {
         };
         connection.state = State::Open(Box::new(session));
         self.connections.meter.begin(&mut connection.traffic, self.connections.promises.clock().wall_ms());
-        if let Some(user) = &connection.user {
+        if let Some(user) = connection.access.user() {
             self.observers.user_connected(user);
         }
         connection.heard = now;
-        let has_login = connection.extras.login.is_some();
         let deadline = if keep_alive_seconds > 0 {
             connection.keep_alive_seconds = keep_alive_seconds;
             Some(now + silence_ticks_max(keep_alive_seconds))
         } else {
             self.begin_tcp_keepalive(key)
         };
-        if has_login {
-            // Then it is found out when the login expires.
+        self.recheck_if_provisional(key);
+        if self.time_of_login(key).is_some() {
+            // Then its end is scheduled too.
             self.connections.check_at(key, now + 1);
         } else if let Some(deadline) = deadline {
             self.connections.check_at(key, deadline);
@@ -153,7 +157,7 @@ impl Core {
         while self.work() <= ends {
             let Some(subscription) = restoring.subscriptions.next() else { break };
             self.connections.work += filter_work(&subscription.filter);
-            if self.policy.acl.is_some() {
+            if self.policy.has_rules() {
                 let request = TopicRequest::subscribe(&subscription.filter, subscription.options.qos);
                 let Some(decision) = self.decide(key, request) else {
                     self.end_for_outage(key, "auth.sources");
@@ -220,6 +224,13 @@ impl Core {
     }
 }
 
+/// Whose session has kept a client out. Only administrators may learn that.
+fn words_about(owner: &Owner) -> String {
+    let source = owner.source().map(|source| format!(" of the source {source}")).unwrap_or_default();
+    let whose = owner.user().map_or(ANONYMOUS.to_owned(), |user| format!("{:?}{source}", without_token(user)));
+    format!("the client id has a session of another user, {whose}; end that session, or see auth.moved_users")
+}
+
 /// Counts why a shard has not opened a session, and explains it.
 fn count_refusal(outcome: &Outcome, counters: &mut Counters) -> Explained {
     match outcome {
@@ -243,9 +254,9 @@ fn count_refusal(outcome: &Outcome, counters: &mut Counters) -> Explained {
             counters.refused_session_share += 1;
             ReasonCode::QUOTA_EXCEEDED.with_reason(MEMORY_FULL)
         }
-        Outcome::Refused(Refusal::NotOwner) => {
+        Outcome::Refused(Refusal::NotOwner) | Outcome::OwnedBy(_) => {
             counters.refused_client_id += 1;
-            let words = "the client id has a session of another user; choose another id, or set auth.client_id: any";
+            let words = "the client id has a session of another user; choose another id, or see auth.moved_users";
             ReasonCode::NOT_AUTHORIZED.with_reason(words)
         }
         _ => {
@@ -280,7 +291,7 @@ pub(super) fn encode_connack(
                 properties = properties.binary(PropertyId::AuthenticationData, authentication.last.as_bytes());
             }
         }
-        if let Some(user) = connection.user.as_ref().filter(|_| connection.listener_state.is_of_requests()) {
+        if let Some(user) = connection.access.user().filter(|_| connection.listener_state.is_of_requests()) {
             properties = properties.user(USER_PROPERTY, user);
         }
         if params.is_assigned {

@@ -45,7 +45,9 @@ impl Core {
         match &mut proof.step {
             ProofStep::Password { user, answer } => {
                 let (verdict, user) = (ready!(Pin::new(answer).poll(context)).unwrap_or(Verdict::Busy), user.clone());
-                self.resume_connect(key, |core, connect| core.log_in(key, connect, &user, verdict));
+                self.resume_connect(key, |core, connect| {
+                    core.log_in(key, connect, |policy| policy.conclude(&user, verdict))
+                });
             }
             ProofStep::ScramDelay { answer, .. } => {
                 let _ = ready!(Pin::new(answer).poll(context));

@@ -76,7 +76,7 @@ impl Core {
                 continue;
             };
             // A partition does not know the user of a member.
-            if self.policy.acl.as_ref().is_some_and(|acl| !connection.may_receive(acl, content.topic, true)) {
+            if !connection.may_receive(&self.policy, content.topic, true) {
                 counters.deliveries_denied += 1;
                 members.settle_at(later, lease, Verdict::Denied);
                 continue;

@@ -87,6 +87,15 @@ pub enum AdminRequest {
         /// Receives the channel of their decision; `None` if the client has no will here that depends on them.
         answer: oneshot::Sender<Option<oneshot::Receiver<Decisions>>>,
     },
+    /// Applies the newest policy to all connections, and then answers.
+    FollowPolicy(oneshot::Sender<()>),
+    /// Has servers asked again about connected clients, because their caches were cleared.
+    Recheck {
+        /// The user of these clients; `None`: all.
+        user: Option<String>,
+        /// Is told when no earlier answer allows a PUBLISH any more.
+        answer: oneshot::Sender<()>,
+    },
     /// Publishes `$SYS` messages to this worker's subscribers, and keeps them for clients that subscribe before the
     /// next report.
     Report(Vec<Message>),
@@ -119,7 +128,7 @@ impl ClientsWanted {
         }
         let named = || {
             client_id.contains(&self.search)
-                || connection.user.as_deref().is_some_and(|user| user.contains(&self.search))
+                || connection.access.user_name().is_some_and(|user| user.contains(&self.search))
         };
         let from = || {
             self.search.parse::<IpAddr>().is_ok_and(|address| connection.peer.is_some_and(|peer| peer.ip() == address))
@@ -210,6 +219,14 @@ impl Core {
             }
             AdminRequest::AskAboutWill { client_id, answer } => {
                 let _ = answer.send(self.slot_of_client(&client_id).and_then(|slot| self.ask_about_will(slot)));
+            }
+            AdminRequest::FollowPolicy(answer) => {
+                self.follow_policy();
+                let _ = answer.send(());
+            }
+            AdminRequest::Recheck { user, answer } => {
+                self.recheck_users(user.as_deref());
+                let _ = answer.send(());
             }
             AdminRequest::Report(messages) => {
                 self.observers.last_report.clone_from(&messages);

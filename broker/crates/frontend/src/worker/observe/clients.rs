@@ -136,7 +136,8 @@ impl Core {
     fn traffic(&self, slot: u32, connection: &Connection) -> ClientTraffic {
         let meter = &self.connections.meter;
         let [received, sent] = meter.flows(slot, &connection.traffic);
-        let will_topic = connection.extras.will_topic.as_ref().or(self.observers.will_topics.get(&slot));
+        let will_topic = connection.access.will().map(|will| will.topic);
+        let will_topic = will_topic.or(self.observers.will_topics.get(&slot).map(|topic| &**topic));
         ClientTraffic {
             connected_at_ms: meter.begun_at_ms(&connection.traffic),
             keep_alive_seconds: connection.keep_alive_seconds.into(),
@@ -172,7 +173,7 @@ fn shown(will_topic: &str) -> &str {
 fn describe(connection: &Connection, session: &Session) -> ConnectedClient {
     ConnectedClient {
         client_id: session.params.client_id.to_string(),
-        user: connection.user.as_deref().map(str::to_owned),
+        user: connection.access.user_name().map(str::to_owned),
         address: connection.peer.map(|peer| peer.to_string()),
         listener: connection.listener_state.url.clone(),
         protocol: session.params.version as u8,

@@ -1,8 +1,7 @@
 //! Tells administrators which sources and rules have decided for connected clients.
 
-use mqtt_auth::{Policy, TopicRequest};
+use mqtt_auth::{Policy, Proof};
 use mqtt_model::identity::ClientId;
-use mqtt_model::message::QoS;
 use mqtt_shard::has_topic;
 use tokio::sync::oneshot;
 
@@ -48,7 +47,7 @@ impl Core {
             (None, Some(topic)) => self.slots_of_subscribers(topic),
             (None, None) => Vec::new(),
         };
-        let slots = slots.into_iter().filter(|_| self.policy.acl.is_some());
+        let slots = slots.into_iter().filter(|_| self.policy.has_rules());
         let decisions = slots.filter_map(|slot| decisions(&self.policy, self.connections.at(slot)?, topic.as_deref()));
         let _ = answer.send(decisions.flatten().take(count).collect());
     }
@@ -59,7 +58,7 @@ fn decisions<'c>(
     connection: &'c Connection,
     wanted: Option<&'c str>,
 ) -> Option<impl Iterator<Item = ClientDecision> + 'c> {
-    let (session, client, rights) = (connection.session()?, connection.client()?, connection.extras.rights());
+    let (session, access, login) = (connection.session()?, &connection.access, connection.access.login());
     let decision = |action, topic: &str, allowed, why| ClientDecision {
         client_id: session.params.client_id.clone(),
         action,
@@ -67,25 +66,21 @@ fn decisions<'c>(
         allowed,
         why,
     };
-    let by = match connection.extras.login.as_ref().and_then(|kept| kept.login.source.as_ref()) {
-        Some(source) => &format!("the source {source}"),
-        None if connection.certified => "its certificate",
-        None if connection.user.is_some() => "the password file",
-        None => "a listener for anonymous clients",
+    let by = match login.proof {
+        Proof::Anonymous => "a listener for anonymous clients",
+        Proof::Certificate => "its certificate",
+        Proof::PasswordFile(_) => "the password file",
+        _ => &format!("the source {}", login.source.as_deref().unwrap_or_default()),
     };
     let login = wanted.is_none().then(|| decision("login", "", true, format!("allowed by {by}")));
     let filters = session.subscriptions.iter().map(|subscription| &*subscription.filter);
     let subscriptions =
         filters.filter(move |filter| wanted.is_none_or(|topic| has_topic(filter, topic))).map(move |filter| {
-            let all = policy.decision_in_force(client, rights, filter);
+            let all = access.decision_in_force(policy, &session.params.client_id, filter);
             let one = wanted.map_or_else(|| all.clone(), |topic| all.for_topic(topic));
             decision("subscribe", filter, one.allows(), one.to_string())
         });
-    // Without sources, a connection remembers only its last topic.
-    let by_acl = connection.extras.verdict.iter().map(move |(topic, _)| {
-        (topic.as_str(), policy.decide_by_acl(client, TopicRequest::publish(topic, QoS::AtMostOnce, false)))
-    });
-    let publishes = rights.into_iter().flat_map(|rights| rights.publishes()).chain(by_acl);
+    let publishes = access.publishes(policy, &session.params.client_id);
     let publishes = publishes.filter(move |(topic, _)| wanted.is_none_or(|wanted| wanted == *topic));
     let publishes = publishes.map(move |(topic, last)| decision("publish", topic, last.allows(), last.to_string()));
     Some(login.into_iter().chain(subscriptions).chain(publishes))

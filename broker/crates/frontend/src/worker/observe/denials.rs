@@ -20,7 +20,7 @@ impl Core {
     #[cold]
     pub(crate) fn count_denied_publish(&mut self, slot: u32) {
         let Some(connection) = self.connections.at(slot) else { return };
-        let (watched, user) = (&mut self.observers.denials.watched, connection.user.as_deref().unwrap_or_default());
+        let (watched, user) = (&mut self.observers.denials.watched, connection.access.user_name().unwrap_or_default());
         // There is room beside the users that the node watches already. Its own limit then decides who stays.
         if !watched.contains_key(user) && watched.len() < 2 * DENIED_USERS_MAX {
             watched.insert(
@@ -41,7 +41,7 @@ impl Core {
             return;
         }
         let Some(connection) = self.connections.at(slot) else { return };
-        let Some(publishes) = watched.get_mut(connection.user.as_deref().unwrap_or_default()) else {
+        let Some(publishes) = watched.get_mut(connection.access.user_name().unwrap_or_default()) else {
             totals.remove(&slot);
             return;
         };

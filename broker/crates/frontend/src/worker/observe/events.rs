@@ -69,7 +69,7 @@ impl Core {
             // Each request is assigned another, which would keep its repetitions from counting as one refusal.
             client_id: if is_request { "" } else { who.client_id },
             user: if who.user.is_empty() {
-                connection.user.as_deref().unwrap_or_default()
+                connection.access.user_name().unwrap_or_default()
             } else {
                 self.policy.shown_username(who.user)
             },
@@ -137,7 +137,8 @@ impl Core {
         let connection = self.connections.at(slot).filter(|connection| !connection.listener_state.is_of_requests());
         let Some(connection) = connection else { return };
         let at_ms = self.connections.promises.clock().wall_ms();
-        let end = Disconnect { at_ms, happened, why, address: connection.peer, user: connection.user.clone() };
+        let end =
+            Disconnect { at_ms, happened, why, address: connection.peer, user: connection.access.user().cloned() };
         self.observers.client_log.record_disconnect(&session.params.client_id, end);
     }
 }

@@ -47,13 +47,12 @@ impl Core {
         };
         let (mut judged, mut compared) = (Vec::new(), 0);
         for connection in slots.into_iter().filter_map(|slot| self.connections.at(slot)) {
-            let (Some(session), Some(client)) = (connection.session(), connection.client()) else { continue };
-            let Some((client_id, choice)) = clients.get_key_value(client.client_id) else { continue };
-            let rights = connection.extras.rights();
+            let Some(session) = connection.session() else { continue };
+            let Some((client_id, choice)) = clients.get_key_value(&session.params.client_id) else { continue };
             let subscriptions = session.subscriptions.iter().map(|one| (&one.filter, one.options.qos));
             judged.extend(choice.among(subscriptions).into_iter().map(|(filter, qos)| JudgedSubscription {
                 client_id: client_id.clone(),
-                reading: Reading::of_client(&self.policy, client, rights, &filter, topic.as_deref()),
+                reading: Reading::of_client(&self.policy, &connection.access, client_id, &filter, topic.as_deref()),
                 filter,
                 qos: qos as u8,
             }));

@@ -11,7 +11,7 @@ use tokio::sync::{Mutex, OwnedSemaphorePermit, Semaphore, mpsc};
 
 use super::Publisher;
 use super::fanout::Fanout;
-use crate::connection::{Connection, ConnectionKey};
+use crate::connection::ConnectionKey;
 use crate::session::ConnectParams;
 use crate::worker::Core;
 
@@ -71,8 +71,10 @@ impl Core {
         let token = (publish.qos > QoS::AtMostOnce).then(|| session.receipts.next_token());
         let client_id = session.params.client_id.clone();
         let Some(connection) = self.connections.at(key.slot) else { return };
-        let (user, address) = (connection.user.clone(), connection.peer.map(|peer| peer.ip()));
-        if publish.topic != TOPIC || !self.may_control(connection, publish) {
+        let (user, address) = (connection.access.user().cloned(), connection.peer.map(|peer| peer.ip()));
+        // A wildcard covers no first level with `$`, so this takes a rule which names `$CONTROL`.
+        let request = TopicRequest::publish(TOPIC, publish.qos, publish.retain);
+        if publish.topic != TOPIC || !connection.access.may_control(&self.policy, &client_id, request) {
             return self.deny_publish(
                 &Publisher { key, client_id, epoch, version, persistent, is_numbered: false, token },
                 publish,
@@ -90,13 +92,5 @@ impl Core {
         if token.is_some() {
             self.add_receipt(key, publish, &Fanout { awaited: 1, ..Fanout::default() }, ReasonCode::SUCCESS);
         }
-    }
-
-    /// A wildcard covers no first level with `$`, so that takes a rule which names `$CONTROL`.
-    fn may_control(&self, connection: &Connection, publish: &Publish<'_>) -> bool {
-        let request = TopicRequest::publish(TOPIC, publish.qos, publish.retain);
-        let by_acl =
-            || self.policy.acl.as_ref().zip(connection.client()).is_some_and(|(acl, one)| acl.may_publish(one, TOPIC));
-        connection.extras.rights().map_or_else(by_acl, |rights| rights.may_control(&self.policy, request))
     }
 }

@@ -48,7 +48,7 @@ impl Core {
         let (now, now_ms) = (self.now(), self.now_ms());
         let Connections { slab, counters, meter, layouts, buffer_pool, .. } = &mut self.connections;
         let connection = slab.get_mut(key.slot as usize).map(|connection| &mut **connection);
-        let Some(Connection { state: State::Open(session), output, user, extras, traffic, .. }) = connection else {
+        let Some(Connection { state: State::Open(session), output, access, extras, traffic, .. }) = connection else {
             return;
         };
         let (mut for_other_members, mut is_member, mut is_withheld) = (Vec::new(), false, false);
@@ -72,9 +72,7 @@ impl Core {
                 continue;
             }
             // The rules may have changed, and the subscription may have ended, since the shard has queued it.
-            let names = (user.as_deref(), &*session.params.client_id);
-            let is_denied =
-                self.policy.acl.as_ref().is_some_and(|acl| !extras.may_receive(acl, names, message.topic, !plain));
+            let is_denied = !access.may_receive(&self.policy, &session.params.client_id, message.topic, !plain);
             if is_denied && !faults::has(Bug::SendWithheld) {
                 // It has waited here since before its subscription was suspended, and only a new connection can get it again.
                 is_withheld = extras.restrictions.as_ref().is_some_and(|all| all.withholds(session, &message));

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use mqtt_auth::sources::Answers;
 use mqtt_model::message::QoS;
 use mqtt_model::protocol::{
     PacketType, Properties, PropertiesBuilder, PropertyId, ReasonCode, SubAck, Subscribe, Version,
@@ -18,15 +19,14 @@ use mqtt_shard::message_queue::{Catalog, Membership, PartitionId};
 
 use super::user_properties;
 use crate::client_log::Happened;
-use crate::connection::ConnectionKey;
+use crate::connection::{Connection, ConnectionKey};
 use crate::limits::READERS_MAX;
 use crate::session::{Pages, Reader, ReaderSource, Session};
 use crate::worker::Core;
-use crate::worker::access::{may_commit_pages, may_read_pages};
 use crate::worker::availability::Outage;
 
 /// A final refusal: the reason code and the Reason String of SUBACK.
-type Refused = (ReasonCode, String);
+pub(super) type Refused = (ReasonCode, String);
 
 impl Core {
     /// Whether a SUBSCRIBE asks for pages, or comes from a reader.
@@ -75,27 +75,9 @@ impl Core {
             let words = "the filter names no partition; use $pages/QUEUE/GROUP/INDEX";
             return Err((ReasonCode::TOPIC_FILTER_INVALID, words.to_owned()));
         }
-        let user = self.connections.get(key).and_then(|connection| connection.user.as_deref());
-        if !may_read_pages(&self.policy, user, topic) {
-            self.connections.counters.subscriptions_denied += 1;
-            let words = "the name of the queue begins with no prefix of the user's confinement";
-            return Err((ReasonCode::NOT_AUTHORIZED, words.to_owned()));
-        }
-        let client = self.connections.get(key).and_then(|connection| connection.client());
-        let has_bridge_id = client.is_some_and(|client| client.client_id.starts_with(BRIDGE_ID_PREFIX));
+        let has_bridge_id = session.params.client_id.starts_with(BRIDGE_ID_PREFIX);
         let (terms, peeks) = read_terms(subscribe.properties, has_bridge_id).map_err(|words| unfit(&words))?;
-        if (!peeks || terms.is_check) && !client.is_some_and(|client| may_commit_pages(&self.policy, client, topic)) {
-            self.connections.counters.subscriptions_denied += 1;
-            let words = "only a bridge may take the messages of a group; allow its user to publish on $bridges/NAME";
-            return Err((ReasonCode::NOT_AUTHORIZED, words.to_owned()));
-        }
-        if self.readers.len() >= READERS_MAX.div_ceil(self.peers.workers()) {
-            self.connections.counters.refused_subscriptions_max += 1;
-            let words =
-                format!("a node takes {READERS_MAX} readers of pages, shared out to its workers; use another node");
-            return Err((ReasonCode::QUOTA_EXCEEDED, words));
-        }
-        Ok(Reader {
+        let reader = Reader {
             topic: topic.into(),
             number: self.ids.serial(),
             packet_id: subscribe.packet_id,
@@ -103,30 +85,43 @@ impl Core {
             terms,
             peeks,
             source: None,
+            is_admitted: false,
             pages: None,
             has_unsubscribed: false,
-        })
+        };
+        let judge = |one: &Connection| reader.needs(one.client_id()).judge(&self.policy, one, &Answers::default());
+        if let Some(words) = self.connections.at(key.slot).and_then(|connection| judge(connection).refusal) {
+            self.connections.counters.subscriptions_denied += 1;
+            return Err((ReasonCode::NOT_AUTHORIZED, words));
+        }
+        if self.readers.len() >= READERS_MAX.div_ceil(self.peers.workers()) {
+            self.connections.counters.refused_subscriptions_max += 1;
+            let words =
+                format!("a node takes {READERS_MAX} readers of pages, shared out to its workers; use another node");
+            return Err((ReasonCode::QUOTA_EXCEEDED, words));
+        }
+        Ok(reader)
     }
 
-    /// The catalog has come: asks the shard to open the group, if there is one and the client may read it. A reader that only
-    /// peeks needs no shard for its SUBACK.
-    pub(super) fn open_group(&mut self, key: ConnectionKey, catalog: &Catalog, shards: u16) {
+    /// The catalog has come: goes on if it has the group.
+    pub(super) fn find_group(&mut self, key: ConnectionKey, catalog: &Catalog, shards: u16) {
         let worker = self.index;
         let Some(reader) = self.reader(key) else { return };
-        let (number, terms, peeks) = (reader.number, reader.terms.clone(), reader.peeks && !reader.terms.is_check);
-        let source = match find(catalog, shards, &reader.topic, Membership { worker, number }) {
-            Ok(source) => source,
+        match find(catalog, shards, &reader.topic, Membership { worker, number: reader.number }) {
+            Ok(source) => reader.source = Some(source),
             Err(words) => return self.refuse_reader(key, (ReasonCode::TOPIC_FILTER_INVALID, words)),
-        };
-        if let Some((acl, connection)) = self.policy.acl.as_ref().zip(self.connections.get(key))
-            && let Some(filter) = source.filters.iter().find(|filter| !connection.may_receive(acl, filter, false))
-        {
-            self.connections.counters.subscriptions_denied += 1;
-            let words = format!("the queue stores {filter:?}, and the user may not read all of that; allow it");
-            return self.refuse_reader(key, (ReasonCode::NOT_AUTHORIZED, words));
         }
-        let request = ReaderRequest::Command(source.shard, source.reader.clone(), ReaderCommand::Open(terms));
-        self.reader(key).into_iter().zip([source]).for_each(|(reader, source)| reader.source = Some(source));
+        self.review_reader(key, &Answers::default());
+    }
+
+    /// The client may read the group: asks the shard to open it. A reader that only peeks needs no shard for its SUBACK.
+    pub(super) fn open_group(&mut self, key: ConnectionKey) {
+        let Some(Reader { number, terms, peeks, source: Some(source), is_admitted, .. }) = self.reader(key) else {
+            return;
+        };
+        *is_admitted = true;
+        let (number, peeks) = (*number, *peeks && !terms.is_check);
+        let request = ReaderRequest::Command(source.shard, source.reader.clone(), ReaderCommand::Open(terms.clone()));
         match peeks {
             // No page begins below the group's position.
             true => self.group_opened(key, &Outcome::Reading(Opened::At(0))),
@@ -191,7 +186,7 @@ impl Core {
     }
 
     /// Refuses the subscription that waits for its SUBACK. The client may try another.
-    fn refuse_reader(&mut self, key: ConnectionKey, refused: Refused) {
+    pub(super) fn refuse_reader(&mut self, key: ConnectionKey, refused: Refused) {
         if let Some(reader) = self.connections.session(key).and_then(|session| session.extras.reader.take()) {
             self.readers.remove(&key);
             self.refuse_filters(key, reader.packet_id, 1, &reader.topic, refused);
