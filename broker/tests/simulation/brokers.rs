@@ -375,7 +375,6 @@ async fn run(place: Place, brokers: &Rc<Brokers>) -> anyhow::Result<()> {
         // As the data directory does it: the next start counts from this one.
         outlived: Box::new(move |start| starts.set(start)),
         is_memory_scarce: Box::new(|| false),
-        is_removed_user: Box::new(|_| false),
         initial_version: mqtt_model::cluster_version::ClusterVersion::NEWEST,
         congestion: Box::new(|| Duration::from_millis(500)),
         // The thread seems saturated, so that busy shards pause between their entries.

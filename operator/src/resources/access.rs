@@ -2,7 +2,7 @@
 //! content comes from people or other programs, except where the operator makes the users.
 
 use kube::KubeSchema;
-use mqtt_settings::sources::resource::{AuthSource, Jwt, LoginServer, Permission};
+use mqtt_settings::sources::resource::{AuthSource, Jwt, LoginServer, MovedUsers, Permission};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
@@ -32,7 +32,7 @@ pub(crate) struct Auth {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub passwords: Option<PasswordsSecret>,
 
-    /// Secret with the access control list, in the format of Mosquitto. Without it, users of `passwords` may use every topic.
+    /// Secret with the access control list, in the format of Mosquitto. The users of `passwords` need it, other rules, or `noMatch`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub acls: Option<AclsSecret>,
 
@@ -93,7 +93,7 @@ pub(crate) struct Auth {
     pub sources: Vec<AuthSource>,
 
     /// What holds for a topic that no rule and no source decides. `Allow` also applies to `MqttUser`s, and to topics that begin with `$`.
-    /// With `sources`, it defaults to `Deny`.
+    /// With `sources`, it defaults to `Deny`. Where there are logins and no rules, it is required.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub no_match: Option<Permission>,
 
@@ -116,9 +116,14 @@ pub(crate) struct Auth {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub unverified_user_names: Option<bool>,
 
+    /// Users who log in at another source now, and keep their sessions. Without an entry, a session needs the source that has opened it.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(length(max = 16))]
+    pub moved_users: Vec<MovedUsers>,
+
     /// The client ids that a user may have. `User`: every id that no session of another user has. `Prefix`: the same, and the id must begin
-    /// with the user name. `Any`: every id, so that a device may change its user name, and every user can take over the session of another.
-    /// Defaults to `User` where clients log in.
+    /// with the user name. `Any`: new sessions belong to nobody, so a device may change its user name, and every user can take them over.
+    /// Defaults to `User` where clients log in. It is required where a rule allows by the client id.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub client_id: Option<ClientIdRule>,
 }

@@ -196,7 +196,7 @@ fn account(broker: &ValidBroker, user: &MqttUser, needs: &AuthNeeds) -> Result<A
         );
         return Err(Refusal::new("Invalid", message));
     }
-    // With the name, it would lock the device out and take over its session.
+    // With the name, it would lock the device out.
     if namespace != broker.names.namespace
         && broker.spec.auth.devices.as_ref().is_some_and(|devices| devices.reserves(&username))
     {

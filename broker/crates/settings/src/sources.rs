@@ -143,6 +143,35 @@ mod declaration {
         pub superusers: Option<Vec<String>>,
     }
 
+    /// Users who log in at another source now, and keep their sessions.
+    #[derive(Clone, Debug, PartialEq, Eq)]
+    pub struct MovedUsers {
+        /// The source at which they have opened their sessions, as the brokers' log names it.
+        ///
+        /// The source at which they have opened their sessions. It need not exist any more.
+        /// Default: required.
+        /// Reload: yes.
+        #[schemars(length(min = 1, max = 512))]
+        pub from: String,
+
+        /// The source at which they log in now.
+        ///
+        /// The source at which they log in now.
+        /// Default: required.
+        /// Reload: yes.
+        #[schemars(length(min = 1, max = 512))]
+        pub to: String,
+
+        /// A user whom many clients have shared. Each of its sessions goes to the first user of `to` who has its client id. Unset: each
+        /// user keeps its name.
+        ///
+        /// A user whom many clients have shared. Each of its sessions goes to the first user of `to` who has its client id.
+        /// Default: none; each user keeps its name.
+        /// Reload: yes.
+        #[schemars(length(min = 1, max = 256))]
+        pub user: Option<String>,
+    }
+
     /// What follows a denial.
     pub enum OnDeny {
         Stop,

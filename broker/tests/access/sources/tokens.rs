@@ -62,49 +62,6 @@ fn a_token_for_emqx_is_bound_to_the_user_name_and_brings_its_lists() {
 
 #[test]
 #[ignore = "e2e/test processes"]
-fn a_token_cannot_name_a_stored_user() {
-    for (setting, code) in [("", 0x86), ("unverified_user_names: true", 0)] {
-        let tokens = format!("{{ name: tokens, jwt: {{ {WAIVED}, secret_file: FOLDER/secret }} }}");
-        let stage = Stage::start(&format!("stored_users: true, sources: [{tokens}], {setting}"));
-        let login = |user| stage.login("any", &signed(SECRET, "HS256", &json!({"sub": user, "exp": at(600)})));
-        stage.ctl_says("user create pump", "");
-        assert_eq!([login("pump"), login("ann")], [code, 0], "{setting}");
-        stage.ctl_says("user delete pump --yes", "");
-        assert_eq!(login("pump"), 0);
-        if code != 0 {
-            let token = signed(SECRET, "HS256", &json!({"sub": "valve", "exp": at(600)}));
-            let mut valve = stage.dial(Connect::clean(V5, "valve"), "any", &token);
-            valve.accepted();
-            stage.ctl_says("user create valve", "");
-            stage.ctl_says("user disable valve", "");
-            assert_eq!(valve.next().first, DISCONNECT[0]);
-        }
-    }
-}
-
-#[test]
-#[ignore = "e2e/test processes"]
-fn a_reload_warns_when_no_rules_are_left() {
-    let (folder, address) = (tempfile::tempdir().unwrap(), free_address());
-    passwd(&folder.path().join("users"), "ann", "right", &[]);
-    let rules = "sources: [{ name: homes, rules: [{ permission: allow, topics: [home] }] }]";
-    let config =
-        format!("listeners: [{{ url: 'mqtt://{address}' }}]\nauth: {{ password_file: FOLDER/users, {rules} }}");
-    let stage = Stage { broker: Broker::start(folder, &config), address };
-    let mut before = rules;
-    for (auth, is_open) in [("sources: [{ name: homes, rules: [] }]", false), ("no_match: deny", false), ("", true)] {
-        let config = std::fs::read_to_string(stage.broker.path("broker.yaml")).unwrap();
-        std::fs::write(stage.broker.path("broker.yaml"), config.replace(before, auth)).unwrap();
-        stage.broker.ask("POST /api/v1/reload");
-        assert_eq!(may_publish(&mut stage.client("ann"), "home"), is_open, "{auth}");
-        let log = std::fs::read_to_string(stage.broker.path("log")).unwrap();
-        assert_eq!(log.contains("may use every topic; to deny them instead"), is_open, "{auth}: {log}");
-        before = auth;
-    }
-}
-
-#[test]
-#[ignore = "e2e/test processes"]
 fn a_public_key_in_pem_verifies_signatures_and_is_no_secret() {
     use rcgen::SigningKey as _;
 

@@ -34,6 +34,7 @@ pub(super) fn build(input: &BuildInput<'_>) -> Option<Value> {
         ("suspension_seconds", value(&given.suspension_seconds)),
         ("denied_will", variant(&given.denied_will)),
         ("unverified_user_names", value(&given.unverified_user_names)),
+        ("moved_users", render(&given.moved_users).filter(|_| !given.moved_users.is_empty())),
         ("client_id", variant(&given.client_id)),
     ]);
     (!auth.is_empty()).then_some(Value::Object(auth))

@@ -49,7 +49,6 @@ async fn the_heart_of_a_running_node_beats() {
         founding: api::Founding::Never,
         outlived: Box::new(|_| {}),
         is_memory_scarce: Box::new(|| false),
-        is_removed_user: Box::new(|_| false),
         initial_version: mqtt_model::cluster_version::ClusterVersion::NEWEST,
         congestion: Box::new(|| Duration::from_millis(500)),
         thread_times: Box::new(|| None),

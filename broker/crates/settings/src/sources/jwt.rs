@@ -189,9 +189,9 @@ mod declaration {
         #[schemars(length(min = 1, max = 253))]
         pub user_claim: Option<String>,
 
-        /// Text before the user names of this issuer, so that it can't name users of others. Defaults to none.
+        /// Text before the user names of this issuer, by which rules tell them from other users. Defaults to none.
         ///
-        /// Text before the user names of this issuer, so that it cannot name users of others.
+        /// Text before the user names of this issuer, by which rules tell them from other users.
         /// Default: none.
         /// Reload: yes.
         #[schemars(length(min = 1, max = 253))]

@@ -5,6 +5,7 @@ auth:
   disconnectOnDenial: true
   deniedWill: Drop
   clientId: Any
+  movedUsers: [{from: auth.password_file, to: backend, user: fleet}]
   unverifiedUserNames: true
   http: {url: 'http://accounts/', allowPlainHttp: true}
   jwt:

@@ -27,6 +27,10 @@ data:
         public_key_file: /etc/mqtt-broker/secrets/public-key/pem
         publish_claim: publ
         subscribe_claim: subs
+      moved_users:
+      - from: auth.password_file
+        to: backend
+        user: fleet
       no_match: deny
       password_file: /etc/mqtt-broker/users/passwords
       sources:
