@@ -311,7 +311,7 @@ fn whatever_is_left_out_of_go_auth_closes() {
         ),
         (&format!("{tokens};+jwt_parse_token true"), false, "1 wildcards-in-names"),
         ("+backends files, postgres;PG;+check_prefix true;+prefixes a, b", false, "1"),
-        ("+backends postgres;PG;plugin other.so", false, "1"),
+        ("+backends postgres;PG;plugin other.so", false, "1 deny"),
         ("+backends postgres;PG;listener 2;password_file users", false, "1 wildcards-in-names postgres every-topic"),
     ] {
         let conf = format!("per_listener_settings true;listener 1;allow_anonymous true;auth_plugin go-auth.so;{lines}");
@@ -334,7 +334,7 @@ fn an_empty_folder_of_this_machine_does_not_hide_the_included_files() {
         ("copy/config/m.conf", main),
         ("copy/conf.d/a.conf", "allow_anonymous false"),
     ]);
-    assert_eq!(outline(&import(folder.path(), "mosquitto-conf copy/config/m.conf").2), "1");
+    assert_eq!(outline(&import(folder.path(), "mosquitto-conf copy/config/m.conf").2), "1 allow");
 }
 
 #[test]
