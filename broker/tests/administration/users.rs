@@ -291,18 +291,25 @@ fn a_role_is_taken_from_the_users_that_still_list_it_before_it_is_created() {
         pack.arg(old.path("edited")).stdin(std::fs::File::open(old.path("lines")).unwrap()).status().unwrap().success()
     );
 
-    let (broker, address) = start(old.kill(), &format!("{ON}\nrestore_from: FOLDER/edited"));
-    let roles = || broker.call("GET /api/v1/stored-users/pump", "").1["roles"].clone();
-    assert_eq!(roles(), json!(["gone"]));
-    let mut pump = connected(address, &login("pump", "pump", "secret"));
-    ctl(&broker, &["role", "set", "gone", "allow all #"]).unwrap();
-    assert!(roles() == json!([]) && !may_publish(&mut pump, "any"));
+    let rules = json!([{ "permission": "allow", "action": "all", "topic": "#" }]);
+    for others in [0, 100] {
+        let config = format!("{ON}\nrestore_from: {}", old.path("edited").display());
+        let (broker, address) = start(tempfile::tempdir().unwrap(), &config);
+        let roles = || broker.call("GET /api/v1/stored-users/pump", "").1["roles"].clone();
+        assert_eq!(roles(), json!(["gone"]));
+        let mut pump = connected(address, &login("pump", "pump", "secret"));
+        let names = (0..others).map(|number| format!("other-{number}")).chain(["gone".to_owned()]);
+        let batch = json!({ "roles": Vec::from_iter(names.map(|name| json!({ "name": name, "rules": rules }))) });
+        assert_eq!(broker.call("POST /api/v1/roles", &batch.to_string()).1["results"][others]["outcome"], "created");
+        assert!(roles() == json!([]) && !may_publish(&mut pump, "any"), "beside {others} other roles");
+    }
 }
 
 #[test]
 #[ignore = "e2e/test processes"]
 fn a_thousand_roles_are_created_in_one_request() {
     let cluster = start_three();
+    run(&cluster.brokers[0], "user create pump --role device").unwrap();
     let roles = Vec::from_iter((0..1000).map(|number| json!({ "name": format!("role-{number}"), "rules": [] })));
     let (status, answer) = cluster.brokers[0].call("POST /api/v1/roles", &json!({ "roles": roles }).to_string());
     assert_eq!((status, &answer["results"][999]["outcome"]), (200, &json!("created")), "{answer}");

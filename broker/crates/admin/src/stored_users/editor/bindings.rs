@@ -1,8 +1,10 @@
 //! Takes a role that does not exist from the users that list it. A deletion does that, and so does a creation: an earlier deletion may have
 //! been interrupted, or made by release 0.7.
 
+use std::collections::BTreeSet;
+
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
-use mqtt_shard::users::{CHANGES_MAX, Change, Condition, Entry, Key, Kind, Outcome, Record, Search};
+use mqtt_shard::users::{CHANGES_MAX, Change, Condition, Entry, Key, Kind, Outcome, Page, Record, Search};
 
 use super::{Editor, Failure, change_log};
 
@@ -10,7 +12,16 @@ use super::{Editor, Failure, change_log};
 const SEARCHES_MAX: usize = 32;
 
 impl Editor {
-    pub(super) async fn unbind_all(self, roles: Vec<Key>) -> Result<(), Failure> {
+    pub(super) async fn unbind_all(self, mut roles: Vec<Key>) -> Result<(), Failure> {
+        // Each search asks every shard. If all users fit into one page, that says which of many roles need one.
+        if roles.len() > SEARCHES_MAX
+            && let Page { entries, next: None, .. } = self.search(Search::all(Kind::User, CHANGES_MAX as u32)).await?
+        {
+            let listed = BTreeSet::from_iter(
+                entries.iter().filter_map(Entry::user).flat_map(|user| &user.roles).map(|own| &own.name),
+            );
+            roles.retain(|role| listed.contains(&role.name));
+        }
         let searches = Vec::from_iter(roles.iter().map(|role| self.unbind(role)));
         stream::iter(searches).buffer_unordered(SEARCHES_MAX).try_collect().await
     }

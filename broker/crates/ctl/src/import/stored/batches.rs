@@ -23,8 +23,8 @@ use crate::flags::UserImport;
 /// As many as one broker reads at a time.
 const IN_FLIGHT: usize = 3;
 const BATCH_BYTES: usize = 512 << 10;
-/// Chosen passwords in a batch: each takes milliseconds to hash, and the bar moves by batches.
-const BATCH_PASSWORDS: usize = 50;
+/// Slow items in a batch: a chosen password takes milliseconds to hash, and a new role asks every shard. The bar moves by batches.
+const BATCH_SLOW_ITEMS: usize = 50;
 /// How long a batch is repeated.
 const PATIENCE: Duration = Duration::from_secs(60);
 const RETRY_PAUSE: Duration = Duration::from_millis(300);
@@ -47,7 +47,7 @@ impl Sender<'_> {
     }
 
     pub(super) fn roles(&self, roles: &[(usize, RoleSettings)]) -> Result<Results> {
-        self.send_all(&split(roles, |_| false), &|batch| {
+        self.send_all(&split(roles, |_| true), &|batch| {
             Ok(import_roles(&RoleBatch {
                 roles: roles[batch].iter().map(|(_, role)| role.clone()).collect(),
                 replace: self.wanted.replace,
@@ -122,7 +122,7 @@ fn split<T: Serialize>(items: &[(usize, T)], is_slow: fn(&T) -> bool) -> Vec<Ran
     for (end, (_, item)) in (1..).zip(items) {
         bytes += serde_json::to_vec(item).map_or(0, |json| json.len());
         slow += usize::from(is_slow(item));
-        if end - start == CHANGES_MAX || bytes >= BATCH_BYTES || slow == BATCH_PASSWORDS || end == items.len() {
+        if end - start == CHANGES_MAX || bytes >= BATCH_BYTES || slow == BATCH_SLOW_ITEMS || end == items.len() {
             batches.push(start..end);
             (start, bytes, slow) = (end, 0, 0);
         }
