@@ -154,10 +154,11 @@ fn a_role_allows_by_the_client_id_only_for_a_tied_user_or_with_the_setting() {
         let body = json!({ "roles": ["pump"], "password_hash": HASH, "client_id": client_id });
         assert!(stage.broker.call(&format!("PUT /api/v1/stored-users/{user}"), &body.to_string()).0 < 300);
     }
-    let readers = || ["tied", "free"].map(|user| stage.reads(user, "pump-1", "devices/pump-1/key"));
+    let logins = [("tied", "pump-1"), ("free", "pump-2")];
+    let readers = || logins.map(|(user, client_id)| stage.reads(user, client_id, &format!("devices/{client_id}/key")));
     assert_eq!(readers(), [true, false]);
-    assert!(stage.reads("free", "pump-1", "news"));
-    stage.broker.until("it says why", || stage.ctl(&["why", "pump-1"]).1.contains("needs auth.client_id"));
+    assert!(stage.reads("free", "pump-3", "news"));
+    stage.broker.until("it says why", || stage.ctl(&["why", "pump-2"]).1.contains("needs auth.client_id"));
     assert!(stage.reload("stored_users: true, client_id: user").contains(" 200 "));
     assert_eq!(readers(), [true, true]);
 }
