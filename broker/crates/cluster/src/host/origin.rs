@@ -284,9 +284,11 @@ impl Origin {
             return self.refuse(reply_to, Refusal::Unavailable);
         }
         let of_token = owner.user().and_then(|name| self.io.deps.directory.user_of_token(name, &client_id));
-        match of_token.filter(|user| !owner.has_sources() && asking == Some(&**user)) {
+        let is_of_source = owner.source().is_none() || owner.source() == open.owner.as_ref().and_then(Owner::source);
+        match of_token.filter(|user| is_of_source && asking == Some(&**user)) {
             Some(user) => {
-                let rename = RightsCommand::RenameOwner { client_id, from: owner, to: Owner::of(Some(&user)) };
+                let to = Owner::new(owner.source().unwrap_or_default(), &user);
+                let rename = RightsCommand::RenameOwner { client_id, from: owner, to };
                 self.push(shard, rename.into(), ReplyTo::Nobody);
                 self.push(shard, command, reply_to);
             }
