@@ -116,6 +116,7 @@ fn no_reload_opens_a_topic_by_leaving_something_out() {
         // The password file stays until a restart.
         ("", r#""restart_needed":["#),
         (&format!("{USERS}, {unreadable}"), "missing"),
+        (&format!("{USERS}, no_match: allow, acl_file: FOLDER/missing"), "missing"),
     ] {
         let answer = stage.reload(auth);
         assert!(answer.contains(words), "{auth}: {answer}");
@@ -123,6 +124,33 @@ fn no_reload_opens_a_topic_by_leaving_something_out() {
     }
     assert!(stage.reload(&format!("{USERS}, no_match: allow")).contains(" 200 "));
     assert!(stage.reads("pump-2", "pump-2", "home"));
+}
+
+#[test]
+#[ignore = "e2e/test processes"]
+fn sessions_have_owners_while_removed_logins_stay_in_force() {
+    let stage = Stage::start(&format!("{USERS}, acl_file: FOLDER/acl"), "pattern readwrite home\n");
+    assert!(stage.reload("acl_file: FOLDER/acl").contains("auth.password_file"));
+    let login = Connect { user: Some("pump-1".into()), password: Some("secret".into()), ..Connect::kept(V5, "pump") };
+    let _owner = mqtt_test_support::client::connected(stage.address, &login);
+    assert_eq!(stage.subscribe(("pump-2", "secret"), "pump", "home"), NOT_AUTHORIZED);
+}
+
+#[test]
+#[ignore = "e2e/test processes"]
+fn the_last_user_can_be_deleted_but_an_empty_file_removes_nobody() {
+    let auth = format!("{USERS}, no_match: allow");
+    let stage = Stage::start(&auth, "");
+    let (path, users) = (stage.broker.path("users"), fs::read(stage.broker.path("users")).unwrap());
+    fs::write(&path, "").unwrap();
+    assert!(stage.reload(&auth).contains("is empty") && stage.reads("pump-2", "a", "home"));
+
+    fs::write(&path, users).unwrap();
+    for user in ["pump-1", "pump-2"] {
+        assert!(Command::new(program()).arg("passwd").arg(&path).args(["--delete", user]).status().unwrap().success());
+    }
+    assert!(stage.reload(&auth).contains(" 200 "));
+    assert_eq!(stage.subscribe(("pump-2", "secret"), "a", "home"), BAD_PASSWORD);
 }
 
 #[test]
@@ -225,20 +253,29 @@ fn a_broker_that_cannot_write_its_token_serves_clients_and_keeps_its_api_closed(
 #[test]
 #[ignore = "e2e/test processes"]
 fn ctl_sends_no_other_file_that_a_server_names() {
-    let secret = tempfile::NamedTempFile::new().unwrap();
+    let folder = tempfile::tempdir().unwrap();
+    let secret = folder.path().join("secret");
     fs::write(&secret, "private").unwrap();
     let listener = std::net::TcpListener::bind(free_address()).unwrap();
-    let (address, named) = (listener.local_addr().unwrap(), secret.path().display().to_string());
-    let server = std::thread::spawn(move || {
+    let address = listener.local_addr().unwrap();
+    let link = folder.path().join(format!("admin-token-{}", address.port()));
+    std::os::unix::fs::symlink(&secret, &link).unwrap();
+    for named in [secret, link].map(|path| path.display().to_string()) {
         let answer = |(status, body): (&str, &str)| {
             let stream = listener.accept().unwrap().0;
             let (head, _) = mqtt_test_support::http::read_request(&stream).unwrap();
             mqtt_test_support::http::respond(stream, status, body);
             head.join("\n")
         };
-        [("200 OK", &*named), ("401 Unauthorized", "{}")].map(answer).concat()
-    });
-    let output = Command::new(program()).args(["ctl", "--admin", &address.to_string(), "sessions"]).output().unwrap();
-    let requests = server.join().unwrap();
-    assert!(!output.status.success() && requests.contains("/api/v1/") && !requests.contains("private"), "{requests}");
+        std::thread::scope(|scope| {
+            let server = scope.spawn(|| [("200 OK", &*named), ("401 Unauthorized", "{}")].map(answer).concat());
+            let output =
+                Command::new(program()).args(["ctl", "--admin", &address.to_string(), "sessions"]).output().unwrap();
+            let requests = server.join().unwrap();
+            assert!(
+                !output.status.success() && requests.contains("/api/v1/") && !requests.contains("private"),
+                "{requests}"
+            );
+        });
+    }
 }

@@ -2,9 +2,9 @@
 //!
 //! Deliberately absent: the sessions. A shard compares their owners with this list.
 
-use mqtt_model::identity::source::{ANONYMOUS, CERTIFICATES, DEVICES, PASSWORD_FILE, STORED_USERS};
+use mqtt_model::identity::source::{ANONYMOUS, DEVICES, PASSWORD_FILE, STORED_USERS};
 
-use crate::{Login, Policy, Proof};
+use crate::{Login, Policy};
 
 impl Policy {
     /// The owners of those sessions, each a source and a user name. The first is the client. The empty source is that of anonymous
@@ -16,10 +16,7 @@ impl Policy {
         if source != ANONYMOUS && !login.has_stored_namesake {
             owners.push(("", user));
         }
-        // A certificate may have opened its session before its user was stored.
-        let earlier = (source == STORED_USERS && login.is_of_certificate()).then_some(CERTIFICATES);
-        owners.extend(earlier.map(|source| (source, user)));
-        for moved in self.moved_users.iter().filter(|moved| moved.to == source || Some(&*moved.to) == earlier) {
+        for moved in self.moved_users.iter().filter(|moved| moved.to == source) {
             let user = moved.user.as_deref().unwrap_or(user);
             owners.push(owner(&moved.from, user));
             // That user may also have older sessions, which the client's own name does not reach.
@@ -29,17 +26,21 @@ impl Policy {
         owners
     }
 
+    /// Whether a connected client may go on with a `new` login, which must be that of the owner of its session.
+    pub fn may_renew(&self, old: &Login, new: &Login) -> bool {
+        new.user == old.user && self.owners(new, None).contains(&self.owners(old, None)[0])
+    }
+
     /// Whether the sessions of a name outlast the deletion of its stored user, because another source has that user now.
     pub fn keeps_sessions_of_stored(&self, name: &str) -> bool {
         let mut moved = self.moved_users.iter().filter(|moved| moved.from == STORED_USERS);
         self.has_file_user(name) || moved.any(|moved| moved.user.as_ref().is_none_or(|user| user == name))
     }
 
-    /// A stored user is one owner with its password and its certificate. Other people manage the devices than the first password file.
+    /// Other people manage the devices than the first password file.
     fn source_of<'a>(&self, login: &'a Login) -> &'a str {
         let is_device = || self.passwords.as_ref().is_some_and(|passwords| passwords.is_device(&login.user));
         match login.source_name() {
-            _ if matches!(&login.proof, Proof::Stored(stored) if stored.has_record()) => STORED_USERS,
             Some(PASSWORD_FILE) if is_device() => DEVICES,
             source => source.unwrap_or(ANONYMOUS),
         }

@@ -1,6 +1,9 @@
 //! The client of the admin API as the commands use it: it blocks, and its errors name flags.
 
+use std::fs::File;
+use std::io::{self, Read as _};
 use std::net::{SocketAddr, UdpSocket};
+use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, OnceLock};
 
@@ -41,6 +44,8 @@ pub(crate) enum Token {
     /// The file is read for each request, since the token may be replaced during a long command.
     File(PathBuf),
     Variable(Secret),
+    /// The broker has named its file.
+    Generated(PathBuf, Secret),
 }
 
 impl Token {
@@ -49,13 +54,13 @@ impl Token {
             Token::File(path) => {
                 settings_file::read_to_string(path, VALUE_FILE_BYTES_MAX).with_context(|| self.place())
             }
-            Token::Variable(token) => Ok(token.0.clone()),
+            Token::Variable(token) | Token::Generated(_, token) => Ok(token.0.clone()),
         }
     }
 
     fn place(&self) -> String {
         match self {
-            Token::File(path) => path.display().to_string(),
+            Token::File(path) | Token::Generated(path, _) => path.display().to_string(),
             Token::Variable(_) => format!("${ADMIN_TOKEN}"),
         }
     }
@@ -191,8 +196,13 @@ fn generated_token(client: &Client) -> Result<Option<Token>> {
         Err(error) if error.status().is_some() => return Ok(None),
         answer => PathBuf::from(&*String::from_utf8_lossy(&answer?)),
     };
-    let is_usable = file.ends_with(generated_token_name(client.address.port())) && std::fs::File::open(&file).is_ok();
-    Ok(is_usable.then_some(Token::File(file)))
+    if !file.ends_with(generated_token_name(client.address.port())) {
+        return Ok(None);
+    }
+    // Whoever listens at that port could otherwise get any file of this user through a link.
+    let opened = File::options().read(true).custom_flags(libc::O_NOFOLLOW | libc::O_NONBLOCK).open(&file);
+    let token = opened.and_then(|opened| io::read_to_string(opened.take(VALUE_FILE_BYTES_MAX)));
+    Ok(token.ok().map(|token| Token::Generated(file, Secret(token))))
 }
 
 /// Whether a broker has refused a request for good.

@@ -375,7 +375,7 @@ impl Config {
         let listeners =
             listeners(run, urls, file.listeners, listen::Shared { has_users, trusted_proxies: &trusted_proxies })?;
         let uses_certificate = !urls.is_empty() && listeners.iter().any(|listen| listen.tls.is_some());
-        let authenticates = has_users || listeners.iter().any(Listen::has_certified_users);
+        let unwritten_client_id = default_client_id(has_users, &listeners);
         let node_name = node_name(run.node_name.as_deref(), node.name)?;
         let mut config = Config {
             source: None,
@@ -396,7 +396,7 @@ impl Config {
             devices: auth.devices.map(|typed| Devices::new(typed, has_passwords)).transpose()?,
             password_file,
             is_client_id_written: auth.client_id.is_some(),
-            client_id: client_id_rule(auth.client_id, authenticates)?,
+            client_id: auth.client_id.as_deref().map_or(Ok(unwritten_client_id), client_id_rule)?,
             jwt,
             login_server,
             auth_sources,
@@ -735,14 +735,18 @@ fn distinct(listeners: Vec<Listen>) -> Result<Vec<Listen>, ConfigError> {
     Ok(listeners)
 }
 
-fn client_id_rule(file: Option<String>, authenticates: bool) -> Result<ClientIdRule, ConfigError> {
-    Ok(match file.as_deref() {
-        None if authenticates => ClientIdRule::User,
-        None | Some("any") => ClientIdRule::Any,
-        Some("user") => ClientIdRule::User,
-        Some("prefix") => ClientIdRule::Prefix("%u".into()),
-        Some(prefix) if prefix.contains("%u") => ClientIdRule::Prefix(prefix.into()),
-        Some(other) => {
+/// Sessions have owners wherever clients have names.
+pub(crate) fn default_client_id(has_users: bool, listeners: &[Listen]) -> ClientIdRule {
+    if has_users || listeners.iter().any(Listen::has_certified_users) { ClientIdRule::User } else { ClientIdRule::Any }
+}
+
+fn client_id_rule(written: &str) -> Result<ClientIdRule, ConfigError> {
+    Ok(match written {
+        "any" => ClientIdRule::Any,
+        "user" => ClientIdRule::User,
+        "prefix" => ClientIdRule::Prefix("%u".into()),
+        prefix if prefix.contains("%u") => ClientIdRule::Prefix(prefix.into()),
+        other => {
             let remedy = "choose any, user or prefix, or write what client ids begin with, with %u for the user";
             return Err(ConfigError::value("auth.client_id", format!("{other:?}"), remedy));
         }

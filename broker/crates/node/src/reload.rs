@@ -250,19 +250,20 @@ impl Reloader {
         let mut policy = self.config.policy();
         let before = self.policy.borrow().clone();
         policy.passwords = passwords::reload(&self.config, before.passwords.as_ref(), &mut report);
-        if let Some(read) = acl_of(&self.config).transpose() {
-            policy.acl = read.as_ref().ok().cloned().or(before.acl.clone());
-            if read.is_err() && !self.config.is_client_id_written {
-                // The list that stays may rely on it.
+        let acl = acl_of(&self.config);
+        let sources = sources::reload(&self.config, &before.sources, &mut report);
+        match (acl, sources) {
+            (Ok(acl), Some(sources)) => {
+                report.reloaded.extend(acl.is_some().then(|| "auth.acl_file".to_owned()));
+                (policy.acl, policy.sources) = (acl_in_force(&self.config, &sources, acl), sources);
+            }
+            // The rules change together or not at all: some old and some new ones could allow what both deny.
+            (acl, _) => {
+                report.failed.extend(acl.err().map(|error| format!("auth.acl_file: {error:#}")));
+                (policy.acl, policy.sources) = (before.acl.clone(), before.sources.clone());
                 policy.client_id = before.client_id.clone();
             }
-            note(&mut report, "auth.acl_file".to_owned(), read);
         }
-        let sources = sources::reload(&self.config, &before.sources, &mut report);
-        // A list that sources were to replace stays until they work.
-        let acl = policy.acl.or_else(|| before.acl.clone().filter(|_| sources.is_none()));
-        policy.sources = sources.unwrap_or_else(|| before.sources.clone());
-        policy.acl = acl_in_force(&self.config, &policy.sources, acl);
         self.policy.send_replace(Arc::new(policy));
         if let Some(admin) = &self.config.admin {
             self.tokens.reload_provisioning(admin, &mut report);

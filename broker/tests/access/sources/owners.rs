@@ -151,8 +151,37 @@ fn a_session_keeps_its_owner_when_logins_end_or_every_client_id_is_allowed() {
     site.fill("from-before-logins", ANONYMOUS);
     site = site.restart(&format!("{FILE}, client_id: any"));
     [ANONYMOUS, ("bob", "right")].into_iter().for_each(|other| site.refuses("lamp", other));
-    site.resumes("lamp", ANN);
+    site.resumes("lamp", ANN).disconnect();
+    site.refuses("lamp", ANONYMOUS);
     site.resumes("from-before-logins", ANN);
+}
+
+#[test]
+#[ignore = "e2e/test processes"]
+fn a_client_cannot_renew_its_token_with_that_of_another_issuer() {
+    let site = Site::start(ISSUERS);
+    let proof = |issuer| [string(0x15, "OAUTH2-JWT"), string(0x16, &site.token(issuer, "ann"))].concat();
+    let renewal = |issuer| packet(0xf0, &[&[0x19][..], &properties(V5, &proof(issuer))].concat());
+    let mut ann = dial(site.address, &Connect::kept(V5, "lamp").with(&proof("staff")));
+    ann.accepted();
+    ann.send(&renewal("staff"));
+    assert_eq!(ann.next().first, 0xf0);
+    ann.send(&renewal("partners"));
+    ann.ended(0x87);
+}
+
+#[test]
+#[ignore = "e2e/test processes"]
+fn a_reload_that_ties_client_ids_to_users_ends_the_connections_with_other_ids() {
+    let site = Site::start(FILE);
+    let mut clients = ["bob-1", "ann-1", ""].map(|client_id| site.dial(Connect::clean(V5, client_id), ANN));
+    clients.iter_mut().for_each(|client| _ = client.accepted());
+    let path = site.broker.path("broker.yaml");
+    let config = std::fs::read_to_string(&path).unwrap().replace(FILE, &format!("{FILE}, client_id: prefix"));
+    std::fs::write(path, config).unwrap();
+    site.broker.ask("POST /api/v1/reload");
+    clients[0].ended(0x87);
+    clients[1..].iter_mut().for_each(Client::nothing);
 }
 
 #[test]
@@ -239,7 +268,7 @@ fn a_device_and_a_user_of_the_first_password_file_are_two_users() {
 
 #[test]
 #[ignore = "e2e/test processes"]
-fn a_certificate_keeps_its_session_when_it_is_enrolled_and_takes_none_of_a_password_file() {
+fn a_certificate_keeps_its_session_when_it_is_enrolled_and_shares_none_with_a_password() {
     let (folder, plain, address) = (files("v3 ann ca; v3 pump ca"), free_address(), free_address());
     passwd(&folder.path().join("users"), "ann", "right", &[]);
     std::fs::write(folder.path().join("acl"), "pattern readwrite %u/#\n").unwrap();
@@ -256,5 +285,5 @@ fn a_certificate_keeps_its_session_when_it_is_enrolled_and_takes_none_of_a_passw
     };
     assert_eq!([by_password("ann"), by_certificate("ann"), by_certificate("pump")], [[0, 0], [0, 0x87], [0, 0]]);
     assert_eq!(listener.broker.call("PUT /api/v1/stored-users/pump", r#"{"password": "right"}"#).0, 200);
-    assert_eq!([by_password("pump"), by_certificate("pump"), by_password("pump")], [[0, 0x87], [1, 0], [1, 0]]);
+    assert_eq!([by_password("pump"), by_certificate("pump"), by_password("pump")], [[0, 0x87], [1, 0], [0, 0x87]]);
 }

@@ -39,6 +39,21 @@ fn a_subscription_lasts_as_long_as_the_server_allows_it_and_outlasts_an_outage()
 
 #[test]
 #[ignore = "e2e/test processes"]
+fn a_reload_that_changes_a_server_has_it_asked_about_the_subscriptions() {
+    let server = Server::start();
+    let stage = start(&server, 3_600);
+    let mut bob = stage.client("bob");
+    assert_eq!(bob.subscribe("news", 0), 0);
+
+    server.answer("/topics", DENY);
+    let path = stage.broker.path("broker.yaml");
+    std::fs::write(&path, std::fs::read_to_string(&path).unwrap().replace("/topics", "/topics/new")).unwrap();
+    stage.broker.ask("POST /api/v1/reload");
+    bob.ended(0x87);
+}
+
+#[test]
+#[ignore = "e2e/test processes"]
 fn a_cleared_cache_has_the_clients_of_that_user_proven_again() {
     let server = Server::start();
     let stage = start(&server, 600);

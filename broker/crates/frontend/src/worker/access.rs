@@ -177,6 +177,10 @@ pub(crate) fn lost_access(policy: &Policy, connection: &Connection, client_id: &
     if policy.confinement_of(connection.access.user_name()).is_some_and(|one| !one.has_client_id(client_id)) {
         return Some(OUTSIDE_CLIENT_ID);
     }
+    let has_chosen_id = connection.session().is_some_and(|session| !session.params.is_assigned);
+    if has_chosen_id && !policy.client_id.permits(connection.access.user_name(), client_id) {
+        return Some(LOST_CLIENT_ID);
+    }
     lost_certificate(connection)
 }
 
@@ -200,6 +204,7 @@ pub(crate) fn lost_certificate(connection: &Connection) -> Option<LostAccess> {
 
 const LOST_USER: LostAccess = lost!("the user is not known any more");
 const LOST_PROOF: LostAccess = lost!("the client's password or signing key is withdrawn");
+const LOST_CLIENT_ID: LostAccess = lost!("the client id does not begin as auth.client_id demands");
 pub(crate) const OUTSIDE_CLIENT_ID: LostAccess = lost!("the client id begins with no prefix of the user's confinement");
 const OUTSIDE_SUBSCRIPTION: &str = "the filter or its group begins with no prefix of the user's confinement";
 const LOST_WILL: &str = "the client may not publish to the topic of its will any more";

@@ -49,7 +49,9 @@ pub fn passwd(asked: &PasswdArguments) -> Result<()> {
         bail!("{name} has no user {unknown:?}: check the name");
     }
     if asked.delete {
-        return replace_file(&asked.file, &without, || Ok(()));
+        // A broker takes an empty file for one that is being written.
+        let text = if without.trim().is_empty() { "# There are no users.\n" } else { &without };
+        return replace_file(&asked.file, text, || Ok(()));
     }
     let (text, ended) = without_previous(&before, |user| is_for_all || users.contains(user));
     replace_file(&asked.file, &text, || Ok(()))?;

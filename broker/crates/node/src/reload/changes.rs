@@ -5,7 +5,7 @@ use std::mem;
 use mqtt_storage::Place;
 
 use super::{LOG_FILTER_DEFAULT, Reloader, Report, note};
-use crate::config::{Admin, Config, Listen, ListenTls};
+use crate::config::{Admin, Config, Listen, ListenTls, default_client_id};
 use crate::limits::ClientLimits;
 
 impl Reloader {
@@ -175,6 +175,9 @@ impl Reloader {
             copy_per_subscription_identifier,
         );
         take(report, "quotas", &mut old.quotas, quotas);
+        // Its default follows the logins that are in force, which may not be those of the file until a restart.
+        let client_id =
+            if is_client_id_written { client_id } else { default_client_id(old.has_users(), &old.listeners) };
         take(report, "auth.client_id", &mut old.client_id, client_id);
         old.is_client_id_written = is_client_id_written;
         if old.steps_of_rights().next().is_some() {

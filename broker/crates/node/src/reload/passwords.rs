@@ -46,13 +46,7 @@ fn read_users(path: &Path) -> Result<Arc<Passwords>> {
 /// The passwords after a reload.
 pub(super) fn reload(config: &Config, before: Option<&Arc<Passwords>>, report: &mut Report) -> Option<Arc<Passwords>> {
     let mut read_or_keep = |key: &str, path: &Path, before: Option<&Arc<Passwords>>| {
-        let result = read(path, before.map(Arc::as_ref)).and_then(|new| {
-            let remedy =
-                if key == OF_USERS { "all clients, remove the listeners" } else { "all devices, remove the setting" };
-            let is_emptied = new.is_empty() && before.is_some_and(|before| !before.is_empty());
-            ensure!(!is_emptied, "{}: has no users any more; to refuse {remedy}", path.display());
-            Ok(new)
-        });
+        let result = read(path, before.map(Arc::as_ref));
         let in_force = result.as_ref().ok().or(before).cloned();
         note(report, key.to_owned(), result);
         in_force
@@ -76,6 +70,9 @@ pub(super) fn read(path: &Path, before: Option<&Passwords>) -> Result<Arc<Passwo
     let passwords = Passwords::parse(&text.whole).map_err(in_its_file)?;
     log_warnings(path, &text, passwords.warnings());
     if let Some(before) = before {
+        // A file that is being written is empty at first.
+        let remedy = "to remove the last user, leave a line with a comment, such as `#`";
+        ensure!(before.is_empty() || !text.whole.trim().is_empty(), "{}: is empty; {remedy}", path.display());
         passwords.check_complete(before).map_err(in_its_file)?;
     }
     Ok(Arc::new(passwords))

@@ -49,7 +49,8 @@ impl Shard {
         let is_new = known.is_none_or(|session| session.expiry_seconds == 0);
         if is_new && open.session_expiry_seconds > 0 {
             let has = known.map_or(0, |session| session.durable.filters_bytes as usize);
-            if self.session_shares.admit(open.next_owner().as_ref(), session_amount(&client_id, has), most).is_err() {
+            if self.session_shares.admit(open.next_owner(None).as_ref(), session_amount(&client_id, has), most).is_err()
+            {
                 return Some(Outcome::Refused(Refusal::Share));
             }
         }
@@ -125,7 +126,8 @@ impl Shard {
         session.expiry_seconds = open.session_expiry_seconds;
         session.receive_maximum = open.receive_maximum.max(1);
         session.was_present = was_present;
-        self.queues.reassign(session, |session| session.set_user(open.next_owner(), open.user.clone()));
+        let owner = open.next_owner(session.owner.as_ref());
+        self.queues.reassign(session, |session| session.set_user(owner, open.user.clone()));
         if let Some(will) = &open.will {
             self.wills.hold(will, self.epochs, origin);
             self.space.publishes += u64::from(will.message.size() > crate::limits::SMALL_WILL_BYTES_MAX);

@@ -78,11 +78,12 @@ impl Owner {
 }
 
 impl Open {
-    /// The owner that it gives its session.
-    pub(crate) fn next_owner(&self) -> Option<Owner> {
+    /// The owner that it gives a session whose owner is `before`. Where new sessions get none, that of a user stays a user's.
+    pub(crate) fn next_owner(&self, before: Option<&Owner>) -> Option<Owner> {
         match &self.owner {
             Some(claim) if claim.has_sources() => {
-                claim.owners().next().filter(|_| self.user.is_none()).map(|(source, user)| Owner::new(source, user))
+                let is_owned = self.user.is_none() || before.and_then(Owner::user).is_some();
+                claim.owners().next().filter(|_| is_owned).map(|(source, user)| Owner::new(source, user))
             }
             owner => owner.clone(),
         }

@@ -83,6 +83,13 @@ impl Core {
         }
     }
 
+    /// The sources of a new policy are not those that have answered about this client.
+    pub(super) fn recheck_for_new_sources(&mut self, key: ConnectionKey) {
+        if self.connections.get(key).and_then(|one| one.extras.if_any()).is_some_and(|all| all.recheck.due.is_some()) {
+            self.recheck_at(key, self.now());
+        }
+    }
+
     /// The caches of the sources were cleared, for one user or for all.
     pub(crate) fn recheck_users(&mut self, user: Option<&str>) {
         let mut keys = Vec::new();

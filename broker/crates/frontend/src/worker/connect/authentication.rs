@@ -21,7 +21,7 @@ use crate::worker::{Core, Ending, ticks};
 /// A login is checked at least this often, because the timer stands still while the machine is suspended.
 const LOGIN_CHECK_INTERVAL_MS: u64 = 60_000;
 const CERTIFICATE_EXPIRED: &str = "the client's certificate has expired: connect again with a new one";
-const OTHER_USER: &str = "a client cannot change its user name when it authenticates again";
+const OTHER_USER: &str = "a client cannot change its user name or its issuer when it authenticates again";
 const NOT_OF_THE_EXCHANGE: &str = "AUTH that does not belong to the current exchange";
 
 impl Core {
@@ -300,9 +300,9 @@ impl Core {
             authentication.renewal = None;
         }
         connection.pauses.lift(Pause::Authentication);
-        let user = connection.access.user().cloned().unwrap_or_default();
-        let words = match self.policy.conclude(&user, verdict) {
-            Ok(login) if login.user != user => OTHER_USER,
+        let old = connection.access.login().into_owned();
+        let words = match self.policy.conclude(&old.user, verdict) {
+            Ok(login) if !self.policy.may_renew(&old, &login) => OTHER_USER,
             Ok(login) => {
                 self.renew_login(key, login);
                 if self.review_rights(key) {
