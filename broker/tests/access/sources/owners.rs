@@ -160,7 +160,7 @@ fn a_session_keeps_its_owner_when_logins_end_or_every_client_id_is_allowed() {
 #[ignore = "e2e/test processes"]
 fn a_client_cannot_renew_its_token_with_that_of_another_issuer() {
     let site = Site::start(ISSUERS);
-    let proof = |issuer| [string(0x15, "OAUTH2-JWT"), string(0x16, &site.token(issuer, "ann"))].concat();
+    let proof = |issuer| [string(0x15, "OAUTH2-JWT"), string(0x16, site.token(issuer, "ann"))].concat();
     let renewal = |issuer| packet(0xf0, &[&[0x19][..], &properties(V5, &proof(issuer))].concat());
     let mut ann = dial(site.address, &Connect::kept(V5, "lamp").with(&proof("staff")));
     ann.accepted();
