@@ -4,6 +4,8 @@ listeners:
   - url: mqtt://0.0.0.0:1883
 auth:
   password_file: /run/credentials/users
+  # Every user may use every topic. To restrict them, name an acl_file instead.
+  no_match: allow
 admin:
   listen: 0.0.0.0:8080
 cluster:
