@@ -75,14 +75,15 @@ fn version_8_gets_the_connect_of_release_0_7_and_keeps_its_rule() {
 }
 
 #[test]
-fn a_session_passes_to_a_successor_and_only_its_owner_leaves_it_to_everybody() {
+fn a_session_passes_to_a_successor_and_stays_owned_when_new_ones_get_no_owner() {
     let mut given = Given::fleet(0);
     given.open(NODE_A, of("old", "fleet", 1));
     let moved = Open { owner: Some(Owner::claim([("new", "pump"), ("old", "fleet")])), ..durable("c", 2) };
     assert!(given.open(NODE_A, moved).1);
     assert_eq!(given.connect(NODE_A, of("old", "fleet", 3)), Some(Outcome::Refused(Refusal::NotOwner)));
     assert!(given.open(NODE_A, Open { user: Some("pump".into()), ..of("new", "pump", 4) }).1);
-    assert!(given.owner().is_none() && given.open(NODE_A, durable("c", 5)).1);
+    assert_eq!(given.owner(), Some(Owner::new("new", "pump")));
+    assert_eq!(given.connect(NODE_A, durable("c", 5)), Some(Outcome::Refused(Refusal::NotOwner)));
 }
 
 #[test]
