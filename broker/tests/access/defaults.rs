@@ -143,7 +143,7 @@ fn the_last_user_can_be_deleted_but_an_empty_file_removes_nobody() {
     let stage = Stage::start(&auth, "");
     let (path, users) = (stage.broker.path("users"), fs::read(stage.broker.path("users")).unwrap());
     fs::write(&path, "").unwrap();
-    assert!(stage.reload(&auth).contains("is empty") && stage.reads("pump-2", "a", "home"));
+    assert!(stage.reload(&auth).contains("no users any more") && stage.reads("pump-2", "a", "home"));
 
     fs::write(&path, users).unwrap();
     for user in ["pump-1", "pump-2"] {

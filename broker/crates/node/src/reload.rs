@@ -38,8 +38,8 @@ use tokio::sync::{mpsc, oneshot, watch};
 use tokio::task::spawn_blocking;
 use tokio::time::{MissedTickBehavior, interval, timeout};
 
-pub(crate) use self::passwords::at_start as passwords_at_start;
 pub use self::passwords::of_user as passwords_of_user;
+pub(crate) use self::passwords::{NO_USERS, at_start as passwords_at_start};
 pub use self::queues::QueueReloader;
 pub(crate) use self::sources::{at_start as sources_at_start, one_at_start as source_at_start};
 use self::text::Text;

@@ -177,7 +177,7 @@ fn a_reload_that_ties_client_ids_to_users_ends_the_connections_with_other_ids() 
     let mut clients = ["bob-1", "ann-1", ""].map(|client_id| site.dial(Connect::clean(V5, client_id), ANN));
     clients.iter_mut().for_each(|client| _ = client.accepted());
     let path = site.broker.path("broker.yaml");
-    let config = std::fs::read_to_string(&path).unwrap().replace(FILE, &format!("{FILE}, client_id: prefix"));
+    let config = std::fs::read_to_string(&path).unwrap().replace("auth: { ", "auth: { client_id: prefix, ");
     std::fs::write(path, config).unwrap();
     site.broker.ask("POST /api/v1/reload");
     clients[0].ended(0x87);

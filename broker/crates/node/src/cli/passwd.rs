@@ -19,6 +19,7 @@ use rustix::termios::{LocalModes, OptionalActions, Termios, tcgetattr, tcsetattr
 
 use crate::cli::PasswdArguments;
 use crate::limits::{USERS_BYTES_MAX, VALUE_FILE_BYTES_MAX};
+use crate::reload::NO_USERS;
 
 /// Adds, changes or removes the user. The password comes from standard input; a terminal does not show it.
 ///
@@ -49,9 +50,9 @@ pub fn passwd(asked: &PasswdArguments) -> Result<()> {
         bail!("{name} has no user {unknown:?}: check the name");
     }
     if asked.delete {
-        // A broker takes an empty file for one that is being written.
-        let text = if without.trim().is_empty() { "# There are no users.\n" } else { &without };
-        return replace_file(&asked.file, text, || Ok(()));
+        let text =
+            if WrittenPassword::all_in(&without).is_empty() { format!("{NO_USERS}\n{without}") } else { without };
+        return replace_file(&asked.file, &text, || Ok(()));
     }
     let (text, ended) = without_previous(&before, |user| is_for_all || users.contains(user));
     replace_file(&asked.file, &text, || Ok(()))?;
@@ -61,7 +62,8 @@ pub fn passwd(asked: &PasswdArguments) -> Result<()> {
 
 fn set_passwords(asked: &PasswdArguments, before: &str, users: &[String]) -> Result<()> {
     let name = asked.file.display();
-    let (mut text, replaced) = without_users(before, &users.iter().map(String::as_str).collect());
+    let kept = before.strip_prefix(NO_USERS).map_or(before, str::trim_start);
+    let (mut text, replaced) = without_users(kept, &users.iter().map(String::as_str).collect());
     let kept = asked.keep_previous_seconds.map(|seconds| (WrittenPassword::all_in(before), seconds));
     let mut printed = String::new();
     for user in users {

@@ -10,6 +10,9 @@ use mqtt_runtime::credential_variables::{PASSWORD, USER, USER_PASSWORD_FILE};
 use super::{Report, log_warnings, note, text};
 use crate::config::{Config, Credentials, User};
 
+/// Tells a file without users from one that is being written.
+pub(crate) const NO_USERS: &str = "# There are no users.";
+
 const OF_USERS: &str = "auth.password_file";
 const OF_DEVICES: &str = "auth.devices.password_file";
 
@@ -70,9 +73,12 @@ pub(super) fn read(path: &Path, before: Option<&Passwords>) -> Result<Arc<Passwo
     let passwords = Passwords::parse(&text.whole).map_err(in_its_file)?;
     log_warnings(path, &text, passwords.warnings());
     if let Some(before) = before {
-        // A file that is being written is empty at first.
-        let remedy = "to remove the last user, leave a line with a comment, such as `#`";
-        ensure!(before.is_empty() || !text.whole.trim().is_empty(), "{}: is empty; {remedy}", path.display());
+        let is_emptied = passwords.is_empty() && !before.is_empty() && !text.whole.contains(NO_USERS);
+        ensure!(
+            !is_emptied,
+            "{}: has no users any more; if that is meant, write the line `{NO_USERS}`",
+            path.display()
+        );
         passwords.check_complete(before).map_err(in_its_file)?;
     }
     Ok(Arc::new(passwords))
