@@ -23,7 +23,7 @@ pub(crate) struct Purge {
 }
 
 impl Purge {
-    /// A certificate with the name of a stored user is that user, so a session from before its enrolment ends too.
+    /// A certificate has the roles of the stored user of its name, so its session ends too.
     fn ends(&self, session: &Session) -> bool {
         let source = session.owner.as_ref().and_then(Owner::source);
         session.expiry_seconds > 0

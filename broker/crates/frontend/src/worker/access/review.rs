@@ -44,7 +44,8 @@ impl Core {
             .slab
             .iter()
             .map(|(slot, one)| ConnectionKey { slot: slot as u32, generation: one.generation });
-        let [old_sources, new_sources] = [&before, &self.policy].map(|of| of.sources.entries.iter().map(Arc::as_ptr));
+        let [old_sources, new_sources] =
+            [&before, &self.policy].map(|of| of.sources.entries.iter().map(|entry| &entry.settings));
         let has_new_sources = old_sources.ne(new_sources);
         for key in keys.collect::<Vec<_>>() {
             self.apply_policy(key, &before);
