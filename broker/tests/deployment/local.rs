@@ -1,11 +1,49 @@
 //! `mqtt-broker local`.
 
-use mqtt_test_support::ports::free_local_port;
+use std::net::TcpListener;
+
+use mqtt_test_support::ports::{free_local_port, loopback};
 
 use crate::deployment::shell::Shell;
 
 /// Distance of the WebSocket ports from those for TCP.
 const WEB: u16 = 10;
+
+#[test]
+fn the_first_command_of_the_readme_is_local_without_flags() {
+    let mut lines = include_str!("../../../README.md").lines();
+    assert_eq!(lines.find(|line| line.starts_with("cargo ")), Some("cargo local"));
+    let alias = include_str!("../../../.cargo/config.toml").lines().find(|line| line.starts_with("local = "));
+    assert!(alias.is_some_and(|alias| alias.ends_with("--bin mqtt-broker -- local\"")), "{alias:?}");
+}
+
+#[test]
+#[ignore = "e2e/test processes"]
+fn the_line_to_try_works_and_its_message_outlasts_ctrl_c_and_a_kill() {
+    let (mut shell, port) = (Shell::new(), free_local_port());
+    let start = format!("bash -c 'echo $$ > pid; exec mqtt-broker local --port {port}'");
+    shell.start(&start);
+    let line = shell.until("grep '^try: ' log");
+    assert_eq!(shell.run(line.trim_start_matches("try: ")), "world\n");
+    shell.run("test -d mqtt-cluster/node-2");
+    for signal in ["INT", "KILL"] {
+        // The next run begins while the nodes are still stopping.
+        shell.run(&format!("kill -{signal} $(cat pid); rm log"));
+        shell.start(&start);
+        shell.until("grep -q '^ready' log");
+        assert_eq!(shell.run(&format!("mosquitto_sub -h 127.0.0.1 -p {} -t hello -C 1 -W 30", port + 1)), "world\n");
+    }
+}
+
+#[test]
+#[ignore = "e2e/test processes"]
+fn a_port_that_is_taken_is_named_before_any_node_starts() {
+    let (shell, port) = (Shell::new(), free_local_port());
+    let _taken = TcpListener::bind(loopback(port + 1)).unwrap();
+    let words = format!("node-1 needs 127.0.0.1:{}, which another program uses", port + 1);
+    shell.fails(&format!("timeout 60 mqtt-broker local --port {port}"), &words);
+    assert!(!shell.path("mqtt-cluster/node-0").exists());
+}
 
 #[test]
 #[ignore = "e2e/test processes"]

@@ -10,7 +10,7 @@ use mqtt_runtime::credential_variables::Secret;
 use crate::admin_client::{AdminClient, Token};
 use crate::flags::AdminAccess;
 
-/// Where a command without flags, variables or a configuration asks: the broker of the README, or the first node of `mqtt-broker local`.
+/// Where a command without flags, variables or a configuration asks: the first node of `mqtt-broker local`.
 const ADMIN_DEFAULT: SocketAddr = SocketAddr::new(IpAddr::V4(Ipv4Addr::LOCALHOST), 2883);
 
 /// What a command needs from the configuration of the broker that runs beside it.

@@ -4,6 +4,7 @@
 //! process per node. The brokers do not know that they are local.
 
 mod files;
+mod ports;
 mod readiness;
 
 use std::fs;
@@ -26,6 +27,8 @@ pub const NO_BUILD_WARNING: &str = "MQTT_NO_BUILD_WARNING";
 
 /// How long to wait for the nodes to end after SIGTERM, before SIGKILL.
 const STOP_TIMEOUT: Duration = Duration::from_secs(20);
+/// How often to look whether they have.
+const END_POLL_INTERVAL: Duration = Duration::from_millis(20);
 /// Distance of a node's admin port from its MQTT port.
 const ADMIN_PORT_OFFSET: u16 = 1000;
 /// Distance of a node's peer port from its MQTT port.
@@ -52,10 +55,16 @@ pub fn print(local: &LocalArguments, program: &Path) -> Result<()> {
 pub async fn run(local: &LocalArguments, program: &Path, mut stop: StopSignals) -> Result<()> {
     let (nodes, notes) = prepare(local)?;
     notes.iter().for_each(|words| note(words));
-    if readiness::can_be_asked(&nodes) {
-        tokio::spawn(readiness::announce(nodes.iter().map(|node| node.file.clone()).collect()));
+    tokio::select! {
+        () = stop.received() => return Ok(()),
+        free = ports::wait_until_free(&nodes) => free?,
+    }
+    if nodes.iter().all(|node| node.config.admin.is_some()) {
+        // The log of the start has scrolled past the first address of the console by then.
+        let advice = console(&nodes).into_iter().chain(trial(&nodes)).collect();
+        tokio::spawn(readiness::announce(nodes.iter().map(|node| node.file.clone()).collect(), advice));
     } else {
-        note("cannot tell when the cluster is ready: the admin address of a node is missing or in use");
+        note("cannot tell when the cluster is ready: the admin address of a node is missing");
     }
     let mut running = Vec::new();
     for node in &nodes {
@@ -126,6 +135,17 @@ fn console(nodes: &[Node]) -> Option<String> {
     nodes.iter().find_map(|node| node.config.admin.as_ref()).map(|admin| format!("console: http://{}/", admin.listen))
 }
 
+/// The line with commands that publish at the first node and read at the last; `None` if they could be refused.
+fn trial(nodes: &[Node]) -> Option<String> {
+    let flags_for = |node: &Node| {
+        let is_open = node.config.listeners.first()?.anonymous && node.config.acl_file.is_none();
+        let address = address(node);
+        is_open.then(|| format!("-h {} -p {} -t hello -q 1", address.ip(), address.port()))
+    };
+    let (first, last) = (flags_for(nodes.first()?)?, flags_for(nodes.last()?)?);
+    Some(format!("try: mosquitto_pub {first} -r -m world && mosquitto_sub {last} -C 1"))
+}
+
 /// Prints a line. The cluster runs on if nobody reads it.
 fn say(line: &str) {
     let _ = writeln!(std::io::stdout(), "{line}");
@@ -164,7 +184,7 @@ async fn end(mut children: Vec<Child>) -> Result<()> {
             if tokio::time::Instant::now() > deadline {
                 child.kill()?;
             }
-            tokio::time::sleep(Duration::from_millis(20)).await;
+            tokio::time::sleep(END_POLL_INTERVAL).await;
         }
     }
     Ok(())

@@ -102,7 +102,7 @@ pub struct LocalArguments {
     #[arg(long, default_value_t = 3)]
     pub nodes: u16,
     /// Directory for certificates, configuration files and data. A file that you edit is never overwritten
-    #[arg(long, value_name = "DIR")]
+    #[arg(long, value_name = "DIR", default_value = "mqtt-cluster")]
     pub data_dir: PathBuf,
     /// Node I listens for clients on PORT + I, for the admin API on PORT + 1000 + I, for other nodes on PORT + 2000 + I
     #[arg(long, default_value_t = 1883)]

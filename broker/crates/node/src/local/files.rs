@@ -59,9 +59,10 @@ pub(super) fn prepare(local: &LocalArguments) -> Result<(Vec<Node>, Vec<String>)
     // Nothing is written before all flags are known to apply.
     let pki = local.data_dir.join("pki");
     if !pki.exists() {
-        make_certificates(&pki).with_context(|| format!("making certificates in {}", pki.display()))?;
+        // The marker comes first, or a start that is interrupted between the two would never found the cluster.
         let words = "The first node founds the cluster while this file exists, and removes it.\n";
         fs::write(local.data_dir.join(MARKER), words)?;
+        make_certificates(&pki).with_context(|| format!("making certificates in {}", pki.display()))?;
     }
     for (file, text) in outdated {
         // In one step, since a partial file would count as edited.

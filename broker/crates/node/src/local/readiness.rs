@@ -1,6 +1,5 @@
 //! Tells when a local cluster can be used. `/readyz` of a node answers earlier: when it serves some of the shards.
 
-use std::net::TcpListener;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
@@ -9,7 +8,6 @@ use mqtt_admin_api::cluster::{Cluster, get_cluster};
 use mqtt_admin_api::{Client, Request};
 use tokio::time::{Instant, sleep};
 
-use super::files::Node;
 use super::{note, say};
 use crate::cli::Run;
 use crate::config::Config;
@@ -20,18 +18,13 @@ const POLL_INTERVAL: Duration = Duration::from_millis(200);
 /// After this time the user is told why the cluster is not ready.
 const EXPLAIN_AFTER: Duration = Duration::from_secs(30);
 
-/// Whether the answers at the admin addresses will be those of these nodes, and not of brokers that run already.
-pub(super) fn can_be_asked(nodes: &[Node]) -> bool {
-    nodes.iter().all(|node| node.config.admin.as_ref().is_some_and(|admin| TcpListener::bind(admin.listen).is_ok()))
-}
-
-/// Prints `ready` once the nodes with these configuration files are.
-pub(super) async fn announce(files: Vec<PathBuf>) {
+/// Prints `ready` and the lines of `advice`, once the nodes with these configuration files are ready.
+pub(super) async fn announce(files: Vec<PathBuf>, advice: Vec<String>) {
     let mut explain_at = Some(Instant::now() + EXPLAIN_AFTER);
     loop {
         sleep(POLL_INTERVAL).await;
         match ask_all(&files).await {
-            Ok(()) => return say("ready: every shard has a leader"),
+            Ok(()) => return say(&format!("ready: every shard has a leader\n{}", advice.join("\n"))),
             Err(why) if explain_at.take_if(|at| *at <= Instant::now()).is_some() => {
                 note(&format!("still waiting for {why:#}"));
             }

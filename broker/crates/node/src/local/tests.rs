@@ -129,3 +129,12 @@ fn flags_that_an_edit_keeps_from_applying_are_named() {
     assert!(notes.iter().any(|note| note.contains("--port and --nodes cannot apply")), "{notes:?}");
     assert_eq!(nodes.iter().map(|node| address(node).port()).collect::<Vec<_>>(), [7000, 7001, 1885, 7003]);
 }
+
+#[test]
+fn the_line_to_try_crosses_the_cluster_unless_clients_must_log_in() {
+    let folder = tempfile::tempdir().unwrap();
+    let line = trial(&prepare(&cluster(folder.path(), 3, 1883)).unwrap().0).unwrap();
+    assert!(line.contains("mosquitto_pub -h 127.0.0.1 -p 1883 "), "{line}");
+    assert!(line.contains("mosquitto_sub -h 127.0.0.1 -p 1885 "), "{line}");
+    assert_eq!(trial(&prepare(&with_users(folder.path())).unwrap().0), None);
+}
