@@ -491,6 +491,9 @@ impl Shards for ShardHost {
         // Until the next tick, publishers could fill the small store of a new cluster.
         self.leaders.measure();
         self.leaders.each(|leader| leader.propose_settings());
+        for node in self.io.deps.directory.denied() {
+            self.leaders.each(|leader| leader.relay_to_node(node));
+        }
     }
 
     fn set_silent(&self, silent: Vec<(NodeId, Instant)>) {

@@ -16,6 +16,7 @@ mod routes;
 mod workers;
 
 mod bootstrap;
+mod crashes;
 mod forming;
 mod identity;
 mod joining;
@@ -360,6 +361,7 @@ impl LinkEvents for ClusterNode {
         for (_, replica) in self.replicas.all() {
             self.tasks.spawn(replica.peer_closed(node));
         }
+        self.spawn(|this| this.check_for_crash(peer.clone()));
         self.end_of_turn.ask();
     }
 

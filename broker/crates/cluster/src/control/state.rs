@@ -3,7 +3,7 @@
 //! Commands in, answers out; every node holds a replica of the state and acts on it (`node`). Deliberately absent: who
 //! is reachable (the control leader finds out), and where a shard belongs (`placement` decides).
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use mqtt_model::cluster_version::ClusterVersion;
 use mqtt_model::identity::{Incarnation, NodeId, NodeIncarnation, ShardId};
@@ -84,6 +84,9 @@ pub struct Control {
     /// The cluster is new, and serves nobody until its replicas exist. A snapshot has this after the files, while it is so.
     #[serde(skip)]
     pub is_forming: bool,
+    /// The members that get no lease any more, and so will be evicted. A snapshot has them last, if there are any.
+    #[serde(skip)]
+    pub denied: BTreeSet<NodeIncarnation>,
 }
 
 /// A member of the cluster.
@@ -252,6 +255,8 @@ pub enum ControlCommand {
     EditQueues(Box<QueueEdit>),
     /// Begin or end the wait of a new cluster for its replicas. It begins only before the bootstrap. From cluster version 9 on.
     SetForming(bool),
+    /// The incarnation gets no lease any more, because its process seems to have ended. From cluster version 9 on.
+    DenyLeases(NodeIncarnation),
 }
 
 /// A node that joins.
@@ -347,6 +352,8 @@ impl Control {
             ControlCommand::RouteLocks(step) => self.step_route_locks(step),
             ControlCommand::EditQueues(edit) => self.edit_queues(edit),
             ControlCommand::SetForming(is_forming) => self.set_forming(*is_forming),
+            ControlCommand::DenyLeases(origin) if self.may_deny_leases(*origin) => Ok(self.denied.insert(*origin)),
+            ControlCommand::DenyLeases(_) => Err(ControlAnswer::Refused),
         };
         match changed {
             Ok(changed) => {
@@ -526,6 +533,7 @@ impl Control {
 
     fn end(&mut self, origin: NodeIncarnation) {
         self.suspensions.remove(&origin);
+        self.denied.remove(&origin);
         self.ended.push_back(origin);
         while self.ended.len() > ENDED_RUNS_MAX {
             self.ended.pop_front();
@@ -545,6 +553,13 @@ impl Control {
     /// Whether `node` is a member that was not declared unreachable.
     pub(crate) fn is_reachable(&self, node: NodeId) -> bool {
         self.members.get(&node).is_some_and(|member| !member.unreachable)
+    }
+
+    /// Whether [`ControlCommand::DenyLeases`] would change the state.
+    pub(crate) fn may_deny_leases(&self, origin: NodeIncarnation) -> bool {
+        self.cluster_version.has_lease_denials()
+            && self.reachable().any(|member| member.origin == origin)
+            && !self.denied.contains(&origin)
     }
 
     /// Members that may accept publishes, as far as this replica knows: they must know all routes.

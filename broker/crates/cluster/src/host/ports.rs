@@ -109,6 +109,11 @@ pub(crate) trait Directory {
 
     /// Ended incarnations that are still remembered, for a new leader that has missed some.
     fn ended(&self) -> Vec<NodeIncarnation>;
+
+    /// The members that get no lease any more, and so will end.
+    fn denied(&self) -> Vec<NodeIncarnation> {
+        Vec::new()
+    }
 }
 
 /// The shard host, as the node uses it. Called from the cluster thread, and never while another method runs.
@@ -142,7 +147,7 @@ pub(crate) trait Shards {
     /// Called whenever there are new ones; [`Directory::ended`] has the full list.
     fn ended(&self, origins: &[NodeIncarnation]);
 
-    /// The [`Directory`] may have another cluster version, other limits or other message queues: leaders propose them to their shards.
+    /// The [`Directory`] may have another cluster version, other limits, other message queues or denied members: leaders follow it.
     fn settings_changed(&self);
 
     /// This node must stop serving: refuses unanswered CONNECTs, and undoes them if they are stored later (K3).

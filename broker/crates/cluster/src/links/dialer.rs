@@ -246,6 +246,11 @@ impl Links {
         self.inner.addresses.borrow().get(address)?.failure.clone()
     }
 
+    /// Whether the machine at an address answers that nothing listens there.
+    pub(crate) async fn is_refused(&self, address: &str) -> bool {
+        self.inner.net.connect(address).await.is_err_and(|error| error.kind() == ErrorKind::ConnectionRefused)
+    }
+
     /// Starts a new incarnation of this node: closes all links and opens them again.
     pub fn begin_incarnation(&self, incarnation: Incarnation) {
         self.inner.mine.borrow_mut().origin.incarnation = incarnation;

@@ -111,6 +111,10 @@ impl Directory for ClusterNode {
     fn ended(&self) -> Vec<NodeIncarnation> {
         self.control().map(|control| control.ended.iter().copied().collect()).unwrap_or_default()
     }
+
+    fn denied(&self) -> Vec<NodeIncarnation> {
+        self.control().map(|control| control.denied.iter().copied().collect()).unwrap_or_default()
+    }
 }
 
 impl Workers for ClusterNode {

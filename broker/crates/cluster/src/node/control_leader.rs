@@ -76,6 +76,7 @@ impl ControlLeader {
         clock: &Clock,
     ) -> Option<ControlResponse> {
         let refusal = match control.members.get(&origin.node) {
+            _ if control.denied.contains(&origin) => ControlAnswer::Over,
             Some(member) if member.unreachable || member.origin.incarnation > origin.incarnation => ControlAnswer::Over,
             Some(member) if member.origin != origin => ControlAnswer::Unknown,
             Some(_) if self.revoked.contains_key(&origin) || self.suspending.get(&origin) == Some(&control.version) => {
@@ -297,8 +298,8 @@ impl ClusterNode {
         if replica.led_term() != Some(leader.term) || leader.has_stood_still(now) {
             return;
         }
-        let contact =
-            |origin: NodeIncarnation| if self.is_withdrawn(origin.node) { Contact::Lost } else { self.contact(origin) };
+        let is_lost = |origin: NodeIncarnation| self.is_withdrawn(origin.node) || control.denied.contains(&origin);
+        let contact = |origin| if is_lost(origin) { Contact::Lost } else { self.contact(origin) };
         let voters = replica.replication_status().voters;
         let mut commands = leader.check_members(&control, &voters, contact, self.pause_max.busy_max(), now);
         let has_changed = |ahead_ms: &i64| control.wall_offset_ms.abs_diff(*ahead_ms) > time::WALL_OFFSET_CHANGE_MIN_MS;

@@ -166,6 +166,7 @@ impl ClusterNode {
                 self.inbound.borrow_mut().ended(*origin);
             }
         }
+        control.denied.iter().for_each(|origin| self.forwards.borrow_mut().ended(*origin));
         if !ended.is_empty() {
             self.host().ended(&ended);
         }

@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use mqtt_model::filter_set::Digest;
-use mqtt_model::identity::{ConnectionId, NodeId, ShardId};
+use mqtt_model::identity::{ConnectionId, NodeId, NodeIncarnation, ShardId};
 use mqtt_shard::bus::ToWorker;
 use mqtt_shard::limits::ANSWER_WITHIN;
 use tokio::sync::oneshot;
@@ -42,7 +42,10 @@ impl ClusterNode {
         };
         let members = control.members.values().filter(may_subscribe).map(|member| member.origin.node);
         self.routes.borrow_mut().set_members(members.filter(|node| *node != self.myself().node).collect());
-        // Such a successor may be withdrawn for long. It fetches all routes after it has joined.
+        // A member without further leases may still accept publishes, but nobody waits for its subscribers.
+        let is_latest = |origin: &&NodeIncarnation| self.links.peer(origin.node) <= Some(origin.incarnation);
+        control.denied.iter().filter(is_latest).for_each(|origin| self.routes.borrow_mut().forget_filters(origin.node));
+        // The successor of an evicted incarnation may be withdrawn for long. It fetches all routes after it has joined.
         let evicted = control.members.values().filter(|member| member.unreachable).map(|member| member.origin);
         self.routes.borrow_mut().set_suspended(control.suspended().chain(evicted).map(|origin| origin.node).collect());
     }

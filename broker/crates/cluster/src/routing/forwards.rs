@@ -59,6 +59,8 @@ struct Outgoing {
     /// The incarnation that is linked, or was last.
     incarnation: Option<Incarnation>,
     linked: bool,
+    /// The last incarnation that has ended, or is certain to.
+    ended: Option<Incarnation>,
     /// The number of the last batch.
     sent: u64,
     /// Messages whose arrival a client waits for, and other messages of the same publishers, which must stay in order with them.
@@ -104,6 +106,13 @@ impl Forwards {
     /// Queues a message for a node. If it has a key, the key is in the [`ForwardNews`] as finished exactly once.
     pub(crate) fn forward(&mut self, to: NodeId, message: Message, key: Option<u64>) {
         let outgoing = self.outgoing.entry(to).or_default();
+        if outgoing.ended.is_some() && outgoing.ended >= outgoing.incarnation {
+            // The worker had not yet removed the node's routes.
+            return match key {
+                Some(key) => self.news.give_up(key, message),
+                None => self.dropped += 1,
+            };
+        }
         let bytes = encoded_bytes(&message);
         let waiting = Waiting { message, key, bytes };
         let publisher = &waiting.message.publisher;
@@ -234,11 +243,12 @@ impl Forwards {
         }
     }
 
-    /// Handles the end of an incarnation.
+    /// An incarnation has ended, or is certain to: nothing waits for it, and it gets no further message.
     pub(crate) fn ended(&mut self, origin: NodeIncarnation) {
         if let Some(outgoing) = self.outgoing.get_mut(&origin.node)
             && outgoing.incarnation.is_none_or(|linked| linked <= origin.incarnation)
         {
+            outgoing.ended = outgoing.ended.max(Some(origin.incarnation));
             outgoing.give_up(&mut self.news);
         }
     }
@@ -294,6 +304,15 @@ fn find(outgoing: &mut BTreeMap<NodeId, Outgoing>, node: NodeId, number: u64) ->
     let outgoing = outgoing.get_mut(&node)?;
     let at = outgoing.unacknowledged.binary_search_by_key(&number, |batch| batch.number).ok()?;
     Some((outgoing, at))
+}
+
+impl ForwardNews {
+    fn give_up(&mut self, key: u64, message: Message) {
+        match message.recipient {
+            None => self.finished.push((key, None)),
+            Some(_) => self.unassigned.push((key, message)),
+        }
+    }
 }
 
 impl Outgoing {
@@ -380,10 +399,7 @@ impl Outgoing {
         let sent = sent.filter_map(|(key, message)| Some((key?, message)));
         let waiting = self.awaited.take_all().chain(self.unawaited.take_all());
         for (key, message) in sent.chain(waiting.filter_map(|waiting| Some((waiting.key?, waiting.message)))) {
-            match message.recipient {
-                None => news.finished.push((key, None)),
-                Some(_) => news.unassigned.push((key, message)),
-            }
+            news.give_up(key, message);
         }
         (self.awaited, self.unawaited, self.promoted) = Default::default();
     }

@@ -44,7 +44,7 @@ pub(crate) struct Routes<W> {
     mine: BTreeMap<Arc<str>, Workers>,
     my_digest: Digest,
     nodes: BTreeMap<NodeId, RouteList>,
-    /// Nodes that are no longer members, whose filters are being removed.
+    /// Nodes whose filters are being removed.
     gone: BTreeSet<NodeId>,
     shards: BTreeMap<ShardId, ShardList>,
     /// The shards that this node leads, and in which term.
@@ -240,6 +240,11 @@ impl<W> Routes<W> {
             settlement.nodes.retain(|node, _| members.contains(node));
         }
         self.members = members;
+    }
+
+    /// Removes the filters of a node's subscribers, until it announces them over a new link.
+    pub(crate) fn forget_filters(&mut self, node: NodeId) {
+        self.gone.extend(self.nodes.contains_key(&node).then_some(node));
     }
 
     /// Sets the suspended members, from the control group.

@@ -64,6 +64,8 @@ capabilities! {
     has_deleted_names: V9..;
     /// A message queue can collect the receipts of commands, and a drop tells whether its message was sent: `docs/internals/receipts.md`.
     has_receipts: V9..;
+    /// A member whose process has ended is denied further leases at once, so publishers need not wait for its eviction.
+    has_lease_denials: V9..;
 }
 
 impl ClusterVersion {

@@ -82,20 +82,22 @@ impl StateMachine for Control {
             ClusterVersion::V2 => Vec::new(),
             version => [&SNAPSHOT_MAGIC[..], &[version.number()]].concat(),
         };
-        // The state consists of maps of known length and plain values, which postcard can always encode.
-        let up_to_locks = (self, &self.catalog, &self.restore, &self.bans, &self.suspensions, &self.route_locks);
-        let encoded = match self.cluster_version.has_message_queues() {
-            true if self.is_forming => postcard::to_extend(&(up_to_locks, &self.queue_files, true), header),
-            true if !self.queue_files.is_empty() => postcard::to_extend(&(up_to_locks, &self.queue_files), header),
-            true if !self.route_locks.is_empty() => postcard::to_extend(&up_to_locks, header),
-            true if !self.suspensions.is_empty() => {
-                postcard::to_extend(&(self, &self.catalog, &self.restore, &self.bans, &self.suspensions), header)
-            }
-            true if self.bans.is_empty() => postcard::to_extend(&(self, &self.catalog, &self.restore), header),
-            true => postcard::to_extend(&(self, &self.catalog, &self.restore, &self.bans), header),
-            false => postcard::to_extend(self, header),
-        };
-        encoded.unwrap_or_default().into()
+        let mut parts = vec![header.into(), encoded(self)];
+        if self.cluster_version.has_message_queues() {
+            parts.push(encoded(&(&self.catalog, &self.restore)));
+            let optional = [
+                encoded(&self.bans),
+                encoded(&self.suspensions),
+                encoded(&self.route_locks),
+                encoded(&self.queue_files),
+                encoded(&self.is_forming),
+                encoded(&self.denied),
+            ];
+            // An empty collection and `false` are one byte 0.
+            let count = optional.iter().rposition(|part| part[..] != [0]).map_or(0, |last| last + 1);
+            parts.extend(optional.into_iter().take(count));
+        }
+        parts.concat().into()
     }
 
     fn restore(&mut self, bytes: &Bytes) -> io::Result<()> {
@@ -108,29 +110,24 @@ impl StateMachine for Control {
             }
             _ => (ClusterVersion::default(), &bytes[..]),
         };
-        let (state, rest) = postcard::take_from_bytes(rest).map_err(|error| invalid(error.to_string()))?;
-        let ((catalog, restore), rest) = match cluster_version.has_message_queues() {
-            true => postcard::take_from_bytes(rest).map_err(|error| invalid(error.to_string()))?,
-            false => Default::default(),
-        };
-        let (bans, rest) = take_optional(rest).map_err(|error| invalid(error.to_string()))?;
-        let (suspensions, rest) = take_optional(rest).map_err(|error| invalid(error.to_string()))?;
-        let (route_locks, rest) = take_optional(rest).map_err(|error| invalid(error.to_string()))?;
-        let (queue_files, rest) = take_optional(rest).map_err(|error| invalid(error.to_string()))?;
-        let (is_forming, _) = take_optional(rest).map_err(|error| invalid(error.to_string()))?;
-        *self = Control {
-            cluster_version,
-            catalog,
-            restore,
-            bans,
-            suspensions,
-            route_locks,
-            queue_files,
-            is_forming,
-            ..state
-        };
+        *self = decode_state(cluster_version, rest).map_err(|error| invalid(error.to_string()))?;
         Ok(())
     }
+}
+
+fn decode_state(cluster_version: ClusterVersion, bytes: &[u8]) -> postcard::Result<Control> {
+    let (mut state, mut rest) = postcard::take_from_bytes::<Control>(bytes)?;
+    state.cluster_version = cluster_version;
+    if cluster_version.has_message_queues() {
+        ((state.catalog, state.restore), rest) = postcard::take_from_bytes(rest)?;
+        (state.bans, rest) = take_optional(rest)?;
+        (state.suspensions, rest) = take_optional(rest)?;
+        (state.route_locks, rest) = take_optional(rest)?;
+        (state.queue_files, rest) = take_optional(rest)?;
+        (state.is_forming, rest) = take_optional(rest)?;
+        (state.denied, _) = take_optional(rest)?;
+    }
+    Ok(state)
 }
 
 /// A part at the end of a snapshot, which is left out if it and all later ones are empty.

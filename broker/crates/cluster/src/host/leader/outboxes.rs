@@ -7,7 +7,7 @@ use mqtt_model::identity::{NodeIncarnation, ShardId};
 use mqtt_model::message::Message;
 use mqtt_replication::{LocalFuture, StateMachine as _};
 use mqtt_shard::backup::ShardPosition;
-use mqtt_shard::{Command, Destination, Relayed, Sender, Shard};
+use mqtt_shard::{Command, Destination, Relayed, Sender, Shard, encoded_leaving};
 use tokio::time::sleep;
 
 use super::Leader;
@@ -48,9 +48,20 @@ impl Leader {
         })
     }
 
+    /// Ends the wait for a node that will be evicted. A message for a member of a shared subscription stays until then, since it needs
+    /// another member.
+    fn give_up(&self, to: Destination) {
+        let leaving = self.read(|state| encoded_leaving(state, to, state.first_leaving(to), usize::MAX));
+        let for_all = leaving.into_iter().take_while(|(_, message)| message.view().recipient.is_none());
+        if let Some((number, _)) = for_all.last() {
+            self.submit(Command::Relayed(vec![Relayed { to, number, refused: None }]));
+        }
+    }
+
     /// Sends the next messages of the outbox for a destination, if there is room on the way there.
     pub(super) fn relay(&mut self, to: Destination) {
         let must_wait = match to {
+            Destination::Node(node) if self.io.deps.directory.denied().contains(&node) => return self.give_up(to),
             Destination::Node(node) | Destination::LeaseHolder(node) => self.io.deps.mesh.is_crowded(node.node),
             // Until this shard knows of a recovery it has its old numbers, and the other would take a message for one that it has.
             Destination::Shard(other) | Destination::RetainedShard(other) => {
