@@ -8,7 +8,7 @@ use std::task::{Context, Poll, Wake, Waker};
 use std::time::Duration;
 
 use mqtt_auth::{Exchange, ScramVerifier};
-use mqtt_frontend::listener::{Accepted, HandshakeError, ListenerState, StepScheduler, proxy, upgrade};
+use mqtt_frontend::listener::{Accepted, ListenerState, proxy, upgrade};
 use mqtt_frontend::transport::{Stream, WebSocket};
 use mqtt_node::cli::Run;
 use mqtt_node::config::Config;
@@ -56,7 +56,7 @@ fn requests_for_websocket() {
         block_on(async {
             let (mut client, server) = said(bytes);
             let mut server = Stream::other(server);
-            let answered = upgrade::answer(&mut server, "/mqtt", None).await;
+            let answered = upgrade::answer(&mut server, "/mqtt", None, None).await;
             let mut unread = Vec::new();
             let mut chunk = [0; 100];
             while let Ok(count @ 1..) = poll_fn(|context| server.poll_read(context, &mut chunk)).await {
@@ -66,7 +66,7 @@ fn requests_for_websocket() {
             let mut answer = String::new();
             client.read_to_string(&mut answer).await.unwrap();
             match answered {
-                Ok(early) => {
+                Ok((early, _)) => {
                     assert!(answer.starts_with("HTTP/1.1 101 ") && answer.ends_with("\r\n\r\n"), "{answer}");
                     let after = [early, unread].concat();
                     let head = bytes.strip_suffix(&after[..]);
@@ -151,9 +151,19 @@ fn proxy_headers_before_tls() {
             let (socket, peer) = listener.accept().await.unwrap();
             client.write_all(bytes).await.unwrap();
             client.shutdown().await.unwrap();
-            let pending = Accepted::tcp(socket, peer, &state).unwrap().expect("there is no limit").arrive().unwrap();
-            let done = pending.shake_hands(&StepScheduler::default(), Duration::from_secs(5)).await;
-            assert!(!matches!(done, Err(HandshakeError::TooLong)), "the client has said everything");
+            let mut pending =
+                Accepted::tcp(socket, peer, &state).unwrap().expect("there is no limit").arrive().unwrap();
+            let steps = async {
+                pending.read_proxy_header().await?;
+                if let Some(hello) = pending.read_client_hello().await? {
+                    pending.finish_tls(hello).await?;
+                }
+                pending.upgrade().await
+            };
+            assert!(
+                tokio::time::timeout(Duration::from_secs(5), steps).await.is_ok(),
+                "the client has said everything"
+            );
         });
     });
 }

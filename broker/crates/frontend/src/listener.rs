@@ -36,35 +36,8 @@ use tokio::time::{Instant, sleep, sleep_until};
 
 use crate::client_log::{Cause, ClientLog};
 use crate::limits::LISTEN_BACKLOG;
-use crate::listener::settings::{Listen, ListenTls, Network, ToListen, UserFrom};
+use crate::listener::settings::{Listen, ListenTls, Network, UserFrom};
 use crate::transport::{ClientAddress, Duplex, Stream};
-
-/// A listener as its sockets and their handshakes see it.
-#[derive(Debug, Default)]
-pub struct Listener {
-    /// Its settings at the start.
-    pub(crate) settings: Listen,
-    /// What a connection keeps after its handshakes.
-    pub state: Arc<ListenerState>,
-    /// Number of TLS handshakes that have lasted longer than `connect_ms`, and go on.
-    pub(crate) slow_handshakes: AtomicU64,
-}
-
-impl Listener {
-    /// Creates a listener from its configuration.
-    ///
-    /// # Errors
-    /// If a certificate cannot be read or used; the error names the file.
-    pub fn new(listen: &Listen, capacity: &Arc<ClientCapacity>) -> anyhow::Result<Arc<Listener>> {
-        let state = Arc::new(ListenerState::new(listen, capacity)?);
-        Ok(Arc::new(Listener { settings: listen.clone(), state, slow_handshakes: AtomicU64::new(0) }))
-    }
-
-    /// A listener that has no settings beyond its state.
-    pub fn of(state: Arc<ListenerState>) -> Arc<Listener> {
-        Arc::new(Listener { settings: Listen::default(), state, slow_handshakes: AtomicU64::new(0) })
-    }
-}
 
 /// The settings and counters of a listener.
 #[derive(Debug, Default)]
@@ -77,6 +50,8 @@ pub struct ListenerState {
     pub proxy_protocol: bool,
     /// The addresses whose PROXY headers are accepted; `None`: none.
     pub proxy_protocol_from: Option<Vec<Network>>,
+    /// The addresses whose `X-Forwarded-For` headers are accepted.
+    pub trusted_proxies: Vec<Network>,
     /// TLS settings, with certificates that may be replaced at any time.
     pub tls: Option<Certificates>,
     /// The part of a client's certificate that is its user name.
@@ -103,6 +78,8 @@ pub struct ListenerState {
     pub refused_full: AtomicU64,
     /// Number of connections that ended before MQTT started.
     pub handshakes_failed: AtomicU64,
+    /// Number of TLS handshakes that have lasted longer than `connect_ms`, and go on.
+    pub slow_handshakes: AtomicU64,
 }
 
 /// The certificates in force.
@@ -147,14 +124,15 @@ impl ListenerState {
     ///
     /// # Errors
     /// If a certificate cannot be read or used; the error names the file.
-    pub fn new(listen: &impl ToListen, capacity: &Arc<ClientCapacity>) -> anyhow::Result<ListenerState> {
-        let listen = listen.to_listen();
+    pub fn new(listen: &Listen, capacity: &Arc<ClientCapacity>) -> anyhow::Result<ListenerState> {
+        let listen = listen.clone();
         let tls = listen.tls.as_ref().map(|tls| tls::load(tls).map(Certificates::new));
         Ok(ListenerState {
             url: listen.url,
             anonymous: listen.anonymous,
             proxy_protocol: listen.proxy_protocol,
             proxy_protocol_from: listen.proxy_protocol_from,
+            trusted_proxies: listen.trusted_proxies,
             origins: listen.origins,
             capacity: capacity.clone(),
             tls: tls.transpose()?,
@@ -186,7 +164,7 @@ impl ListenerState {
     }
 
     /// Whether MQTT starts with the first byte.
-    fn is_plain(&self) -> bool {
+    pub(crate) fn is_plain(&self) -> bool {
         !self.proxy_protocol && self.tls.is_none() && self.web_path.is_none()
     }
 
@@ -237,7 +215,6 @@ pub struct Accepted {
     peer: Option<SocketAddr>,
     since: Instant,
     stream: AcceptedStream,
-    pub(crate) listener: Arc<Listener>,
 }
 
 enum AcceptedStream {
@@ -256,13 +233,9 @@ impl Accepted {
         peer: SocketAddr,
         listener_state: &Arc<ListenerState>,
     ) -> io::Result<Option<Accepted>> {
-        Accepted::at(Listener::of(listener_state.clone()), stream, peer)
-    }
-
-    fn at(listener: Arc<Listener>, stream: TcpStream, peer: SocketAddr) -> io::Result<Option<Accepted>> {
-        let Some(permit) = listener.state.enter() else { return Ok(None) };
+        let Some(permit) = listener_state.enter() else { return Ok(None) };
         let stream = AcceptedStream::Tcp(stream.into_std()?);
-        Ok(Some(Accepted { permit, peer: Some(peer), since: Instant::now(), stream, listener }))
+        Ok(Some(Accepted { permit, peer: Some(peer), since: Instant::now(), stream }))
     }
 
     /// Any other byte stream.
@@ -271,11 +244,10 @@ impl Accepted {
         permit.connections.fetch_add(1, Ordering::Relaxed);
         permit.capacity.enter();
         let stream = AcceptedStream::Other(Stream::other(stream));
-        Accepted { listener: Listener::of(permit.share()), permit, peer: None, since: Instant::now(), stream }
+        Accepted { permit, peer: None, since: Instant::now(), stream }
     }
 
-    /// Registers the stream with this thread's runtime. [`PendingConnection::shake_hands`] comes next, unless MQTT can
-    /// start at once.
+    /// Registers the stream with this thread's runtime. The handshakes come next, unless MQTT can start at once.
     ///
     /// # Errors
     /// If the runtime refuses the stream.
@@ -284,15 +256,9 @@ impl Accepted {
             AcceptedStream::Tcp(stream) => Stream::Tcp(TcpStream::from_std(stream)?),
             AcceptedStream::Other(stream) => stream,
         };
-        Ok(PendingConnection {
-            stream,
-            since: self.since,
-            origin: ConnectionInfo {
-                listener_state: self.permit,
-                peer: self.peer.map(ClientAddress::from),
-                user: None,
-            },
-        })
+        let origin =
+            ConnectionInfo { listener_state: self.permit, peer: self.peer.map(ClientAddress::from), user: None };
+        Ok(PendingConnection { stream, since: self.since, origin })
     }
 }
 
@@ -315,13 +281,6 @@ pub struct PendingConnection {
     pub since: Instant,
     /// Where it comes from.
     pub origin: ConnectionInfo,
-}
-
-impl PendingConnection {
-    /// Whether MQTT can start.
-    pub fn is_ready(&self) -> bool {
-        self.origin.listener_state.is_plain()
-    }
 }
 
 /// Listens on every address of a host. An address that this machine does not have (such as an IPv6 address without
@@ -382,11 +341,10 @@ pub fn bind(address: SocketAddr) -> io::Result<TcpListener> {
 /// `client_log` counts the connections that are closed at a limit.
 pub async fn run(
     socket: TcpListener,
-    listener: Arc<Listener>,
+    listener_state: Arc<ListenerState>,
     workers: Vec<mpsc::Sender<Accepted>>,
     client_log: Arc<ClientLog>,
 ) {
-    let listener_state = &listener.state;
     let mut next = 0;
     let mut pace = Pace::new(listener_state.connections_per_second);
     let mut log_rate = LogRate::default();
@@ -404,7 +362,7 @@ pub async fn run(
             }
         };
         // The broker batches packets itself, so the system must not delay them.
-        let accepted = stream.set_nodelay(true).and_then(|()| Accepted::at(listener.clone(), stream, peer));
+        let accepted = stream.set_nodelay(true).and_then(|()| Accepted::tcp(stream, peer, &listener_state));
         let accepted = match accepted {
             Ok(Some(accepted)) => accepted,
             Ok(None) => {

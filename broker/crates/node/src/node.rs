@@ -24,7 +24,7 @@ use mqtt_cluster::node::api::{
 };
 use mqtt_cluster::node::users::{Logins, UserStore};
 use mqtt_frontend::client_log::ClientLog;
-use mqtt_frontend::listener::{self, ClientCapacity, Listener, ListenerState};
+use mqtt_frontend::listener::{self, ClientCapacity, ListenerState};
 use mqtt_frontend::worker::{self, WorkerConfig, WorkerHandle};
 use mqtt_model::cluster_version::ClusterVersion;
 use mqtt_model::identity::{self, Incarnation, NodeId, NodeIncarnation};
@@ -154,8 +154,7 @@ pub async fn start(config: Config, run: Run, set_log_filter: Option<SetLogFilter
     let ended = spawn_cluster(&config, store, shared, clock.clone(), from_workers, commands, cluster_channels)?;
     let restore_failed = restore::spawn(&config, &cluster).context("cannot start the thread that restores")?;
 
-    let listener_states: Vec<Arc<ListenerState>> =
-        listeners.iter().map(|(_, listener)| listener.state.clone()).collect();
+    let listener_states: Vec<Arc<ListenerState>> = listeners.iter().map(|(_, listener)| listener.clone()).collect();
     let (has_tried_queues, queues_tried) = watch::channel(false);
     for (sockets, listener) in listeners {
         for socket in sockets {
@@ -253,23 +252,23 @@ pub async fn serve_stored_users(policy: watch::Receiver<Arc<Policy>>, cluster: &
 }
 
 /// Each listener with its sockets.
-fn bind_listeners(config: &Config) -> Result<Vec<(Vec<TcpListener>, Arc<Listener>)>> {
+fn bind_listeners(config: &Config) -> Result<Vec<(Vec<TcpListener>, Arc<ListenerState>)>> {
     let mut listeners = Vec::new();
     let capacity = ClientCapacity::of_process();
     for listen in &config.listeners {
-        let listener = Listener::new(listen, &capacity).with_context(|| format!("listener {}", listen.url))?;
+        let listener = ListenerState::new(listen, &capacity).with_context(|| format!("listener {}", listen.url))?;
         let bound = listener::bind_all(&listen.addresses).with_context(|| format!("listener {}", listen.url))?;
         for bound in &bound {
             tracing::info!(url = listen.url, address = %bound.local_addr()?, "listening for clients");
         }
-        listeners.push((bound, listener));
+        listeners.push((bound, Arc::new(listener)));
     }
     Ok(listeners)
 }
 
 fn accept_clients(
     socket: TcpListener,
-    listener: Arc<Listener>,
+    listener: Arc<ListenerState>,
     workers: &[WorkerHandle],
     cluster: &ClusterHandle,
     auth: &AuthHandle,
@@ -428,7 +427,7 @@ fn spawn_cluster(
 /// A line for each step that its rules need, and for each listener, source or section with a file that cannot be read or is invalid, with its key and name.
 pub fn check_files(config: &Config) -> Result<()> {
     let listeners = config.listeners.iter().map(|listen| {
-        Listener::new(listen, &Arc::default()).map(drop).with_context(|| format!("listener {}", listen.url))
+        ListenerState::new(listen, &Arc::default()).map(drop).with_context(|| format!("listener {}", listen.url))
     });
     let sources = config.all_sources().into_iter().map(|settings| crate::reload::source_at_start(settings).map(drop));
     let sections = [

@@ -8,12 +8,10 @@ use std::time::Duration;
 use mqtt_runtime::log_rate::LogRate;
 use mqtt_runtime::mutex::lock;
 use tokio::io::AsyncReadExt as _;
-use tokio::time::{Instant, timeout_at};
+use tokio::time::Instant;
 use tokio_rustls::rustls::server::{self, Acceptor};
 use tokio_rustls::{LazyConfigAcceptor, StartHandshake};
 
-use super::settings::Network;
-use super::steps::StepScheduler;
 use super::tls::failure;
 use super::{PendingConnection, forwarded, proxy, tls, upgrade};
 use crate::limits::TLS_HELLO_BYTES_MAX;
@@ -42,40 +40,13 @@ pub enum HandshakeError {
 impl HandshakeError {
     /// Whether the client has disconnected or sent too little to blame it: a port scan, a health check, a slow network.
     pub fn is_silence(&self) -> bool {
-        match self {
-            HandshakeError::Stream(_) | HandshakeError::TooLong => true,
-            HandshakeError::Proxy(_) | HandshakeError::Tls(_) | HandshakeError::Upgrade(_) => false,
-        }
+        matches!(self, HandshakeError::Stream(_) | HandshakeError::TooLong)
     }
 }
 
 impl PendingConnection {
-    /// Performs the steps that the listener requires, within `timeout` after accept.
-    ///
-    /// # Errors
-    /// If a step fails or takes too long.
-    pub async fn shake_hands(
-        mut self,
-        scheduler: &StepScheduler,
-        timeout: Duration,
-    ) -> Result<PendingConnection, HandshakeError> {
-        if !matches!(self.stream, Stream::Tcp(_)) {
-            return Ok(self);
-        }
-        let (deadline, address) = (self.since + timeout, self.origin.peer.map(|peer| peer.ip()));
-        let steps = async {
-            self.read_proxy_header().await?;
-            if let Some(hello) = self.read_client_hello().await? {
-                self.finish_tls(hello).await?;
-            }
-            self.upgrade(&[]).await
-        };
-        timeout_at(deadline, scheduler.step_by_step(address, steps)).await.unwrap_or(Err(HandshakeError::TooLong))?;
-        Ok(self)
-    }
-
     /// Reads the PROXY header, if the listener expects one.
-    pub(crate) async fn read_proxy_header(&mut self) -> Result<(), HandshakeError> {
+    pub async fn read_proxy_header(&mut self) -> Result<(), HandshakeError> {
         let listener_state = &self.origin.listener_state;
         if let Stream::Tcp(socket) = &mut self.stream
             && listener_state.proxy_protocol
@@ -92,7 +63,7 @@ impl PendingConnection {
     }
 
     /// Reads the first message of a TLS client; `None` if the listener has no TLS.
-    pub(crate) async fn read_client_hello(&mut self) -> Result<Option<Box<ClientHello>>, HandshakeError> {
+    pub async fn read_client_hello(&mut self) -> Result<Option<Box<ClientHello>>, HandshakeError> {
         let (Stream::Tcp(socket), Some(_)) = (&mut self.stream, &self.origin.listener_state.tls) else {
             return Ok(None);
         };
@@ -110,7 +81,7 @@ impl PendingConnection {
     }
 
     /// Performs the rest of the TLS handshake.
-    pub(crate) async fn finish_tls(&mut self, hello: Box<ClientHello>) -> Result<(), HandshakeError> {
+    pub async fn finish_tls(&mut self, hello: Box<ClientHello>) -> Result<(), HandshakeError> {
         let listener_state = &self.origin.listener_state;
         let (Stream::Tcp(socket), Some(certificates)) =
             (std::mem::replace(&mut self.stream, Stream::Closed), &listener_state.tls)
@@ -127,12 +98,13 @@ impl PendingConnection {
     }
 
     /// Answers the WebSocket request, if the listener expects one. A trusted proxy may name the client's address in it.
-    pub(crate) async fn upgrade(&mut self, trusted_proxies: &[Network]) -> Result<(), HandshakeError> {
+    pub async fn upgrade(&mut self) -> Result<(), HandshakeError> {
         let listener_state = &self.origin.listener_state;
         let Some(path) = &listener_state.web_path else { return Ok(()) };
+        let trusted_proxies = &listener_state.trusted_proxies[..];
         let is_trusted = self.origin.peer.is_some_and(|peer| forwarded::is_trusted(trusted_proxies, peer.ip()));
         let (origins, proxies) = (listener_state.origins.as_deref(), is_trusted.then_some(trusted_proxies));
-        let (early, client) = upgrade::answer_behind(&mut self.stream, path, origins, proxies).await?;
+        let (early, client) = upgrade::answer(&mut self.stream, path, origins, proxies).await?;
         self.origin.peer = client.map(ClientAddress::from).or(self.origin.peer);
         let below = std::mem::replace(&mut self.stream, Stream::Closed);
         self.stream = Stream::Web(Box::new(WebSocket::new(below, early)));
@@ -141,7 +113,7 @@ impl PendingConnection {
 }
 
 /// The complete first message of a TLS client.
-pub(crate) struct ClientHello {
+pub struct ClientHello {
     accepted: server::Accepted,
     /// What the client lacks, should the handshake fail.
     known: Option<String>,

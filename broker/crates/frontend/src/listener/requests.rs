@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 use tokio::time::Instant;
 
-use super::{Accepted, AcceptedStream, Listener, ListenerState};
+use super::{Accepted, AcceptedStream, ListenerState};
 use crate::transport::{Duplex, Stream};
 
 /// The user property of CONNACK that names the user, whom the admin API cannot read from a token.
@@ -31,13 +31,11 @@ impl Accepted {
     }
 
     fn request(stream: impl Duplex + 'static, listener: ListenerState, address: Option<IpAddr>) -> Option<Accepted> {
-        let listener = Listener::of(Arc::new(listener));
         Some(Accepted {
-            permit: listener.state.enter()?,
+            permit: Arc::new(listener).enter()?,
             peer: address.map(|address| SocketAddr::new(address, 0)),
             since: Instant::now(),
             stream: AcceptedStream::Other(Stream::other(stream)),
-            listener,
         })
     }
 }

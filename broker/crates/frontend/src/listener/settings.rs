@@ -1,7 +1,6 @@
 //! The settings of a listener, checked by the configuration.
 
 use std::net::SocketAddr;
-use std::ops::Deref;
 use std::path::PathBuf;
 
 use mqtt_runtime::rate::SendRate;
@@ -47,24 +46,6 @@ impl Listen {
     /// Whether a client's certificate names its user.
     pub fn has_certified_users(&self) -> bool {
         self.tls.as_ref().is_some_and(|tls| tls.user_from != UserFrom::Nothing)
-    }
-}
-
-/// The settings of a listener in any form, also behind a pointer.
-pub trait ToListen {
-    /// A copy of the settings.
-    fn to_listen(&self) -> Listen;
-}
-
-impl ToListen for Listen {
-    fn to_listen(&self) -> Listen {
-        self.clone()
-    }
-}
-
-impl<P: Deref<Target: ToListen>> ToListen for P {
-    fn to_listen(&self) -> Listen {
-        (**self).to_listen()
     }
 }
 

@@ -41,16 +41,12 @@ struct Accepted {
     client: Option<SocketAddr>,
 }
 
-/// Answers the request; returns the bytes that followed it.
+/// Answers the request; returns the bytes that followed it. If it comes from one of the trusted `proxies`, also returns the address that
+/// it names.
 ///
 /// # Errors
 /// If the request was refused; the client has got the answer.
-pub async fn answer(stream: &mut Stream, path: &str, origins: Option<&[String]>) -> Result<Vec<u8>, HandshakeError> {
-    Ok(answer_behind(stream, path, origins, None).await?.0)
-}
-
-/// Like [`answer`]. If the request comes from one of the trusted `proxies`, also returns the address that it names.
-pub(super) async fn answer_behind(
+pub async fn answer(
     stream: &mut Stream,
     path: &str,
     origins: Option<&[String]>,

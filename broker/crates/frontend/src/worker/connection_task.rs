@@ -28,20 +28,15 @@ const CONNECT: u8 = 0x10;
 
 /// Accepts a connection. Its handshakes before MQTT, if it needs any, run in a separate task.
 pub(crate) fn accept(worker: &Rc<Worker>, accepted: Accepted) {
-    let listener = accepted.listener.clone();
     let Ok(pending) = accepted.arrive() else { return };
-    if pending.is_ready() {
+    if pending.origin.listener_state.is_plain() {
         return begin(worker, pending);
     }
     let mut core = worker.core.borrow_mut();
     if core.has_room(&pending.origin) {
         core.connections.handshakes += 1;
-        spawn_local(handshake_task::run(
-            worker.clone(),
-            pending,
-            listener,
-            Duration::from_millis(core.connections.limits.connect_ms),
-        ));
+        let connect_timeout = Duration::from_millis(core.connections.limits.connect_ms);
+        spawn_local(handshake_task::run(worker.clone(), pending, connect_timeout));
     }
 }
 

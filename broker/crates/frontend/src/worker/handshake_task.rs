@@ -7,7 +7,6 @@ use std::io;
 use std::net::IpAddr;
 use std::pin::pin;
 use std::rc::Rc;
-use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
@@ -19,18 +18,13 @@ use tokio::time::{Instant, timeout, timeout_at};
 use super::{Worker, connection_task};
 use crate::client_log::Cause;
 use crate::limits::{ADMISSION_TIMEOUT_MS, HANDSHAKE_CLOSE_POLL, SLOW_HANDSHAKE_FACTOR, SLOW_HANDSHAKE_POLL};
-use crate::listener::{HandshakeError, Listener, PendingConnection};
+use crate::listener::{HandshakeError, ListenerState, PendingConnection};
 use crate::transport::Stream;
 
-pub(super) async fn run(
-    worker: Rc<Worker>,
-    mut pending: PendingConnection,
-    listener: Arc<Listener>,
-    connect_timeout: Duration,
-) {
+pub(super) async fn run(worker: Rc<Worker>, mut pending: PendingConnection, connect_timeout: Duration) {
     let done = match await_admission(&worker, &mut pending, connect_timeout).await {
         // Boxed, so that a waiting connection does not hold the kilobytes of a handshake.
-        Ok(()) => Box::pin(shake_hands(&worker, &mut pending, &listener, connect_timeout)).await,
+        Ok(()) => Box::pin(shake_hands(&worker, &mut pending, connect_timeout)).await,
         Err(error) => Err(error),
     };
     worker.core.borrow_mut().connections.handshakes -= 1;
@@ -54,7 +48,6 @@ pub(super) async fn run(
 async fn shake_hands(
     worker: &Worker,
     pending: &mut PendingConnection,
-    listener: &Listener,
     connect_timeout: Duration,
 ) -> Result<(), HandshakeError> {
     let (scheduler, since, sender) = (&worker.handshakes, pending.since, pending.origin.peer.map(|peer| peer.ip()));
@@ -64,8 +57,8 @@ async fn shake_hands(
     });
     let hello = timeout_at(since + connect_timeout, first_steps).await.map_err(|_| HandshakeError::TooLong)??;
     if let Some(hello) = hello {
-        let address = pending.origin.peer.map(|peer| peer.ip());
-        let handshake = TlsHandshake { worker, listener, address, since, connect_timeout };
+        let (address, listener) = (pending.origin.peer.map(|peer| peer.ip()), pending.origin.listener_state.share());
+        let handshake = TlsHandshake { worker, listener: &listener, address, since, connect_timeout };
         handshake.await_end(scheduler.step_by_step(sender, pending.finish_tls(hello))).await?;
         // On a link that makes the handshake slow, one retransmission of the CONNECT can take most of `connect_timeout`.
         pending.since = Instant::now() + since.elapsed().min(connect_timeout);
@@ -74,14 +67,14 @@ async fn shake_hands(
         return Ok(());
     }
     let deadline = pending.since + connect_timeout;
-    let upgrade = scheduler.step_by_step(sender, pending.upgrade(&listener.settings.trusted_proxies));
+    let upgrade = scheduler.step_by_step(sender, pending.upgrade());
     timeout_at(deadline, upgrade).await.map_err(|_| HandshakeError::TooLong)?
 }
 
 /// A TLS handshake whose ClientHello has arrived. Its client is no port scan, so a timeout is a refusal.
 struct TlsHandshake<'h> {
     worker: &'h Worker,
-    listener: &'h Listener,
+    listener: &'h ListenerState,
     address: Option<IpAddr>,
     since: Instant,
     connect_timeout: Duration,

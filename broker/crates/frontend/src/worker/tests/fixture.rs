@@ -156,7 +156,7 @@ impl Node {
         let listener = listener::bind("127.0.0.1:0".parse().unwrap()).unwrap();
         let address = listener.local_addr().unwrap();
         let workers = self.workers.iter().map(|worker| worker.accepted.clone()).collect();
-        spawn_local(listener::run(listener, listener::Listener::of(state), workers, Arc::default()));
+        spawn_local(listener::run(listener, state, workers, Arc::default()));
         address
     }
 
