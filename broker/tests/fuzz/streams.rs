@@ -151,8 +151,8 @@ fn proxy_headers_before_tls() {
             let (socket, peer) = listener.accept().await.unwrap();
             client.write_all(bytes).await.unwrap();
             client.shutdown().await.unwrap();
-            let mut pending =
-                Accepted::tcp(socket, peer, &state).unwrap().expect("there is no limit").arrive().unwrap();
+            let accepted = Accepted::tcp(socket.into_std().unwrap(), peer, &state).unwrap();
+            let mut pending = accepted.expect("there is no limit").arrive().unwrap();
             let steps = async {
                 pending.read_proxy_header().await?;
                 if let Some(hello) = pending.read_client_hello().await? {

@@ -14,7 +14,7 @@ mod steps;
 pub mod tls;
 pub mod upgrade;
 
-use std::net::{IpAddr, SocketAddr};
+use std::net::{IpAddr, SocketAddr, TcpListener};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
@@ -30,7 +30,9 @@ use mqtt_runtime::rate::{SendRate, Sent};
 use mqtt_runtime::x509::validity::Validity;
 use socket2::{Domain, Protocol, Socket, Type};
 pub use steps::StepScheduler;
-use tokio::net::{TcpListener, TcpStream};
+use tokio::io::Interest;
+use tokio::io::unix::AsyncFd;
+use tokio::net::TcpStream;
 use tokio::sync::mpsc;
 use tokio::time::{Instant, sleep, sleep_until};
 
@@ -218,7 +220,7 @@ pub struct Accepted {
 }
 
 enum AcceptedStream {
-    /// A socket can move to another runtime only while it is registered with none.
+    /// Registered with no runtime yet.
     Tcp(std::net::TcpStream),
     Other(Stream),
 }
@@ -227,14 +229,17 @@ impl Accepted {
     /// A TCP connection; `None` if the listener has too many.
     ///
     /// # Errors
-    /// If the socket cannot be removed from its runtime.
+    /// If the options of the socket cannot be set.
     pub fn tcp(
-        stream: TcpStream,
+        stream: std::net::TcpStream,
         peer: SocketAddr,
         listener_state: &Arc<ListenerState>,
     ) -> io::Result<Option<Accepted>> {
         let Some(permit) = listener_state.enter() else { return Ok(None) };
-        let stream = AcceptedStream::Tcp(stream.into_std()?);
+        stream.set_nonblocking(true)?;
+        // The broker batches packets itself, so the system must not delay them.
+        stream.set_nodelay(true)?;
+        let stream = AcceptedStream::Tcp(stream);
         Ok(Some(Accepted { permit, peer: Some(peer), since: Instant::now(), stream }))
     }
 
@@ -283,12 +288,15 @@ pub struct PendingConnection {
     pub origin: ConnectionInfo,
 }
 
+/// A listening socket. That of tokio would register each connection with this thread, from which it then has to be removed.
+pub type ListenSocket = AsyncFd<TcpListener>;
+
 /// Listens on every address of a host. An address that this machine does not have (such as an IPv6 address without
 /// IPv6) is skipped if another one works.
 ///
 /// # Errors
 /// The first other error; or, if no address works, the last one.
-pub fn bind_all(addresses: &[SocketAddr]) -> io::Result<Vec<TcpListener>> {
+pub fn bind_all(addresses: &[SocketAddr]) -> io::Result<Vec<ListenSocket>> {
     let mut all = Vec::new();
     let mut missing = None;
     for address in addresses {
@@ -312,8 +320,8 @@ pub fn bind_all(addresses: &[SocketAddr]) -> io::Result<Vec<TcpListener>> {
 ///
 /// # Errors
 /// The system's error, with the address.
-pub fn bind(address: SocketAddr) -> io::Result<TcpListener> {
-    let bind = || {
+pub fn bind(address: SocketAddr) -> io::Result<ListenSocket> {
+    let bind = || -> io::Result<ListenSocket> {
         let socket = Socket::new(Domain::for_address(address), Type::STREAM, Some(Protocol::TCP))?;
         // Allows a restarted broker to use the address while old connections are still closing.
         socket.set_reuse_address(true)?;
@@ -324,7 +332,9 @@ pub fn bind(address: SocketAddr) -> io::Result<TcpListener> {
         socket.set_nonblocking(true)?;
         socket.bind(&address.into())?;
         socket.listen(LISTEN_BACKLOG)?;
-        TcpListener::from_std(socket.into())
+        // SAFETY: a `TcpListener` owns its descriptor, and keeps it open until it is dropped.
+        let registered = unsafe { AsyncFd::register_with_interest(TcpListener::from(socket), Interest::READABLE) };
+        Ok(registered?)
     };
     bind().map_err(|error| {
         let remedy = match error.kind() {
@@ -340,7 +350,7 @@ pub fn bind(address: SocketAddr) -> io::Result<TcpListener> {
 /// Accepts connections until all workers have ended. A failed accept does not stop it.
 /// `client_log` counts the connections that are closed at a limit.
 pub async fn run(
-    socket: TcpListener,
+    socket: ListenSocket,
     listener_state: Arc<ListenerState>,
     workers: Vec<mpsc::Sender<Accepted>>,
     client_log: Arc<ClientLog>,
@@ -350,7 +360,7 @@ pub async fn run(
     let mut log_rate = LogRate::default();
     loop {
         pace.wait().await;
-        let (stream, peer) = match socket.accept().await {
+        let (stream, peer) = match socket.async_io(Interest::READABLE, TcpListener::accept).await {
             Ok(accepted) => accepted,
             Err(error) => {
                 // Either the client has gone already, or no descriptors are left: wait a moment.
@@ -361,9 +371,7 @@ pub async fn run(
                 continue;
             }
         };
-        // The broker batches packets itself, so the system must not delay them.
-        let accepted = stream.set_nodelay(true).and_then(|()| Accepted::tcp(stream, peer, &listener_state));
-        let accepted = match accepted {
+        let accepted = match Accepted::tcp(stream, peer, &listener_state) {
             Ok(Some(accepted)) => accepted,
             Ok(None) => {
                 let why = "there are as many connections as the listener, or the descriptors of this process, allow";
@@ -434,7 +442,7 @@ mod tests {
     #[tokio::test]
     async fn an_address_in_use_is_named_with_a_remedy() {
         let taken = bind("127.0.0.1:0".parse().unwrap()).unwrap();
-        let address = taken.local_addr().unwrap();
+        let address = taken.get_ref().local_addr().unwrap();
         let error = bind(address).unwrap_err().to_string();
         assert!(error.contains(&address.to_string()) && error.contains("choose another port"), "{error}");
     }

@@ -24,7 +24,7 @@ use mqtt_cluster::node::api::{
 };
 use mqtt_cluster::node::users::{Logins, UserStore};
 use mqtt_frontend::client_log::ClientLog;
-use mqtt_frontend::listener::{self, ClientCapacity, ListenerState};
+use mqtt_frontend::listener::{self, ClientCapacity, ListenSocket, ListenerState};
 use mqtt_frontend::worker::{self, WorkerConfig, WorkerHandle};
 use mqtt_model::cluster_version::ClusterVersion;
 use mqtt_model::identity::{self, Incarnation, NodeId, NodeIncarnation};
@@ -39,7 +39,6 @@ use mqtt_shard::bus::{ToCluster, ToWorker};
 use mqtt_shard::space::quota::Quotas;
 use mqtt_storage::{Log, Options, Place, Recovered, SizeLimit, Store};
 pub use own_certificate::check_peer_certificate;
-use tokio::net::TcpListener;
 use tokio::sync::{mpsc, oneshot, watch};
 use tokio::time::{Instant, sleep, timeout};
 pub use zone_file::with_zone_from_file;
@@ -252,14 +251,14 @@ pub async fn serve_stored_users(policy: watch::Receiver<Arc<Policy>>, cluster: &
 }
 
 /// Each listener with its sockets.
-fn bind_listeners(config: &Config) -> Result<Vec<(Vec<TcpListener>, Arc<ListenerState>)>> {
+fn bind_listeners(config: &Config) -> Result<Vec<(Vec<ListenSocket>, Arc<ListenerState>)>> {
     let mut listeners = Vec::new();
     let capacity = ClientCapacity::of_process();
     for listen in &config.listeners {
         let listener = ListenerState::new(listen, &capacity).with_context(|| format!("listener {}", listen.url))?;
         let bound = listener::bind_all(&listen.addresses).with_context(|| format!("listener {}", listen.url))?;
         for bound in &bound {
-            tracing::info!(url = listen.url, address = %bound.local_addr()?, "listening for clients");
+            tracing::info!(url = listen.url, address = %bound.get_ref().local_addr()?, "listening for clients");
         }
         listeners.push((bound, Arc::new(listener)));
     }
@@ -267,7 +266,7 @@ fn bind_listeners(config: &Config) -> Result<Vec<(Vec<TcpListener>, Arc<Listener
 }
 
 fn accept_clients(
-    socket: TcpListener,
+    socket: ListenSocket,
     listener: Arc<ListenerState>,
     workers: &[WorkerHandle],
     cluster: &ClusterHandle,

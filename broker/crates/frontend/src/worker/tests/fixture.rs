@@ -154,7 +154,7 @@ impl Node {
 
     pub(super) fn listen_as(&self, state: Arc<ListenerState>) -> SocketAddr {
         let listener = listener::bind("127.0.0.1:0".parse().unwrap()).unwrap();
-        let address = listener.local_addr().unwrap();
+        let address = listener.get_ref().local_addr().unwrap();
         let workers = self.workers.iter().map(|worker| worker.accepted.clone()).collect();
         spawn_local(listener::run(listener, state, workers, Arc::default()));
         address
