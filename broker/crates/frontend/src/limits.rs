@@ -96,7 +96,7 @@ pub const STORING_MIN: u32 = 32;
 pub const STORING_EARNED_MAX: u32 = 96;
 /// The least work that a packet counts for in [`SLICE_WORK_MAX`].
 pub const PACKET_WORK: u64 = 4;
-/// Bytes of WebSocket frames that one read returns at most: there may be a frame for every few of them.
+/// Bytes of WebSocket frames that one read returns at most, beside the rest of a frame that has begun: there may be a frame for every few of them.
 pub const FRAMES_BYTES_MAX: usize = 8 << 10;
 /// Reads from a client in one time slice.
 pub const SLICE_READS_MAX: u32 = 4;

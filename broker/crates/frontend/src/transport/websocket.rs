@@ -99,7 +99,8 @@ impl WebSocket {
             return Poll::Ready(Ok(0));
         }
         let count = if self.early.is_empty() {
-            let most = buffer.len().min(FRAMES_BYTES_MAX);
+            let of_begun_frame = self.reading.left.min(buffer.len() as u64) as usize;
+            let most = buffer.len().min(of_begun_frame + FRAMES_BYTES_MAX);
             ready!(self.stream.poll_read(context, &mut buffer[..most]))?
         } else {
             let count = self.early.len().min(buffer.len());

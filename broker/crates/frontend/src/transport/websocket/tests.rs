@@ -57,6 +57,17 @@ fn read(socket: &mut WebSocket, buffer: &mut [u8]) -> Poll<io::Result<usize>> {
     }
 }
 
+#[test]
+fn the_rest_of_a_large_frame_comes_in_one_read() {
+    let (mut client, mut socket) = pair(1 << 20);
+    let (payload, mut buffer) = (vec![7; 4 * FRAMES_BYTES_MAX], vec![0; 8 * FRAMES_BYTES_MAX]);
+    block_on(client.write_all(&frame(FIN | BINARY, &payload, [1, 2, 3, 4]))).unwrap();
+    let Poll::Ready(Ok(first)) = read(&mut socket, &mut buffer) else { panic!("the frame has arrived") };
+    assert!(first <= FRAMES_BYTES_MAX);
+    let Poll::Ready(Ok(second)) = read(&mut socket, &mut buffer) else { panic!("the frame has arrived") };
+    assert_eq!(buffer[..second], payload[first..]);
+}
+
 #[derive(Clone, Debug)]
 enum Piece {
     Data(Vec<u8>, u8),
