@@ -124,8 +124,10 @@ impl Core {
         let opening = request::opening(connect, client_id, limits);
         let params = &opening.params;
         // [MQTT-3.1.2-24]. CONNACK cannot be shortened: the client would not learn the broker's limits.
-        let connack_bytes = encode_connack(connection, &self.policy, &opening, false).len();
-        if connack_bytes > params.packet_bytes_max as usize {
+        if params.packet_bytes_max != u32::MAX
+            && let connack_bytes = encode_connack(connection, &self.policy, &opening, false).len()
+            && connack_bytes > params.packet_bytes_max as usize
+        {
             let words = "CONNACK has {} bytes, more than the client's Maximum Packet Size";
             return Err(ReasonCode::PACKET_TOO_LARGE.with_reason(ReasonString::with(words, connack_bytes as u64)));
         }
