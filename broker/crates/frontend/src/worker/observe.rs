@@ -52,7 +52,7 @@ pub(crate) struct Observers {
     pub stalls: Stalls,
     denials: Denials,
     /// The latest `$SYS` messages.
-    last_report: Vec<Message>,
+    pub last_report: Vec<Message>,
     /// How long clients have waited for PUBACK and PUBREC.
     receipt_times: Latencies,
     start: Instant,
@@ -90,10 +90,6 @@ impl Observers {
 
     pub(crate) fn has_spans(&self) -> bool {
         self.spans.is_some()
-    }
-
-    pub(crate) fn last_report(&self) -> &[Message] {
-        &self.last_report
     }
 
     pub(crate) fn user_connected(&mut self, user: &Arc<str>) {

@@ -6,7 +6,7 @@
 
 use mqtt_auth::{Client, Policy};
 use mqtt_model::message::{Message, MessageFields, QoS, SubscriptionOptions};
-use mqtt_model::trie::Trie;
+use mqtt_model::trie::levels::matches;
 use mqtt_shard::bus::{Flow, ToCluster};
 use mqtt_shard::{Outcome, RetainedPosition};
 
@@ -54,15 +54,14 @@ impl Core {
         else {
             return;
         };
-        let mut wanted = Trie::default();
-        for reading in retained_reads.after(token).filter(|reading| reading.filter.starts_with("$SYS/")) {
-            wanted.insert(&reading.filter, reading.options);
-        }
-        for at in 0..self.observers.last_report().len() {
-            let mut matches = Vec::new();
-            wanted.for_each_match(&self.observers.last_report()[at].topic, |_, options| matches.push(*options));
-            for options in matches {
-                self.deliver_retained(key.slot, self.observers.last_report()[at].clone(), &options);
+        let wanted = Vec::from_iter(retained_reads.after(token).filter(|reading| reading.filter.starts_with("$SYS/")));
+        if !wanted.is_empty() {
+            for message in self.observers.last_report.clone() {
+                for reading in
+                    wanted.iter().filter(|reading| matches(reading.filter.as_bytes(), message.topic.as_bytes()))
+                {
+                    self.deliver_retained(key.slot, message.clone(), &reading.options);
+                }
             }
         }
         if let Some(session) = self.connections.session(key) {
