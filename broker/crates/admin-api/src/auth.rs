@@ -19,6 +19,13 @@ operations! {
         answer: 200 AuthSources,
     }
 
+    /// Has this node repeat the last login that each server or database has accepted, to find out whether clients could log in again.
+    ///
+    /// A refusal counts as an answer. The operator asks this before it replaces a pod.
+    probe_auth_sources: POST "/auth/probe" {
+        answer: 200 AuthProbe,
+    }
+
     /// Has all nodes forget what sources have answered about a user, or about all users.
     ///
     /// The next PUBLISH, SUBSCRIBE or login asks again. The logins, subscriptions and wills of connected clients are checked again after the
@@ -76,6 +83,14 @@ pub struct AuthSource {
     pub waiting: usize,
     /// Answers in its cache.
     pub cached: usize,
+}
+
+/// What the repeated logins have shown.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[serde(default)]
+pub struct AuthProbe {
+    /// The names of the sources that have not answered. The list of sources has their errors.
+    pub unavailable: Vec<String>,
 }
 
 /// Whose answers are forgotten.

@@ -8,7 +8,7 @@ use axum::extract::{Query, State};
 use axum::http::StatusCode;
 use axum::response::Response;
 use mqtt_admin_api::auth::{
-    AuthDecision, AuthDecisions, AuthSource, AuthSources, CacheQuery, ClearedCache, DecisionQuery,
+    AuthDecision, AuthDecisions, AuthProbe, AuthSource, AuthSources, CacheQuery, ClearedCache, DecisionQuery,
 };
 use mqtt_auth::sources::{Entry, Role, SourceStatus};
 use mqtt_frontend::worker::{AdminRequest, DecisionsRequest};
@@ -32,6 +32,11 @@ pub(super) async fn list(State(shared): State<Arc<Shared>>) -> Result<Json<AuthS
     let order = List::by(|source: &AuthSource| format!("{:04} {}", source.position, source.node));
     let found = gather(&shared, MemberQuestion::Sources, usize::MAX, order).await?;
     Ok(Json(AuthSources { sources: found.items, missing: found.missing }))
+}
+
+pub(super) async fn probe(State(shared): State<Arc<Shared>>) -> Json<AuthProbe> {
+    let sources = shared.node.auth.sources();
+    Json(AuthProbe { unavailable: sources.repeat_logins().await })
 }
 
 pub(super) async fn clear_cache(

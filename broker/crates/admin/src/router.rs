@@ -59,6 +59,7 @@ pub(super) fn for_all(shared: Arc<Shared>) -> Router {
         .route("/bridges/{name}", get(message_queues::bridges::describe))
         .route("/quotas", get(quotas::list))
         .route("/auth/sources", get(auth_sources::list))
+        .route("/auth/probe", post(auth_sources::probe))
         .route("/auth/cache", delete(auth_sources::clear_cache))
         .route("/auth/decisions", get(auth_sources::decisions))
         .route("/replication", put(cluster::set_factor))

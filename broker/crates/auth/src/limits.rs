@@ -227,6 +227,8 @@ pub(crate) const SOURCE_DENIAL_AGE_MAX: Duration = Duration::from_secs(86_400);
 pub(crate) const SOURCE_PROBE_INTERVAL: Duration = Duration::from_secs(10);
 /// The same during its outage.
 pub(crate) const SOURCE_PROBE_INTERVAL_IN_OUTAGE: Duration = Duration::from_secs(2);
+/// After a server has answered a login, or has failed a repeated one, none is repeated for so long.
+pub(crate) const SOURCE_REPETITION_PAUSE: Duration = Duration::from_secs(1);
 /// How long a failed request counts as an outage if no other follows, and the server can be reached.
 pub(crate) const SOURCE_FAILURE_SHOWN: Duration = Duration::from_secs(60);
 /// A source that has answered 401 to so many users, and has accepted none since, may refuse the broker's own credential.

@@ -31,6 +31,7 @@ pub(crate) use mqtt_settings::template::{Placeholder, Scope, Template};
 
 pub use self::executor::ask_on_this_thread;
 pub use self::gate::{Gate, Outage, SourceStatus, Unavailable};
+use self::login::Repetition;
 pub use self::login::{Attempt, LoginReply, Purpose};
 pub use self::settings::{AccessSettings, Kind, Options, SourceSettings, check_web_address, read_secret};
 pub use self::subject::{CertificateNames, Subject, user_of_token, without_token};
@@ -100,6 +101,7 @@ pub struct Entry {
     /// The logins in a row that have timed out.
     timeouts: AtomicU32,
     probing: Once,
+    repetition: Repetition,
 }
 
 /// The list, with the settings that apply to all of it.
@@ -133,7 +135,8 @@ impl Entry {
     /// An entry for any source.
     pub fn new(settings: SourceSettings, source: Box<dyn Source>) -> Arc<Entry> {
         let gate = Gate::new(settings.name.clone(), settings.options.clone());
-        Arc::new(Entry { settings, source, gate, timeouts: AtomicU32::new(0), probing: Once::new() })
+        let (timeouts, repetition) = Default::default();
+        Arc::new(Entry { settings, source, gate, timeouts, probing: Once::new(), repetition })
     }
 
     /// The entry of an element of `auth.jwt`.
@@ -173,6 +176,7 @@ impl Entry {
         let entry = Arc::downgrade(self);
         let probing = async move || {
             while let Some(entry) = entry.upgrade() {
+                entry.repeat_failed_login().await;
                 let pause = entry.gate.probe(entry.source.probe()).await;
                 drop(entry);
                 tokio::time::sleep(pause).await;

@@ -94,3 +94,22 @@ fn one_failed_request_lets_no_later_source_overrule_a_server_that_is_up() {
     first.answer("/blocked/", DENY);
     blocked.refused(0x86, 4);
 }
+
+#[test]
+#[ignore = "e2e/test processes"]
+fn a_repeated_login_finds_a_server_that_fails_although_no_client_asks() {
+    for failure in [(503, ""), (200, "<html>")] {
+        let server = Server::start();
+        let stage = Stage::start(&format!("sources: [{}]", backend(server.address, "")));
+        let _device = stage.client("device");
+        server.answer("", Some(failure));
+        let probe = || stage.broker.call("POST /api/v1/auth/probe", "").1;
+        stage.broker.until("the repeated login fails", || probe()["unavailable"][0] == "backend");
+        stage.until_health_names("backend", true);
+
+        // The password was valid only once.
+        server.answer("", DENY);
+        stage.until_health_names("backend", false);
+        assert!(probe()["unavailable"].as_array().unwrap().is_empty());
+    }
+}

@@ -126,11 +126,7 @@ impl Gate {
         };
         let Some(slot) = self.wait_for_slot(caller).await else { return stale() };
         let clears = lock(&self.cache).clears();
-        // In a box, so that the thousands that wait for a slot are small.
-        let result = Box::pin(request()).await;
-        slot.finish(result.is_ok());
-        lock(&self.health).note_request(caller.class, result.as_ref().err());
-        match result {
+        match self.send(slot, caller.class, request).await {
             Ok(answer) => {
                 let mut cache = lock(&self.cache);
                 // The answer may be older than the change for which the cache was cleared.
@@ -145,6 +141,30 @@ impl Gate {
                 Err(Unavailable)
             }
         }
+    }
+
+    /// The same without reading or writing the cache, also during an outage.
+    pub(super) async fn ask_past_cache<A>(
+        &self,
+        caller: Caller<'_>,
+        request: impl AsyncFnOnce() -> Result<A, Failure>,
+    ) -> Result<Answered<A>, Unavailable> {
+        let slot = self.wait_for_slot(caller).await.ok_or(Unavailable)?;
+        let answer = self.send(slot, caller.class, request).await.map_err(|_| Unavailable)?;
+        Ok(Answered { answer, age: Duration::ZERO, fresh_for: Duration::ZERO })
+    }
+
+    async fn send<A>(
+        &self,
+        slot: Slot,
+        class: Class,
+        request: impl AsyncFnOnce() -> Result<A, Failure>,
+    ) -> Result<A, Failure> {
+        // In a box, so that the thousands that wait for a slot are small.
+        let result = Box::pin(request()).await;
+        slot.finish(result.is_ok());
+        lock(&self.health).note_request(class, result.as_ref().err());
+        result
     }
 
     /// A long queue is no outage: a client waits for as long as the server answers others.

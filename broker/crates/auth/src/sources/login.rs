@@ -3,6 +3,8 @@
 //! The outage of a source does not keep out the users of later ones, unless it has denied their credentials before. A login that no
 //! other source accepts is then not wrong, but undecided.
 
+mod repetition;
+
 use std::cell::RefCell;
 use std::rc::Rc;
 use std::sync::Arc;
@@ -13,6 +15,7 @@ use tokio::sync::oneshot;
 use tokio::task::spawn_local;
 use tokio::time::{Instant, timeout};
 
+pub(super) use self::repetition::Repetition;
 use super::gate::{Answer, Answered, Caller, Class, Failure};
 use super::{Entry, Gate, Kind, Sources, Subject, Unavailable, Values, executor};
 use crate::checking::Task;
@@ -30,6 +33,8 @@ pub struct Attempt {
     pub(super) bytes: usize,
     /// What a refusal computes in place of the decoys of the password file.
     pub(super) decoys: RefCell<Option<Proofs>>,
+    /// No client makes it: it only shows whether the server answers.
+    is_repeated: bool,
     checker: PasswordChecker,
     verdict: RefCell<Option<oneshot::Sender<Verdict>>>,
 }
@@ -80,7 +85,8 @@ impl Sources {
         let entries: Vec<Arc<Entry>> = self.of_logins().filter(is_asked).cloned().collect();
         let (sender, receiver) = oneshot::channel();
         let (password, checker, verdict) = (password.to_vec(), checker.clone(), RefCell::new(Some(sender)));
-        let attempt = Attempt { subject, password, purpose, bytes, decoys: RefCell::default(), checker, verdict };
+        let decoys = RefCell::default();
+        let attempt = Attempt { subject, password, purpose, bytes, decoys, is_repeated: false, checker, verdict };
         // Without a server to ask, stored users log in on their workers, like those of a file.
         let is_local = self.stored_users().is_some() && entries.iter().all(|entry| !entry.role().is_remote);
         let sources = self.clone();
@@ -165,6 +171,9 @@ async fn ask(entry: Arc<Entry>, attempt: Rc<Attempt>, is_last: bool) -> LoginRep
     if guards_others && !matches!(reply, LoginReply::Unavailable | LoginReply::Busy) {
         entry.gate.note_denial(&attempt, matches!(reply, LoginReply::Denied(_)));
     }
+    if entry.has_server() && matches!(reply, LoginReply::Accepted(_)) {
+        entry.note_acceptance(&attempt);
+    }
     reply
 }
 
@@ -174,9 +183,14 @@ impl Entry {
         self.gate.is_unreachable() || self.timeouts.load(Ordering::Relaxed) >= SOURCE_TIMEOUTS_MAX
     }
 
+    /// Whether it passes its questions on to a server or a database.
+    fn has_server(&self) -> bool {
+        self.role().is_remote && self.issuer().is_none()
+    }
+
     /// Whether it is a server or a database whose denial keeps out the users of later sources.
     pub(crate) fn can_block(&self) -> bool {
-        self.role().is_remote && self.issuer().is_none() && self.settings.options.stops_at_denial
+        self.has_server() && self.settings.options.stops_at_denial
     }
 
     fn has_timed_out(&self, began: Instant) -> bool {
@@ -257,7 +271,12 @@ impl Attempt {
         request: impl AsyncFnOnce() -> Result<A, Failure>,
     ) -> Result<Answered<A>, Unavailable> {
         let has_gone = || self.verdict.borrow().as_ref().is_none_or(oneshot::Sender::is_closed);
-        gate.ask(Caller { class: Class::Login, subject: &self.subject, has_gone: &has_gone }, question, request).await
+        let caller = Caller { class: Class::Login, subject: &self.subject, has_gone: &has_gone };
+        if self.is_repeated {
+            gate.ask_past_cache(caller, request).await
+        } else {
+            gate.ask(caller, question, request).await
+        }
     }
 
     /// Whether the password matches a hash; `None` if too many passwords wait to be checked.
