@@ -283,6 +283,13 @@ static TESTS: &[Test] = &[
     Test("an_outage_after_a_roll_rolls_nothing_back", MISTAKES, 720, Shared, |on| {
         Box::pin(Site::run(&on.cluster, "login-outage", mistakes::an_outage_after_a_roll_rolls_nothing_back))
     }),
+    Test("no_roll_begins_during_an_outage_that_no_login_has_met", MISTAKES, 720, Shared, |on| {
+        Box::pin(Site::run(
+            &on.cluster,
+            "quiet-outage",
+            mistakes::no_roll_begins_during_an_outage_that_no_login_has_met,
+        ))
+    }),
     Test("ready_is_false_while_every_login_is_refused", MISTAKES, 720, Shared, |on| {
         Box::pin(Site::run(&on.cluster, "refused-logins", mistakes::ready_is_false_while_every_login_is_refused))
     }),

@@ -107,6 +107,24 @@ pub(crate) async fn an_outage_after_a_roll_rolls_nothing_back(site: &mut Site<'_
     site.close().await
 }
 
+/// The login server answers 503 while all devices stay connected, so no login has met the outage when the edit comes.
+pub(crate) async fn no_roll_begins_during_an_outage_that_no_login_has_met(site: &mut Site<'_>) -> Result<()> {
+    let server = start_back_end(site).await?;
+    start(site, logins(&server, "right")).await?;
+    let rules = [ALL_STAY, NO_ROLLBACK, ("all devices stay connected", &|look| look.connected == DEVICES)];
+    site.until("the devices are connected", &[], |look| look.is_well() && look.connected == DEVICES).await?;
+
+    server.fail()?;
+    // A broker repeats no login within a second of an answer.
+    site.during(VISIT_INTERVAL, &rules).await?;
+    site.edit(json!({ "resources": memory("2Gi") })).await?;
+    site.until("the roll has stopped", &rules, |look| look.has_reason("RollStopped")).await?;
+    site.during(PAST_THE_ROLLBACK, &rules).await?;
+    server.recover()?;
+    have_memory(&site.until("the edit has passed", &[NO_ROLLBACK], Look::is_well).await?, "2Gi")?;
+    site.close().await
+}
+
 /// The certificate is valid, but for another host. Devices that fail at a new pod settle on an old one, so few handshakes fail.
 pub(crate) async fn a_certificate_of_another_host_is_rolled_back(site: &mut Site<'_>) -> Result<()> {
     let folder = tempfile::tempdir()?;

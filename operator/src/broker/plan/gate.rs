@@ -52,7 +52,8 @@ const PROBATION: SignedDuration = SignedDuration::from_secs(60);
 /// A pod that is not ready for so long blocks the roll. Unless the template may be the cause, a scale-in is allowed as the remedy.
 const POD_LOST: SignedDuration = SignedDuration::from_mins(5);
 
-const SOURCE_UNAVAILABLE: &str = "auth_source_unavailable";
+/// The kind of fault of a broker whose source of logins or rights does not answer.
+pub(crate) const SOURCE_UNAVAILABLE: &str = "auth_source_unavailable";
 const REFUSED: &str = "connections_refused";
 
 /// The input for the decisions.

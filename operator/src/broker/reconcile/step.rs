@@ -2,6 +2,7 @@
 //!
 //! A step that can't be undone is first confirmed against the API server, since the plan was made from caches.
 
+use futures_util::future::join_all;
 use k8s_openapi::api::{
     apps::v1::StatefulSet,
     core::v1::{ConfigMap, PersistentVolumeClaim, Pod, Secret},
@@ -10,6 +11,7 @@ use kube::{
     Api, Resource, ResourceExt,
     api::{DeleteParams, Preconditions},
 };
+use mqtt_admin_api::auth::probe_auth_sources;
 
 use crate::{
     broker::{
@@ -18,11 +20,11 @@ use crate::{
         names::Names,
         observe::{Observed, is_ready, present_claims, present_pods},
         peer_pki::Credentials,
-        plan::{Plan, Step, finalization, founding::ClaimId, places},
+        plan::{Plan, Step, finalization, founding::ClaimId, gate::SOURCE_UNAVAILABLE, places},
         queue_limits,
         validate::ValidBroker,
     },
-    broker_client::{Engine, Node},
+    broker_client::{AdminAccess, BrokerError, Engine, Node},
     controller::Context,
     kubernetes::{api_error, event::Event},
     resources::MqttBroker,
@@ -96,6 +98,12 @@ async fn take_step(
             Event::normal("MemberKept", format!("{member} stays in the cluster"))
         }
         Step::ReplacePod { pod, version, moves } => {
+            if valid.spec.auth.asks_servers()
+                && observed.ready_brokers().contains_key(pod)
+                && let Some(outage) = unnoticed_outage(observed, access, context).await
+            {
+                return Err(format!("{pod} is not replaced yet, since {outage}"));
+            }
             if *moves && !is_move_confirmed(plan, valid, context).await.map_err(|error| error.to_string())? {
                 return Ok(());
             }
@@ -164,6 +172,25 @@ async fn is_bootstrap_confirmed(
     let claims = present_claims(&valid.names, &context.client).await?;
     let is_named = |one: &PersistentVolumeClaim| one.name_any() == claim.name && one.uid().as_ref() == Some(&claim.uid);
     Ok(is_stored && claims.iter().any(|(_, one)| is_named(one)))
+}
+
+/// Has the brokers repeat a login, since a fleet that stays connected shows no outage. One that fails reports the fault from then on, and
+/// the gate decides again. All are asked, so that old and new pods know the same. A broker of 0.7 refuses the request.
+async fn unnoticed_outage(observed: &Observed, access: &AdminAccess, context: &Context) -> Option<String> {
+    let is_unaware = |node: &Node| node.faults.iter().all(|fault| fault.kind != SOURCE_UNAVAILABLE);
+    let (client, request) = (context.brokers.patient(), probe_auth_sources());
+    let mut brokers = observed.ready_brokers();
+    brokers.retain(|pod, _| observed.nodes.get(pod).is_some_and(is_unaware));
+    let mut probes = Vec::new();
+    for address in brokers.values() {
+        probes.push(client.ask(*address, access, &request));
+    }
+    let answers = join_all(probes).await;
+    brokers.keys().zip(answers).find_map(|(pod, answer)| match answer {
+        Ok(probe) => probe.unavailable.first().map(|source| format!("the auth source {source} does not answer {pod}")),
+        Err(BrokerError::Timeout(..)) => Some(format!("{pod} still waits for its sources of logins")),
+        Err(_) => None,
+    })
 }
 
 /// Reads past the caches: all pods are there, and the list of those with their state in the database is the one that was decided on.

@@ -221,7 +221,10 @@ fn admin_api(
             async { StatusCode::ACCEPTED }
         }
     };
+    // The answer is the list `unavailable` in that of the broker about itself.
+    let probe = told(node.clone());
     Router::new()
+        .route("/api/v1/auth/probe", post(probe))
         .route("/api/v1/cluster/bootstrap", post(bootstrap))
         .route("/api/v1/cluster/finalize", post(finalize))
         .route("/api/v1/queues", get(told(queues)).put(set))

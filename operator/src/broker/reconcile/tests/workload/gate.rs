@@ -342,6 +342,33 @@ async fn neither_an_outage_nor_one_denied_client_takes_an_edit_back_after_its_ro
 }
 
 #[tokio::test]
+async fn no_pod_goes_during_an_outage_that_only_a_repeated_login_shows() {
+    let mut stage = with_fleet().await;
+    stage.node.lock().unwrap()["unavailable"] = json!(["backend"]);
+    change(&mut stage, &with_source("a", "image: j")).await;
+    assert_eq!((pods(&stage), stage.condition("Progressing").1.as_str()), (3, "Retrying"));
+    set_faults(&stage, &OUTAGE);
+    settle(&mut stage).await;
+    assert_eq!((pods(&stage), stage.condition("Ready").1.as_str()), (3, "RollStopped"));
+
+    stage.node.lock().unwrap()["unavailable"] = json!([]);
+    set_faults(&stage, &[]);
+    settle(&mut stage).await;
+    assert_eq!(pods(&stage), 2);
+}
+
+#[tokio::test]
+async fn an_edit_that_may_mend_such_an_outage_is_tried_once_the_brokers_report_it() {
+    let mut stage = with_fleet().await;
+    stage.node.lock().unwrap()["unavailable"] = json!(["backend"]);
+    change(&mut stage, &with_source("b", "image: i")).await;
+    assert_eq!(pods(&stage), 3);
+    set_faults(&stage, &OUTAGE);
+    settle(&mut stage).await;
+    assert_eq!(pods(&stage), 2);
+}
+
+#[tokio::test]
 async fn a_rollback_keeps_a_pod_whose_clients_could_not_log_in_again() {
     let mut stage = after_the_first_pod("image: j").await;
     connect(&stage, &[0, 2]);
