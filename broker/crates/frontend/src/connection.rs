@@ -13,7 +13,7 @@ use std::sync::Arc;
 use std::task::Waker;
 
 pub(crate) use input::{Chunk, Input};
-pub(crate) use layout::{Content, Form, Layouts, Piece, packet_bytes};
+pub(crate) use layout::{Content, Form, Layouts, Piece, is_too_large, packet_bytes};
 use mqtt_auth::sources::Decisions;
 use mqtt_auth::{Access, Exchange, Policy, Verdict};
 use mqtt_model::identity::{ClientId, ConnectionId, Map};

@@ -170,7 +170,13 @@ impl Layouts {
     }
 }
 
-/// Length of the packet, to compare with the client's Maximum Packet Size ([MQTT-3.1.2-24]).
+/// Whether the packet is larger than a client's Maximum Packet Size ([MQTT-3.1.2-24]), which most clients do not have.
+#[inline]
+pub(crate) fn is_too_large(content: &Content<'_>, form: &Form<'_>, packet_bytes_max: u32) -> bool {
+    packet_bytes_max != u32::MAX && packet_bytes(content, form) > packet_bytes_max as usize
+}
+
+/// Length of the packet.
 pub(crate) fn packet_bytes(content: &Content<'_>, form: &Form<'_>) -> usize {
     parts(content, form).packet_len(own_properties(content, form).len())
 }

@@ -6,7 +6,7 @@ use mqtt_model::shared_subscription::MessageLease;
 use mqtt_shard::message_queue::{LeaseAddress, LeaseKind, Verdict};
 
 use crate::client_log::Happened;
-use crate::connection::{Connection, ConnectionKey, Form, Pause, State, packet_bytes};
+use crate::connection::{Connection, ConnectionKey, Form, Pause, State, is_too_large};
 use crate::limits::UNSENDABLE_LEASE_MS;
 use crate::session::{GroupLease, LeaseCheck, Session, WaitingLease};
 use crate::worker::publish::delivery::{content_of, name_topic};
@@ -94,7 +94,7 @@ impl Core {
                 alias: None,
             };
             // [MQTT-3.1.2-24]
-            if packet_bytes(&content, &form) > session.params.packet_bytes_max as usize {
+            if is_too_large(&content, &form, session.params.packet_bytes_max) {
                 too_large = Some(message.topic.clone());
                 members.settle_at(later, lease, Verdict::Failed);
                 continue;

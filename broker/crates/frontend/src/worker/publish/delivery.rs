@@ -11,7 +11,7 @@ use mqtt_model::shared_subscription::MessageLease;
 use mqtt_shard::Skip;
 use mqtt_shard::bus::{AwaitsTaking, LeaseEnd};
 
-use crate::connection::{Connection, ConnectionKey, Content, Form, Piece, State, packet_bytes};
+use crate::connection::{Connection, ConnectionKey, Content, Form, Piece, State, is_too_large, packet_bytes};
 use crate::router::{Found, Subscriber};
 use crate::session::{Admission, Held, Identifiers, Session, Source, Waiting};
 use crate::worker::Connections;
@@ -233,9 +233,7 @@ impl Connections {
         let mut form =
             Form { version: session.params.version, qos, packet_id: 0, retain, dup: false, identifiers, alias: None };
         // [MQTT-3.1.2-24], [MQTT-3.1.2-25]
-        if session.params.packet_bytes_max != u32::MAX
-            && packet_bytes(&source.content, &form) > session.params.packet_bytes_max as usize
-        {
+        if is_too_large(&source.content, &form, session.params.packet_bytes_max) {
             cold_path();
             self.counters.dropped_too_large += 1;
             if let Some(lease) = source.lease {

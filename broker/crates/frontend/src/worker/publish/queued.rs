@@ -11,7 +11,7 @@ use mqtt_shard::{Delivery, Skip};
 
 use super::delivery::{name_topic, seconds_left};
 use super::receipts::acknowledgement;
-use crate::connection::{Connection, ConnectionKey, Content, Form, Piece, State, packet_bytes};
+use crate::connection::{Connection, ConnectionKey, Content, Form, Piece, State, is_too_large};
 use crate::limits::{BURST_BYTES, BURST_SHARED_BYTES_MIN};
 use crate::session::{Session, Source};
 use crate::worker::control_characters::{clean_properties, clean_topic};
@@ -100,7 +100,7 @@ impl Core {
             }
             let mut form =
                 Form { version, qos, packet_id, retain, dup, identifiers: &delivery.identifiers, alias: None };
-            if packet_bytes(&content, &form) > session.params.packet_bytes_max as usize {
+            if is_too_large(&content, &form, session.params.packet_bytes_max) {
                 counters.dropped_too_large += 1;
                 session.give_up(packet_id, Skip::Unsendable);
                 continue;
