@@ -128,7 +128,13 @@ pub struct ClientEvent<'e> {
     pub topic: &'e str,
 }
 
-impl ClientEvent<'_> {
+impl<'e> ClientEvent<'e> {
+    /// An event of which nothing else is known.
+    pub(crate) fn new(happened: Happened, reason: ReasonCode, why: fmt::Arguments<'e>) -> ClientEvent<'e> {
+        let (client_id, user, listener, topic) = Default::default();
+        ClientEvent { happened, client_id, user, address: None, listener, version: None, reason, why, topic }
+    }
+
     fn ip(&self) -> Option<IpAddr> {
         self.address.map(ClientAddress::ip)
     }

@@ -91,6 +91,14 @@ pub(crate) struct Form<'m> {
     pub alias: Option<TopicAlias>,
 }
 
+impl<'m> Form<'m> {
+    /// The first attempt, before it has a packet id and an alias.
+    #[inline]
+    pub(crate) fn new(version: Version, qos: QoS, retain: bool, identifiers: &'m [u32]) -> Form<'m> {
+        Form { version, qos, packet_id: 0, retain, dup: false, identifiers, alias: None }
+    }
+}
+
 /// The encodings of a message.
 #[derive(Debug, Default)]
 pub(crate) struct Layouts {

@@ -61,7 +61,7 @@ impl EmptyValue for Pending {
     };
 }
 
-#[derive(Debug)]
+#[derive(Debug, Default)]
 struct Receipt {
     packet_id: u16,
     qos: QoS,
@@ -147,17 +147,8 @@ impl Receipts {
         pending.storing += u32::from(storing.is_some());
         pending.relaying += u32::from(storing == Some(Storing::Relayed));
         let (bytes, outstanding) = (bytes as u32, outstanding.max(1));
-        pending.receipts.push_back(Receipt {
-            packet_id,
-            qos,
-            read_us,
-            bytes,
-            outstanding,
-            reason: 0,
-            storing,
-            is_held: false,
-            may_match_nothing: false,
-        });
+        let receipt = Receipt { packet_id, qos, read_us, bytes, outstanding, storing, ..Receipt::default() };
+        pending.receipts.push_back(receipt);
         token
     }
 
@@ -168,18 +159,7 @@ impl Receipts {
 
     /// Adds a receipt that is complete but has to wait for earlier ones.
     pub(crate) fn push_complete(&mut self, packet_id: u16, qos: QoS, reason: u8, read_us: u32) {
-        let receipt = Receipt {
-            packet_id,
-            qos,
-            read_us,
-            bytes: 0,
-            outstanding: 0,
-            reason,
-            storing: None,
-            is_held: false,
-            may_match_nothing: false,
-        };
-        self.pending.receipts.push_back(receipt);
+        self.pending.receipts.push_back(Receipt { packet_id, qos, read_us, reason, ..Receipt::default() });
     }
 
     /// Whether more of these messages could be too much for a subscriber that is slower than their publisher. A client that waits for

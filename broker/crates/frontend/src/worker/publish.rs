@@ -53,6 +53,16 @@ struct Publisher {
     token: Option<u64>,
 }
 
+impl Publisher {
+    #[inline]
+    fn new(key: ConnectionKey, session: &Session, qos: QoS) -> Publisher {
+        let ConnectParams { epoch, version, persistent, .. } = session.params;
+        let token = (qos > QoS::AtMostOnce).then(|| session.receipts.next_token());
+        let is_numbered = token.is_some() || session.extras.fences.is_some();
+        Publisher { key, client_id: session.params.client_id.clone(), epoch, version, persistent, is_numbered, token }
+    }
+}
+
 impl Core {
     /// Handles a PUBLISH, with its checks in order. If the packet has its own buffer, `whole` owns it. `permitted` is the decision
     /// about its topic.
@@ -95,11 +105,7 @@ impl Core {
         if pressure > Pressure::None && takes_memory(pressure, &mut self.router, publish) {
             return self.refuse_publish(key, publish.qos);
         }
-        let ConnectParams { epoch, version, persistent, .. } = session.params;
-        let token = (publish.qos > QoS::AtMostOnce).then(|| session.receipts.next_token());
-        let (client_id, is_numbered) =
-            (session.params.client_id.clone(), token.is_some() || session.extras.fences.is_some());
-        let publisher = Publisher { key, client_id, epoch, version, persistent, is_numbered, token };
+        let publisher = Publisher::new(key, session, publish.qos);
         self.connections.work += topic_work(publish.topic);
         if has_dollar && publish.topic.starts_with("$delayed/") {
             self.observers.client_log.note_emqx_topic(EmqxPrefix::Delayed, &publisher.client_id);

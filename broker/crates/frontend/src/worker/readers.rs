@@ -172,8 +172,7 @@ impl Core {
             expiry_seconds: None,
             payload: Piece::of(payload),
         };
-        let (version, qos, identifiers) = (Version::V5, QoS::AtLeastOnce, identifier.as_slice());
-        let form = Form { version, qos, packet_id, retain: false, dup: false, identifiers, alias: None };
+        let form = Form { packet_id, ..Form::new(Version::V5, QoS::AtLeastOnce, false, identifier.as_slice()) };
         let Connections { slab, counters, meter, layouts, buffer_pool, .. } = &mut self.connections;
         let connection = slab.get_mut(key.slot as usize)?;
         layouts.begin();

@@ -84,15 +84,8 @@ impl Core {
                 continue;
             }
             let State::Open(session) = &mut connection.state else { return };
-            let mut form = Form {
-                version: session.params.version,
-                qos: QoS::AtLeastOnce,
-                packet_id: 0,
-                retain: options.retain_as_published && message.retain,
-                dup: false,
-                identifiers: options.identifier.as_slice(),
-                alias: None,
-            };
+            let retain = options.retain_as_published && message.retain;
+            let mut form = Form::new(session.params.version, QoS::AtLeastOnce, retain, options.identifier.as_slice());
             // [MQTT-3.1.2-24]
             if is_too_large(&content, &form, session.params.packet_bytes_max) {
                 too_large = Some(message.topic.clone());

@@ -17,6 +17,9 @@ use crate::session::{ConnectParams, Session};
 use crate::transport::ClientAddress;
 use crate::worker::{Core, Ending, ticks};
 
+/// A reason code, and its words for the log.
+type Why<'w> = (ReasonCode, &'w dyn Display);
+
 /// The identity that a client claims.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Who<'w> {
@@ -50,14 +53,7 @@ impl Core {
     }
 
     /// The same with a reason code and any words.
-    pub(crate) fn log_as(
-        &self,
-        slot: u32,
-        happened: Happened,
-        who: Who<'_>,
-        (reason, why): (ReasonCode, &dyn Display),
-        topic: &str,
-    ) {
+    pub(crate) fn log_as(&self, slot: u32, happened: Happened, who: Who<'_>, (reason, why): Why<'_>, topic: &str) {
         let Some(connection) = self.connections.at(slot) else { return };
         let is_request = connection.listener_state.is_of_requests();
         // The audit of the admin API has a line for each request.
@@ -91,13 +87,7 @@ impl Core {
 
     /// The same with a reason code and any words.
     #[cold]
-    pub(crate) fn log_denied_as(
-        &mut self,
-        key: ConnectionKey,
-        happened: Happened,
-        why: (ReasonCode, &dyn Display),
-        topic: &str,
-    ) {
+    pub(crate) fn log_denied_as(&mut self, key: ConnectionKey, happened: Happened, why: Why<'_>, topic: &str) {
         let (now, (reason, _)) = (self.now(), why);
         let Some(connection) = self.connections.get(key) else { return };
         let last = &mut connection.extras.denied;
@@ -147,35 +137,22 @@ impl Observers {
     /// Logs that a stored message of some `kind` is not delivered because its publisher has lost the right to its topic.
     #[cold]
     pub(crate) fn log_withheld(&self, kind: &str, user: Option<&str>, message: &Message) {
-        self.client_log.record(&ClientEvent {
-            happened: Happened::PublishDenied,
-            client_id: &message.publisher,
-            user: user.unwrap_or_default(),
-            address: None,
-            listener: "",
-            version: None,
-            reason: ReasonCode::NOT_AUTHORIZED,
-            why: format_args!(
-                "its {kind} is withheld because it may no longer publish to the topic; restore that right, or set \
-                 allow_revoked_publishers"
-            ),
-            topic: &message.topic,
-        });
+        let why = format_args!(
+            "its {kind} is withheld because it may no longer publish to the topic; restore that right, or set \
+             allow_revoked_publishers"
+        );
+        let event = ClientEvent::new(Happened::PublishDenied, ReasonCode::NOT_AUTHORIZED, why);
+        let (client_id, user) = (&*message.publisher, user.unwrap_or_default());
+        self.client_log.record(&ClientEvent { client_id, user, topic: &message.topic, ..event });
     }
 
     /// Logs that a CONNECT is refused because of this ban.
     pub(crate) fn log_banned(&self, connection: &Connection, who: Who<'_>, ban: &Ban) {
-        self.client_log.record(&ClientEvent {
-            happened: Happened::Refused,
-            client_id: who.client_id,
-            user: who.user,
-            address: connection.peer,
-            listener: &connection.listener_state.url,
-            version: who.version,
-            reason: ReasonCode::BANNED,
-            why: format_args!("{}: {ban}", ReasonCode::BANNED.words()),
-            topic: "",
-        });
+        let why = format_args!("{}: {ban}", ReasonCode::BANNED.words());
+        let event = ClientEvent::new(Happened::Refused, ReasonCode::BANNED, why);
+        let Who { client_id, user, version } = who;
+        let (address, listener) = (connection.peer, connection.listener_state.url.as_str());
+        self.client_log.record(&ClientEvent { client_id, user, address, listener, version, ..event });
     }
 
     /// Logs that a connection ended before its CONNECT.
@@ -186,16 +163,7 @@ impl Observers {
         reason: ReasonCode,
         why: fmt::Arguments<'_>,
     ) {
-        self.client_log.record(&ClientEvent {
-            happened: Happened::Refused,
-            client_id: "",
-            user: "",
-            address,
-            listener: &listener.url,
-            version: None,
-            reason,
-            why,
-            topic: "",
-        });
+        let event = ClientEvent::new(Happened::Refused, reason, why);
+        self.client_log.record(&ClientEvent { address, listener: &listener.url, ..event });
     }
 }

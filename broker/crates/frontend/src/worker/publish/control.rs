@@ -5,14 +5,12 @@ use std::sync::Arc;
 
 use mqtt_auth::TopicRequest;
 use mqtt_model::identity::{ClientId, ConnectionId};
-use mqtt_model::message::QoS;
 use mqtt_model::protocol::{Publish, ReasonCode};
 use tokio::sync::{Mutex, OwnedSemaphorePermit, Semaphore, mpsc};
 
 use super::Publisher;
 use super::fanout::Fanout;
 use crate::connection::ConnectionKey;
-use crate::session::ConnectParams;
 use crate::worker::Core;
 
 /// With stored users, no client publishes a message to a topic with this beginning.
@@ -67,19 +65,15 @@ impl Core {
     #[cold]
     pub(super) fn control(&mut self, key: ConnectionKey, publish: &Publish<'_>) {
         let Some(session) = self.connections.session(key) else { return };
-        let ConnectParams { epoch, version, persistent, .. } = session.params;
-        let token = (publish.qos > QoS::AtMostOnce).then(|| session.receipts.next_token());
-        let client_id = session.params.client_id.clone();
+        let publisher = Publisher::new(key, session, publish.qos);
         let Some(connection) = self.connections.at(key.slot) else { return };
         let (user, address) = (connection.access.user().cloned(), connection.peer.map(|peer| peer.ip()));
         // A wildcard covers no first level with `$`, so this takes a rule which names `$CONTROL`.
         let request = TopicRequest::publish(TOPIC, publish.qos, publish.retain);
-        if publish.topic != TOPIC || !connection.access.may_control(&self.policy, &client_id, request) {
-            return self.deny_publish(
-                &Publisher { key, client_id, epoch, version, persistent, is_numbered: false, token },
-                publish,
-            );
+        if publish.topic != TOPIC || !connection.access.may_control(&self.policy, &publisher.client_id, request) {
+            return self.deny_publish(&publisher, publish);
         }
+        let Publisher { client_id, token, .. } = publisher;
         let bytes = (publish.payload.len() + REQUEST_BYTES).min(WAITING_BYTES_MAX);
         let Ok(_room) = self.control.room.clone().try_acquire_many_owned(bytes as u32) else {
             let words = "too many commands of dynamic security wait; await their responses";

@@ -230,8 +230,7 @@ impl Connections {
         });
         // [MQTT-3.3.1-12], [MQTT-3.3.1-13]
         let retain = subscriber.retain_as_published && source.retain;
-        let mut form =
-            Form { version: session.params.version, qos, packet_id: 0, retain, dup: false, identifiers, alias: None };
+        let mut form = Form::new(session.params.version, qos, retain, identifiers);
         // [MQTT-3.1.2-24], [MQTT-3.1.2-25]
         if is_too_large(&source.content, &form, session.params.packet_bytes_max) {
             cold_path();
@@ -318,15 +317,8 @@ impl Connections {
                 }
                 continue;
             };
-            let mut form = Form {
-                version: session.params.version,
-                qos: waiting.qos,
-                packet_id: packet_id.unwrap_or(0),
-                retain: waiting.retain,
-                dup: false,
-                identifiers: &waiting.identifiers,
-                alias: None,
-            };
+            let mut form = Form::new(session.params.version, waiting.qos, waiting.retain, &waiting.identifiers);
+            form.packet_id = packet_id.unwrap_or(0);
             name_topic(session, &content, &mut form);
             self.layouts.begin();
             self.layouts.append(&content, &form, output, &mut self.buffer_pool);

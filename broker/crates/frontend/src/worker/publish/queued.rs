@@ -98,8 +98,7 @@ impl Core {
             if message.payload.len() >= BURST_SHARED_BYTES_MIN && output.copied_len() >= BURST_BYTES {
                 content.payload = Piece::Shared(payload.insert(delivery.message.bytes().slice_ref(message.payload)));
             }
-            let mut form =
-                Form { version, qos, packet_id, retain, dup, identifiers: &delivery.identifiers, alias: None };
+            let mut form = Form { packet_id, dup, ..Form::new(version, qos, retain, &delivery.identifiers) };
             if is_too_large(&content, &form, session.params.packet_bytes_max) {
                 counters.dropped_too_large += 1;
                 session.give_up(packet_id, Skip::Unsendable);
@@ -110,8 +109,7 @@ impl Core {
                 && let [others @ .., last] = &delivery.identifiers[..]
             {
                 for same in others.chunk_by(u32::eq).filter(|same| same[0] != *last) {
-                    let mut copy =
-                        Form { qos: QoS::AtMostOnce, packet_id: 0, dup: false, identifiers: &same[..1], ..form };
+                    let mut copy = Form::new(version, QoS::AtMostOnce, retain, &same[..1]);
                     name_topic(session, &content, &mut copy);
                     layouts.begin();
                     layouts.append(&content, &copy, output, buffer_pool);
