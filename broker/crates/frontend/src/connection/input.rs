@@ -75,42 +75,30 @@ impl Input {
         scratch: &mut [u8],
         received: &mut usize,
     ) -> Poll<io::Result<Chunk>> {
-        match self.0.as_deref_mut() {
-            None => {
-                let count = ready!(stream.poll_read(context, scratch))?;
-                *received += count;
-                Poll::Ready(Ok(match count {
-                    0 => Chunk::End,
-                    count => Chunk::Scratch(count),
-                }))
-            }
+        let room = match self.0.as_deref() {
+            None => 0..scratch.len(),
+            Some(Buffered::Partial(kept) | Buffered::Unprocessed(kept)) => kept.len()..scratch.len(),
+            Some(Buffered::Large { buffer, total }) => 0..(total - buffer.len()).min(scratch.len()),
+        };
+        let count = ready!(stream.poll_read(context, &mut scratch[room]))?;
+        *received += count;
+        let chunk = match self.0.as_deref_mut() {
+            _ if count == 0 => return Poll::Ready(Ok(Chunk::End)),
+            None => Chunk::Scratch(count),
             Some(Buffered::Partial(kept) | Buffered::Unprocessed(kept)) => {
-                let before = kept.len();
-                let count = ready!(stream.poll_read(context, &mut scratch[before..]))?;
-                if count == 0 {
-                    return Poll::Ready(Ok(Chunk::End));
-                }
-                *received += count;
-                scratch[..before].copy_from_slice(kept);
-                self.0 = None;
-                Poll::Ready(Ok(Chunk::Scratch(before + count)))
+                scratch[..kept.len()].copy_from_slice(kept);
+                Chunk::Scratch(kept.len() + count)
             }
             Some(Buffered::Large { buffer, total }) => {
-                let missing = (*total - buffer.len()).min(scratch.len());
-                let count = ready!(stream.poll_read(context, &mut scratch[..missing]))?;
-                if count == 0 {
-                    return Poll::Ready(Ok(Chunk::End));
-                }
-                *received += count;
                 append(buffer, &scratch[..count], *total);
                 if buffer.len() < *total {
                     return Poll::Ready(Ok(Chunk::Part));
                 }
-                let packet = std::mem::take(buffer);
-                self.0 = None;
-                Poll::Ready(Ok(Chunk::Packet(packet.into())))
+                Chunk::Packet(std::mem::take(buffer).into())
             }
-        }
+        };
+        self.0 = None;
+        Poll::Ready(Ok(chunk))
     }
 
     /// Stores the beginning of a packet; `total` is its length, if its header is complete.

@@ -92,7 +92,7 @@ impl Stream {
     pub fn poll_flush(&mut self, context: &mut Context<'_>) -> Poll<io::Result<()>> {
         match self {
             Stream::Tls(stream) => Pin::new(&mut stream.tls).poll_flush(context),
-            Stream::Web(stream) => stream.poll_flush(context),
+            Stream::Web(stream) => stream.below_mut().poll_flush(context),
             Stream::Tcp(_) | Stream::Other(_) | Stream::Closed => Poll::Ready(Ok(())),
         }
     }
@@ -101,7 +101,7 @@ impl Stream {
     pub fn unflushed(&self) -> bool {
         match self {
             Stream::Tls(stream) => stream.tls.get_ref().1.wants_write(),
-            Stream::Web(stream) => stream.unflushed(),
+            Stream::Web(stream) => stream.below().unflushed(),
             Stream::Tcp(_) | Stream::Other(_) | Stream::Closed => false,
         }
     }
@@ -109,10 +109,8 @@ impl Stream {
     /// For how long no data has moved on the socket; `None` if that is not known. Costs a system call.
     pub fn quiet(&self) -> Option<Quiet> {
         match self {
-            Stream::Tcp(socket) => quiet(socket),
-            Stream::Tls(stream) => quiet(stream.tls.get_ref().0),
             Stream::Web(stream) => stream.quiet(),
-            Stream::Other(_) | Stream::Closed => None,
+            _ => quiet(self.socket()?),
         }
     }
 
@@ -124,12 +122,7 @@ impl Stream {
 
     /// The kernel's send buffer, if the stream has a socket.
     pub fn send_buffer(&self) -> Option<SendBuffer<'_>> {
-        match self {
-            Stream::Tcp(socket) => Some(SendBuffer(socket)),
-            Stream::Tls(stream) => Some(SendBuffer(stream.tls.get_ref().0)),
-            Stream::Web(stream) => stream.below().send_buffer(),
-            Stream::Other(_) | Stream::Closed => None,
-        }
+        self.socket().map(SendBuffer)
     }
 
     /// Limits the unsent bytes in the kernel, and those in TLS; 0 restores the defaults.

@@ -166,16 +166,6 @@ impl WebSocket {
         }
     }
 
-    /// Flushes the stream below.
-    pub fn poll_flush(&mut self, context: &mut Context<'_>) -> Poll<io::Result<()>> {
-        self.stream.poll_flush(context)
-    }
-
-    /// Whether the stream below has unflushed data.
-    pub fn unflushed(&self) -> bool {
-        self.stream.unflushed()
-    }
-
     /// See [`Stream::quiet`]. Pings do not count as data: a proxy may send them for a client that hangs.
     pub(super) fn quiet(&self) -> Option<Quiet> {
         let quiet = self.stream.quiet()?;

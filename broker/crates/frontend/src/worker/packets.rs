@@ -6,8 +6,9 @@ use mqtt_model::protocol::{
     encode_explained, encode_with_text,
 };
 
-use super::{Core, Ending};
-use crate::connection::{ConnectionKey, State};
+use super::{Connections, Core, Ending};
+use crate::connection::{Connection, ConnectionKey, State};
+use crate::session::ConnectParams;
 
 impl Core {
     /// Processes one packet. If the packet has its own buffer, `whole` owns it. `is_allowed` is the decision about a PUBLISH.
@@ -73,13 +74,19 @@ impl Core {
 
     /// Appends a packet to a client's output.
     pub(crate) fn send(&mut self, slot: u32, packet: Packet<'_>) {
-        if let Some(connection) = self.connections.slab.get_mut(slot as usize)
-            && let State::Open(session) = &connection.state
-        {
-            let version = session.params.version;
-            packet.encode(version, connection.output.buffer(&mut self.connections.buffer_pool));
-            self.connections.mark_dirty(slot);
+        if let Some((params, buffer)) = self.output_of_session(slot) {
+            packet.encode(params.version, buffer);
         }
+    }
+
+    /// The parameters of the session at `slot`, and the buffer for its packets. Schedules the flush.
+    #[inline]
+    fn output_of_session(&mut self, slot: u32) -> Option<(&ConnectParams, &mut Vec<u8>)> {
+        let Connections { slab, turn, buffer_pool, .. } = &mut self.connections;
+        let connection = slab.get_mut(slot as usize).filter(|connection| connection.session().is_some())?;
+        turn.mark(slot, connection);
+        let Connection { state: State::Open(session), output, .. } = &mut **connection else { return None };
+        Some((&session.params, output.buffer(buffer_pool)))
     }
 
     /// Appends an answer, with a Reason String if the client wants one ([MQTT-3.1.2-29]) and accepts a packet of that
@@ -90,17 +97,11 @@ impl Core {
         words: ReasonString,
         encode: impl Fn(Version, Properties<'_>, &mut Vec<u8>),
     ) {
-        if let Some(connection) = self.connections.slab.get_mut(slot as usize)
-            && let State::Open(session) = &connection.state
-        {
-            let params = &session.params;
-            let words = if params.wants_reason_strings { words } else { ReasonString::default() };
-            let buffer = connection.output.buffer(&mut self.connections.buffer_pool);
-            encode_explained(buffer, words, params.packet_bytes_max, |properties, out| {
-                encode(params.version, properties, out);
-            });
-            self.connections.mark_dirty(slot);
-        }
+        let Some((params, buffer)) = self.output_of_session(slot) else { return };
+        let words = if params.wants_reason_strings { words } else { ReasonString::default() };
+        encode_explained(buffer, words, params.packet_bytes_max, |properties, out| {
+            encode(params.version, properties, out);
+        });
     }
 
     /// The same with any text as the Reason String.
@@ -111,17 +112,11 @@ impl Core {
         text: &str,
         encode: impl Fn(Version, Properties<'_>, &mut Vec<u8>),
     ) {
-        if let Some(connection) = self.connections.slab.get_mut(slot as usize)
-            && let State::Open(session) = &connection.state
-        {
-            let params = &session.params;
-            let text = if params.wants_reason_strings { text } else { "" };
-            let buffer = connection.output.buffer(&mut self.connections.buffer_pool);
-            encode_with_text(buffer, text, params.packet_bytes_max, |properties, out| {
-                encode(params.version, properties, out)
-            });
-            self.connections.mark_dirty(slot);
-        }
+        let Some((params, buffer)) = self.output_of_session(slot) else { return };
+        let text = if params.wants_reason_strings { text } else { "" };
+        encode_with_text(buffer, text, params.packet_bytes_max, |properties, out| {
+            encode(params.version, properties, out)
+        });
     }
 
     /// Closes the connection of a client that has violated the protocol.
