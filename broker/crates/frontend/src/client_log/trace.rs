@@ -7,6 +7,7 @@ use std::collections::VecDeque;
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::{SystemTime, UNIX_EPOCH};
 
+use mqtt_model::trie::levels::matches;
 use mqtt_runtime::mutex::lock;
 use serde::{Deserialize, Serialize};
 use tokio::time::Instant;
@@ -21,6 +22,15 @@ pub struct TraceWanted {
     pub client_id: Option<String>,
     /// The topic filter.
     pub filter: Option<String>,
+}
+
+impl TraceWanted {
+    /// Whether it is about a packet of this client; `topic` is empty if the packet has none.
+    pub(crate) fn covers(&self, client_id: &str, topic: &str) -> bool {
+        let has_topic = |filter: &str| !topic.is_empty() && matches(filter.as_bytes(), topic.as_bytes());
+        self.client_id.as_deref().is_none_or(|wanted| wanted == client_id)
+            && self.filter.as_deref().is_none_or(has_topic)
+    }
 }
 
 /// Something that happened to a traced packet or client.
@@ -83,14 +93,9 @@ impl Trace {
         self.state().read_at.elapsed() >= TRACE_IDLE_TIMEOUT
     }
 
-    /// Adds an event. At the limit, the oldest is forgotten.
-    pub fn add(&self, client_id: &str, way: Way, packet: &str, topic: &str, what: String) {
-        self.add_routed(client_id, way, packet, topic, what, false);
-    }
-
-    /// The same for a packet that may be a message without a receiver.
+    /// Adds an event, with the fields of [`Traced`]. At the limit, the oldest is forgotten.
     #[expect(clippy::disallowed_methods, reason = "the time is only shown")]
-    pub fn add_routed(&self, client_id: &str, way: Way, packet: &str, topic: &str, mut what: String, unwanted: bool) {
+    pub fn add(&self, client_id: &str, way: Way, packet: &str, topic: &str, mut what: String, unwanted: bool) {
         what.truncate(what.floor_char_boundary(TRACE_WORDS_BYTES_MAX));
         let mut state = self.state();
         state.next += 1;
@@ -147,7 +152,7 @@ impl Traces {
     /// Adds what has happened to a client.
     pub(super) fn note(&self, event: &ClientEvent<'_>) {
         for trace in self.all().iter().filter(|trace| trace.wanted.client_id.as_deref() == Some(event.client_id)) {
-            trace.add(event.client_id, Way::None, event.happened.words(), event.topic, event.why.to_string());
+            trace.add(event.client_id, Way::None, event.happened.words(), event.topic, event.why.to_string(), false);
         }
     }
 }

@@ -31,16 +31,15 @@ use self::denials::Denials;
 use self::spans::MessageSpans;
 use self::stalls::Stalls;
 use self::topics::TopicRecorder;
-use self::traces::FollowedTrace;
 use super::{Counters, PublishedCounters};
-use crate::client_log::ClientLog;
+use crate::client_log::{ClientLog, Trace};
 use crate::connection::ConnectionKey;
 
 /// The receivers of a worker's events.
 pub(crate) struct Observers {
     pub(super) client_log: Arc<ClientLog>,
     /// The traces that administrators are reading.
-    traces: Vec<FollowedTrace>,
+    traces: Vec<Arc<Trace>>,
     /// Set if spans are sent to OpenTelemetry.
     spans: Option<Box<MessageSpans>>,
     /// The connections of each user, counted so that a request need not visit every client. Anonymous ones are not counted.

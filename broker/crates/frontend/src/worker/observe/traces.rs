@@ -2,6 +2,7 @@
 //!
 //! While nobody traces, all of this costs one comparison per packet and per command.
 
+use std::fmt;
 use std::sync::Arc;
 
 use bytes::Bytes;
@@ -9,7 +10,6 @@ use mqtt_auth::{Decider, Grant, TopicRequest};
 use mqtt_model::message::{Message, QoS};
 use mqtt_model::protocol::{Acknowledgement, Packet, ReasonCode};
 use mqtt_model::shared_subscription::Member;
-use mqtt_model::trie::Trie;
 use mqtt_shard::bus::{RouteOwner, ToWorker};
 use mqtt_shard::message_queue::LeaseAddress;
 
@@ -22,44 +22,17 @@ use crate::session::Session;
 use crate::worker::publish::commands::needed_right;
 use crate::worker::{Core, Counters};
 
-/// A trace that a worker follows.
-pub(crate) struct FollowedTrace {
-    trace: Arc<Trace>,
-    /// The filter alone, if messages of topics are traced.
-    topics: Option<Trie<()>>,
-}
-
-impl FollowedTrace {
-    fn covers(&self, topic: &str) -> bool {
-        self.topics.as_ref().is_none_or(|topics| {
-            let mut covered = false;
-            topics.for_each_match(topic, |_, ()| covered = true);
-            covered && !topic.is_empty()
-        })
-    }
-
-    /// Whether it is about a packet of this client; `topic` is empty if the packet has none.
-    fn wants(&self, client_id: &str, topic: &str) -> bool {
-        self.trace.wanted.client_id.as_deref().is_none_or(|wanted| wanted == client_id) && self.covers(topic)
-    }
-}
-
 impl Observers {
     /// Follows a trace until it is over.
     pub(super) fn follow_trace(&mut self, trace: Arc<Trace>) {
-        if !self.traces.iter().any(|known| Arc::ptr_eq(&known.trace, &trace)) {
-            let topics = trace.wanted.filter.as_ref().map(|filter| {
-                let mut topics = Trie::new();
-                topics.insert(filter, ());
-                topics
-            });
-            self.traces.push(FollowedTrace { trace, topics });
+        if !self.traces.iter().any(|known| Arc::ptr_eq(known, &trace)) {
+            self.traces.push(trace);
         }
     }
 
     /// Forgets the traces that are over.
     pub(crate) fn end_traces(&mut self) {
-        self.traces.retain(|followed| !followed.trace.is_over());
+        self.traces.retain(|trace| !trace.is_over());
     }
 }
 
@@ -81,21 +54,19 @@ impl Core {
             _ => String::new(),
         };
         let topic = self.topic_of(key, packet);
-        let wanting: Vec<&FollowedTrace> =
-            traces.iter().filter(|followed| followed.wants(&client_id, &topic)).collect();
+        let wanting = Vec::from_iter(traces.iter().filter(|trace| trace.wanted.covers(&client_id, &topic)));
         if wanting.is_empty() {
             self.handle_packet(key, packet, whole, is_allowed);
         } else {
-            let (name, mut what) = self.describe(key, packet, &topic, is_allowed);
-            let unwanted = match packet {
-                Packet::Publish(publish) => is_allowed && self.receivers(&topic, publish.qos).is_empty(),
-                _ => false,
-            };
+            let receivers =
+                if let Packet::Publish(publish) = packet { self.receivers(&topic, publish.qos) } else { Vec::new() };
+            let unwanted = matches!(packet, Packet::Publish(_)) && is_allowed && receivers.is_empty();
+            let (name, mut what) = self.describe(key, packet, &topic, is_allowed, &receivers);
             let before = self.connections.counters;
             self.handle_packet(key, packet, whole, is_allowed);
             what.push_str(&changes(&before, &self.connections.counters));
-            for followed in wanting {
-                followed.trace.add_routed(&client_id, Way::FromClient, name, &topic, what.clone(), unwanted);
+            for trace in wanting {
+                trace.add(&client_id, Way::FromClient, name, &topic, what.clone(), unwanted);
             }
         }
         if let Packet::Publish(publish) = packet {
@@ -128,16 +99,10 @@ impl Core {
                 let client_id = client_id.unwrap_or_default();
                 for delivery in deliveries {
                     let message = delivery.message.decode();
-                    for followed in traces.iter().filter(|followed| followed.wants(&client_id, &message.topic)) {
-                        let again = if delivery.dup { ", perhaps again" } else { "" };
-                        let what = format!(
-                            "number {} of its queue, QoS {}, {} bytes{again}",
-                            delivery.seq,
-                            delivery.qos as u8,
-                            message.payload.len()
-                        );
-                        followed.trace.add(&client_id, Way::ToClient, "PUBLISH", &message.topic, what);
-                    }
+                    let (number, qos, bytes) = (delivery.seq, delivery.qos as u8, message.payload.len());
+                    let again = if delivery.dup { ", perhaps again" } else { "" };
+                    let what = format_args!("number {number} of its queue, QoS {qos}, {bytes} bytes{again}");
+                    trace_sent(&traces, &client_id, &message.topic, what);
                 }
             }
             _ => {}
@@ -145,23 +110,20 @@ impl Core {
         self.observers.traces = traces;
     }
 
-    fn trace_arrival(&mut self, traces: &[FollowedTrace], message: &Message, whence: &str) {
+    fn trace_arrival(&mut self, traces: &[Arc<Trace>], message: &Message, whence: &str) {
         if message.is_placeholder() {
             return;
         }
         let size = format!("QoS {}, {} bytes", message.qos as u8, message.payload.len());
         if let Some(recipient) = &message.recipient {
             let Some((client_id, subscription)) = self.member_named(recipient) else { return };
-            for followed in traces.iter().filter(|followed| followed.wants(client_id, &message.topic)) {
-                let what = format!("{whence}, as a member of {subscription}, {size}");
-                followed.trace.add(client_id, Way::ToClient, "PUBLISH", &message.topic, what);
-            }
-            return;
+            let what = format_args!("{whence}, as a member of {subscription}, {size}");
+            return trace_sent(traces, client_id, &message.topic, what);
         }
-        for followed in traces.iter().filter(|followed| followed.wants("", &message.topic)) {
+        for trace in traces.iter().filter(|trace| trace.wanted.covers("", &message.topic)) {
             let receivers = self.receivers(&message.topic, QoS::AtMostOnce);
             let (what, unwanted) = (format!("{whence}, {size}{}", to_whom(&receivers)), receivers.is_empty());
-            followed.trace.add_routed(&message.publisher, Way::Within, "PUBLISH", &message.topic, what, unwanted);
+            trace.add(&message.publisher, Way::Within, "PUBLISH", &message.topic, what, unwanted);
         }
         let what = format!("{whence}, published by {}, {size}", message.publisher);
         self.trace_deliveries(traces, &message.topic, message.qos, &what);
@@ -177,17 +139,17 @@ impl Core {
     }
 
     /// Tells the traces of clients that get a message from this worker.
-    fn trace_deliveries(&mut self, traces: &[FollowedTrace], topic: &str, qos: QoS, what: &str) {
-        for followed in traces {
-            let Some(wanted) = &followed.trace.wanted.client_id else { continue };
-            if !followed.covers(topic) || topic.is_empty() {
+    fn trace_deliveries(&mut self, traces: &[Arc<Trace>], topic: &str, qos: QoS, what: &str) {
+        for trace in traces {
+            let Some(wanted) = &trace.wanted.client_id else { continue };
+            if !trace.wanted.covers(wanted, topic) || topic.is_empty() {
                 continue;
             }
             let is_traced = |session: &Session| *session.params.client_id == **wanted;
             let mut served =
                 self.router.find(topic).local().flatten().filter(|subscriber| subscriber.is_served_by_worker(qos));
             if served.any(|subscriber| self.connections.session_at(subscriber.slot).is_some_and(is_traced)) {
-                followed.trace.add(wanted, Way::ToClient, "PUBLISH", topic, what.to_owned());
+                trace.add(wanted, Way::ToClient, "PUBLISH", topic, what.to_owned(), false);
             }
         }
     }
@@ -201,11 +163,12 @@ impl Core {
 
     /// The name of a packet, and what it asks for in words.
     fn describe(
-        &mut self,
+        &self,
         key: ConnectionKey,
         packet: &Packet<'_>,
         topic: &str,
         is_allowed: bool,
+        receivers: &[String],
     ) -> (&'static str, String) {
         match packet {
             Packet::Connect(connect) => {
@@ -225,9 +188,9 @@ impl Core {
                     Some(decision)
                         if decision.allows() && !matches!(decision.by, Decider::Acl(_) | Decider::Broker(_)) =>
                     {
-                        format!(", {decision}{}", to_whom(&self.receivers(topic, publish.qos)))
+                        format!(", {decision}{}", to_whom(receivers))
                     }
-                    _ => to_whom(&self.receivers(topic, publish.qos)),
+                    _ => to_whom(receivers),
                 };
                 ("PUBLISH", format!("{what}{retained}{then}"))
             }
@@ -290,6 +253,13 @@ impl Core {
         }
         names.extend(places);
         names
+    }
+}
+
+/// Tells the traces of a PUBLISH to a client.
+fn trace_sent(traces: &[Arc<Trace>], client_id: &str, topic: &str, what: fmt::Arguments<'_>) {
+    for trace in traces.iter().filter(|trace| trace.wanted.covers(client_id, topic)) {
+        trace.add(client_id, Way::ToClient, "PUBLISH", topic, what.to_string(), false);
     }
 }
 
