@@ -139,10 +139,7 @@ impl Question for Disconnect {
         {
             is_will_denied = !decisions.allow_all();
         }
-        let ask = |answer| match is_will_denied {
-            true => AdminRequest::DisconnectWithoutWill { client_id: client_id.clone(), answer },
-            false => AdminRequest::Disconnect { client_id: client_id.clone(), answer },
-        };
+        let ask = |answer| AdminRequest::Disconnect { client_id: client_id.clone(), is_will_denied, answer };
         let done = ask_workers(shared, ask).await?.contains(&true);
         Ok(Part::of(done.then_some(OfClient { client_id }).into_iter().collect(), 1))
     }

@@ -244,10 +244,6 @@ pub(super) fn workers(count: u16, counted: Counters) -> Vec<WorkerHandle> {
             let own = format!("client-{number}");
             while let Some(ask) = asked.recv().await {
                 match ask {
-                    AdminRequest::Clients { wanted, answer } => {
-                        let client = Some(connected_client(&own)).into_iter();
-                        let _ = answer.send(client.filter(|_| own > wanted.after).collect());
-                    }
                     AdminRequest::Traffic { search, answer } => {
                         let client = MeteredClient { client: connected_client(&own), traffic: Default::default() };
                         let clients = (own > search.wanted.after).then_some((0, client)).into_iter().collect();
@@ -264,8 +260,7 @@ pub(super) fn workers(count: u16, counted: Counters) -> Vec<WorkerHandle> {
                     }
                     AdminRequest::Topics(_) | AdminRequest::Rebalance(_) => {}
                     AdminRequest::Decisions(_) | AdminRequest::Reading(_) | AdminRequest::CutOff(..) => {}
-                    AdminRequest::Disconnect { client_id, answer }
-                    | AdminRequest::DisconnectWithoutWill { client_id, answer } => drop(answer.send(client_id == own)),
+                    AdminRequest::Disconnect { client_id, answer, .. } => drop(answer.send(client_id == own)),
                     AdminRequest::AskAboutWill { answer, .. } => drop(answer.send(None)),
                     AdminRequest::FollowPolicy(answer) | AdminRequest::Recheck { answer, .. } => _ = answer.send(()),
                     AdminRequest::Subscriptions { answer, .. } => {

@@ -13,7 +13,7 @@ use mqtt_model::shared_subscription::{Member, shared_filter};
 use mqtt_shard::{SharedGroups, Subscribed, Subscribers, Subscriptions, SubscriptionsOf, has_topic};
 use tokio::sync::oneshot;
 
-use super::clients::{ClientOrder, ClientSearch, FoundClients};
+use super::clients::{ClientSearch, FoundClients};
 use crate::client_log::Trace;
 use crate::connection::Connection;
 use crate::router::Subscriber;
@@ -23,13 +23,6 @@ use crate::worker::{Core, DecisionsRequest, Ending, ReadingRequest, RebalanceReq
 /// A request of an administrator to a worker.
 #[derive(Debug)]
 pub enum AdminRequest {
-    /// Lists connected sessions, ordered by client id.
-    Clients {
-        /// Which ones.
-        wanted: ClientsWanted,
-        /// Receives the sessions.
-        answer: oneshot::Sender<Vec<ConnectedClient>>,
-    },
     /// Lists some of the connected sessions with their traffic, in a chosen order.
     Traffic {
         /// Which ones.
@@ -72,13 +65,8 @@ pub enum AdminRequest {
     Disconnect {
         /// The client id.
         client_id: String,
-        /// Receives whether the client was connected here.
-        answer: oneshot::Sender<bool>,
-    },
-    /// Like `Disconnect`, for a client that may no longer publish its will.
-    DisconnectWithoutWill {
-        /// The client id.
-        client_id: String,
+        /// The client may no longer publish its will.
+        is_will_denied: bool,
         /// Receives whether the client was connected here.
         answer: oneshot::Sender<bool>,
     },
@@ -177,11 +165,6 @@ impl Core {
     /// Answers a request.
     pub(crate) fn answer_admin(&mut self, ask: AdminRequest) {
         match ask {
-            AdminRequest::Clients { wanted, answer } => {
-                let search = ClientSearch { wanted, order: ClientOrder::ClientId, after: None, slots: 0..usize::MAX };
-                let _ = answer
-                    .send(self.find_clients(&search).clients.into_iter().map(|(_, found)| found.client).collect());
-            }
             AdminRequest::Traffic { search, answer } => {
                 let _ = answer.send(self.find_clients(&search));
             }
@@ -216,11 +199,9 @@ impl Core {
             AdminRequest::CutOff(draft, slots, answer) => drop(answer.send(self.find_cut_off(&draft, slots))),
             AdminRequest::Publish(message) => self.publish_own(message),
             AdminRequest::Trace(trace) => self.observers.follow_trace(trace),
-            AdminRequest::Disconnect { client_id, answer } => {
-                let _ = answer.send(self.disconnect_client(&client_id, Ending::WithWill));
-            }
-            AdminRequest::DisconnectWithoutWill { client_id, answer } => {
-                let _ = answer.send(self.disconnect_client(&client_id, Ending::WithoutWill));
+            AdminRequest::Disconnect { client_id, is_will_denied, answer } => {
+                let ending = if is_will_denied { Ending::WithoutWill } else { Ending::WithWill };
+                let _ = answer.send(self.disconnect_client(&client_id, ending));
             }
             AdminRequest::AskAboutWill { client_id, answer } => {
                 let _ = answer.send(self.slot_of_client(&client_id).and_then(|slot| self.ask_about_will(slot)));
@@ -259,17 +240,16 @@ impl Core {
             if let Some(session) = core.connections.session_at(subscriber.slot)
                 && found.takes(&session.params.client_id)
             {
-                let (client_id, qos) = (session.params.client_id.clone(), subscriber.qos as u8);
-                found.add(Subscribed { client_id, filter: filter.cloned(), qos, connected: true });
+                found.add(subscribed(session, filter, subscriber.qos));
             }
         };
         match of {
             SubscriptionsOf::Client(client_id) => {
-                let session =
-                    self.connections.sessions().find(|(_, _, session)| session.params.client_id == *client_id);
-                for subscription in session.iter().flat_map(|(_, _, session)| session.subscriptions.iter()) {
-                    let (filter, qos) = (Some(subscription.filter.clone()), subscription.options.qos as u8);
-                    found.add(Subscribed { client_id: client_id.clone(), filter, qos, connected: true });
+                if let Some(session) = self.slot_of_client(client_id).and_then(|slot| self.connections.session_at(slot))
+                {
+                    for one in session.subscriptions.iter() {
+                        found.add(subscribed(session, Some(&one.filter), one.options.qos));
+                    }
                 }
                 return;
             }
@@ -289,7 +269,7 @@ impl Core {
                 }
             }
         }
-        self.restricted_subscriptions(of).for_each(|(_, subscribed)| found.add(subscribed));
+        self.restricted_subscriptions(of).for_each(|(_, restricted)| found.add(restricted));
     }
 
     /// The subscriptions to a filter or a topic of the clients that have lost a right, with their slots. Suspended ones have no route.
@@ -303,18 +283,7 @@ impl Core {
                     SubscriptionsOf::Topic(topic) => has_topic(&one.filter, topic),
                     SubscriptionsOf::Client(_) => false,
                 };
-                let (client_id, qos) = (&session.params.client_id, one.options.qos as u8);
-                is_wanted.then(|| {
-                    (
-                        slot,
-                        Subscribed {
-                            client_id: client_id.clone(),
-                            filter: Some(one.filter.clone()),
-                            qos,
-                            connected: true,
-                        },
-                    )
-                })
+                is_wanted.then(|| (slot, subscribed(session, Some(&one.filter), one.options.qos)))
             })
         })
     }
@@ -333,4 +302,8 @@ impl Core {
         }
         found
     }
+}
+
+fn subscribed(session: &Session, filter: Option<&Arc<str>>, qos: QoS) -> Subscribed {
+    Subscribed { client_id: session.params.client_id.clone(), filter: filter.cloned(), qos: qos as u8, connected: true }
 }
