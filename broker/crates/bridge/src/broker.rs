@@ -84,17 +84,13 @@ impl Broker {
         self.patience.get()
     }
 
-    /// Connects to the first address that takes the client. `wrap` may put something between the client and its stream.
-    pub(crate) async fn connect<S: Transport, T>(
-        &self,
-        options: Options,
-        wrap: impl Fn(Box<dyn Transport>) -> S,
-    ) -> Result<Connection<T>> {
-        self.connect_and_inspect(options, wrap, |_| ()).await
+    /// Connects to the first address that takes the client.
+    pub(crate) async fn connect<T>(&self, options: Options) -> Result<Connection<T>> {
+        self.connect_with(options, |stream| stream, |_| ()).await
     }
 
-    /// The same, and shows the socket to `inspect`.
-    pub(crate) async fn connect_and_inspect<S: Transport, T>(
+    /// The same. `wrap` may put something between the client and its stream, and `inspect` sees the socket.
+    pub(crate) async fn connect_with<S: Transport, T>(
         &self,
         options: Options,
         wrap: impl Fn(Box<dyn Transport>) -> S,

@@ -109,7 +109,7 @@ impl Config {
         }
         let config = Config {
             name,
-            broker: broker_settings("broker", "broker.password", broker, folder)?.nearby(),
+            broker: broker_settings("broker", broker, folder)?.nearby(),
             selection: Selection { condition, each: compile("each", each)? },
             on_missing_position: on_missing_position.unwrap_or_default(),
             on_unknown_error: on_unknown_error.unwrap_or_default(),
@@ -215,15 +215,10 @@ fn listen_address(text: &str) -> Result<SocketAddr> {
     whole.parse().map_err(|_| anyhow!("metrics.listen: {text:?}: write ADDRESS:PORT, such as 0.0.0.0:9090"))
 }
 
-fn broker_settings(
-    key: &'static str,
-    password_key: &'static str,
-    broker: file::BridgeConnection,
-    folder: &Path,
-) -> Result<Broker> {
+fn broker_settings(key: &'static str, broker: file::BridgeConnection, folder: &Path) -> Result<Broker> {
     let file::BridgeConnection { url, user, password, password_file, ca_file, cert_file, key_file } = broker;
     let tls = tls_files(key, [ca_file, cert_file, key_file], folder)?;
-    let password = Credential::either(password_key, password, password_file.map(|path| folder.join(path)))?;
+    let password = Credential::either(&format!("{key}.password"), password, password_file, folder)?;
     Broker::new(key, &url, user, password, tls)
 }
 

@@ -156,44 +156,37 @@ impl Delivery<'_, '_> {
             let request = self.next_request();
             let Some(&first) = request.first() else { return self.end_doubts() };
             let (begun_at, count) = (Instant::now(), request.len());
-            let refusal = match send(&request).await.map_err(Failure::Unavailable)? {
-                Answer::Accepted => {
-                    self.settle(&request, vec![Some(Outcome::Accepted); count]).await?;
-                    continue;
-                }
-                Answer::Each(outcomes) => {
-                    self.settle(&request, outcomes).await?;
-                    continue;
-                }
+            match send(&request).await.map_err(Failure::Unavailable)? {
+                Answer::Accepted => self.settle(&request, vec![Some(Outcome::Accepted); count]).await?,
+                Answer::Each(outcomes) => self.settle(&request, outcomes).await?,
                 Answer::Conflict(words) if self.progress.unsure_at.elapsed() < 2 * self.bounds.timeout => {
-                    return Err(
-                        self.unavailable(first, &format!("{words}; it may still be working on an earlier attempt"))
-                    );
+                    let error = format!("{words}; it may still be working on an earlier attempt");
+                    return Err(self.unavailable(first, &error));
                 }
-                Answer::Conflict(words) => Refusal { cause: Cause::LikelyContent, words },
-                Answer::Refused(Refusal { cause, words })
-                    if count > 1 && self.progress.failures == 0 && self.may_pass(&cause) =>
+                Answer::Conflict(words) => self.halve(&request, Refusal { cause: Cause::LikelyContent, words }).await?,
+                Answer::Refused(refusal)
+                    if count > 1 && self.progress.failures == 0 && self.may_pass(&refusal.cause) =>
                 {
-                    self.retry_soon(first, &words, count, begun_at).await?;
-                    continue;
+                    self.retry_soon(first, &refusal.words, count, begun_at).await?;
                 }
-                Answer::Refused(refusal) => refusal,
-                Answer::Unavailable(error) => {
-                    self.retry_soon(first, &error, count, begun_at).await?;
-                    continue;
-                }
+                Answer::Refused(refusal) => self.halve(&request, refusal).await?,
+                Answer::Unavailable(error) => self.retry_soon(first, &error, count, begun_at).await?,
                 Answer::Missing(error) => {
                     // The request may be too large for the target's timeout or for the bridge's. The first repeat keeps its key.
                     let size = if self.progress.failures > 0 { count.div_ceil(2) } else { count };
                     self.retry_soon(first, &error, size, begun_at).await?;
-                    continue;
                 }
-            };
-            self.progress.request_size = count.div_ceil(2);
-            if count == 1 {
-                self.settle(&request, vec![Some(Outcome::Refused(refusal.into()))]).await?;
             }
         }
+    }
+
+    /// Takes the refusal of a request. It is about a message only if that was alone.
+    async fn halve(&mut self, request: &[usize], refusal: Refusal) -> Result<(), Failure> {
+        self.progress.request_size = request.len().div_ceil(2);
+        if request.len() > 1 {
+            return Ok(());
+        }
+        self.settle(request, vec![Some(Outcome::Refused(refusal.into()))]).await
     }
 
     /// The indexes of the next messages to send. One that was refused goes alone.
@@ -301,20 +294,17 @@ impl Delivery<'_, '_> {
     /// further messages are rejected all the same. Otherwise the next attempt tries all of them again.
     fn end_doubts(&mut self) -> Result<(), Failure> {
         let Some(first) = self.first_doubt else { return Ok(()) };
-        let (failure, doubted) = (
-            self.refused(first),
-            Vec::from_iter((0..self.outcomes.len()).filter(|index| self.refusal(*index).is_some())),
-        );
+        let failure = self.refused(first);
+        let doubted = Vec::from_iter((0..self.outcomes.len()).filter(|index| self.refusal(*index).is_some()));
         let is_likely =
             |index: &usize| self.refusal(*index).is_some_and(|refusal| refusal.cause == Cause::LikelyContent);
         if !self.is_followed || !doubted.iter().all(is_likely) || !self.evidence.allows_rejections(doubted.len()) {
             // Those that were overtaken are remembered, for the order.
             let overtaken_to =
                 self.outcomes.iter().rposition(|outcome| *outcome == Some(Outcome::Accepted)).unwrap_or(0);
-            doubted
-                .into_iter()
-                .filter(|index| *index > overtaken_to.max(first))
-                .for_each(|index| self.outcomes[index] = None);
+            for index in doubted.into_iter().filter(|index| *index > overtaken_to.max(first)) {
+                self.outcomes[index] = None;
+            }
             return Err(failure);
         }
         self.evidence.count_rejections(doubted.len());

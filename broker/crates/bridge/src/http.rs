@@ -169,12 +169,8 @@ impl Http {
             of_batch.extend(record.floats.iter().copied());
             for numeral in &record.numerals {
                 let endpoint = self.endpoint().map_err(Failure::Unavailable)?;
-                match self
-                    .floats
-                    .include(numeral, &of_batch, &endpoint, self.settings.timeout)
-                    .await
-                    .map_err(|error| self.fail(error))?
-                {
+                let has_floats = self.floats.include(numeral, &of_batch, &endpoint, self.settings.timeout).await;
+                match has_floats.map_err(|error| self.fail(error))? {
                     Some(true) => return Err(batch.wait_at(ticket, format!("{} ({ticket})", numeral.1.conflict()))),
                     Some(false) => {}
                     None => batch.tally.warning = Some(NUMERALS_ARE_TEXTS),
@@ -208,13 +204,8 @@ impl Target for Http {
         let tickets = batch.filter_map(|message| Ok(format.record(message)?.map(|record| records.push(record))))?;
         batch.tally.warning = records.iter().find_map(|record| record.warning);
         self.check_numerals(batch, &tickets, &records).await?;
-        let bytes_of = |index: usize| records[index].body.len();
-        let bounds = Bounds {
-            messages_max: *batch_size,
-            bytes_max: HTTP_BODY_BYTES_MAX,
-            bytes_of: &bytes_of,
-            timeout: *timeout,
-        };
+        let bytes_of = &|index: usize| records[index].body.len();
+        let bounds = Bounds { messages_max: *batch_size, bytes_max: HTTP_BODY_BYTES_MAX, bytes_of, timeout: *timeout };
         let send =
             async |indexes: &[usize]| self.send(&Vec::from_iter(indexes.iter().map(|index| &records[*index]))).await;
         self.deliveries.deliver(batch, &tickets, bounds, send).await.inspect_err(|_| _ = self.endpoint.take())?;

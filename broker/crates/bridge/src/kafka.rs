@@ -29,7 +29,6 @@ mod writers;
 
 use std::collections::BTreeMap;
 use std::num::NonZeroU32;
-use std::path::PathBuf;
 
 pub(crate) use self::messages::Route;
 pub(crate) use self::records::{Mapping, Topic, check_topic_name};
@@ -37,6 +36,7 @@ pub(crate) use self::records::{Mapping, Topic, check_topic_name};
 pub(crate) use self::source::FromKafka;
 #[cfg(feature = "kafka")]
 pub(crate) use self::target::Kafka;
+use crate::broker::TlsFiles;
 use crate::config::Credential;
 
 /// Why a program without the feature refuses a configuration.
@@ -66,12 +66,13 @@ pub(crate) struct Access {
     /// With commas between them.
     pub brokers: String,
     pub has_tls: bool,
-    pub ca_file: Option<PathBuf>,
-    /// The files of the bridge's certificate and of its key.
-    pub certificate: Option<(PathBuf, PathBuf)>,
+    pub files: TlsFiles,
     pub login: Option<Login>,
-    pub options: BTreeMap<String, String>,
+    pub options: Options,
 }
+
+/// Properties of librdkafka, by name.
+pub(crate) type Options = BTreeMap<String, String>;
 
 /// The section `sasl`.
 pub(crate) struct Login {

@@ -44,7 +44,8 @@ pub(crate) struct Link<'a, T> {
     settings: Settings,
     health: &'a Health,
     part: Part,
-    window: Window<T>,
+    /// The caller adds its messages here.
+    pub window: Window<T>,
     pace: Pace,
     phase: Phase<'a>,
     filters: Filters<'a>,
@@ -107,31 +108,9 @@ impl<'a, T> Link<'a, T> {
         Link { broker, settings, health, part, window, pace, phase, filters, failures: 0, setbacks: 0 }
     }
 
-    /// The memory of the messages that are not finished.
-    pub(crate) fn bytes(&self) -> usize {
-        self.window.bytes()
-    }
-
-    pub(crate) fn is_empty(&self) -> bool {
-        self.window.is_empty()
-    }
-
     /// Whether all messages are finished, or have to wait for the broker to recover.
     pub(crate) fn is_settled(&self) -> bool {
         self.window.is_empty() || (self.setbacks > 0 && self.window.in_flight() == 0)
-    }
-
-    pub(crate) fn push(&mut self, message: impl Into<Rc<Outgoing>>, token: T) {
-        self.window.push(message.into(), token);
-    }
-
-    /// Puts a message in the place of the one that was just reported as finished.
-    pub(crate) fn push_front(&mut self, message: Outgoing, token: T) {
-        self.window.push_front(message, token);
-    }
-
-    pub(crate) fn skip_waiting(&mut self, is_unwanted: impl Fn(&T) -> bool) {
-        self.window.skip_waiting(is_unwanted);
     }
 
     pub(crate) fn ask_for_retained(&mut self, are_wanted: bool) {
@@ -262,10 +241,8 @@ impl<'a, T> Link<'a, T> {
                 if outgoing.role == Role::DeadLetter && !outgoing.is_dispensable =>
             {
                 let topic = &outgoing.message.topic;
-                self.repeat(
-                    number,
-                    anyhow!("nothing stores a rejected message: declare a queue for {topic}; {DISCARD_REMEDY}"),
-                );
+                let error = anyhow!("nothing stores a rejected message: declare a queue for {topic}; {DISCARD_REMEDY}");
+                self.repeat(number, error);
                 return Ok(());
             }
             Ok(_) => self.window.finish(number, Outcome::Acknowledged),
@@ -283,10 +260,8 @@ impl<'a, T> Link<'a, T> {
             }
             Err(PublishError::Refused(reason)) if reason.code == ReasonCode::PACKET_TOO_LARGE => {
                 let topic = &outgoing.message.topic;
-                self.repeat(
-                    number,
-                    anyhow!("publishing on {topic}: {reason}; raise limits.packet_bytes_max; {DISCARD_REMEDY}"),
-                );
+                let error = anyhow!("publishing on {topic}: {reason}; raise limits.packet_bytes_max; {DISCARD_REMEDY}");
+                self.repeat(number, error);
                 // Only a new connection learns of a new limit.
                 ensure!(self.window.in_flight() > 0, reason);
                 return Ok(());
@@ -359,10 +334,8 @@ impl<'a> Phase<'a> {
         let attempt = async move {
             pause.await;
             let mut send_queue = None;
-            let connection = broker
-                .connect_and_inspect(options, |stream| stream, |socket| send_queue = SendQueue::of(socket))
-                .await?;
-            Ok((connection, send_queue))
+            let connected = broker.connect_with(options, |stream| stream, |socket| send_queue = SendQueue::of(socket));
+            Ok((connected.await?, send_queue))
         };
         Phase::Connecting(attempt.boxed_local())
     }

@@ -148,7 +148,7 @@ impl Mqtt {
     async fn visit(&self) -> Result<(Connection, Vec<Message>)> {
         let Settings { broker, version, client_id, inbound, .. } = &self.settings;
         let options = Options { version: *version, client_id: format!("{client_id}-check"), ..Options::default() };
-        let (mut connection, mut early) = (broker.connect(options, |stream| stream).await?, Vec::new());
+        let (mut connection, mut early) = (broker.connect(options).await?, Vec::new());
         let subscriptions = inbound.as_ref().map_or(Vec::new(), |(filters, _)| filters.unshared());
         for filters in subscriptions.chunks(1) {
             connection.subscribe(filters)?;

@@ -76,11 +76,8 @@ impl Postgres {
     }
 
     fn known_table(&self) -> Option<Rc<Table>> {
-        self.table
-            .borrow()
-            .clone()
-            .filter(|(_, seen_at)| seen_at.elapsed() < DESCRIPTION_AGE_MAX)
-            .map(|(table, _)| table)
+        let (table, seen_at) = self.table.borrow().clone()?;
+        (seen_at.elapsed() < DESCRIPTION_AGE_MAX).then_some(table)
     }
 
     async fn describe(&self, connection: &Connection) -> Result<Option<Table>, Failure> {

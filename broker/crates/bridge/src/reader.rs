@@ -61,13 +61,9 @@ impl<T: Target> Reader<T> {
     pub(crate) async fn run(mut self) {
         while let Err(setback) = self.read().await {
             self.report(setback);
-            let pause_max = if self.outbound.evidence.awaits_confirmation(self.index) {
-                CONFIRMATION_PAUSE_MAX
-            } else {
-                BACKOFF.max
-            };
-            let pause =
-                BACKOFF.pause(self.failures).min(if self.failures == u32::MAX { BACKOFF.max } else { pause_max });
+            let is_confirming = self.failures < u32::MAX && self.outbound.evidence.awaits_confirmation(self.index);
+            let pause_max = if is_confirming { CONFIRMATION_PAUSE_MAX } else { BACKOFF.max };
+            let pause = BACKOFF.pause(self.failures).min(pause_max);
             self.failures = self.failures.saturating_add(1);
             if self.outbound.bridge.unless_stopping(sleep(pause)).await.is_none() {
                 return;

@@ -36,7 +36,7 @@ impl Publisher<'_> {
         let bridge = self.bridge;
         let client_id = format!("bridge-{}-status", bridge.config.name);
         let options = Options { client_id, will: Some(self.message(self.will())), ..Options::default() };
-        let connecting = bridge.config.broker.connect(options, |stream| stream);
+        let connecting = bridge.config.broker.connect(options);
         let Some(mut connection) = bridge.unless_stopping(connecting).await.transpose()? else { return Ok(()) };
         let (mut changes, since) = (bridge.health.status.subscribe(), Instant::now());
         let (mut is_stale, mut not_before, mut published) = (true, since, Status::default());

@@ -1,11 +1,19 @@
 //! What the bridge asks of the system into which it writes.
 
+use std::sync::LazyLock;
+
 use mqtt_pages::PageError;
 
 use crate::batch::Batch;
 use crate::bridge::Bridge;
 use crate::mapping::Message;
 use crate::position::Position;
+
+/// A bug that a test plants in a debug build, to prove that it would find it: a bridge that has lost the race for a position writes its
+/// batch anyway.
+pub(crate) static IGNORES_LOST_RACE: LazyLock<bool> = LazyLock::new(|| {
+    cfg!(debug_assertions) && std::env::var_os("MQTT_BRIDGE_BREAK").is_some_and(|bug| bug == "ignore-lost-race")
+});
 
 /// A target. The readers of all partitions call it at the same time, each for its own.
 ///

@@ -1,6 +1,6 @@
 //! A password or a URL, in the configuration or in a file that may change.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use anyhow::{Result, anyhow, bail};
 use mqtt_runtime::bounded_file;
@@ -9,16 +9,21 @@ use mqtt_runtime::limits::VALUE_FILE_BYTES_MAX;
 /// It has no `Debug`, so that it gets into no log.
 pub(crate) enum Credential {
     Written(String),
-    File { key: &'static str, path: PathBuf },
+    File { key: String, path: PathBuf },
 }
 
 impl Credential {
-    /// The value of `key`, or that of the same key with `File` at its end.
-    pub(crate) fn either(key: &'static str, text: Option<String>, path: Option<PathBuf>) -> Result<Option<Credential>> {
+    /// The value of `key`, or that of the same key with `File` at its end. A relative path begins at `folder`.
+    pub(crate) fn either(
+        key: &str,
+        text: Option<String>,
+        path: Option<PathBuf>,
+        folder: &Path,
+    ) -> Result<Option<Self>> {
         Ok(match (text, path) {
             (Some(_), Some(_)) => bail!("{key} and {key}File are both set: remove one"),
             (Some(text), None) => Some(Credential::Written(text)),
-            (None, path) => path.map(|path| Credential::File { key, path }),
+            (None, path) => path.map(|path| Credential::File { key: key.to_owned(), path: folder.join(path) }),
         })
     }
 

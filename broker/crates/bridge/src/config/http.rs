@@ -1,6 +1,6 @@
 //! What the section `to.http` means.
 
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::time::Duration;
 
 use anyhow::{Context as _, Result, anyhow, ensure};
@@ -111,14 +111,13 @@ fn take_points(section: &mut HttpTarget, queue: &str) -> Result<Points> {
 }
 
 pub(super) fn login(section: HttpTarget, folder: &Path) -> Result<Login> {
-    let beside = |path: PathBuf| folder.join(path);
     let tls = tls_files("to.http", [section.ca_file, section.cert_file, section.key_file], folder)?;
-    let url = Credential::either("to.http.url", section.url, section.url_file.map(beside))?;
+    let url = Credential::either("to.http.url", section.url, section.url_file, folder)?;
     let header_files = header_names("headerFiles", section.header_files.unwrap_or_default().0)?;
     Ok(Login {
         url: url.context("to.http: add `url` or `urlFile`")?,
         user: section.user,
-        password: Credential::either("to.http.password", section.password, section.password_file.map(beside))?,
+        password: Credential::either("to.http.password", section.password, section.password_file, folder)?,
         headers: header_names("headers", section.headers.unwrap_or_default().0)?,
         header_files: header_files.into_iter().map(|(name, path)| (name, folder.join(path))).collect(),
         tls,

@@ -2,7 +2,6 @@
 
 mod options;
 
-use std::collections::BTreeMap;
 use std::path::Path;
 
 use anyhow::{Context as _, Result, anyhow, bail, ensure};
@@ -13,14 +12,12 @@ use mqtt_settings::bridge::kafka::options::{OF_CONSUMERS, OF_PRODUCERS};
 use mqtt_settings::bridge::kafka::{Delivery, Start};
 
 use super::{Credential, tls_files};
-use crate::kafka::{Access, Inbound, Login, Mapping, Outbound, Route, Topic, check_topic_name};
+use crate::kafka::{Access, Inbound, Login, Mapping, Options, Outbound, Route, Topic, check_topic_name};
 use crate::mapping::Expression;
 
 /// Relative paths begin at `folder`.
 pub(super) fn outbound(section: KafkaTarget, queue: &str, folder: &Path) -> Result<Outbound> {
-    let access = access(section.cluster, "to.kafka", "to.kafka.sasl.password", folder)?;
-    let access =
-        Access { options: options::checked(section.options, OF_PRODUCERS).context("to.kafka.options")?, ..access };
+    let access = access(section.cluster, "to.kafka", section.options, OF_PRODUCERS, folder)?;
     let compile = |key: &str, source: &str| Expression::compile(source).context(format!("to.kafka.{key}"));
     let topic = match (section.topic, section.topic_from) {
         (Some(_), Some(_)) => bail!("to.kafka.topic and to.kafka.topicFrom are both set: remove one"),
@@ -52,9 +49,7 @@ pub(super) fn outbound(section: KafkaTarget, queue: &str, folder: &Path) -> Resu
 
 /// Relative paths begin at `folder`.
 pub(super) fn inbound(section: KafkaSource, folder: &Path) -> Result<Inbound> {
-    let access = access(section.cluster, "from.kafka", "from.kafka.sasl.password", folder)?;
-    let access =
-        Access { options: options::checked(section.options, OF_CONSUMERS).context("from.kafka.options")?, ..access };
+    let access = access(section.cluster, "from.kafka", section.options, OF_CONSUMERS, folder)?;
     let KafkaSource { mut topics, topic_from_key, add_prefix: prefix, retain, rate, .. } = section;
     ensure!(!topics.is_empty(), "from.kafka.topics is empty: name a topic");
     topics.sort();
@@ -83,8 +78,8 @@ pub(super) fn exposure(cluster: &KafkaCluster) -> Option<&'static str> {
     )
 }
 
-/// The way to Kafka, as yet without options.
-fn access(cluster: KafkaCluster, section: &str, password_key: &'static str, folder: &Path) -> Result<Access> {
+/// The way to Kafka. `own` names the options that only this direction has.
+fn access(cluster: KafkaCluster, section: &str, options: Options, own: &[&str], folder: &Path) -> Result<Access> {
     if let Some(exposure) = exposure(&cluster) {
         bail!("{section}.tls: {exposure}");
     }
@@ -101,7 +96,7 @@ fn access(cluster: KafkaCluster, section: &str, password_key: &'static str, fold
     let files = tls_files(section, files, folder)?;
     let login = |Sasl { mechanism, user, password, password_file }| {
         let known = ["PLAIN", "SCRAM-SHA-256", "SCRAM-SHA-512"].into_iter().find(|known| *known == mechanism);
-        let password = Credential::either(password_key, password, password_file.map(|path| folder.join(path)))?;
+        let password = Credential::either(&format!("{section}.sasl.password"), password, password_file, folder)?;
         anyhow::Ok(Login {
             mechanism: known
                 .with_context(|| format!("{section}.sasl.mechanism: write PLAIN, SCRAM-SHA-256 or SCRAM-SHA-512"))?,
@@ -109,14 +104,9 @@ fn access(cluster: KafkaCluster, section: &str, password_key: &'static str, fold
             password: password.with_context(|| format!("{section}.sasl: add `password` or `passwordFile`"))?,
         })
     };
-    Ok(Access {
-        brokers: brokers.join(","),
-        has_tls: tls.unwrap_or(has_files),
-        ca_file: files.ca_file,
-        certificate: files.client,
-        login: sasl.map(login).transpose()?,
-        options: BTreeMap::new(),
-    })
+    let login = sasl.map(login).transpose()?;
+    let options = options::checked(options, own).with_context(|| format!("{section}.options"))?;
+    Ok(Access { brokers: brokers.join(","), has_tls: tls.unwrap_or(has_files), files, login, options })
 }
 
 fn is_address(text: &str) -> bool {

@@ -19,7 +19,7 @@ pub(super) fn outbound(section: MqttTarget, folder: &Path) -> Result<Settings> {
         inbound: section.inbound.map(|inbound| subscription(inbound, "to.mqtt.inbound")).transpose()?,
         in_flight_max: section.in_flight.map_or(MQTT_IN_FLIGHT_DEFAULT, |count| count.get().into()),
         payload_bytes_max: section.payload_bytes_max.unwrap_or(usize::MAX),
-        ..connection(section.broker, "to.mqtt", "to.mqtt.password", folder)?
+        ..connection(section.broker, "to.mqtt", folder)?
     };
     if let (Version::V3_1_1, Some((filters, _))) = (settings.version, &settings.inbound) {
         // No filter names a level with a control character, so only wildcards match this topic.
@@ -40,18 +40,18 @@ pub(super) fn inbound(section: MqttSource, folder: &Path) -> Result<Settings> {
     ensure!(!is_outbound, "from.mqtt: `inbound`, `inFlight` and `payloadBytesMax` are keys of to.mqtt: remove them");
     let written = Subscription { filters: section.filters.unwrap_or_default(), forwarding: section.forwarding };
     let inbound = Some(subscription(written, "from.mqtt")?);
-    Ok(Settings { inbound, ..connection(section.broker, "from.mqtt", "from.mqtt.password", folder)? })
+    Ok(Settings { inbound, ..connection(section.broker, "from.mqtt", folder)? })
 }
 
 /// Settings that carry no messages yet.
-fn connection(remote: RemoteBroker, key: &'static str, password_key: &'static str, folder: &Path) -> Result<Settings> {
+fn connection(remote: RemoteBroker, key: &'static str, folder: &Path) -> Result<Settings> {
     let RemoteBroker { url, user, password, password_file, ca_file, cert_file, key_file, version, client_id } = remote;
     let login = BridgeConnection { url, user, password, password_file, ca_file, cert_file, key_file };
     let client_id = client_id.filter(|id| !id.is_empty());
     let client_id =
         client_id.with_context(|| format!("{key}.clientId: write one that no other client of that broker has"))?;
     Ok(Settings {
-        broker: broker_settings(key, password_key, login, folder)?,
+        broker: broker_settings(key, login, folder)?,
         version: match version.as_deref() {
             None | Some("5.0" | "5") => Version::V5,
             Some("3.1.1") => Version::V3_1_1,

@@ -1,6 +1,6 @@
 //! What the section `to.postgres` means.
 
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
 use anyhow::{Context as _, Result, bail, ensure};
 use mqtt_settings::bridge::file::PostgresTarget;
@@ -11,12 +11,11 @@ use crate::postgres::{Login, OnConflict, Settings, TableName, Update};
 
 /// Relative paths begin at `folder`.
 pub(super) fn settings(section: PostgresTarget, queue: &str, folder: &Path) -> Result<Settings> {
-    let beside = |path: PathBuf| folder.join(path);
-    let url = Credential::either("to.postgres.url", section.url, section.url_file.map(beside))?;
+    let url = Credential::either("to.postgres.url", section.url, section.url_file, folder)?;
     let login = Login {
         url: url.context("to.postgres: add `url` or `urlFile`")?,
-        password: Credential::either("to.postgres.password", None, section.password_file.map(beside))?,
-        ca_file: section.ca_file.map(beside),
+        password: Credential::either("to.postgres.password", None, section.password_file, folder)?,
+        ca_file: section.ca_file.map(|path| folder.join(path)),
     };
     // A file may appear or be corrected later.
     if matches!(login.url, Credential::Written(_)) {

@@ -126,12 +126,10 @@ impl Format {
             Format::JsonLines { .. } => "application/x-ndjson",
             Format::LineProtocol(_) => PLAIN_TEXT,
         };
-        let bodies = Vec::from_iter(records.iter().map(|record| record.body.clone()));
-        let key = key_of(records.iter().map(|record| record.id).zip(&bodies));
-        let headers = [(CONTENT_TYPE, HeaderValue::from_static(content_type)), (IDEMPOTENCY_KEY, key)];
-        let body = match &bodies[..] {
-            [body] => body.clone(),
-            _ => bodies.concat().into(),
+        let headers = [(CONTENT_TYPE, HeaderValue::from_static(content_type)), (IDEMPOTENCY_KEY, key_of(records))];
+        let body = match records {
+            [_] => body.clone(),
+            _ => Vec::from_iter(records.iter().map(|record| &record.body[..])).concat().into(),
         };
         Content { path, query, headers: HeaderMap::from_iter(headers), body }
     }
@@ -171,12 +169,11 @@ fn has_content(element: &str) -> bool {
 }
 
 /// The ids are part of it, since a server must not take other messages with equal lines for a repeat.
-fn key_of<'a>(records: impl Iterator<Item = (Id, &'a Bytes)>) -> HeaderValue {
+fn key_of(records: &[&Record]) -> HeaderValue {
     let mut hash = Context::new(&SHA256);
-    for (id, body) in records {
-        hash.update(
-            [id.history, id.partition.into(), id.offset, body.len() as u64].map(u64::to_be_bytes).as_flattened(),
-        );
+    for Record { id, body, .. } in records {
+        let head = [id.history, id.partition.into(), id.offset, body.len() as u64];
+        hash.update(head.map(u64::to_be_bytes).as_flattened());
         hash.update(body);
     }
     HeaderValue::try_from(URL_SAFE_NO_PAD.encode(hash.finish())).expect("Base64 fits into a header")

@@ -49,7 +49,8 @@ impl Points {
             let measurement = self.measurement(element).map_err(|error| format!("measurement: {error}"))?;
             let (mut series, fields, nanos) =
                 (self.series(&measurement, element)?, self.fields(&measurement, element)?, self.nanos(element));
-            let is_first = nanos.as_ref().is_ok_and(|nanos| points.insert((series.clone(), *nanos)));
+            let is_first =
+                !message.has_elements() || nanos.as_ref().is_ok_and(|nanos| points.insert((series.clone(), *nanos)));
             if fields.names.is_empty() {
                 let has_failed = self.fields.iter().any(|(_, field)| field.finds_failed_reading(element));
                 return Ok(if fields.has_failed || has_failed { Mapped::Failed } else { Mapped::Missing });

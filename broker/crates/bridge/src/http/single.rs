@@ -79,11 +79,10 @@ impl Single {
 /// A list gives a segment for each of its elements, and any other value gives one.
 fn segments(value: Value<'_>) -> Result<String, String> {
     let segment = |value: Value<'_>| {
-        let shown = value.to_string();
-        let text = as_text(value).filter(|text| !text.is_empty()).ok_or("a segment is missing or empty")?;
+        let text = as_text(value.clone()).filter(|text| !text.is_empty()).ok_or("a segment is missing or empty")?;
         // Servers resolve these also when they are encoded.
         if text.split(['/', '\\']).any(|part| part == "." || part == "..") {
-            return Err(format!("{shown} would lead to another path"));
+            return Err(format!("{value} would lead to another path"));
         }
         Ok(format!("/{}", utf8_percent_encode(&text, IN_URL)))
     };

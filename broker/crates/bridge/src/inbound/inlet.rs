@@ -34,7 +34,7 @@ impl<'a, T> Inlet<'a, T> {
 
     /// The memory of the messages whose tokens have not come back.
     pub(crate) fn bytes(&self) -> usize {
-        self.link.bytes()
+        self.link.window.bytes()
     }
 
     /// Whether all tokens have come back, or will not before the broker has recovered. A stop waits for this.
@@ -48,17 +48,17 @@ impl<'a, T> Inlet<'a, T> {
     }
 
     pub(crate) fn publish(&mut self, outgoing: Outgoing, token: T) {
-        self.link.push(Outgoing { is_dispensable: self.may_discard(outgoing.message.qos), ..outgoing }, token);
+        self.link.window.push(Outgoing { is_dispensable: self.may_discard(outgoing.message.qos), ..outgoing }, token);
     }
 
     /// Takes a message that cannot be published. Its topic says where it was, and need not be a valid topic name.
     pub(crate) fn reject(&mut self, message: &Message, reason: &str, token: T) {
-        self.link.push(self.dead_letter(message, reason), token);
+        self.link.window.push(self.dead_letter(message, reason), token);
     }
 
     /// Does not publish the waiting messages that the source will get again. Their tokens still come back.
     pub(crate) fn skip_waiting(&mut self, comes_again: impl Fn(&T) -> bool) {
-        self.link.skip_waiting(comes_again);
+        self.link.window.skip_waiting(comes_again);
     }
 
     /// Publishes, and returns the token of the oldest message once the source may confirm it. Nothing is sent unless this is awaited, so
@@ -69,7 +69,7 @@ impl<'a, T> Inlet<'a, T> {
             let (message, is_dead_letter) = (&outgoing.message, outgoing.role == Role::DeadLetter);
             match outcome {
                 Outcome::Rejected(reason) if !is_dead_letter => {
-                    self.link.push_front(self.dead_letter(message, &reason), token);
+                    self.link.window.push_front(self.dead_letter(message, &reason), token);
                     continue;
                 }
                 Outcome::Rejected(reason) => {

@@ -2,6 +2,7 @@
 //! is replaced.
 
 use std::fmt::Display;
+use std::path::Path;
 use std::sync::Mutex;
 use std::time::Duration;
 
@@ -52,9 +53,8 @@ impl Access {
         let mut config = self.config()?;
         config.set("group.id", group).set("enable.auto.commit", "false").set("auto.offset.reset", "error");
         config.set("fetch.max.bytes", FETCH_BYTES_MAX.to_string()).set("fetch.queue.backoff.ms", "10");
-        config
-            .set("queued.max.messages.kbytes", (FETCH_BYTES_MAX >> 10).to_string())
-            .set("queued.min.messages", "10000");
+        config.set("queued.max.messages.kbytes", (FETCH_BYTES_MAX >> 10).to_string());
+        config.set("queued.min.messages", "10000");
         Ok(config)
     }
 
@@ -68,9 +68,9 @@ impl Access {
         config.set("security.protocol", transport);
         if self.has_tls {
             // The OpenSSL inside the program does not know where the system has its authorities.
-            config.set("ssl.ca.location", self.ca_file.as_ref().map_or("probe".into(), |path| path.to_string_lossy()));
+            config.set("ssl.ca.location", self.files.ca_file.as_deref().map_or("probe".into(), Path::to_string_lossy));
         }
-        if let Some((cert_file, key_file)) = &self.certificate {
+        if let Some((cert_file, key_file)) = &self.files.client {
             config.set("ssl.certificate.location", cert_file.to_string_lossy());
             config.set("ssl.key.location", key_file.to_string_lossy());
         }

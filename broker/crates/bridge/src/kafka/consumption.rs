@@ -122,10 +122,8 @@ impl<'a> Consumption<'a> {
             let unfit = |reason| Box::new(Unfit { place: fetched.place(), value: fetched.value.to_vec(), reason });
             let message = self.settings.route.message(&fetched).map_err(unfit);
             bytes += RECORD_OVERHEAD_BYTES + message.as_ref().map_or(fetched.value.len(), Message::size);
-            arrivals.push(Arrival {
-                message,
-                receipt: Receipt { confirmed: partition.confirmed.clone(), offset: record.offset() },
-            });
+            let receipt = Receipt { confirmed: partition.confirmed.clone(), offset: record.offset() };
+            arrivals.push(Arrival { message, receipt });
         }
         Ok(arrivals)
     }

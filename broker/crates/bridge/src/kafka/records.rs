@@ -1,7 +1,7 @@
 //! Messages as records. Pure.
 
 use std::borrow::Cow;
-use std::fmt::Write as _;
+use std::io::Write as _;
 use std::ops::Range;
 
 use mqtt_model::protocol::{Properties, PropertyId, PropertyValue};
@@ -62,11 +62,8 @@ pub(super) struct Record<'a> {
 pub(crate) fn check_topic_name(name: &str) -> Result<(), String> {
     let has_letters = name.bytes().all(|letter| letter.is_ascii_alphanumeric() || b"._-".contains(&letter));
     // Kafka's own topics begin with two underscores.
-    match has_letters
-        && name.len() <= TOPIC_NAME_BYTES_MAX
-        && !["", ".", ".."].contains(&name)
-        && !name.starts_with("__")
-    {
+    let is_reserved = ["", ".", ".."].contains(&name) || name.starts_with("__");
+    match has_letters && name.len() <= TOPIC_NAME_BYTES_MAX && !is_reserved {
         true => Ok(()),
         false => Err(format!(
             "{} is not a name for a Kafka topic, which has up to {TOPIC_NAME_BYTES_MAX} letters, digits, `.`, `_` and `-`",
@@ -154,12 +151,12 @@ impl Records {
             }
         }
         // Consumers take the last header of a name, so a user property cannot pass for the id.
-        let mut id = String::with_capacity(48);
-        _ = write!(id, "{}", entry.id());
+        let (name, start) = (self.push_text(ID_HEADER), self.bytes.len());
+        _ = write!(self.bytes, "{}", entry.id());
         if message.element().is_some() {
-            _ = write!(id, "/{}", message.element_index());
+            _ = write!(self.bytes, "/{}", message.element_index());
         }
-        self.push_header(ID_HEADER, id.as_bytes());
+        self.headers.push((name, start..self.bytes.len()));
         let topic = self.push_text(&topic);
         self.spans.push(Spans { topic, key, value, headers: first_header..self.headers.len() });
         Ok(())

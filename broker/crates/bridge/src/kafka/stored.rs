@@ -8,6 +8,7 @@ use serde::{Deserialize, Serialize};
 use crate::position::Position;
 
 /// The names under which Kafka knows a bridge.
+#[derive(Clone)]
 pub(super) struct Names {
     pub topic: String,
     /// `bridge-NAME`.
@@ -58,12 +59,7 @@ impl Names {
 
     /// Those of another bridge of the same queue and group.
     pub(super) fn of_bridge(&self, name: &str) -> Names {
-        Names {
-            topic: self.topic.clone(),
-            bridge: format!("bridge-{name}"),
-            name: name.to_owned(),
-            of_group: self.of_group.clone(),
-        }
+        Names { bridge: format!("bridge-{name}"), name: name.to_owned(), ..self.clone() }
     }
 
     pub(super) fn transactional_id(&self, partition: u16) -> String {

@@ -5,7 +5,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering::Relaxed};
-use std::sync::{Arc, LazyLock, Mutex};
+use std::sync::{Arc, Mutex};
 
 use anyhow::{Context as _, Result, anyhow, ensure};
 use mqtt_runtime::mutex::lock;
@@ -16,15 +16,11 @@ use super::limits::RECORD_BATCH_BYTES_MAX;
 use super::positions::{PARTITION, Positions};
 
 use super::stored::{Names, Stored, TopicIds};
-use super::topics::{self, Probe};
+use super::topics::{self, Description, Probe};
 use super::writer::{Fate, Load, Mark, Refusal, Setback, Writer};
 use crate::evidence;
 use crate::position::Position;
-
-/// A bug that a test plants in a debug build, to prove that it would find it: a bridge that was fenced writes its batch anyway.
-static IGNORES_LOST_RACE: LazyLock<bool> = LazyLock::new(|| {
-    cfg!(debug_assertions) && std::env::var_os("MQTT_BRIDGE_BREAK").is_some_and(|bug| bug == "ignore-lost-race")
-});
+use crate::target::IGNORES_LOST_RACE;
 
 pub(super) struct Writers {
     access: Access,
@@ -121,12 +117,8 @@ impl Writers {
         // That fences it, if the user has the right. The broker has ended its subscription anyway.
         drop((self.take(partition), Writer::open(&self.access, Some(earlier.transactional_id(partition)), 1)));
         let mut session = self.open(partition).map_err(Setback::Failed)?;
-        if session.position.is_some()
-            || !session
-                .cluster
-                .earlier_positions(&session.topic_ids, partition)
-                .contains(&(name.to_owned(), position.clone()))
-        {
+        let others = session.cluster.earlier_positions(&session.topic_ids, partition);
+        if session.position.is_some() || !others.contains(&(name.to_owned(), position.clone())) {
             return Ok(false);
         }
         let nothing = Load { records: Arc::default(), fates: Vec::new() };
@@ -156,18 +148,11 @@ impl Writers {
         if let Some(Names { topic, bridge, .. }) = &self.names {
             match probe.describe(topic)? {
                 Some(description) => {
-                    description.check_read(topic).and(description.check_write(topic))?;
-                    topics::check_compacted(&self.access, topic)?;
-                    self.lack_of_replicas(&probe, topic, description.replicas)
-                        .inspect(|words| note!("warning: {words}"));
+                    self.examine_positions(&probe, topic, &description)?.inspect(|words| note!("warning: {words}"));
                 }
                 None => {
-                    topics::create_positions(
-                        &self.access,
-                        topic,
-                        probe.replicas_for_positions(self.topic.as_deref())?,
-                        true,
-                    )?;
+                    let replicas = probe.replicas_for_positions(self.topic.as_deref())?;
+                    topics::create_positions(&self.access, topic, replicas, true)?;
                     found.push(format!("the bridge will create the topic {topic}"));
                 }
             }
@@ -193,12 +178,15 @@ impl Writers {
         Probe::new(&self.access)?.greet()
     }
 
-    /// A warning, if the topic of the positions has fewer replicas than that of the records.
-    fn lack_of_replicas(&self, probe: &Probe, topic: &str, replicas: usize) -> Option<String> {
-        let wanted = probe.describe(self.topic.as_ref()?).ok()??.replicas;
-        (replicas < wanted).then(|| {
+    /// Fails if a topic cannot keep the positions. Returns a warning if it has fewer replicas than that of the records.
+    fn examine_positions(&self, probe: &Probe, topic: &str, description: &Description) -> Result<Option<String>> {
+        description.check_read(topic).and(description.check_write(topic))?;
+        topics::check_compacted(&self.access, topic)?;
+        let of_records = self.topic.as_deref().and_then(|records| probe.describe(records).ok().flatten());
+        let (replicas, wanted) = (description.replicas, of_records.map_or(0, |records| records.replicas));
+        Ok((replicas < wanted).then(|| {
             format!("the topic {topic} has {replicas} replicas, so the loss of a Kafka node can stop the bridge; reassign it to {wanted}")
-        })
+        }))
     }
 
     fn transact(
@@ -210,12 +198,8 @@ impl Writers {
         replaced_key: Option<String>,
     ) -> Result<(), Setback> {
         let Some(names) = &self.names else { return session.writer.send(load, None).map(drop) };
-        let mark = Mark {
-            topic: &names.topic,
-            key: names.key(partition),
-            value: after.encode(&session.topic_ids),
-            replaced_key,
-        };
+        let (key, value) = (names.key(partition), after.encode(&session.topic_ids));
+        let mark = Mark { topic: &names.topic, key, value, replaced_key };
         let offset = session.writer.send(load, Some(&mark))?;
         // Kafka takes any sequence number for a topic in which it does not know the producer.
         let topic_ids = self.topic_ids(&session.cluster).map_err(Setback::Failed)?;
@@ -240,14 +224,8 @@ impl Writers {
         if topics::cleanup_policy(&self.access, topic).is_ok_and(|policy| policy.contains("compact")) {
             let lacks_key = |index: &usize| records.get(*index).key.is_none() && records.get(*index).topic == topic;
             let keyless = (0..fates.len()).filter(|index| fates[*index] != Fate::Settled).filter(lacks_key);
-            refusal.rejected.extend(keyless.map(|index| {
-                (
-                    index,
-                    evidence::Refusal::of_content(format!(
-                        "Kafka: the compacted topic {topic} takes no record without a key"
-                    )),
-                )
-            }));
+            let reason = format!("Kafka: the compacted topic {topic} takes no record without a key");
+            refusal.rejected.extend(keyless.map(|index| (index, evidence::Refusal::of_content(reason.as_str()))));
             refusal.suspects.clear();
         }
     }
@@ -353,18 +331,12 @@ impl Writers {
         if let Some(names @ Names { topic, .. }) = &self.names {
             let mut description = probe.describe(topic)?;
             if description.is_none() {
-                topics::create_positions(
-                    &self.access,
-                    topic,
-                    probe.replicas_for_positions(self.topic.as_deref())?,
-                    false,
-                )?;
+                let replicas = probe.replicas_for_positions(self.topic.as_deref())?;
+                topics::create_positions(&self.access, topic, replicas, false)?;
                 description = probe.describe_soon(topic)?;
             }
             let description = description.with_context(|| topics::missing(topic))?;
-            description.check_read(topic).and(description.check_write(topic))?;
-            topics::check_compacted(&self.access, topic)?;
-            self.lack_of_replicas(&probe, topic, description.replicas).inspect(|words| tracing::warn!("{words}"));
+            self.examine_positions(&probe, topic, &description)?.inspect(|words| tracing::warn!("{words}"));
             (positions, positions_id) = (Some(Positions::new(&self.access, names)?), description.id);
         }
         ensure!(!probe.observer().is_refused(), probe.observer().explain("the login has failed"));

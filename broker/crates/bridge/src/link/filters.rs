@@ -88,9 +88,8 @@ impl<'a> Filters<'a> {
             Ok(granted) => {
                 filter.subscription.options.retain_handling = 1;
                 if granted.contains(&QoS::AtMostOnce) {
-                    self.health.note(
-                        &self.broker.blame(anyhow::anyhow!("it grants only QoS 0, at which messages may be lost")),
-                    );
+                    let words = "it grants only QoS 0, at which messages may be lost";
+                    self.health.note(&self.broker.blame(anyhow::anyhow!(words)));
                 }
             }
             Err(refused) => {

@@ -85,7 +85,7 @@ fn message(bytes: usize) -> Outgoing {
 async fn a_full_broker_is_waited_for_without_a_repetition_until_it_falls_silent() {
     let (broker, health) = (broker(), Health::new());
     let (mut link, mut far) = connected(&broker, &health, &promise()).await;
-    link.push(message(1_000), ());
+    link.window.push(message(1_000), ());
     assert!(matches!(withhold(&mut link, &mut far).await, Ok(1_000..2_000)));
     let status = health.status.borrow().clone();
     assert!(status.state == State::Waiting && status.error.unwrap().contains("waits for its acknowledgements"));
@@ -94,7 +94,7 @@ async fn a_full_broker_is_waited_for_without_a_repetition_until_it_falls_silent(
     assert!(matches!(link.next().await, Report::Finished(_, (), Outcome::Acknowledged)));
     assert_eq!(health.status.borrow().state, State::Running);
 
-    link.push(message(1_000), ());
+    link.window.push(message(1_000), ());
     assert!(matches!(timeout(2 * BROKER_SILENCE_MAX, link.next()).await, Ok(Report::Disconnected)));
 }
 
@@ -102,7 +102,7 @@ async fn a_full_broker_is_waited_for_without_a_repetition_until_it_falls_silent(
 async fn a_broker_that_may_have_discarded_a_message_is_given_up_although_it_answers_pings() {
     let (broker, health, begun_at) = (broker(), Health::new(), Instant::now());
     let (mut link, mut far) = connected(&broker, &health, &[]).await;
-    link.push(message(1_000), ());
+    link.window.push(message(1_000), ());
     assert!(matches!(withhold(&mut link, &mut far).await, Err(Report::Disconnected)));
     assert!((ACKNOWLEDGEMENT_TIMEOUT..2 * ACKNOWLEDGEMENT_TIMEOUT).contains(&begun_at.elapsed()));
 }
@@ -113,14 +113,14 @@ async fn fewer_bytes_are_in_flight_than_a_full_broker_reads() {
     let (mut link, mut far) = connected(&broker, &health, &promise()).await;
     // Each acknowledgement allows one more message in flight.
     for packet_id in 1..=20 {
-        link.push(message(0), ());
+        link.window.push(message(0), ());
         let acknowledge = async {
             read_packet(&mut far).await;
             far.write_all(&answer(PUBACK, packet_id)).await.unwrap();
         };
         tokio::join!(link.next(), acknowledge);
     }
-    (0..20).for_each(|_| link.push(message(1 << 20), ()));
+    (0..20).for_each(|_| link.window.push(message(1 << 20), ()));
     let bytes = withhold(&mut link, &mut far).await.ok().unwrap();
     assert!((LINK_BYTES_IN_FLIGHT_MAX..8 << 20).contains(&bytes), "{bytes}");
 }

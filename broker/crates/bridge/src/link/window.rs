@@ -48,7 +48,7 @@ pub(crate) enum Outcome {
     Refused(Box<Refusal>),
 }
 
-pub(super) struct Window<T> {
+pub(crate) struct Window<T> {
     slots: VecDeque<Slot<T>>,
     /// The number of the first slot.
     first: u64,
@@ -86,7 +86,7 @@ impl<T> Window<T> {
         Window { slots: VecDeque::new(), first: 0, cursor: 0, bytes: 0, in_flight: 0, bytes_in_flight: 0, credit: 1 }
     }
 
-    pub(super) fn is_empty(&self) -> bool {
+    pub(crate) fn is_empty(&self) -> bool {
         self.slots.is_empty()
     }
 
@@ -95,7 +95,8 @@ impl<T> Window<T> {
         self.credit == 0
     }
 
-    pub(super) fn bytes(&self) -> usize {
+    /// The memory of its messages.
+    pub(crate) fn bytes(&self) -> usize {
         self.bytes
     }
 
@@ -111,14 +112,15 @@ impl<T> Window<T> {
         &self.slots[(number - self.first) as usize].outgoing
     }
 
-    pub(super) fn push(&mut self, outgoing: Rc<Outgoing>, token: T) {
+    pub(crate) fn push(&mut self, outgoing: impl Into<Rc<Outgoing>>, token: T) {
+        let outgoing: Rc<Outgoing> = outgoing.into();
         self.bytes += outgoing.message.size() + MESSAGE_OVERHEAD_BYTES;
         self.slots.push_back(Slot { outgoing, token, state: State::Waiting });
     }
 
     /// Puts a message in the place of the one that [`Window::pop`] has just returned.
-    pub(super) fn push_front(&mut self, outgoing: Outgoing, token: T) {
-        self.push(outgoing.into(), token);
+    pub(crate) fn push_front(&mut self, outgoing: Outgoing, token: T) {
+        self.push(outgoing, token);
         self.slots.rotate_right(1);
         self.first -= 1;
         self.cursor = self.first;
@@ -187,7 +189,7 @@ impl<T> Window<T> {
         self.credit = 0;
     }
 
-    pub(super) fn skip_waiting(&mut self, is_unwanted: impl Fn(&T) -> bool) {
+    pub(crate) fn skip_waiting(&mut self, is_unwanted: impl Fn(&T) -> bool) {
         for slot in self.slots.iter_mut().filter(|slot| slot.state == State::Waiting && is_unwanted(&slot.token)) {
             slot.state = State::Finished(Outcome::Withdrawn);
         }

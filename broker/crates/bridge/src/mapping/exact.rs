@@ -63,13 +63,10 @@ pub(super) fn spelling(value: &dyn Val) -> Option<String> {
 /// The value with each [`Written`] in it made [`calculable`]. `None` if it has none.
 pub(super) fn plain(value: &dyn Val) -> Option<Box<dyn Val>> {
     fn has_written(value: &dyn Val) -> bool {
+        let (list, map) = (value.downcast_ref::<CelList<'_>>(), value.downcast_ref::<CelMap<'_>>());
         is_written(value)
-            || value
-                .downcast_ref::<CelList<'_>>()
-                .is_some_and(|list| list.inner().iter().any(|one| has_written(one.as_ref())))
-            || value
-                .downcast_ref::<CelMap<'_>>()
-                .is_some_and(|map| map.inner().iter().any(|(_, one)| has_written(one.as_ref())))
+            || list.is_some_and(|list| list.inner().iter().any(|one| has_written(one.as_ref())))
+            || map.is_some_and(|map| map.inner().iter().any(|(_, one)| has_written(one.as_ref())))
     }
     fn replaced(value: &cel::Value) -> cel::Value {
         match value {

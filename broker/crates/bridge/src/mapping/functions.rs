@@ -107,12 +107,8 @@ fn environment() -> Result<Env, DeclarationError> {
         timestamp("timestamp", &arguments, time::of_number)
     })?;
     for count in [3, 4] {
-        env.add_overload_with(
-            "parseTime",
-            &format!("parseTime_{count}"),
-            Vec::from_iter((0..count).map(|_| DYN_TYPE)),
-            |arguments| parse_time(&arguments),
-        )?;
+        let (id, types) = (format!("parseTime_{count}"), Vec::from_iter((0..count).map(|_| DYN_TYPE)));
+        env.add_overload_with("parseTime", &id, types, |arguments| parse_time(&arguments))?;
     }
     for operator in ARITHMETIC.into_iter().chain(COMPARISONS) {
         let name = format!("@{operator}");

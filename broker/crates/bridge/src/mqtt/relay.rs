@@ -152,13 +152,13 @@ impl<'a> Relay<'a> {
 
     fn is_settled(&self) -> bool {
         let has_no_batch = self.mqtt.batches.available_permits() == MQTT_BATCHES_MAX;
-        let is_held_up = !self.link.is_empty() && self.link.is_settled();
+        let is_held_up = !self.link.window.is_empty() && self.link.is_settled();
         (has_no_batch || is_held_up) && self.inlet.as_ref().is_none_or(Inlet::is_settled)
     }
 
     /// A full inlet holds back the other broker. Outbound messages go on for a while, since the inlet may wait for their space.
     fn may_read(&self) -> bool {
-        let bytes_max = if self.link.is_empty() { INBOUND_BYTES_MAX } else { 2 * INBOUND_BYTES_MAX };
+        let bytes_max = if self.link.window.is_empty() { INBOUND_BYTES_MAX } else { 2 * INBOUND_BYTES_MAX };
         self.inlet.as_ref().is_none_or(|inlet| inlet.bytes() < bytes_max)
     }
 
@@ -171,7 +171,7 @@ impl<'a> Relay<'a> {
                 continue;
             };
             self.warn_of_echo(&message.message.topic);
-            self.link.push(message, (self.jobs, index));
+            self.link.window.push(message, (self.jobs, index));
             last = Some(index);
         }
         match last {
@@ -183,7 +183,7 @@ impl<'a> Relay<'a> {
     fn finish(&mut self, (number, index): (u64, usize), outcome: Outcome) {
         // The later messages wait for the decision about this one, and those of other partitions do not.
         if matches!(&outcome, Outcome::Refused(refusal) if refusal.cause != Cause::Content) {
-            self.link.skip_waiting(|(job, _)| *job == number);
+            self.link.window.skip_waiting(|(job, _)| *job == number);
         }
         if let Some(job) = self.running.front_mut().filter(|_| outcome != Outcome::Acknowledged) {
             job.exceptions.push((index, outcome));
@@ -251,10 +251,8 @@ impl<'a> Relay<'a> {
             (Some(Ok(Fetch { outdated, returned })), Some(inlet)) => {
                 for outgoing in returned {
                     // As with one of QoS 0, the other broker does not repeat it.
-                    inlet.publish(
-                        outgoing,
-                        Arrival { connection: self.connection, receipt: None, qos: QoS::AtMostOnce },
-                    );
+                    let arrival = Arrival { connection: self.connection, receipt: None, qos: QoS::AtMostOnce };
+                    inlet.publish(outgoing, arrival);
                 }
                 self.link.ask_for_retained(outdated.is_some());
                 (self.outdated, self.fetching) = (outdated, Fetching::Subscribing);
@@ -263,9 +261,8 @@ impl<'a> Relay<'a> {
                 }
             }
             (Some(Err(error)), _) => {
-                self.bridge
-                    .health
-                    .note(&format!("the other broker's retained messages are not fetched yet: {error:#}"));
+                let words = format!("the other broker's retained messages are not fetched yet: {error:#}");
+                self.bridge.health.note(&words);
                 self.link.ask_for_retained(false);
                 if self.mqtt.settings.version < Version::V5 {
                     self.outdated = Some(Outdated::All);

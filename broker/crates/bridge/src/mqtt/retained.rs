@@ -55,9 +55,8 @@ pub(super) async fn run(mqtt: &Mqtt, bridge: &Bridge) {
             let Err(error) = keep_own_marker(&mqtt.brokers, bridge).await else { return };
             // The other connections say if the broker is away or refuses the user.
             if mqtt.brokers.is_own_new.borrow().is_none() && bridge.health.status.borrow().state == State::Running {
-                bridge
-                    .health
-                    .note(&format!("no retained messages are sent again: {}", bridge.config.broker.blame(error)));
+                let error = bridge.config.broker.blame(error);
+                bridge.health.note(&format!("no retained messages are sent again: {error}"));
             }
             if bridge.unless_stopping(sleep(BACKOFF.pause(failures))).await.is_none() {
                 return;

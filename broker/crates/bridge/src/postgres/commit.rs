@@ -1,7 +1,6 @@
 //! The transaction that makes delivery exactly once: it inserts the rows of a batch if, and only if, it moves the position.
 
 use std::ops::Range;
-use std::sync::LazyLock;
 
 use super::connection::{Connection, Error};
 use super::pace::Pace;
@@ -9,12 +8,7 @@ use super::positions::Positions;
 use super::rows::{Array, Rows, insertion, parameters};
 use crate::batch::{Batch, Ticket};
 use crate::limits::{DATABASE_BYTES_PER_SECOND_MIN, DOUBTS_MAX, STATEMENTS_IN_FLIGHT_MAX};
-use crate::target::Failure;
-
-/// A bug that a test plants in a debug build, to prove that it would find it: a bridge that has lost a race inserts its rows anyway.
-static IGNORES_LOST_RACE: LazyLock<bool> = LazyLock::new(|| {
-    cfg!(debug_assertions) && std::env::var_os("MQTT_BRIDGE_BREAK").is_some_and(|bug| bug == "ignore-lost-race")
-});
+use crate::target::{Failure, IGNORES_LOST_RACE};
 
 pub(super) struct Commit<'a> {
     pub connection: &'a Connection,
@@ -57,7 +51,7 @@ impl Commit<'_> {
         let before_step = self.insert_in_steps(batch, tickets).await?;
         // The position comes last, since it has the rejections. If another bridge was faster, they are forgotten with the rows.
         let moving = self.positions.moving(batch.before, &batch.after);
-        if self.connection.query_after(before_step, &moving.statement(), &moving.parameters()).await?.is_empty() {
+        if self.connection.execute_all(before_step, &[(moving.statement(), moving.parameters())]).await? == 0 {
             return Err(Failure::MOVED);
         }
         self.connection.execute("COMMIT").await?;

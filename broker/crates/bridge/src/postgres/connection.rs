@@ -107,21 +107,6 @@ impl Connection {
         Ok(begun.and(rows).and_then(|rows| committed.map(|()| rows))?)
     }
 
-    /// Runs commands, and then a statement, in one round trip.
-    pub(super) async fn query_after(
-        &self,
-        commands: &str,
-        statement: &str,
-        parameters: &[Parameter<'_>],
-    ) -> Result<Vec<Row>, Error> {
-        let both = futures_util::future::join(
-            self.client.batch_execute(commands),
-            self.client.query_typed(statement, parameters),
-        );
-        let (done, rows) = self.within(both).await?;
-        Ok(done.and(rows)?)
-    }
-
     /// Runs commands, and then statements, in one round trip. Each has its own timeout. Counts the rows that they return.
     pub(super) async fn execute_all(
         &self,
@@ -164,9 +149,8 @@ impl Connection {
     async fn within<T>(&self, work: impl Future<Output = T>) -> Result<T, Error> {
         let limit =
             ANSWER_TIMEOUT + Duration::from_secs((self.next_bytes.take() / DATABASE_BYTES_PER_SECOND_MIN) as u64);
-        let (slow_from, length) = (Instant::now() + SLOW_STATEMENT_TRANSFER, || {
-            mqtt_platform::send_queue_bytes(self.socket.as_ref()?.as_fd())
-        });
+        let slow_from = Instant::now() + SLOW_STATEMENT_TRANSFER;
+        let length = || mqtt_platform::send_queue_bytes(self.socket.as_ref()?.as_fd());
         let on_flow = || self.is_link_slow.update(|is_slow| is_slow || Instant::now() > slow_from);
         tokio::select! {
             biased;

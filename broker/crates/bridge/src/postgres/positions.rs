@@ -204,18 +204,13 @@ fn encode_rejections(position: &Position) -> Vec<u8> {
 
 fn position(row: &Row) -> Option<Position> {
     let (histories, offsets): (Vec<&str>, Vec<i64>) = (row.try_get(2).ok()?, row.try_get(3).ok()?);
-    let histories = histories
-        .into_iter()
-        .zip(offsets)
-        .map(|(history, offset)| Some((u64::from_str_radix(history, 16).ok()?, offset as u64)));
+    let history = |(history, offset): (&str, i64)| Some((u64::from_str_radix(history, 16).ok()?, offset as u64));
     let by_reason: BTreeMap<Rc<str>, Vec<(u64, u64)>> = serde_json::from_slice(row.try_get(4).ok()?).ok()?;
+    let rejected = by_reason.iter().flat_map(|(reason, places)| places.iter().map(|place| (*place, reason.clone())));
     Some(Position {
         sought_at_ms: row.try_get::<_, i64>(0).ok()? as u64,
         next: row.try_get::<_, i64>(1).ok()? as u64,
-        histories: histories.collect::<Option<_>>()?,
-        rejected: by_reason
-            .iter()
-            .flat_map(|(reason, places)| places.iter().map(|place| (*place, reason.clone())))
-            .collect(),
+        histories: histories.into_iter().zip(offsets).map(history).collect::<Option<_>>()?,
+        rejected: rejected.collect(),
     })
 }

@@ -96,10 +96,8 @@ impl Mapping {
             return Err(Failure::Unavailable(format!("the table {name} does not exist; {remedy}")));
         }
         let envelope = ENVELOPE.map(|(name, type_name, _)| format!("{name} {type_name}")).join(", ");
-        Ok(format!(
-            "CREATE TABLE IF NOT EXISTS {} ({envelope}, payload text, payload_bytes bytea)",
-            name.spellings()[0]
-        ))
+        let [table, _] = name.spellings();
+        Ok(format!("CREATE TABLE IF NOT EXISTS {table} ({envelope}, payload text, payload_bytes bytea)"))
     }
 
     /// Fails if a column of numbers gets a variable that is a time, a list or an object in every message.
@@ -200,13 +198,8 @@ fn input<'v>(column: &Column, value: &'v Value<'_>) -> Result<Option<std::borrow
 
 impl<'a> Rows<'a> {
     pub(super) fn new(mapping: &'a Mapping, columns: &'a [Column]) -> Rows<'a> {
-        Rows {
-            mapping,
-            columns,
-            cells: vec![Cells { bytes: Vec::new(), bounds: vec![0] }; columns.len()],
-            bounds: vec![0],
-            omitted: Vec::new(),
-        }
+        let cells = vec![Cells { bytes: Vec::new(), bounds: vec![0] }; columns.len()];
+        Rows { mapping, columns, cells, bounds: vec![0], omitted: Vec::new() }
     }
 
     /// The number of messages.

@@ -47,11 +47,8 @@ impl<T: Target> Reader<T> {
 
     async fn begin_without_position(&mut self) -> Result<(Option<Position>, Subscription), Setback> {
         let Outbound { bridge, target, evidence, .. } = &*self.outbound.clone();
-        let (unused, used): (Vec<_>, Vec<_>) = target
-            .earlier_positions(self.index)
-            .await?
-            .into_iter()
-            .partition(|earlier| earlier.position.histories.is_empty());
+        let found = target.earlier_positions(self.index).await?.into_iter();
+        let (unused, used): (Vec<_>, Vec<_>) = found.partition(|earlier| earlier.position.histories.is_empty());
         for earlier in used {
             match self.subscribe(Start::IfProven(Some(&earlier.position))).await {
                 Ok(subscription) if subscription.is_strict => {

@@ -76,14 +76,8 @@ impl Subscription {
                 resume(STRICT_PROPERTY, position).user(Resume::PROPERTY, &Resume::Empty.value())
             }
         };
-        Subscription::subscribe(
-            config,
-            format!("{BRIDGE_ID_PREFIX}{}-{index}", config.name),
-            index,
-            properties,
-            large_page,
-        )
-        .await
+        let client_id = format!("{BRIDGE_ID_PREFIX}{}-{index}", config.name);
+        Subscription::subscribe(config, client_id, index, properties, large_page).await
     }
 
     /// Gets the messages that wait for the group, beside its reader or its members. Its acknowledgements commit nothing.
@@ -118,7 +112,7 @@ impl Subscription {
         let (receive_maximum, packet_bytes_max) = (PAGES_IN_FLIGHT_MAX, PAGE_BYTES_MAX);
         let options = Options { client_id, receive_maximum, packet_bytes_max, ..Options::default() };
         let intake = Intake::new(large_page);
-        let mut connection = config.broker.connect(options, |stream| intake.throttle(stream)).await?;
+        let mut connection = config.broker.connect_with(options, |stream| intake.throttle(stream), |_| ()).await?;
         let filter = Partition { queue: &config.queue, group: &config.group, index }.to_string();
         connection
             .subscribe_with(&[mqtt_client::Subscription::new(filter, QoS::AtLeastOnce)], properties.properties())?;

@@ -51,5 +51,5 @@ async fn may_publish(config: &Config, topic: &str) -> Result<bool, String> {
 
 async fn visit(config: &Config, will: Option<Message>) -> anyhow::Result<()> {
     let options = Options { client_id: client_id(config), will, ..Options::default() };
-    Ok(config.broker.connect::<_, ()>(options, |stream| stream).await?.disconnect().await?)
+    Ok(config.broker.connect::<()>(options).await?.disconnect().await?)
 }

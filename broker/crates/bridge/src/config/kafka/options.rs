@@ -1,17 +1,13 @@
 //! Checks the properties of librdkafka that a user has set.
 
-use std::collections::BTreeMap;
-
 use anyhow::{Result, ensure};
 use mqtt_settings::bridge::kafka::options::in_file;
 
 use crate::config::suggestion;
+use crate::kafka::Options;
 
 /// No value is quoted: that of a refused property may be a password.
-pub(super) fn checked(
-    options: BTreeMap<String, String>,
-    own: &'static [&'static str],
-) -> Result<BTreeMap<String, String>> {
+pub(super) fn checked(options: Options, own: &[&str]) -> Result<Options> {
     let known = || in_file(own);
     for (name, value) in &options {
         let name = name.split([':', '=', ' ']).next().unwrap_or_default();

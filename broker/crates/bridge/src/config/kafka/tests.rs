@@ -14,7 +14,7 @@ fn outbound(text: &str) -> Result<Outbound> {
 #[test]
 fn the_defaults_are_the_queue_as_the_topic_exactly_once_and_tls_with_a_file() {
     let Outbound { access, mapping } = outbound(TO).unwrap();
-    assert_eq!((access.has_tls, access.ca_file), (true, Some("/etc/ca.crt".into())));
+    assert_eq!((access.has_tls, access.files.ca_file), (true, Some("/etc/ca.crt".into())));
     assert_eq!((access.brokers.as_str(), access.options["linger.ms"].as_str()), ("kafka:9092,[::1]:9093", "20"));
     assert_eq!(mapping.topic.name(), Some("readings"));
     assert_eq!(mapping.positions_topic.as_deref(), Some("mqtt-bridge-positions"));

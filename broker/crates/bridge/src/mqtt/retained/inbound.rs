@@ -9,6 +9,7 @@ use tokio::time::timeout;
 use super::known;
 use super::side::{Side, hash_of};
 use crate::bridge::Bridge;
+use crate::health::Health;
 use crate::limits::{BROKER_TIMEOUT, MESSAGE_OVERHEAD_BYTES, RETAINED_ATTEMPTS, RETAINED_BYTES_MAX};
 use crate::link::Outgoing;
 use crate::mqtt::{Direction, Mqtt, expiry};
@@ -63,7 +64,7 @@ pub(in crate::mqtt) async fn compare(mqtt: &Mqtt, bridge: &Bridge, has_session: 
     if settings.version < Version::V5 || published_here.is_empty() && !may_return {
         return Ok(all_but(published_here));
     }
-    let mut fetch = compare_payloads(mqtt, bridge, &there, &published_here).await?;
+    let mut fetch = compare_payloads(mqtt, &bridge.health, &there, &published_here).await?;
     // That has taken seconds, in which the devices of a new broker publish their states.
     let kept = list_published(mqtt, bridge, &here, is_own_new).await?;
     fetch.returned.retain(|returned| !kept.contains(&hash_of(&returned.message.topic)));
@@ -91,7 +92,7 @@ async fn list_published(mqtt: &Mqtt, bridge: &Bridge, filters: &[String], is_new
 }
 
 /// Takes all messages of the other broker for outdated, and returns this broker's own unless their topics are `kept`.
-async fn compare_payloads(mqtt: &Mqtt, bridge: &Bridge, filters: &[String], kept: &HashSet<u64>) -> Result<Fetch> {
+async fn compare_payloads(mqtt: &Mqtt, health: &Health, filters: &[String], kept: &HashSet<u64>) -> Result<Fetch> {
     let (mut payloads, mut returned, mut bytes) = (HashMap::new(), Vec::new(), 0);
     let visit = |message: Message| {
         let (is_own, expires_at) = (matches!(mqtt.inbound(&message), Ok(None)), expiry::of_received(&message));
@@ -113,17 +114,13 @@ async fn compare_payloads(mqtt: &Mqtt, bridge: &Bridge, filters: &[String], kept
         bail!(remedy);
     }
     if bytes > RETAINED_BYTES_MAX {
-        bridge
-            .health
-            .note(&format!("only {RETAINED_BYTES_MAX} bytes of this broker's own retained messages come back"));
+        health.note(&format!("only {RETAINED_BYTES_MAX} bytes of this broker's own retained messages come back"));
     }
     // Mosquitto grants a subscription that its rules deny, and those may depend on the client id.
     let is_blind = listing.topics.is_empty() && !kept.is_empty();
     if is_blind {
         let id = &mqtt.settings.client_id;
-        bridge
-            .health
-            .note(&format!("the other broker shows no retained message; if it has any, let {id}-list read them"));
+        health.note(&format!("the other broker shows no retained message; if it has any, let {id}-list read them"));
     }
     Ok(Fetch { outdated: (!is_blind).then_some(Outdated::Payloads(payloads)), returned })
 }

@@ -121,7 +121,7 @@ impl<'a> Side<'a> {
         let (version, client_id) = (self.version, client_id.to_owned());
         let options =
             Options { version, client_id, session_expiry_seconds, reports_unreadable: true, ..Options::default() };
-        self.broker.connect(options, |stream| stream).await
+        self.broker.connect(options).await
     }
 }
 

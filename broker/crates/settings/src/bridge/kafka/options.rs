@@ -52,7 +52,7 @@ pub const OF_PRODUCERS: &[&str] = &[
 pub const OF_CONSUMERS: &[&str] = &["check.crcs", "fetch.min.bytes", "fetch.wait.max.ms", "receive.message.max.bytes"];
 
 /// What a configuration file may set, with the properties of one direction.
-pub fn in_file(own: &'static [&'static str]) -> impl Iterator<Item = &'static str> {
+pub fn in_file<'a>(own: &'a [&'a str]) -> impl Iterator<Item = &'a str> {
     OF_ALL.iter().chain(own).copied()
 }
 
