@@ -7,7 +7,7 @@ use mqtt_settings_macro::forms;
 #[forms(broker)]
 mod declaration {
     /// A rule, which applies if all of its conditions hold.
-    #[derive(Clone, Debug, PartialEq, Eq)]
+    #[derive(Clone, Debug, Default, PartialEq, Eq)]
     pub struct RuleSettings {
         /// What the rule decides.
         ///
@@ -91,8 +91,10 @@ mod declaration {
     }
 
     /// What a rule does.
+    #[derive(Default)]
     pub enum Permission {
         Allow,
+        #[default]
         Deny,
     }
 
@@ -111,19 +113,6 @@ mod declaration {
 impl file::RuleSettings {
     /// A rule without conditions.
     pub fn new(permission: file::Permission, action: file::RuleAction, topics: Option<Vec<String>>) -> Self {
-        let (username, clientid, username_re, clientid_re, ipaddr, client_attrs, qos, retain) = Default::default();
-        Self {
-            permission,
-            action,
-            topics,
-            username,
-            clientid,
-            username_re,
-            clientid_re,
-            ipaddr,
-            client_attrs,
-            qos,
-            retain,
-        }
+        Self { permission, action, topics, ..Self::default() }
     }
 }
