@@ -5,7 +5,6 @@
 #![allow(deprecated, reason = "the library prefers post-quantum keys, but `age-keygen` makes X25519 keys")]
 
 use std::io::{self, BufRead, BufReader, Cursor, ErrorKind, Read, Seek, SeekFrom, Write};
-use std::{error, fmt};
 
 use age::stream::StreamReader;
 use age::{DecryptError, Decryptor, Encryptor, pq, x25519};
@@ -37,10 +36,15 @@ pub struct Opened<'i> {
 }
 
 /// Why an encrypted file cannot be opened.
-#[derive(Debug)]
+#[derive(Debug, thiserror::Error)]
 pub(crate) enum Locked {
+    #[error("it is encrypted; give its secret key with --identity FILE or MQTT_BACKUP_IDENTITY_FILE")]
     NoKey,
+    #[error(
+        "it is encrypted for another key, so the identity is the wrong key; give the one that belongs to a recipient of this backup"
+    )]
     WrongKey,
+    #[error("it is encrypted with {0}; open it with `age --decrypt` first")]
     Unsupported(&'static str),
 }
 
@@ -159,23 +163,6 @@ impl Keys {
         self.identities.push(Box::new(identity));
     }
 }
-
-impl fmt::Display for Locked {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Locked::NoKey => {
-                f.write_str("it is encrypted; give its secret key with --identity FILE or MQTT_BACKUP_IDENTITY_FILE")
-            }
-            Locked::WrongKey => f.write_str(
-                "it is encrypted for another key, so the identity is the wrong key; give the one that belongs to a \
-                 recipient of this backup",
-            ),
-            Locked::Unsupported(how) => write!(f, "it is encrypted with {how}; open it with `age --decrypt` first"),
-        }
-    }
-}
-
-impl error::Error for Locked {}
 
 impl<R: Read> Read for Decrypted<R> {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {

@@ -137,17 +137,8 @@ impl Grouping {
 
 pub(crate) fn hash_of(message: &Message) -> u64 {
     let MessageFields { topic, payload, properties, expires_at_ms, publisher, author, serial, .. } = &**message;
-    KeyedHash.hash_one((
-        topic,
-        payload,
-        properties,
-        expires_at_ms,
-        publisher,
-        author,
-        serial,
-        message.qos,
-        message.retain,
-    ))
+    let (qos, retain) = (message.qos, message.retain);
+    KeyedHash.hash_one((topic, payload, properties, expires_at_ms, publisher, author, serial, qos, retain))
 }
 
 /// About the memory of a message.

@@ -268,18 +268,10 @@ impl Line {
                     awaits_retained,
                 }
             }
-            Record::Queued(QueuedRecord {
-                message,
-                qos,
-                retain,
-                identifiers,
-                stored_at_ms,
-                shared,
-                number,
-                received,
-                ..
-            }) => {
-                let (message, qos, stored_at_ms) = (Content::of(message), qos as u8, Some(stored_at_ms));
+            Record::Queued(queued) => {
+                let (message, receiver) = queued.split();
+                let To { qos, retain, identifiers, stored_at_ms, shared, number, received, .. } = To::of(receiver);
+                let message = Content::of(message);
                 Line::Queued { message, qos, retain, identifiers, stored_at_ms, shared, number, received }
             }
             Record::Broadcast(BroadcastRecord { message, receivers }) => {
@@ -386,13 +378,8 @@ impl Context {
             ) => {
                 check_identifiers(identifier.as_slice())?;
                 ensure!(retain_handling <= 2, "retain_handling {retain_handling} is not 0, 1 or 2");
-                let options = SubscriptionOptions {
-                    qos: qos_of(qos)?,
-                    no_local,
-                    retain_as_published,
-                    retain_handling,
-                    identifier,
-                };
+                let qos = qos_of(qos)?;
+                let options = SubscriptionOptions { qos, no_local, retain_as_published, retain_handling, identifier };
                 let subscription = Subscription { filter: checked_filter(filter)?, options };
                 Record::Subscription { client_id: client_id.clone(), subscription, awaits_retained }
             }
@@ -584,17 +571,8 @@ impl Content {
     }
 
     fn checked(self) -> Result<Message> {
-        let Content {
-            topic,
-            payload: Base64(payload),
-            qos,
-            retain,
-            properties: Base64(properties),
-            expires_at_ms,
-            publisher,
-            author,
-            command,
-        } = self;
+        let Content { topic, payload, qos, retain, properties, expires_at_ms, publisher, author, command } = self;
+        let (Base64(payload), Base64(properties)) = (payload, properties);
         ensure!(command.is_none(), "only a message in the queue of a session can be a command");
         ensure!(topic.len() <= BOUNDS.text_bytes, "a text of {} bytes is not a topic name", topic.len());
         ensure!(valid_topic_name(&topic) && is_mqtt_text(&topic), "{topic:?} is not a topic name");
@@ -612,11 +590,8 @@ impl Content {
             recipient,
             serial,
         });
-        ensure!(
-            message.size() <= MESSAGE_BYTES_MAX,
-            "a message of {} bytes is over the limit of {MESSAGE_BYTES_MAX}",
-            message.size()
-        );
+        let bytes = message.size();
+        ensure!(bytes <= MESSAGE_BYTES_MAX, "a message of {bytes} bytes is over the limit of {MESSAGE_BYTES_MAX}");
         Ok(message)
     }
 }
@@ -646,10 +621,8 @@ fn check_identifiers(identifiers: &[u32]) -> Result<()> {
 }
 
 fn checked_origin((id, stored_at_ms): (String, u64)) -> Result<Origin> {
-    Ok(Origin {
-        id: MessageId::parse(&id).with_context(|| format!("origin {id:?} is not an id of a message"))?,
-        stored_at_ms,
-    })
+    let id = MessageId::parse(&id).with_context(|| format!("origin {id:?} is not an id of a message"))?;
+    Ok(Origin { id, stored_at_ms })
 }
 
 fn checked_filter(filter: Arc<str>) -> Result<Arc<str>> {
@@ -686,9 +659,7 @@ impl Visitor<'_> for Base64 {
         if bytes > MESSAGE_BYTES_MAX.next_multiple_of(3) {
             return Err(E::custom(format!("a message of {bytes} bytes is over the limit of {MESSAGE_BYTES_MAX}")));
         }
-        BASE64_STANDARD
-            .decode(text)
-            .map(|bytes| Base64(bytes.into()))
-            .map_err(|error| E::custom(format!("no base64: {error}")))
+        let bytes = BASE64_STANDARD.decode(text).map_err(|error| E::custom(format!("no base64: {error}")))?;
+        Ok(Base64(bytes.into()))
     }
 }
