@@ -87,8 +87,8 @@ impl HttpClient {
         let (deadline, late) = (Instant::now() + timeout, || format!("no answer within {timeout:?}"));
         let answer = timeout_at(deadline, self.0.request_repeatable(request)).await.with_context(late)?;
         let answer = answer.map_err(tls::explain)?;
-        let status = answer.status();
-        Ok((status, timeout_at(deadline, body(answer, bytes_max)).await.with_context(late).and_then(|body| body)))
+        let (status, content) = (answer.status(), answer.into_body());
+        Ok((status, timeout_at(deadline, body(content, bytes_max)).await.with_context(late).and_then(|body| body)))
     }
 
     /// The same with the headers of the answer.
@@ -170,7 +170,7 @@ impl HttpClient {
                 let answer = self.0.request(request).await.map_err(tls::explain)?;
                 let status = answer.status();
                 match (status.as_u16(), answer.headers().get(LOCATION)) {
-                    (200..=299, _) => return body(answer, bytes_max).await,
+                    (200..=299, _) => return body(answer.into_body(), bytes_max).await,
                     (301..=303 | 307 | 308, Some(location)) => url = redirected(&url, location.to_str()?)?,
                     _ => bail!("the server answers {status}"),
                 }
@@ -181,11 +181,9 @@ impl HttpClient {
     }
 }
 
-async fn body(answer: Response<Incoming>, bytes_max: usize) -> Result<Bytes> {
-    match Limited::new(answer.into_body(), bytes_max).collect().await {
-        Ok(body) => Ok(body.to_bytes()),
-        Err(error) => Err(incomplete(&*error, bytes_max)),
-    }
+async fn body(content: Incoming, bytes_max: usize) -> Result<Bytes> {
+    let collected = Limited::new(content, bytes_max).collect().await;
+    Ok(collected.map_err(|error| incomplete(&*error, bytes_max))?.to_bytes())
 }
 
 fn incomplete(error: &(dyn std::error::Error + Send + Sync + 'static), bytes_max: usize) -> anyhow::Error {

@@ -11,7 +11,7 @@ use hyper::body::Incoming;
 use hyper::rt::{Read, Write};
 use hyper::{Request, Response};
 use hyper_util::rt::TokioIo;
-use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
+use tokio::io::{AsyncRead, AsyncWrite};
 
 /// Sends a request on this connection, and closes it. The caller limits the time.
 ///
@@ -22,11 +22,10 @@ pub async fn send_over(
     request: Request<Bytes>,
     bytes_max: usize,
 ) -> Result<Response<Bytes>> {
-    let answer = self::request(TokioIo::new(ReadToEnd(connection)), request.map(Full::new)).await?;
-    let mut head = Response::new(());
-    (*head.status_mut(), *head.headers_mut()) = (answer.status(), answer.headers().clone());
-    let body = crate::body(answer, bytes_max).await?;
-    Ok(head.map(|()| body))
+    let (reader, writer) = tokio::io::split(connection);
+    let connection = TokioIo::new(tokio::io::join(reader, IgnoringFailures(writer)));
+    let (head, body) = self::request(connection, request.map(Full::new)).await?.into_parts();
+    Ok(Response::from_parts(head, crate::body(body, bytes_max).await?))
 }
 
 pub(crate) async fn request(
@@ -39,21 +38,11 @@ pub(crate) async fn request(
     Ok(sender.send_request(request).await?)
 }
 
-/// A connection whose failure only a read reports. A server that refuses a request may close the connection without reading the
-/// body, and its answer says more than the failed write.
-struct ReadToEnd<C>(C);
+/// The writing half of a connection whose failure only a read reports. A server that refuses a request may close the connection without
+/// reading the body, and its answer says more than the failed write.
+struct IgnoringFailures<W>(W);
 
-impl<C: AsyncRead + Unpin> AsyncRead for ReadToEnd<C> {
-    fn poll_read(
-        mut self: Pin<&mut Self>,
-        context: &mut Context<'_>,
-        buffer: &mut ReadBuf<'_>,
-    ) -> Poll<io::Result<()>> {
-        Pin::new(&mut self.0).poll_read(context, buffer)
-    }
-}
-
-impl<C: AsyncWrite + Unpin> AsyncWrite for ReadToEnd<C> {
+impl<W: AsyncWrite + Unpin> AsyncWrite for IgnoringFailures<W> {
     fn poll_write(mut self: Pin<&mut Self>, context: &mut Context<'_>, bytes: &[u8]) -> Poll<io::Result<usize>> {
         Pin::new(&mut self.0).poll_write(context, bytes).map(|written| Ok(written.unwrap_or(bytes.len())))
     }

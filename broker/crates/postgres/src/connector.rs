@@ -107,11 +107,9 @@ impl Connector {
         };
         let mut reasons = Vec::new();
         for address in &addresses {
-            match within(timeout, async {
-                examine(self.log_in(host, address).await.map_err(|error| self.tls.with_remedy(error))?).await
-            })
-            .await
-            {
+            let attempt =
+                async { examine(self.log_in(host, address).await.map_err(|error| self.tls.with_remedy(error))?).await };
+            match within(timeout, attempt).await {
                 Err(Error::Away(reason) | Error::Full(reason)) => reasons.push(reason),
                 outcome => return outcome,
             }

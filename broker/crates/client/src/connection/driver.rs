@@ -158,11 +158,8 @@ impl Driver {
             // Mosquitto refuses a large message with a code that no PUBACK may have.
             Err(_) if let [0x40, length @ 3..=0x7f, high, low, code @ 0x80..=0xff, ..] = self.wire.input[..] => {
                 let (packet_id, reason) = (u16::from_be_bytes([high, low]), ReasonCode(code));
-                session.receive(Packet::PubAck(Acknowledgement {
-                    packet_id,
-                    reason,
-                    properties: Properties::default(),
-                }))?;
+                let answer = Acknowledgement { packet_id, reason, properties: Properties::default() };
+                session.receive(Packet::PubAck(answer))?;
                 self.wire.skip(2 + usize::from(length));
                 Ok(true)
             }

@@ -45,18 +45,14 @@ impl Inbox {
             return Err(Error::violation(ReasonCode::RECEIVE_MAXIMUM_EXCEEDED, "MQTT-3.3.4-9", what));
         }
         // [MQTT-4.3.3-10]
-        if qos == QoS::ExactlyOnce && self.unreleased.contains(&packet_id) {
-            self.unanswered.push_back(Arrival {
-                packet_id,
-                qos,
-                reason: Some(ReasonCode::SUCCESS),
-                properties: Vec::new(),
-            });
+        let is_repeated = qos == QoS::ExactlyOnce && self.unreleased.contains(&packet_id);
+        let number = self.first_number + self.unanswered.len() as u64;
+        let reason = is_repeated.then_some(ReasonCode::SUCCESS);
+        self.unanswered.push_back(Arrival { packet_id, qos, reason, properties: Vec::new() });
+        if is_repeated {
             self.answer(control);
             return Ok(None);
         }
-        let number = self.first_number + self.unanswered.len() as u64;
-        self.unanswered.push_back(Arrival { packet_id, qos, reason: None, properties: Vec::new() });
         Ok(Some(Receipt { number: Some(number) }))
     }
 

@@ -35,11 +35,8 @@ impl Requests {
         for Subscription { filter, options } in subscriptions {
             // Before 5.0, the bits of the other options are reserved.
             let only_qos = SubscriptionOptions { qos: options.qos, ..SubscriptionOptions::default() };
-            SubscribeFilters::append(
-                &mut raw,
-                filter,
-                if control.version == Version::V5 { *options } else { only_qos },
-            );
+            let options = if control.version == Version::V5 { *options } else { only_qos };
+            SubscribeFilters::append(&mut raw, filter, options);
         }
         let packet = Subscribe { packet_id, properties, filters: SubscribeFilters::built(&raw) };
         let filters = subscriptions.iter().map(|subscription| subscription.filter.clone()).collect();
