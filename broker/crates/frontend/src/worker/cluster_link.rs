@@ -6,6 +6,7 @@ use mqtt_model::identity::ConnectionId;
 use mqtt_shard::bus::{Flow, ToCluster};
 use tokio::sync::mpsc;
 
+use super::Connections;
 use super::flow::publish_window::PublishWindow;
 use super::flush::EndOfTurn;
 
@@ -20,7 +21,7 @@ pub(crate) struct ClusterLink {
     routes_sent: u64,
     /// Number of these that all members have applied.
     routes_settled: u64,
-    /// The last arguments of [`ClusterLink::report_sessions`].
+    /// The last report of [`ClusterLink::report_sessions`].
     reported: (u32, bool),
     /// Positions of the messages in the current forwarded batch that wait for a slow subscriber.
     held: Vec<u32>,
@@ -95,7 +96,12 @@ impl ClusterLink {
     }
 
     /// Reports the number of connected sessions and whether messages wait for other members, if that has changed.
-    pub(crate) fn report_sessions(&mut self, connections: u32, is_passing_on: bool, turn: &mut EndOfTurn) {
+    pub(crate) fn report_sessions(
+        &mut self,
+        is_passing_on: bool,
+        Connections { counters, turn, .. }: &mut Connections,
+    ) {
+        let connections = counters.sessions as u32;
         if std::mem::replace(&mut self.reported, (connections, is_passing_on)) != (connections, is_passing_on) {
             self.tell(ToCluster::Connections { worker: self.worker, connections, is_passing_on }, turn);
         }

@@ -146,7 +146,7 @@ impl Core {
                 self.record_topic(&source);
             }
         }
-        let resolved = resolved.filter(|_| self.availability.is_serving() && self.connections.promises.may_leave());
+        let resolved = resolved.filter(|_| self.may_route());
         self.tell(ToCluster::Originated { token, permitted, receivers: resolved });
     }
 

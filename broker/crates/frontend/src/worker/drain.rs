@@ -69,7 +69,7 @@ impl Core {
             self.connections.mark_dirty(slot);
         }
         // The cluster thread waits for a report from now on, and only a change is reported.
-        self.cluster.report_sessions(self.connections.counters.sessions as u32, true, &mut self.connections.turn);
+        self.cluster.report_sessions(true, &mut self.connections);
     }
 
     /// Called at every tick.
@@ -104,11 +104,7 @@ impl Core {
         let is_waiting =
             |drain: &Drain| !drain.unassigned.is_empty() || !self.peers.are_idle() || !self.passing_on.is_empty();
         let is_passing_on = self.availability.drain.as_ref().is_some_and(is_waiting);
-        self.cluster.report_sessions(
-            self.connections.counters.sessions as u32,
-            is_passing_on,
-            &mut self.connections.turn,
-        );
+        self.cluster.report_sessions(is_passing_on, &mut self.connections);
     }
 
     /// The shard of a persistent member announces it for as long as it is connected. These marks take it out of the rotation.

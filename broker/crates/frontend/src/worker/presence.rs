@@ -52,7 +52,7 @@ impl Core {
     /// Finds the receivers of messages that a shard publishes.
     pub(crate) fn find_all_receivers(&mut self, token: u64, messages: &[Message]) {
         let now_ms = self.now_ms();
-        let may_route = self.availability.is_serving() && self.connections.promises.may_leave();
+        let may_route = self.may_route();
         let sources = messages.iter().filter(|_| may_route).map_while(|message| Outgoing::of(message, now_ms));
         let routed = sources.map(|source| self.find_receivers(&source));
         let receivers = routed.map(|routed| (routed.targets, routed.recipients)).collect();

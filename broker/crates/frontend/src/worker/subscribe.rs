@@ -215,13 +215,9 @@ impl Core {
         request: &mut Request,
     ) -> Result<(), ReasonCode> {
         if self.router.is_read_in_pages(filter) {
-            self.log_denied(
-                key,
-                Happened::SubscribeDenied,
-                ReasonCode::UNSPECIFIED_ERROR.with_reason(READ_IN_PAGES),
-                filter,
-            );
-            return Err(ReasonCode::UNSPECIFIED_ERROR);
+            let why = ReasonCode::UNSPECIFIED_ERROR.with_reason(READ_IN_PAGES);
+            self.log_denied(key, Happened::SubscribeDenied, why, filter);
+            return Err(why.reason);
         }
         let limits = &self.connections.limits;
         let (subscriptions_max, bytes_max, overlapping_max) =

@@ -21,6 +21,8 @@ use crate::worker::access::{OUTSIDE_CLIENT_ID, lost_certificate};
 use crate::worker::observe::events::Who;
 use crate::worker::{Connections, Core, ticks};
 
+const MANY_LARGE_WILLS: &str = "too many clients with large wills connect at a time";
+
 /// The CONNECTs with large wills.
 #[derive(Debug, Default)]
 pub(crate) struct Openings {
@@ -59,7 +61,7 @@ impl Core {
             return self.queue_connect(key, open);
         }
         if self.openings.waiting_bytes + bytes > WAITING_WILLS_BYTES_MAX {
-            return self.refuse_large_will(key);
+            return self.refuse_waiting(key, ReasonCode::SERVER_BUSY.with_reason(MANY_LARGE_WILLS));
         }
         self.openings.waiting_bytes += bytes;
         self.openings.window.waiting.push_back((key, Box::new(open), self.now()));
@@ -192,7 +194,7 @@ impl Core {
     pub(crate) fn check_openings(&mut self) {
         let (now, timeout) = (self.now(), ticks(self.connections.limits.connect_ms));
         while let Some((key, _)) = self.openings.next(|since| now - since >= timeout) {
-            self.refuse_large_will(key);
+            self.refuse_waiting(key, ReasonCode::SERVER_BUSY.with_reason(MANY_LARGE_WILLS));
         }
         // Every CONNECT is answered in time; if one were not, it must not hold up the others for ever.
         let timeout = ticks(2 * ANSWER_WITHIN.as_millis() as u64);
@@ -201,13 +203,6 @@ impl Core {
             self.opening_ended(key);
         }
         self.send_openings();
-    }
-
-    fn refuse_large_will(&mut self, key: ConnectionKey) {
-        self.refuse_waiting(
-            key,
-            ReasonCode::SERVER_BUSY.with_reason("too many clients with large wills connect at a time"),
-        );
     }
 }
 

@@ -124,10 +124,9 @@ impl Core {
     /// The connection at `slot` is about to end by its client's fault, of which the oldest message that it has may be the cause.
     /// During an outage of this node, clients give up for other reasons.
     pub(crate) fn fail_oldest_lease(&mut self, slot: u32) {
-        let session = self.connections.slab.get_mut(slot as usize).and_then(|connection| connection.session_mut());
-        if let Some(session) = session.filter(|session| session.has_had_leases())
-            && self.availability.is_serving()
-            && self.connections.promises.may_leave()
+        if self.connections.session_at(slot).is_some_and(Session::has_had_leases)
+            && self.may_route()
+            && let Some(session) = self.connections.at_mut(slot).and_then(Connection::session_mut)
             && let Some(lease) = session.take_oldest_sent_lease()
         {
             self.connections.members.settle_sent(lease, Verdict::Failed);

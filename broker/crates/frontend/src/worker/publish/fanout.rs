@@ -10,6 +10,7 @@ use rand::rngs::SmallRng;
 use super::Publisher;
 use super::commands::address_command;
 use super::delivery::Outgoing;
+use super::passing_on::OWN_SLOT;
 use crate::connection::ConnectionKey;
 use crate::router::{Choice, Found};
 use crate::worker::{Connections, Core};
@@ -24,6 +25,11 @@ pub(crate) struct Routed {
 }
 
 impl Routed {
+    fn into_publish(self, connection: ConnectionId, token: u64, patience: Patience, epoch: u64) -> ToCluster {
+        let Routed { message, targets, recipients } = self;
+        ToCluster::Publish { connection, token, patience, epoch, message, targets, recipients }
+    }
+
     /// Whether shards store the message, for persistent sessions, for a member that gets it on lease, or in message queues.
     pub(super) fn is_stored(&self) -> bool {
         let is_shard = |owner: &RouteOwner| matches!(owner, RouteOwner::Shard(_));
@@ -142,9 +148,8 @@ impl Core {
     /// Passes a client's message to the cluster thread, which confirms it with `token`.
     pub(crate) fn send_routed(&mut self, key: ConnectionKey, token: u64, epoch: u64, routed: Routed) {
         self.count_publish(key, &routed);
-        let Routed { message, targets, recipients } = routed;
-        let (connection, patience) = (self.id_of(key), self.patience(key));
-        self.tell(ToCluster::Publish { connection, token, patience, epoch, message, targets, recipients });
+        let publish = routed.into_publish(self.id_of(key), token, self.patience(key), epoch);
+        self.tell(publish);
     }
 
     /// Publishes a message of the broker itself, at QoS 0.
@@ -154,18 +159,10 @@ impl Core {
         }
         let now_ms = self.now_ms();
         let Some(source) = Outgoing::of(&message, now_ms) else { return };
-        if let Some(Routed { message, targets, recipients }) = self.fan_out(&source).beyond {
+        if let Some(routed) = self.fan_out(&source).beyond {
             // Nobody waits for an answer.
-            let connection = ConnectionId { worker: self.index, slot: u32::MAX, generation: 0 };
-            self.tell(ToCluster::Publish {
-                connection,
-                token: 0,
-                patience: Patience::None,
-                epoch: 0,
-                message,
-                targets,
-                recipients,
-            });
+            let connection = ConnectionId { worker: self.index, slot: OWN_SLOT, generation: 0 };
+            self.tell(routed.into_publish(connection, 0, Patience::None, 0));
         }
     }
 

@@ -41,13 +41,8 @@ impl Core {
             Ok(reader) => reader,
             Err(refused) => {
                 let filter = subscribe.filters.iter().next().map_or("", |(filter, _)| filter);
-                return self.refuse_filters(
-                    key,
-                    subscribe.packet_id,
-                    subscribe.filters.iter().count(),
-                    filter,
-                    refused,
-                );
+                let count = subscribe.filters.iter().count();
+                return self.refuse_filters(key, subscribe.packet_id, count, filter, refused);
             }
         };
         if self.memory.pressure() == Pressure::Hard {
@@ -202,11 +197,10 @@ impl Core {
         (code, words): Refused,
     ) {
         self.log_denied(key, Happened::SubscribeDenied, code.with_reason("a reader of pages was refused"), first);
-        let wants_words = self.connections.session(key).is_some_and(|session| session.params.wants_reason_strings);
-        // [MQTT-3.1.2-29]
-        let properties = PropertiesBuilder::new().text(PropertyId::ReasonString, &words);
-        let properties = if wants_words { properties.properties() } else { Properties::default() };
-        self.send_suback(key, packet_id, &vec![code.0; count], properties);
+        let codes = vec![code.0; count];
+        self.send_with_text(key.slot, &words, |version, properties, out| {
+            SubAck { packet_id, properties, codes: &codes }.encode(PacketType::SubAck, version, out);
+        });
     }
 
     /// Leaves out the properties if the client takes no packet of that size ([MQTT-3.9.2-1], [MQTT-3.9.2-2]).
