@@ -40,7 +40,7 @@ fn local_broker(config: Option<&Path>) -> Result<LocalBroker> {
     let Config { admin, listeners, cluster, node_name, .. } = Config::load(&run)?;
     let peers = cluster.filter(|_| run.admin_cluster_tls);
     Ok(LocalBroker {
-        tls: peers.map(|peers| (peers.certified_name(&node_name), peers.ca_file)),
+        tls: peers.map(|peers| (peers.certified_name(&node_name), peers.tls.ca_file)),
         admin: admin.as_ref().map(|admin| admin.listen),
         token_file: admin.and_then(|admin| admin.without_generated_token().token_file),
         token: Credentials::of_process().admin_token()?,

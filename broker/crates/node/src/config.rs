@@ -31,6 +31,7 @@ pub use error::ConfigError;
 use mqtt_auth::limits::ConsumerStall;
 use mqtt_auth::{AclMode, ClientIdRule, IssuerSettings, LoginServerSettings, Policy};
 use mqtt_cluster::control::queue_file::WrittenKeys;
+use mqtt_cluster::links::net::tls::TlsFiles;
 pub use mqtt_frontend::listener::settings::{
     CertificateFiles, ClientCertificates, Listen, ListenTls, Network, TlsVersion, UserFrom,
 };
@@ -45,6 +46,7 @@ pub use storage::StorageSize;
 pub(crate) use storage::password_is_protected;
 
 pub use self::credentials::{Credentials, PASSWORD_VERBATIM, User};
+use self::error::within;
 use self::otel_variables::Variables;
 pub use self::source::{Source, Stamp};
 use crate::config::flags::Run;
@@ -70,13 +72,13 @@ const SHARDS_MAX: u16 = 256;
 /// More workers have no use.
 const WORKERS_MAX: u16 = 256;
 /// A terabyte.
-const QUEUE_MEMORY_BYTES_MAX: u64 = 1 << 40;
+const QUEUE_MEMORY_BYTES_MAX: usize = 1 << 40;
 /// The name of a node whose host has none.
 const NODE_NAME_DEFAULT: &str = "mqtt-broker";
 /// Greatest length of a DNS name.
 const NODE_NAME_BYTES_MAX: usize = 253;
-/// As in Mosquitto.
-const SYS_INTERVAL_SECONDS_DEFAULT: u64 = 10;
+/// Default of `sys_interval_seconds`, as in Mosquitto.
+const SYS_SECONDS_DEFAULT: u64 = 10;
 /// A day.
 const INTERVAL_SECONDS_MAX: u64 = 86_400;
 /// Default of `probe_interval_seconds`.
@@ -216,27 +218,8 @@ pub struct Admin {
     pub provisioners: Vec<file::Provisioner>,
 }
 
-impl Admin {
-    /// A server at this address, with the defaults of all other settings.
-    pub fn at(listen: std::net::SocketAddr) -> Admin {
-        Admin {
-            listen,
-            probe_listen: None,
-            token_file: None,
-            generates_token: false,
-            token: None,
-            read_token_file: None,
-            open_metrics: true,
-            tls: None,
-            cluster_tls: None,
-            provisioners: Vec::new(),
-            allow_anonymous: false,
-        }
-    }
-}
-
 /// The connections between this node and the others.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Peers {
     /// The address on which this node listens for peers.
     pub listen: String,
@@ -250,12 +233,8 @@ pub struct Peers {
     pub bootstrap_marker: Option<PathBuf>,
     /// The file that may hold the number of nodes for which a new cluster waits.
     pub size_file: Option<PathBuf>,
-    /// CA certificates of the peers (PEM).
-    pub ca_file: PathBuf,
-    /// Certificate of this node (PEM).
-    pub cert_file: PathBuf,
-    /// Private key of this node (PEM).
-    pub key_file: PathBuf,
+    /// The certificates of the peers' CA, and the certificate and key of this node.
+    pub tls: TlsFiles,
     /// A peer's certificate must be valid for one of these names, in which `%n` stands for the name of its node. `*` accepts
     /// every certificate.
     pub names: Vec<String>,
@@ -291,15 +270,6 @@ impl Peers {
             names.insert(0, self.advertised_host());
         }
         names
-    }
-}
-
-impl Default for Config {
-    /// The configuration without file, flags and variables.
-    fn default() -> Config {
-        let run = Run { node_name: Some(NODE_NAME_DEFAULT.to_owned()), ..Run::default() };
-        Config::new(file::File::default(), &run, &Credentials::default(), &Variables::default())
-            .expect("the defaults are valid")
     }
 }
 
@@ -358,10 +328,7 @@ impl Config {
     }
 
     fn validate(file: file::File, run: &Run) -> Result<Config, ConfigError> {
-        Config::new(file, run, &Credentials::of_process(), &Variables::of_process())
-    }
-
-    fn new(file: file::File, run: &Run, credentials: &Credentials, otel: &Variables) -> Result<Config, ConfigError> {
+        let credentials = Credentials::of_process();
         let queues = file.queues.unwrap_or_default();
         let sessions = file.sessions.unwrap_or_default();
         let node = file.node.unwrap_or_default();
@@ -386,11 +353,13 @@ impl Config {
         let uses_certificate = !urls.is_empty() && listeners.iter().any(|listen| listen.tls.is_some());
         let unwritten_client_id = default_client_id(has_users, &listeners);
         let node_name = node_name(run.node_name.as_deref(), node.name)?;
+        let wait = |key: &str, seconds: Option<u64>| within(key, seconds, 1..=REPAIR_AFTER_SECONDS_MAX);
         let mut config = Config {
             source: None,
             zone: zone(run.zone.as_deref(), node.zone)?,
             workers: workers(run.workers, node.workers)?,
-            queue_memory_bytes: queue_memory_bytes(node.queue_memory_bytes)?,
+            queue_memory_bytes: within("node.queue_memory_bytes", node.queue_memory_bytes, 0..=QUEUE_MEMORY_BYTES_MAX)?
+                .unwrap_or(limits::QUEUE_MEMORY_BYTES_MAX),
             storage_size: storage::size(run, file.storage.as_ref())?,
             storage: storage::place(run, &node_name, file.data_dir, file.storage.unwrap_or_default())?,
             cluster: file.cluster.map(|cluster| peers(run, &node_name, cluster)).transpose()?,
@@ -413,11 +382,7 @@ impl Config {
             acl_mode: auth.acl_mode.unwrap_or_default(),
             log_format: file.log.as_ref().map(|log| log.format).unwrap_or_default(),
             log_filter: log_filter(file.log.and_then(|log| log.filter))?,
-            sys_interval_seconds: interval(
-                "sys_interval_seconds",
-                file.sys_interval_seconds,
-                SYS_INTERVAL_SECONDS_DEFAULT,
-            )?,
+            sys_interval_seconds: interval("sys_interval_seconds", file.sys_interval_seconds, SYS_SECONDS_DEFAULT)?,
             sys_client_events: file.sys_client_events.unwrap_or(false),
             allow_control_characters: file.allow_control_characters.unwrap_or(false),
             allow_revoked_publishers: file.allow_revoked_publishers.unwrap_or(false),
@@ -427,8 +392,8 @@ impl Config {
                 file.probe_interval_seconds,
                 PROBE_INTERVAL_SECONDS_DEFAULT,
             )?,
-            telemetry: telemetry::spans(file.telemetry.unwrap_or_default(), otel)?,
-            admin: admin(run, file.admin, credentials)?,
+            telemetry: telemetry::spans(file.telemetry.unwrap_or_default(), &Variables::of_process())?,
+            admin: admin(run, file.admin, &credentials)?,
             replication_factor: match replication.factor {
                 None => None,
                 Some(factor @ (1 | 3 | 5)) => Some(factor as u8),
@@ -437,32 +402,23 @@ impl Config {
                     return Err(ConfigError::value("replication.factor", factor, remedy));
                 }
             },
-            shards: match replication.shards {
-                None => SHARDS_DEFAULT,
-                Some(shards) => within("replication.shards", shards, SHARDS_MAX)?,
-            },
+            shards: within("replication.shards", replication.shards, 1..=SHARDS_MAX)?.unwrap_or(SHARDS_DEFAULT),
             consumer_stall: queues.consumer_stall_seconds.map(|seconds| ConsumerStall { seconds }).unwrap_or_default(),
             queues: queue_policy(queues)?,
             queue_keys: WrittenKeys::default(),
             quotas: Quotas::new(file.quotas.unwrap_or_default())
                 .map_err(|error| ConfigError::value(&error.key, &error.value, &error.remedy))?,
-            repair_after_seconds: match replication.repair_after_seconds {
-                None => REPAIR_AFTER_SECONDS_DEFAULT,
-                Some(seconds) => within("replication.repair_after_seconds", seconds, REPAIR_AFTER_SECONDS_MAX)?,
-            },
-            take_over_after_seconds: match replication.take_over_after_seconds {
-                None => TAKE_OVER_AFTER_SECONDS_DEFAULT,
-                Some(seconds) => within("replication.take_over_after_seconds", seconds, REPAIR_AFTER_SECONDS_MAX)?,
-            },
-            commit_delay_ms: match replication.commit_delay_ms {
-                None => None,
-                Some(delay) if delay <= u64::from(COMMIT_DELAY_MS_MAX) => Some(delay as u16),
-                Some(delay) => {
-                    let remedy = format!("choose from 0 to {COMMIT_DELAY_MS_MAX}");
-                    return Err(ConfigError::value("replication.commit_delay_ms", delay, &remedy));
-                }
-            },
-            pause_max_ms: pause_max_ms(replication.pause_max_ms)?,
+            repair_after_seconds: wait("replication.repair_after_seconds", replication.repair_after_seconds)?
+                .unwrap_or(REPAIR_AFTER_SECONDS_DEFAULT),
+            take_over_after_seconds: wait("replication.take_over_after_seconds", replication.take_over_after_seconds)?
+                .unwrap_or(TAKE_OVER_AFTER_SECONDS_DEFAULT),
+            commit_delay_ms: within(
+                "replication.commit_delay_ms",
+                replication.commit_delay_ms,
+                0..=COMMIT_DELAY_MS_MAX,
+            )?,
+            pause_max_ms: within("replication.pause_max_ms", replication.pause_max_ms, PAUSE_MS_MIN..=PAUSE_MS_MAX)?
+                .unwrap_or(PAUSE_MS_MIN),
             excessive_packet_bytes_max: limits.excessive_packet_bytes_max(),
             edge_packet_bytes_max: limits.edge_packet_bytes_max(),
             limits: limits.resolve()?,
@@ -529,14 +485,6 @@ fn interval(key: &str, value: Option<u64>, default: u64) -> Result<Option<u64>, 
     }
 }
 
-/// Checks that a value is between 1 and `max`.
-fn within(key: &str, value: u64, max: u16) -> Result<u16, ConfigError> {
-    match u16::try_from(value) {
-        Ok(value) if (1..=max).contains(&value) => Ok(value),
-        _ => Err(ConfigError::value(key, value, &format!("choose from 1 to {max}"))),
-    }
-}
-
 fn node_name(flag: Option<&str>, file: Option<String>) -> Result<String, ConfigError> {
     let (key, name) = match (flag, file) {
         (Some(name), _) => ("--node-name (or MQTT_BROKER_NODE_NAME)", name.to_owned()),
@@ -567,25 +515,9 @@ fn zone(flag: Option<&str>, file: Option<String>) -> Result<String, ConfigError>
 }
 
 fn workers(flag: Option<u16>, file: Option<u64>) -> Result<u16, ConfigError> {
-    match (flag, file) {
-        (Some(workers), _) => within("--workers", workers.into(), WORKERS_MAX),
-        (None, Some(workers)) => within("node.workers", workers, WORKERS_MAX),
-        (None, None) => {
-            let cores = std::thread::available_parallelism().map_or(1, usize::from);
-            Ok(cores.min(WORKERS_MAX.into()) as u16)
-        }
-    }
-}
-
-fn queue_memory_bytes(file: Option<u64>) -> Result<usize, ConfigError> {
-    match file {
-        None => Ok(limits::QUEUE_MEMORY_BYTES_MAX),
-        Some(bytes @ 0..=QUEUE_MEMORY_BYTES_MAX) => Ok(bytes as usize),
-        Some(bytes) => {
-            let remedy = format!("choose from 0 to {QUEUE_MEMORY_BYTES_MAX}");
-            Err(ConfigError::value("node.queue_memory_bytes", bytes, &remedy))
-        }
-    }
+    let key = if flag.is_some() { "--workers" } else { "node.workers" };
+    let one_per_core = || std::thread::available_parallelism().map_or(1, usize::from).min(WORKERS_MAX.into()) as u16;
+    Ok(within(key, flag.map(u64::from).or(file), 1..=WORKERS_MAX)?.unwrap_or_else(one_per_core))
 }
 
 /// The listeners at the `urls` of flags, or else those of the file.
@@ -693,9 +625,11 @@ fn peers(run: &Run, node_name: &str, file: file::Cluster) -> Result<Peers, Confi
         bootstrap: file.bootstrap,
         bootstrap_marker: file.bootstrap_marker,
         size_file: run.config.as_ref().map(|config| config.with_file_name(CLUSTER_SIZE_FILE)),
-        ca_file: file.tls.ca_file,
-        cert_file: own(file.tls.cert_file),
-        key_file: own(file.tls.key_file),
+        tls: TlsFiles {
+            ca_file: file.tls.ca_file,
+            cert_file: own(file.tls.cert_file),
+            key_file: own(file.tls.key_file),
+        },
     })
 }
 
@@ -779,16 +713,5 @@ fn host_name() -> String {
 
 #[cfg(test)]
 mod reference;
-fn pause_max_ms(typed: Option<u64>) -> Result<u64, ConfigError> {
-    match typed.unwrap_or(PAUSE_MS_MIN) {
-        ms @ PAUSE_MS_MIN..=PAUSE_MS_MAX => Ok(ms),
-        ms => Err(ConfigError::value(
-            "replication.pause_max_ms",
-            ms,
-            &format!("choose from {PAUSE_MS_MIN} to {PAUSE_MS_MAX}"),
-        )),
-    }
-}
-
 #[cfg(test)]
 mod tests;

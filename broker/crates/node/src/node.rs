@@ -18,7 +18,7 @@ use mqtt_admin::{AdminState, Monitor, Probe};
 use mqtt_auth::{AuthHandle, PasswordChecker, Policy};
 use mqtt_cluster::control::state::{RUN_BITS, process};
 use mqtt_cluster::links::net::alone::AloneNet;
-use mqtt_cluster::links::net::tls::{TlsFiles, TlsNet};
+use mqtt_cluster::links::net::tls::TlsNet;
 use mqtt_cluster::node::api::{
     self, ClusterChannels, ClusterConfig, ClusterHandle, ClusterRequest, ClusterWorld, Founding, TakeOver,
 };
@@ -44,7 +44,7 @@ use tokio::time::{Instant, sleep, timeout};
 pub use zone_file::with_zone_from_file;
 
 use crate::config::flags::Run;
-use crate::config::{Config, Peers, StorageSize};
+use crate::config::{Config, StorageSize};
 use crate::limits;
 use crate::reload::{AdminTokens, QueueReloader, ReloadRequest, Reloader, SetLogFilter};
 
@@ -157,15 +157,15 @@ pub async fn start(config: Config, run: Run, set_log_filter: Option<SetLogFilter
     let (has_tried_queues, queues_tried) = watch::channel(false);
     for (sockets, listener) in listeners {
         for socket in sockets {
-            accept_clients(
-                socket,
-                listener.clone(),
-                &handles,
-                &cluster,
-                &auth,
-                client_log.clone(),
-                queues_tried.clone(),
-            );
+            let accepted = handles.iter().map(|worker| worker.accepted.clone()).collect();
+            let accepting = listener::run(socket, listener.clone(), accepted, client_log.clone());
+            let serving = until_serving(cluster.clone(), auth.clone(), queues_tried.clone());
+            tokio::spawn(async move {
+                // Clients that connect during the start wait in the backlog instead of being refused, but not forever: a
+                // node without a majority must refuse them (K3).
+                let _ = timeout(limits::START_TIMEOUT, serving).await;
+                accepting.await;
+            });
         }
     }
     if let Some(seconds) = config.sys_interval_seconds {
@@ -184,7 +184,7 @@ pub async fn start(config: Config, run: Run, set_log_filter: Option<SetLogFilter
     let engine = config.storage.engine();
     let probe_interval = config.probe_interval_seconds.map(Duration::from_secs);
     let monitor = Monitor::new(&config.node_name, clock.clone());
-    let peer_files = config.cluster.as_ref().map(peer_files);
+    let peer_files = config.cluster.as_ref().map(|peers| peers.tls.clone());
     let absence_seconds_max = Arc::new(AtomicU32::new(config.absence_seconds_max));
     let queues = QueueReloader::new(cluster.clone(), &config, has_tried_queues);
     let reloader = Reloader {
@@ -265,29 +265,11 @@ fn bind_listeners(config: &Config) -> Result<Vec<(Vec<ListenSocket>, Arc<Listene
     Ok(listeners)
 }
 
-fn accept_clients(
-    socket: ListenSocket,
-    listener: Arc<ListenerState>,
-    workers: &[WorkerHandle],
-    cluster: &ClusterHandle,
-    auth: &AuthHandle,
-    client_log: Arc<ClientLog>,
-    mut queues_tried: watch::Receiver<bool>,
-) {
-    let accepted = workers.iter().map(|worker| worker.accepted.clone()).collect();
-    let mut status = cluster.status.clone();
+async fn until_serving(mut cluster: ClusterHandle, auth: AuthHandle, mut queues_tried: watch::Receiver<bool>) {
     let mut catching_up = auth.checker().verified().catching_up().subscribe();
-    let started = async move {
-        let _ = status.wait_for(|status| status.serving).await;
-        let _ = queues_tried.wait_for(|tried| *tried).await;
-        let _ = catching_up.wait_for(|catching_up| !catching_up).await;
-    };
-    tokio::spawn(async move {
-        // Clients that connect during the start wait in the backlog instead of being refused, but not forever: a
-        // node without a majority must refuse them (K3).
-        let _ = timeout(limits::START_TIMEOUT, started).await;
-        listener::run(socket, listener, accepted, client_log).await;
-    });
+    let _ = cluster.status.wait_for(|status| status.serving).await;
+    let _ = queues_tried.wait_for(|tried| *tried).await;
+    let _ = catching_up.wait_for(|catching_up| !catching_up).await;
 }
 
 /// Reads the policy and starts the threads that check passwords. The sender replaces the policy.
@@ -409,7 +391,7 @@ fn spawn_cluster(
             }
             let net: Rc<dyn mqtt_cluster::links::net::Net> = match &config.cluster {
                 None => Rc::new(AloneNet),
-                Some(peers) => Rc::new(TlsNet::new(peer_files(peers), &peers.names).context("cluster.tls")?),
+                Some(peers) => Rc::new(TlsNet::new(peers.tls.clone(), &peers.names).context("cluster.tls")?),
             };
             let world = ClusterWorld { origin, net, log, from_workers, to_workers, clock };
             api::run(cluster_config(&config, store, shared), world, channels).await
@@ -434,7 +416,7 @@ pub fn check_files(config: &Config) -> Result<()> {
         crate::reload::passwords_at_start(config).map(drop),
         config.admin.as_ref().map(|admin| AdminTokens::read(&admin.without_generated_token())).transpose().map(drop),
         config.telemetry.as_ref().map(spans::check).transpose().map(drop).context("telemetry"),
-        config.cluster.as_ref().map(|peers| peer_files(peers).load()).transpose().map(drop).context("cluster.tls"),
+        config.cluster.as_ref().map(|peers| peers.tls.load()).transpose().map(drop).context("cluster.tls"),
     ];
     let errors = listeners.chain(sources).chain(sections).filter_map(Result::err);
     let errors = Vec::from_iter(config.steps_of_rights().chain(errors.map(|error| format!("{error:#}"))));
@@ -457,10 +439,6 @@ fn policy(config: &Config) -> Result<Policy> {
 fn version_of_tests() -> Option<ClusterVersion> {
     let number = std::env::var("MQTT_TEST_CLUSTER_VERSION").ok().filter(|_| cfg!(debug_assertions))?;
     ClusterVersion::from_number(number.parse().ok()?).filter(|version| !version.needs_migration())
-}
-
-fn peer_files(peers: &Peers) -> TlsFiles {
-    TlsFiles { ca_file: peers.ca_file.clone(), cert_file: peers.cert_file.clone(), key_file: peers.key_file.clone() }
 }
 
 /// Opens the log of a node; `say` is told every few seconds how far it is.
@@ -505,16 +483,13 @@ fn tell_recovery(recovered: &Recovered) {
 fn cluster_config(config: &Config, store: Store, shared: Shared) -> ClusterConfig {
     let Shared { memory, auth, spans, quotas } = shared;
     let peers = config.cluster.as_ref();
-    let marker = peers.and_then(|peers| peers.bootstrap_marker.clone());
-    let named = peers.is_some_and(|peers| peers.bootstrap.as_deref() == Some(&config.node_name));
-    let founding = match (&peers, &marker) {
-        (None, _) => Founding::Alone,
-        (Some(_), _) if !named => Founding::Never,
-        (Some(_), None) => Founding::Allowed,
-        (Some(_), Some(marker)) => {
-            let marker = marker.clone();
-            Founding::While(Box::new(move || marker.exists()))
-        }
+    let founder = peers.filter(|peers| peers.bootstrap.as_deref() == Some(&config.node_name));
+    let marker = founder.and_then(|peers| peers.bootstrap_marker.clone());
+    let founding = match (peers, founder, marker.clone()) {
+        (None, ..) => Founding::Alone,
+        (_, None, _) => Founding::Never,
+        (.., None) => Founding::Allowed,
+        (.., Some(marker)) => Founding::While(Box::new(move || marker.exists())),
     };
     ClusterConfig {
         name: config.node_name.clone(),
@@ -529,7 +504,7 @@ fn cluster_config(config: &Config, store: Store, shared: Shared) -> ClusterConfi
             (None, false) => founding,
         },
         founded: Box::new(move || {
-            if let Some(marker) = marker.as_ref().filter(|_| named)
+            if let Some(marker) = &marker
                 && let Err(error) = fs::remove_file(marker)
                 && error.kind() != std::io::ErrorKind::NotFound
             {
@@ -567,19 +542,15 @@ fn nodes_awaited(config: &Config) -> Box<dyn Fn() -> Result<Option<usize>, Strin
     let (file, factor) = (peers.size_file.clone(), config.replication_factor.map(usize::from));
     Box::new(move || {
         let Some(file) = &file else { return Ok(factor) };
-        let size = match bounded_file::read_to_string(file, limits::VALUE_FILE_BYTES_MAX) {
+        let what = match bounded_file::read_to_string(file, limits::VALUE_FILE_BYTES_MAX) {
             Err(error) if error.kind() == std::io::ErrorKind::NotFound => return Ok(factor),
-            Err(error) => Err(format!("cannot be read ({error})")),
-            Ok(text) => text
-                .trim()
-                .parse::<usize>()
-                .ok()
-                .filter(|size| *size > 0)
-                .ok_or_else(|| format!("has `{:.20}`", text.trim())),
+            Err(error) => format!("cannot be read ({error})"),
+            Ok(text) => match text.trim().parse::<usize>() {
+                Ok(size @ 1..) => return Ok(Some(size)),
+                _ => format!("has `{:.20}`", text.trim()),
+            },
         };
-        size.map(Some).map_err(|what| {
-            format!("the file {} {what}; write the number of nodes into it, or remove it", file.display())
-        })
+        Err(format!("the file {} {what}; write the number of nodes into it, or remove it", file.display()))
     })
 }
 

@@ -38,7 +38,6 @@ use tokio::sync::{mpsc, oneshot, watch};
 use tokio::task::spawn_blocking;
 use tokio::time::{MissedTickBehavior, interval, timeout};
 
-pub use self::passwords::of_user as passwords_of_user;
 pub(crate) use self::passwords::{NO_USERS, at_start as passwords_at_start};
 pub use self::queues::QueueReloader;
 pub(crate) use self::sources::{at_start as sources_at_start, one_at_start as source_at_start};
@@ -119,21 +118,15 @@ impl AdminTokens {
         let before = self.provisioners.load_full();
         let provisioners = admin.provisioners.iter().filter_map(|wanted| {
             let read = read_provisioner(wanted);
-            let token = read
-                .as_ref()
-                .ok()
-                .or(before.iter().find(|known| known.name == wanted.name))
-                .map(|known| known.token.clone());
+            let in_force = read.as_ref().ok().or(before.iter().find(|known| known.name == wanted.name));
+            let token = in_force.map(|known| known.token.clone());
             note(report, format!("token of the provisioner {}", wanted.name), read);
             Some(provisioner(wanted, token?))
         });
         self.provisioners.store(Arc::new(provisioners.collect()));
         if let Some((_, files)) = &admin.tls {
-            note(
-                report,
-                "admin.tls".to_owned(),
-                tls::load(files).map(|read| self.certificate.store(Some(Arc::new(read)))),
-            );
+            let read = tls::load(files).map(|read| self.certificate.store(Some(Arc::new(read))));
+            note(report, "admin.tls".to_owned(), read);
         }
     }
 }
@@ -343,14 +336,13 @@ impl Reloader {
         files.extend(&self.run.config);
         let sources = config.all_sources();
         files.extend(sources.iter().flat_map(|source| source.kind.files()));
+        let mut servers = Vec::from_iter(config.listeners.iter().filter_map(|listen| listen.tls.as_ref()));
         if let Some(admin) = &config.admin {
             files.extend(admin.token_file.iter().chain(&admin.read_token_file));
             files.extend(admin.provisioners.iter().map(|provisioner| &provisioner.token_file));
-            let certificates =
-                admin.tls.iter().map(|(_, tls)| tls).chain(&admin.cluster_tls).flat_map(|tls| &tls.certificates);
-            files.extend(certificates.flat_map(|files| [&files.cert_file, &files.key_file]));
+            servers.extend(admin.tls.iter().map(|(_, tls)| tls).chain(&admin.cluster_tls));
         }
-        for tls in config.listeners.iter().filter_map(|listen| listen.tls.as_ref()) {
+        for tls in servers {
             files.extend(tls.certificates.iter().flat_map(|files| [&files.cert_file, &files.key_file]));
             files.extend(tls.certificates.iter().flat_map(|files| &files.key_password_file));
             files.extend(tls.client_ca_file.iter().chain(&tls.crl_file));
@@ -387,24 +379,15 @@ pub fn read_passwords(path: &Path) -> Result<Arc<Passwords>> {
     passwords::read(path, None)
 }
 
-/// Reads an access control list, or a folder with its parts.
-///
-/// # Errors
-/// If the file cannot be read or is invalid; the error names it.
-pub fn read_acl(path: &Path) -> Result<Arc<Acl>> {
+/// Reads the access control list of a configuration, or the folder with its parts, if it has one.
+pub(crate) fn acl_of(config: &Config) -> Result<Option<Arc<Acl>>> {
+    let Some(path) = &config.acl_file else { return Ok(None) };
     let text = text::read_parts(path)?;
     let acl = Acl::parse(&text.whole).map_err(|error| anyhow::anyhow!("{}: {}", text.place(error.line), error.what))?;
     log_warnings(path, &text, acl.warnings());
-    Ok(Arc::new(acl))
-}
-
-/// Reads the access control list of a configuration, if it has one.
-pub(crate) fn acl_of(config: &Config) -> Result<Option<Arc<Acl>>> {
-    let Some(path) = &config.acl_file else { return Ok(None) };
-    let acl = read_acl(path)?;
     match acl.allowing_by_client_id().and_then(|rule| config.refusal_of_client_id(&rule)) {
         Some(why) => anyhow::bail!("{}: {why}", path.display()),
-        None => Ok(Some(acl)),
+        None => Ok(Some(Arc::new(acl))),
     }
 }
 

@@ -29,7 +29,7 @@ impl Config {
         let Some(admin) = self.admin.as_mut().filter(|_| run.admin_cluster_tls) else { return Ok(()) };
         let remedy = "it needs the certificate of cluster.tls; for a single node, set admin.tls";
         let peers = self.cluster.as_ref().ok_or_else(|| ConfigError::value("--admin-cluster-tls", true, remedy))?;
-        admin.cluster_tls = Some(server_files(peers.cert_file.clone(), peers.key_file.clone()));
+        admin.cluster_tls = Some(server_files(peers.tls.cert_file.clone(), peers.tls.key_file.clone()));
         Ok(())
     }
 }

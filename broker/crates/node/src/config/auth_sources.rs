@@ -8,9 +8,9 @@ use mqtt_auth::{IssuerSettings, Rules};
 use mqtt_settings::sources::file::{AuthSource, MovedUsers, OnDeny, WithoutAnswer};
 
 use super::login::{
-    self, CACHE_SECONDS_DEFAULT, CACHE_SECONDS_MAX, KNOWN_SECONDS_DEFAULT, KNOWN_SECONDS_MAX, TIMEOUT_MS_MIN, within,
+    self, CACHE_SECONDS_DEFAULT, CACHE_SECONDS_MAX, KNOWN_SECONDS_DEFAULT, KNOWN_SECONDS_MAX, TIMEOUT_MS_MIN,
 };
-use super::{Config, ConfigError, file};
+use super::{Config, ConfigError, file, within};
 
 const NAME_BYTES_MAX: usize = 40;
 const MOVED_USERS_MAX: usize = 16;
@@ -21,6 +21,8 @@ const DATABASE_CONNECTIONS_DEFAULT: u64 = 8;
 const REQUESTS_MAX: u64 = 1_024;
 const SUSPENSION_SECONDS_DEFAULT: u64 = 86_400;
 const SUSPENSION_SECONDS_MAX: u64 = 31_536_000;
+
+const ONE_KIND: &str = "give the source just one of http, postgres, jwt, password_file and rules";
 
 /// `auth.sources`, and the keys that apply to all sources.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -35,11 +37,8 @@ impl AuthSources {
     pub(super) fn new(auth: &file::Auth, has_passwords: bool) -> Result<AuthSources, ConfigError> {
         let written = auth.sources.clone().unwrap_or_default();
         if written.len() > SOURCES_MAX {
-            return Err(ConfigError::value(
-                "auth.sources",
-                written.len(),
-                &format!("list at most {SOURCES_MAX} sources"),
-            ));
+            let remedy = format!("list at most {SOURCES_MAX} sources");
+            return Err(ConfigError::value("auth.sources", written.len(), &remedy));
         }
         let mut listed: Vec<SourceSettings> = Vec::new();
         for (index, one) in written.into_iter().enumerate() {
@@ -55,10 +54,10 @@ impl AuthSources {
             if one.password_file.is_some() && (!has_passwords || listed.iter().any(is_password_file)) {
                 return refuse("password_file stands for auth.password_file; set that, and list it once");
             }
-            let options = options(&key, &one, auth.ignored_rule_fields.clone().unwrap_or_default())?;
+            let options = options(&key, &one, auth)?;
             listed.push(SourceSettings { name: one.name.as_str().into(), options, kind: kind(&key, one)? });
         }
-        let suspension = auth.suspension_seconds.unwrap_or(SUSPENSION_SECONDS_DEFAULT);
+        let suspension = within("auth.suspension_seconds", auth.suspension_seconds, 0..=SUSPENSION_SECONDS_MAX)?;
         let access = AccessSettings {
             checks_topics: !listed.is_empty() || auth.no_match.is_some(),
             has_only_roles: false,
@@ -68,7 +67,7 @@ impl AuthSources {
             acknowledges_denial: auth.disconnect_on_denial == Some(false),
             drops_denied_will: is_second("auth.denied_will", auth.denied_will.clone(), ["refuse", "drop"])?,
             uses_unverified_user_names: auth.unverified_user_names == Some(true),
-            suspension: Duration::from_secs(within("auth.suspension_seconds", suspension, 0, SUSPENSION_SECONDS_MAX)?),
+            suspension: Duration::from_secs(suspension.unwrap_or(SUSPENSION_SECONDS_DEFAULT)),
         };
         let moved_users = auth.moved_users.clone().unwrap_or_default();
         if moved_users.len() > MOVED_USERS_MAX {
@@ -121,36 +120,22 @@ fn is_password_file(source: &SourceSettings) -> bool {
     matches!(source.kind, Kind::PasswordFile(_))
 }
 
-fn options(
-    key: &dyn Fn(&str) -> String,
-    file: &AuthSource,
-    ignored_rule_fields: Vec<String>,
-) -> Result<Options, ConfigError> {
-    let number = |name, value: Option<u64>, default, min, max| within(&key(name), value.unwrap_or(default), min, max);
-    let seconds = |name, value, default, min, max| number(name, value, default, min, max).map(Duration::from_secs);
-    let requests = if file.postgres.is_some() { DATABASE_CONNECTIONS_DEFAULT } else { REQUESTS_DEFAULT };
-    let known = seconds("known_seconds", file.known_seconds, KNOWN_SECONDS_DEFAULT, 1, KNOWN_SECONDS_MAX)?;
-    let allows_known = file.without_answer == Some(WithoutAnswer::AllowKnown);
+fn options(key: &dyn Fn(&str) -> String, file: &AuthSource, auth: &file::Auth) -> Result<Options, ConfigError> {
+    let known_seconds = within(&key("known_seconds"), file.known_seconds, 1..=KNOWN_SECONDS_MAX)?;
+    let timeout_ms = within(&key("timeout_ms"), file.timeout_ms, TIMEOUT_MS_MIN..=TIMEOUT_MS_MAX)?;
+    let requests_max = within(&key("requests_max"), file.requests_max, 1..=REQUESTS_MAX)?;
+    let login_seconds = within(&key("login_cache_seconds"), file.login_cache_seconds, 0..=CACHE_SECONDS_MAX)?;
+    let topic_seconds = within(&key("topic_cache_seconds"), file.topic_cache_seconds, 0..=CACHE_SECONDS_MAX)?;
+    let requests_default = if file.postgres.is_some() { DATABASE_CONNECTIONS_DEFAULT } else { REQUESTS_DEFAULT };
+    let known = Duration::from_secs(known_seconds.unwrap_or(KNOWN_SECONDS_DEFAULT));
     Ok(Options {
         stops_at_denial: file.on_deny != Some(OnDeny::Continue),
-        timeout: Duration::from_millis(number(
-            "timeout_ms",
-            file.timeout_ms,
-            TIMEOUT_MS_DEFAULT,
-            TIMEOUT_MS_MIN,
-            TIMEOUT_MS_MAX,
-        )?),
-        requests_max: number("requests_max", file.requests_max, requests, 1, REQUESTS_MAX)? as usize,
-        login_cache: seconds("login_cache_seconds", file.login_cache_seconds, 0, 0, CACHE_SECONDS_MAX)?,
-        topic_cache: seconds(
-            "topic_cache_seconds",
-            file.topic_cache_seconds,
-            CACHE_SECONDS_DEFAULT,
-            0,
-            CACHE_SECONDS_MAX,
-        )?,
-        stale_age_max: if allows_known { known } else { Duration::ZERO },
-        ignored_rule_fields,
+        timeout: Duration::from_millis(timeout_ms.unwrap_or(TIMEOUT_MS_DEFAULT)),
+        requests_max: requests_max.unwrap_or(requests_default) as usize,
+        login_cache: Duration::from_secs(login_seconds.unwrap_or(0)),
+        topic_cache: Duration::from_secs(topic_seconds.unwrap_or(CACHE_SECONDS_DEFAULT)),
+        stale_age_max: if file.without_answer == Some(WithoutAnswer::AllowKnown) { known } else { Duration::ZERO },
+        ignored_rule_fields: auth.ignored_rule_fields.clone().unwrap_or_default(),
     })
 }
 
@@ -167,11 +152,7 @@ fn kind(key: &dyn Fn(&str) -> String, file: AuthSource) -> Result<Kind, ConfigEr
     match (kinds.next(), kinds.next()) {
         (Some((Ok(()), kind)), None) => Ok(kind),
         (Some((Err(error), kind)), None) => Err(ConfigError::value(&key(kind.name()), name, &format!("{error:#}"))),
-        _ => Err(ConfigError::value(
-            &key("name"),
-            name,
-            "give the source just one of http, postgres, jwt, password_file and rules",
-        )),
+        _ => Err(ConfigError::value(&key("name"), name, ONE_KIND)),
     }
 }
 

@@ -21,7 +21,6 @@ pub struct User {
 }
 
 /// The variables with credentials that are set and not empty.
-#[derive(Default)]
 pub struct Credentials {
     user: Option<Variable>,
     password: Option<Variable>,
@@ -34,14 +33,12 @@ impl Credentials {
     /// Reads the environment.
     pub fn of_process() -> Credentials {
         let keeps_line_break = std::env::var(PASSWORD_VERBATIM).is_ok_and(|value| value == "true");
+        let exact_password = std::env::var(PASSWORD).ok().filter(|text| keeps_line_break && !text.is_empty());
         Credentials {
             user: Variable::find(USER, USER_FILE),
             password: Variable::find(PASSWORD, USER_PASSWORD_FILE),
             admin_token: Variable::find(ADMIN_TOKEN, ADMIN_TOKEN_FILE),
-            exact_password: std::env::var(PASSWORD)
-                .ok()
-                .filter(|text| keeps_line_break && !text.is_empty())
-                .map(Secret),
+            exact_password: exact_password.map(Secret),
         }
     }
 

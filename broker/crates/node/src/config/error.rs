@@ -2,6 +2,7 @@
 
 use std::fmt::Display;
 use std::io;
+use std::ops::RangeInclusive;
 use std::path::Path;
 
 use mqtt_runtime::upgrade_steps::Outdated;
@@ -112,6 +113,18 @@ impl ConfigError {
         }
         let line = line_of(text, &key).or(error.location().map(|location| location.line()));
         ConfigError::Malformed { place: written_at(path, line), what }
+    }
+}
+
+/// The number that is `written` for a key, if there is one; an error if it is outside of `range`.
+pub(super) fn within<T>(key: &str, written: Option<u64>, range: RangeInclusive<T>) -> Result<Option<T>, ConfigError>
+where
+    T: TryFrom<u64> + PartialOrd + Display,
+{
+    let Some(value) = written else { return Ok(None) };
+    match T::try_from(value) {
+        Ok(number) if range.contains(&number) => Ok(Some(number)),
+        _ => Err(ConfigError::value(key, value, &format!("choose from {} to {}", range.start(), range.end()))),
     }
 }
 

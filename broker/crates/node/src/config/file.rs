@@ -251,7 +251,7 @@ pub struct Listener {
 }
 
 /// The section `listeners[].tls`.
-#[derive(Clone, Debug, Deserialize)]
+#[derive(Clone, Debug, Default, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct ListenerTls {
     /// At least one certificate. Each is presented for the names it is valid for, the first one for all other names. Of an

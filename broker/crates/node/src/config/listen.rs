@@ -11,6 +11,8 @@ use super::error::ConfigError;
 use super::{file, proxies};
 
 const URL_REMEDY: &str = "write mqtt://HOST:PORT, mqtts://HOST:PORT, ws://HOST:PORT/PATH or wss://HOST:PORT/PATH";
+const CERTIFICATE_REMEDY: &str =
+    "give a certificate: tls: {certificates: [{cert_file: F, key_file: F}]} (or --tls-cert and --tls-key)";
 
 /// What the rest of the configuration says about all listeners.
 #[derive(Clone, Copy)]
@@ -28,20 +30,10 @@ pub(super) fn from_flag(
     shared: Shared<'_>,
 ) -> Result<Listen, ConfigError> {
     let is_encrypted = url.starts_with("mqtts:") || url.starts_with("wss:");
-    let tls = tls.filter(|_| is_encrypted).map(|files| file::ListenerTls {
-        certificates: vec![files],
-        min_version: None,
-        client_ca_file: None,
-        crl_file: None,
-        client_certificates: None,
-        user_from: None,
-    });
-    let asked = file::Listener {
-        url: url.to_owned(),
-        allow_anonymous: anonymous.then_some(true),
-        tls,
-        ..file::Listener::default()
-    };
+    let tls = tls.filter(|_| is_encrypted);
+    let tls = tls.map(|files| file::ListenerTls { certificates: vec![files], ..file::ListenerTls::default() });
+    let allow_anonymous = anonymous.then_some(true);
+    let asked = file::Listener { url: url.to_owned(), allow_anonymous, tls, ..file::Listener::default() };
     settings("--listen", "--listen", asked, shared)
 }
 
@@ -72,11 +64,7 @@ fn settings(place: &str, key: &str, asked: file::Listener, shared: Shared<'_>) -
     let tls = match (is_encrypted, asked.tls) {
         (true, Some(tls)) => Some(tls_settings(&format!("{place}.tls"), tls)?),
         (false, None) => None,
-        (true, None) => {
-            return refuse(
-                "give a certificate: tls: {certificates: [{cert_file: F, key_file: F}]} (or --tls-cert and --tls-key)",
-            );
-        }
+        (true, None) => return refuse(CERTIFICATE_REMEDY),
         (false, Some(_)) => return refuse("tls is given, but the URL is not mqtts:// or wss://"),
     };
     let is_local = addresses.iter().all(|address| address.ip().is_loopback());
@@ -96,33 +84,25 @@ fn settings(place: &str, key: &str, asked: file::Listener, shared: Shared<'_>) -
             Err(ConfigError::value(&key, rate, "choose from 1 to 1000000, or leave it out for no limit"))
         }
     });
-    let send_rate = |name: &str, rate: Option<u64>| match rate {
+    let limit = |name: &str, limit: Option<u64>| match limit {
         Some(0) => {
             let key = format!("{place}.{name}");
             Err(ConfigError::value(&key, 0, "choose at least 1, or leave it out for no limit"))
         }
-        rate => Ok(rate),
+        limit => Ok(limit),
     };
     let send_rate = SendRate {
-        messages_per_second: send_rate("messages_per_second", asked.messages_per_second)?,
-        bytes_per_second: send_rate("bytes_per_second", asked.bytes_per_second)?,
+        messages_per_second: limit("messages_per_second", asked.messages_per_second)?,
+        bytes_per_second: limit("bytes_per_second", asked.bytes_per_second)?,
     };
-    if asked.connections_max == Some(0) {
-        let key = format!("{place}.connections_max");
-        return Err(ConfigError::value(&key, 0, "choose at least 1, or leave it out for no limit"));
-    }
     let proxy_protocol = asked.proxy_protocol.unwrap_or_default();
     let key = format!("{place}.proxy_protocol_from");
     if asked.proxy_protocol_from.is_some() && !proxy_protocol {
         return Err(ConfigError::value(&key, "set", "it needs proxy_protocol: true"));
     }
-    let networks = asked.proxy_protocol_from.map(|listed| {
-        let each = listed.iter().map(|text| {
-            let remedy = "write an IP address, or a network such as 10.0.0.0/8 or fd00::/8";
-            Network::parse(text).ok_or_else(|| ConfigError::value(&key, format!("{text:?}"), remedy))
-        });
-        each.collect::<Result<Vec<_>, _>>()
-    });
+    let parse =
+        |listed: Vec<String>| listed.iter().map(|text| proxies::network(&key, text)).collect::<Result<Vec<_>, _>>();
+    let networks = asked.proxy_protocol_from.map(parse);
     if let Some(origins) = &asked.origins {
         let key = format!("{place}.origins");
         if !is_web {
@@ -152,7 +132,7 @@ fn settings(place: &str, key: &str, asked: file::Listener, shared: Shared<'_>) -
         },
         // Without a login, any page that a browser of this machine opens could connect.
         origins: asked.origins.or_else(|| (is_web && is_local && anonymous).then(|| vec![LOCAL_ORIGINS.to_owned()])),
-        connections_max: asked.connections_max,
+        connections_max: limit("connections_max", asked.connections_max)?,
         connections_per_second: rate.transpose()?,
         rate: send_rate,
         tls,
@@ -188,11 +168,8 @@ fn tls_settings(place: &str, asked: file::ListenerTls) -> Result<ListenTls, Conf
         ("crl_file", asked.crl_file.is_some()),
     ];
     if let Some((key, _)) = dependent.into_iter().find(|(_, is_set)| *is_set && asked.client_ca_file.is_none()) {
-        return refuse(
-            key,
-            "set",
-            "needs client_ca_file, without which clients are not asked for certificates: give it",
-        );
+        let remedy = "needs client_ca_file, without which clients are not asked for certificates: give it";
+        return refuse(key, "set", remedy);
     }
     Ok(ListenTls {
         certificates: asked.certificates,
@@ -240,11 +217,8 @@ pub(super) fn reachable(key: &str, text: &str) -> Result<(), ConfigError> {
     host_and_port(key, text)?;
     let address = text.parse::<SocketAddr>();
     if address.is_ok_and(|address| address.ip().is_unspecified()) || text.ends_with(":0") {
-        return Err(ConfigError::value(
-            key,
-            text,
-            "the other nodes cannot reach this address: write the HOST:PORT at which they reach this node",
-        ));
+        let remedy = "the other nodes cannot reach this address: write the HOST:PORT at which they reach this node";
+        return Err(ConfigError::value(key, text, remedy));
     }
     Ok(())
 }

@@ -1,5 +1,6 @@
 //! Validates how clients may log in without a password of the broker.
 
+use std::ops::RangeInclusive;
 use std::time::Duration;
 
 use mqtt_auth::sources::check_web_address;
@@ -7,11 +8,10 @@ use mqtt_auth::{Algorithm, AlgorithmFamily, IssuerSettings, KeySource, LoginServ
 use mqtt_settings::sources::file::{self, LoginFormat, TokenFrom, TokenUserFrom, WithoutAnswer};
 use mqtt_settings::template::Scope;
 
-use super::ConfigError;
+use super::error::{ConfigError, within};
 
 const REFRESH_SECONDS_DEFAULT: u64 = 300;
-const REFRESH_SECONDS_MIN: u64 = 10;
-const REFRESH_SECONDS_MAX: u64 = 86_400;
+const REFRESH_SECONDS: RangeInclusive<u64> = 10..=86_400;
 const CLOCK_SKEW_SECONDS_DEFAULT: u64 = 30;
 const CLOCK_SKEW_SECONDS_MAX: u64 = 600;
 const TIMEOUT_MS_DEFAULT: u64 = 2_000;
@@ -54,7 +54,7 @@ pub(super) fn issuer(key: &dyn Fn(&str) -> String, file: file::Jwt) -> Result<Is
     for (name, value) in file.claims.iter().flatten() {
         value.check(Scope::Login).map_err(|error| ConfigError::value(&key("claims"), name, &error.to_string()))?;
     }
-    let clock_skew = file.clock_skew_seconds.unwrap_or(CLOCK_SKEW_SECONDS_DEFAULT);
+    let clock_skew = within(&key("clock_skew_seconds"), file.clock_skew_seconds, 0..=CLOCK_SKEW_SECONDS_MAX)?;
     Ok(IssuerSettings {
         keys: keys(key, &file)?,
         algorithms: algorithms(&key("algorithms"), file.algorithms, file.secret_file.is_some())?,
@@ -65,7 +65,7 @@ pub(super) fn issuer(key: &dyn Fn(&str) -> String, file: file::Jwt) -> Result<Is
         user_prefix: file.user_prefix.unwrap_or_default(),
         rules_claim: file.rules_claim,
         known_users: file.known_users.unwrap_or(false),
-        clock_skew: Duration::from_secs(within(&key("clock_skew_seconds"), clock_skew, 0, CLOCK_SKEW_SECONDS_MAX)?),
+        clock_skew: Duration::from_secs(clock_skew.unwrap_or(CLOCK_SKEW_SECONDS_DEFAULT)),
         waivers,
         is_token_in_username: file.token_from == Some(TokenFrom::Username),
         is_user_of_connect: file.user_from == Some(TokenUserFrom::Connect),
@@ -77,9 +77,8 @@ pub(super) fn issuer(key: &dyn Fn(&str) -> String, file: file::Jwt) -> Result<Is
 }
 
 fn keys(key: &dyn Fn(&str) -> String, file: &file::Jwt) -> Result<KeySource, ConfigError> {
-    let refresh = file.jwks_refresh_seconds.unwrap_or(REFRESH_SECONDS_DEFAULT);
-    let refresh =
-        Duration::from_secs(within(&key("jwks_refresh_seconds"), refresh, REFRESH_SECONDS_MIN, REFRESH_SECONDS_MAX)?);
+    let refresh = within(&key("jwks_refresh_seconds"), file.jwks_refresh_seconds, REFRESH_SECONDS)?;
+    let refresh = Duration::from_secs(refresh.unwrap_or(REFRESH_SECONDS_DEFAULT));
     match (file.jwks_file.clone(), file.jwks_url.clone(), file.public_key_file.clone(), file.secret_file.clone()) {
         (Some(path), None, None, None) => Ok(KeySource::File(path)),
         (None, Some(url), None, None) => {
@@ -109,11 +108,8 @@ fn algorithms(key: &str, names: Option<Vec<String>>, has_secret: bool) -> Result
         name.parse::<Algorithm>().ok().filter(|algorithm| families.contains(&algorithm.family())).ok_or_else(|| {
             let known = families.iter().flat_map(AlgorithmFamily::algorithms).map(|algorithm| format!("{algorithm:?}"));
             let known = Vec::from_iter(known).join(", ");
-            ConfigError::value(
-                key,
-                format!("{name:?}"),
-                &format!("choose from {known}; secret_file is for the HS ones alone"),
-            )
+            let remedy = format!("choose from {known}; secret_file is for the HS ones alone");
+            ConfigError::value(key, format!("{name:?}"), &remedy)
         })
     };
     names.iter().map(known).collect()
@@ -123,13 +119,13 @@ pub(super) fn server(
     file: file::LoginServer,
     ignored_rule_fields: Vec<String>,
 ) -> Result<LoginServerSettings, ConfigError> {
-    let timeout_ms = file.timeout_ms.unwrap_or(TIMEOUT_MS_DEFAULT);
-    let cache_seconds = file.cache_seconds.unwrap_or(CACHE_SECONDS_DEFAULT);
-    let known_seconds = file.known_seconds.unwrap_or(KNOWN_SECONDS_DEFAULT);
+    let timeout_ms = within("auth.http.timeout_ms", file.timeout_ms, TIMEOUT_MS_MIN..=TIMEOUT_MS_MAX)?;
+    let cache_seconds = within("auth.http.cache_seconds", file.cache_seconds, 0..=CACHE_SECONDS_MAX)?;
+    let known_seconds = within("auth.http.known_seconds", file.known_seconds, 1..=KNOWN_SECONDS_MAX)?;
     Ok(LoginServerSettings {
-        patience: Duration::from_millis(within("auth.http.timeout_ms", timeout_ms, TIMEOUT_MS_MIN, TIMEOUT_MS_MAX)?),
-        remembered: Duration::from_secs(within("auth.http.cache_seconds", cache_seconds, 0, CACHE_SECONDS_MAX)?),
-        known_age_max: Duration::from_secs(within("auth.http.known_seconds", known_seconds, 1, KNOWN_SECONDS_MAX)?),
+        patience: Duration::from_millis(timeout_ms.unwrap_or(TIMEOUT_MS_DEFAULT)),
+        remembered: Duration::from_secs(cache_seconds.unwrap_or(CACHE_SECONDS_DEFAULT)),
+        known_age_max: Duration::from_secs(known_seconds.unwrap_or(KNOWN_SECONDS_DEFAULT)),
         allows_known: file.without_answer == Some(WithoutAnswer::AllowKnown),
         is_for_emqx: file.format == Some(LoginFormat::Emqx),
         ignored_rule_fields,
@@ -137,13 +133,6 @@ pub(super) fn server(
         ca_file: file.ca_file,
         token_file: file.token_file,
     })
-}
-
-pub(super) fn within(key: &str, value: u64, min: u64, max: u64) -> Result<u64, ConfigError> {
-    (min..=max)
-        .contains(&value)
-        .then_some(value)
-        .ok_or_else(|| ConfigError::value(key, value, &format!("choose from {min} to {max}")))
 }
 
 fn web_address(key: &str, url: String, allow_plain_http: Option<bool>) -> Result<String, ConfigError> {

@@ -2,11 +2,11 @@
 
 use mqtt_model::presence::Settings;
 
-use super::{ConfigError, file};
+use super::{ConfigError, file, within};
 
 /// Thirty days.
-const OFFLINE_EXPIRY_SECONDS_DEFAULT: u64 = 30 * 86_400;
-const OFFLINE_DELAY_SECONDS_MAX: u64 = 86_400;
+const OFFLINE_EXPIRY_SECONDS_DEFAULT: u32 = 30 * 86_400;
+const OFFLINE_DELAY_SECONDS_MAX: u32 = 86_400;
 /// Every CONNECT is compared with all patterns.
 const PATTERNS_MAX: usize = 256;
 
@@ -14,13 +14,13 @@ const PATTERNS_MAX: usize = 256;
 pub(super) fn settings(file: file::Presence, node_name: &str) -> Result<Option<Settings>, ConfigError> {
     let has_events = file.emqx_events.unwrap_or(false);
     let is_enabled = file.enabled.unwrap_or(file.users.is_some() || file.client_ids.is_some() || has_events);
-    let expiry = file.offline_expiry_seconds.unwrap_or(OFFLINE_EXPIRY_SECONDS_DEFAULT);
-    let delay = file.offline_delay_seconds.unwrap_or(0);
+    let delay = within("presence.offline_delay_seconds", file.offline_delay_seconds, 0..=OFFLINE_DELAY_SECONDS_MAX)?;
+    let expiry = within("presence.offline_expiry_seconds", file.offline_expiry_seconds, 0..=u32::MAX)?;
     let settings = Settings {
         users: patterns("presence.users", file.users)?,
         client_ids: patterns("presence.client_ids", file.client_ids)?,
-        offline_delay_seconds: seconds("presence.offline_delay_seconds", delay, OFFLINE_DELAY_SECONDS_MAX)?,
-        offline_expiry_seconds: seconds("presence.offline_expiry_seconds", expiry, u32::MAX.into())?,
+        offline_delay_seconds: delay.unwrap_or(0),
+        offline_expiry_seconds: expiry.unwrap_or(OFFLINE_EXPIRY_SECONDS_DEFAULT),
         client_events_node: has_events.then(|| node_name.into()),
     };
     Ok(is_enabled.then_some(settings))
@@ -34,11 +34,6 @@ fn patterns(key: &str, patterns: Option<Vec<String>>) -> Result<Vec<String>, Con
         }
         patterns => Ok(patterns.unwrap_or_default()),
     }
-}
-
-fn seconds(key: &str, value: u64, max: u64) -> Result<u32, ConfigError> {
-    let seconds = u32::try_from(value).ok().filter(|_| value <= max);
-    seconds.ok_or_else(|| ConfigError::value(key, value, &format!("choose from 0 to {max}")))
 }
 
 #[cfg(test)]

@@ -13,15 +13,17 @@ pub(super) fn of_listener(place: &str, is_web: bool, listed: &[String]) -> Resul
 }
 
 pub(super) fn networks(key: &str, listed: &[String]) -> Result<Vec<Network>, ConfigError> {
-    let each = listed.iter().map(|text| {
-        let remedy = match Network::parse(text) {
-            Some(network) if !network.is_unrestricted() => return Ok(network),
-            Some(_) => "it includes all addresses, so every client could choose its own; list only the proxies",
-            None => "write an IP address, or a network such as 10.0.0.0/8 or fd00::/8",
-        };
-        Err(ConfigError::value(key, format!("{text:?}"), remedy))
+    let remedy = "it includes all addresses, so every client could choose its own; list only the proxies";
+    let each = listed.iter().map(|text| match network(key, text)? {
+        network if network.is_unrestricted() => Err(ConfigError::value(key, format!("{text:?}"), remedy)),
+        network => Ok(network),
     });
     each.collect()
+}
+
+pub(super) fn network(key: &str, text: &str) -> Result<Network, ConfigError> {
+    let remedy = "write an IP address, or a network such as 10.0.0.0/8 or fd00::/8";
+    Network::parse(text).ok_or_else(|| ConfigError::value(key, format!("{text:?}"), remedy))
 }
 
 #[cfg(test)]

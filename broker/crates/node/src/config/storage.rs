@@ -94,10 +94,9 @@ pub(super) fn default_directory(run: &Run) -> PathBuf {
 /// The URL of `--storage-url`, or else the one in `--storage-url-file`.
 fn url_of_flags(run: &Run) -> Result<Option<String>, ConfigError> {
     match (&run.storage_url, &run.storage_url_file) {
-        (None, Some(file)) => match read_file(file) {
-            Ok(url) => Ok(Some(url.0)),
-            Err(error) => Err(ConfigError::of_secret(url_flag(run), &error)),
-        },
+        (None, Some(file)) => {
+            Ok(Some(read_file(file).map_err(|error| ConfigError::of_secret(url_flag(run), &error))?.0))
+        }
         (url, _) => Ok(url.as_deref().map(|url| without_line_end(url).to_owned())),
     }
 }
@@ -122,16 +121,11 @@ fn while_nodes_move(
     let text = settings_file::read_to_string(names, limits::VALUE_FILE_BYTES_MAX)
         .map_err(|error| refused(&format!("it can't be read: {error}")))?;
     let url = url_of_flags(run)?.or_else(|| storage.url.clone());
-    let directory_of_node = run.data_dir.clone().or(data_dir);
-    match text.lines().any(|name| name.trim() == node) {
-        true => match url {
-            Some(url) => from_url(url_flag(run), &url, storage),
-            None => Err(refused("it names this node, which has no URL: set --storage-url")),
-        },
-        false => match directory_of_node {
-            Some(path) => directory("data_dir", path),
-            None => Err(refused("it does not name this node, which has no directory: set --data-dir")),
-        },
+    match (text.lines().any(|name| name.trim() == node), url, run.data_dir.clone().or(data_dir)) {
+        (true, Some(url), _) => from_url(url_flag(run), &url, storage),
+        (true, None, _) => Err(refused("it names this node, which has no URL: set --storage-url")),
+        (false, _, Some(path)) => directory("data_dir", path),
+        (false, _, None) => Err(refused("it does not name this node, which has no directory: set --data-dir")),
     }
 }
 
@@ -143,31 +137,26 @@ fn directory(key: &str, path: PathBuf) -> Result<Place, ConfigError> {
 }
 
 fn from_url(key: &str, url: &str, storage: file::Storage) -> Result<Place, ConfigError> {
-    match url.split_once(':') {
-        Some(("memory", "")) => Ok(Place::Memory),
+    let Some((scheme, rest)) = url.split_once(':') else { return Err(ConfigError::value(key, "no URL", URLS)) };
+    // Only the beginning is shown: the rest may have a password.
+    let refused = |remedy: &str| ConfigError::value(key, format!("{scheme}:…"), remedy);
+    let accepts_weaker = storage.accept_weaker.unwrap_or_default();
+    let database = match scheme {
+        "memory" if rest.is_empty() => return Ok(Place::Memory),
         // As some write it: file:///DIR.
-        Some(("file", path)) => match path.strip_prefix("//").unwrap_or(path) {
-            "" => Err(ConfigError::value(key, url, "name a directory: file:DIR")),
-            path => Ok(Place::Directory(path.into())),
+        "file" => match rest.strip_prefix("//").unwrap_or(rest) {
+            "" => return Err(ConfigError::value(key, url, "name a directory: file:DIR")),
+            path => return Ok(Place::Directory(path.into())),
         },
-        Some((scheme @ ("postgres" | "postgresql"), _)) => {
-            let schema = schema(storage.schema)?;
-            let place = PostgresPlace::new(url, schema, storage.ca_file, storage.accept_weaker.unwrap_or_default());
-            let place =
-                place.map_err(|error| ConfigError::value(key, format!("{scheme}:…"), &format!("{error}; {URLS}")))?;
-            Ok(Place::Postgres(Box::new(place)))
+        "postgres" | "postgresql" => PostgresPlace::new(url, schema(storage.schema)?, storage.ca_file, accepts_weaker)
+            .map(|place| Place::Postgres(Box::new(place))),
+        "redis" | "rediss" | "valkey" | "valkeys" => {
+            RedisPlace::new(url, schema(storage.schema)?, storage.ca_file, accepts_weaker)
+                .map(|place| Place::Redis(Box::new(place)))
         }
-        Some((scheme @ ("redis" | "rediss" | "valkey" | "valkeys"), _)) => {
-            let schema = schema(storage.schema)?;
-            let place = RedisPlace::new(url, schema, storage.ca_file, storage.accept_weaker.unwrap_or_default());
-            let place =
-                place.map_err(|error| ConfigError::value(key, format!("{scheme}:…"), &format!("{error}; {URLS}")))?;
-            Ok(Place::Redis(Box::new(place)))
-        }
-        // Of anything else only the beginning is shown: the rest may have a password.
-        Some((scheme, _)) => Err(ConfigError::value(key, format!("{scheme}:…"), URLS)),
-        None => Err(ConfigError::value(key, "no URL", URLS)),
-    }
+        _ => return Err(refused(URLS)),
+    };
+    database.map_err(|error| refused(&format!("{error}; {URLS}")))
 }
 
 /// A name that needs no quotes.

@@ -340,7 +340,7 @@ fn nodes_with_one_configuration_have_their_own_certificates() {
     let text =
         "node: {name: n1}\ncluster: {listen: 127.0.0.1:1, tls: {ca_file: a, cert_file: /%n.crt, key_file: /%n/key}}";
     let peers = load(text).unwrap().cluster.unwrap();
-    assert_eq!((peers.cert_file.to_str(), peers.key_file.to_str()), (Some("/n1.crt"), Some("/n1/key")));
+    assert_eq!((peers.tls.cert_file.to_str(), peers.tls.key_file.to_str()), (Some("/n1.crt"), Some("/n1/key")));
 }
 
 #[test]

@@ -6,6 +6,15 @@ use super::otel_variables::Variables;
 use super::{Admin, Config, Credentials, Listen, Network, Peers};
 use crate::limits::{ClientLimits, LARGEST_PACKET_BYTES};
 
+const UNUSED_CERTIFICATE: &str = "--tls-cert and --tls-key are ignored, because --listen names no TLS listener; set it, or \
+    MQTT_BROKER_LISTEN, to mqtts://HOST:PORT";
+const ANY_PEER: &str = "cluster.tls.names: \"*\": every certificate of cluster.tls.ca_file can join the cluster as any node; list the \
+    names of the nodes instead";
+const ANY_CLIENT_ID: &str =
+    "auth.client_id: any: every user can take over the session of another user, with its queued messages; choose user";
+const REVOKED_PUBLISHERS: &str = "allow_revoked_publishers: true: retained messages and wills are delivered even after their publisher \
+    has lost the right to publish them";
+
 impl Config {
     /// Warnings about settings that are valid but may surprise.
     pub fn warnings(&self) -> Vec<String> {
@@ -19,15 +28,9 @@ impl Config {
             )
         }));
         warnings.extend(Credentials::of_process().warnings(self));
-        if self.has_unused_certificate {
-            warnings.push(
-                "--tls-cert and --tls-key are ignored, because --listen names no TLS listener; set it, or MQTT_BROKER_LISTEN, to \
-                 mqtts://HOST:PORT"
-                    .to_owned(),
-            );
-        }
+        warnings.extend(self.has_unused_certificate.then(|| UNUSED_CERTIFICATE.to_owned()));
         warnings.extend(self.listeners.iter().filter_map(of_listener));
-        warnings.extend(self.cluster.iter().filter_map(of_peers));
+        warnings.extend(self.cluster.as_ref().is_some_and(Peers::accepts_any_name).then(|| ANY_PEER.to_owned()));
         warnings.extend(of_raised_limits(&self.limits));
         warnings.extend(mqtt_http::proxy_warnings());
         warnings.extend(Variables::of_process().warning(self.telemetry.is_some()));
@@ -37,21 +40,9 @@ impl Config {
                  replicate; larger packets are refused (0x95)"
             ));
         }
-        let has_users = self.has_users();
-        if self.client_id == ClientIdRule::Any && (has_users || self.listeners.iter().any(Listen::has_certified_users))
-        {
-            warnings.push(
-                "auth.client_id: any: every user can take over the session of another user, with its queued messages; choose user"
-                    .to_owned(),
-            );
-        }
-        if self.allow_revoked_publishers {
-            warnings.push(
-                "allow_revoked_publishers: true: retained messages and wills are delivered even after their publisher has lost the \
-                 right to publish them"
-                    .to_owned(),
-            );
-        }
+        let has_names = self.has_users() || self.listeners.iter().any(Listen::has_certified_users);
+        warnings.extend((self.client_id == ClientIdRule::Any && has_names).then(|| ANY_CLIENT_ID.to_owned()));
+        warnings.extend(self.allow_revoked_publishers.then(|| REVOKED_PUBLISHERS.to_owned()));
         warnings
     }
 }
@@ -85,14 +76,6 @@ fn of_listener(listen: &Listen) -> Option<String> {
         _ => return None,
     };
     Some(format!("listener {}: {warning}", listen.url))
-}
-
-fn of_peers(peers: &Peers) -> Option<String> {
-    peers.accepts_any_name().then(|| {
-        "cluster.tls.names: \"*\": every certificate of cluster.tls.ca_file can join the cluster as any node; list the names of \
-         the nodes instead"
-            .to_owned()
-    })
 }
 
 /// Limits whose defaults keep one client from slowing down the others.

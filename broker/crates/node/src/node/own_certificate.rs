@@ -13,9 +13,9 @@ use crate::config::Config;
 /// All reasons for which they will not, each with its remedy.
 pub fn check_peer_certificate(config: &Config) -> Result<Option<String>> {
     let Some(peers) = &config.cluster else { return Ok(None) };
-    let certificate = PeerCertificate::new(pem::certificates(&peers.cert_file)?)?;
-    let (file, node, host) = (peers.cert_file.display(), &config.node_name, peers.advertised_host());
-    let mut faults = certificate.faults(&peers.ca_file, UnixTime::now())?;
+    let certificate = PeerCertificate::new(pem::certificates(&peers.tls.cert_file)?)?;
+    let (file, node, host) = (peers.tls.cert_file.display(), &config.node_name, peers.advertised_host());
+    let mut faults = certificate.faults(&peers.tls.ca_file, UnixTime::now())?;
     let accepted = peers.accepted_names(node);
     if !peers.accepts_any_name() && !accepted.iter().any(|name| certificate.is_valid_for(name)) {
         faults.push(format!(

@@ -74,9 +74,8 @@ impl Reloader {
             ("restore_from", restore_from.is_some() && restore_from != old.restore_from, "start a new cluster"),
             ("awaits_restore", awaits_restore && !old.awaits_restore, "start a new cluster"),
         ] {
-            report
-                .ignored
-                .extend(is_edited.then(|| format!("{key}: counts only when a cluster is bootstrapped; {remedy}")));
+            let words = || format!("{key}: counts only when a cluster is bootstrapped; {remedy}");
+            report.ignored.extend(is_edited.then(words));
         }
         let mut changed = |key: &str, is_same: bool| {
             if !is_same {
@@ -87,10 +86,8 @@ impl Reloader {
         changed("node.zone", zone == old.zone);
         changed("node.workers", workers == old.workers);
         changed("node.queue_memory_bytes", queue_memory_bytes == old.queue_memory_bytes);
-        changed(
-            if matches!(old.storage, Place::Directory(_)) { "data_dir" } else { "storage" },
-            storage == old.storage,
-        );
+        let storage_key = if matches!(old.storage, Place::Directory(_)) { "data_dir" } else { "storage" };
+        changed(storage_key, storage == old.storage);
         changed("storage.size_bytes", storage_size == old.storage_size);
         changed("sys_interval_seconds", sys_interval_seconds == old.sys_interval_seconds);
         changed("sys_client_events", sys_client_events == old.sys_client_events);
@@ -148,18 +145,9 @@ impl Reloader {
             old.provisioners = new.provisioners;
         }
         take(report, "queues.consumer_stall_seconds", &mut old.consumer_stall, consumer_stall);
-        take(
-            report,
-            "limits.tcp_keepalive_seconds",
-            &mut old.limits.tcp_keepalive_seconds,
-            limits.tcp_keepalive_seconds,
-        );
-        take(
-            report,
-            "limits.wait_for_slow_subscribers",
-            &mut old.limits.wait_for_slow_subscribers,
-            limits.wait_for_slow_subscribers,
-        );
+        let ClientLimits { tcp_keepalive_seconds, wait_for_slow_subscribers, .. } = &mut old.limits;
+        take(report, "limits.tcp_keepalive_seconds", tcp_keepalive_seconds, limits.tcp_keepalive_seconds);
+        take(report, "limits.wait_for_slow_subscribers", wait_for_slow_subscribers, limits.wait_for_slow_subscribers);
         let limits = ClientLimits { peer_batches_max: old.limits.peer_batches_max, ..limits };
         if limits != old.limits || edge_packet_bytes_max != old.edge_packet_bytes_max {
             (old.limits, old.edge_packet_bytes_max) = (limits, edge_packet_bytes_max);

@@ -88,7 +88,7 @@ pub(super) fn read(path: &Path, before: Option<&Passwords>) -> Result<Arc<Passwo
 ///
 /// # Errors
 /// If a password file could not have that name.
-pub fn of_user(user: &User) -> Result<Arc<Passwords>> {
+fn of_user(user: &User) -> Result<Arc<Passwords>> {
     let lines = hash_password(&user.name, user.password.0.as_bytes(), false).context(USER)?;
     Passwords::parse(&lines).map(Arc::new).map_err(|error| anyhow!("{USER}: {}", error.what))
 }

@@ -28,17 +28,22 @@ pub(super) fn keep_empty(file: &mut File, text: &str) {
     }
 }
 
-#[test]
-fn an_allow_rule_whose_last_item_is_deleted_allows_nothing() {
-    let rule = |permission: &str, keys: &str| {
-        let text = format!(
-            "auth:\n  sources:\n    - name: r\n      rules:\n        - permission: {permission}\n          {keys}\n"
-        );
-        let rule = super::parse(&text).unwrap().auth.unwrap().sources.unwrap().remove(0).rules.unwrap().remove(0);
-        (rule.topics, rule.ipaddr, rule.qos)
-    };
-    assert_eq!(rule("allow", "topics:"), (Some(Vec::new()), None, None));
-    assert_eq!(rule("allow", "ipaddr:"), (None, Some(Vec::new()), None));
-    assert_eq!(rule("allow", "qos:"), (None, None, Some(Vec::new())));
-    assert_eq!(rule("deny", "topics:"), (None, None, None));
+#[cfg(test)]
+mod tests {
+    use crate::config::file::parse;
+
+    #[test]
+    fn an_allow_rule_whose_last_item_is_deleted_allows_nothing() {
+        let rule = |permission: &str, keys: &str| {
+            let text = format!(
+                "auth:\n  sources:\n    - name: r\n      rules:\n        - permission: {permission}\n          {keys}\n"
+            );
+            let rule = parse(&text).unwrap().auth.unwrap().sources.unwrap().remove(0).rules.unwrap().remove(0);
+            (rule.topics, rule.ipaddr, rule.qos)
+        };
+        assert_eq!(rule("allow", "topics:"), (Some(Vec::new()), None, None));
+        assert_eq!(rule("allow", "ipaddr:"), (None, Some(Vec::new()), None));
+        assert_eq!(rule("allow", "qos:"), (None, None, Some(Vec::new())));
+        assert_eq!(rule("deny", "topics:"), (None, None, None));
+    }
 }
