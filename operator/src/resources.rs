@@ -43,6 +43,7 @@ pub use definitions::{crds, listener_policy};
 use std::collections::BTreeMap;
 
 use kube::{CustomResource, KubeSchema};
+use mqtt_settings_macro::api_fields;
 use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use serde::{Deserialize, Serialize};
 
@@ -62,6 +63,7 @@ pub(crate) const PAUSED_ANNOTATION: &str = "mqttbroker.dev/paused";
 pub(crate) const BEGIN_ANEW_ANNOTATION: &str = "mqttbroker.dev/begin-anew";
 
 /// A cluster of MQTT brokers.
+#[api_fields]
 #[derive(CustomResource, KubeSchema, Serialize, Deserialize, Clone, Debug, PartialEq)]
 #[kube(
     group = "mqttbroker.dev",
@@ -145,7 +147,6 @@ pub(crate) const BEGIN_ANEW_ANNOTATION: &str = "mqttbroker.dev/begin-anew";
     validation = Rule::new("has(self.storage) == has(oldSelf.storage) || self.replicas >= 3 && (!has(self.replication.factor) || self.replication.factor >= 3)")
         .message("storage: brokers move between volumes and a database one after the other, and copy everything from the others: set replicas and replication.factor to 3 or more first")
 )]
-#[serde(rename_all = "camelCase")]
 pub(crate) struct MqttBrokerSpec {
     /// Number of brokers. Three or more survive the loss of one. Two keep two copies, and serve only while both run. More than 64 count as 64.
     /// 0 stops all brokers, and keeps their data and their membership.
@@ -155,12 +156,10 @@ pub(crate) struct MqttBrokerSpec {
 
     /// Container image of the brokers. Defaults to the operator's own broker image; upgrading the operator does not
     /// change the image of running brokers.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 1024))]
     pub image: Option<String>,
 
     /// Version of the brokers, used as the image tag if `image` has none.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 128))]
     #[x_kube(
         validation = Rule::new("self.matches('^[A-Za-z0-9_][A-Za-z0-9_.-]*$')")
@@ -192,14 +191,12 @@ pub(crate) struct MqttBrokerSpec {
 
     /// Time for which a new pod must have been ready before a rolling update replaces the next one, so that load balancers know it.
     /// Defaults to 30 if a listener has a Service of type LoadBalancer, otherwise to 0.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 0, max = 3600))]
     pub min_ready_seconds: Option<i32>,
 
     /// Time for which the broker of a deleted pod still accepts clients, so that load balancers stop sending them before it drains.
     /// Defaults to 10 if a listener has a Service of type LoadBalancer, otherwise to 0. A `preStop` hook in `podTemplate` takes
     /// precedence. A change applies to pods that are made afterwards.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 0, max = 3600))]
     pub pre_stop_seconds: Option<i32>,
 
@@ -220,12 +217,10 @@ pub(crate) struct MqttBrokerSpec {
     pub persistence: Persistence,
 
     /// Database that keeps the state of the brokers instead of volumes.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub storage: Option<Storage>,
 
     /// A backup that a new cluster restores before it serves anybody; the condition `Restored` says how far it is. A cluster that exists
     /// ignores it until it begins anew. Removing it afterwards restarts no broker.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub restore_from: Option<RestoreFrom>,
 
     /// CPU and memory of each broker. Unset, a new cluster requests 100m CPU and 256Mi and is limited to 1Gi of memory. Without a CPU
@@ -327,11 +322,10 @@ impl ImagePullPolicy {
 }
 
 /// Replication of sessions, queues and retained messages.
+#[api_fields]
 #[derive(Serialize, Deserialize, KubeSchema, Clone, Debug, PartialEq)]
-#[serde(rename_all = "camelCase")]
 pub(crate) struct Replication {
     /// Number of replicas of each shard: 1, 3 or 5. Defaults to one on each broker, up to three.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     #[x_kube(
         validation = Rule::new("self in [1, 3, 5]")
             .message("replication.factor must be 1, 3 or 5: a majority of an even number survives no more losses than of the odd number below it")
@@ -348,35 +342,30 @@ pub(crate) struct Replication {
     pub shards: i32,
 
     /// Time after which a shard that has lost a replica gets another one on a broker that has none of it. Defaults to 300.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 1, max = 43200))]
     pub repair_after_seconds: Option<i32>,
 
     /// Time for which a broker waits for more messages, to store them together. A fleet that sends many small messages then takes less
     /// CPU, and each commit takes up to that much longer. With 0 it never waits. By default it waits up to 4 ms, and only while many
     /// clients each publish little. A change restarts the brokers one by one.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 0, max = 100))]
     pub commit_delay_ms: Option<i32>,
 
     /// The longest time for which a broker may stand still without losing its connections. Defaults to 2000. Beyond that, the wills of a
     /// machine that has failed are later by as much. A change restarts the brokers one by one.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 2000, max = 30000))]
     pub pause_max_ms: Option<i32>,
 }
 
 /// CPU and memory of each broker.
+#[api_fields]
 #[derive(Serialize, Deserialize, KubeSchema, Clone, Debug, Default, PartialEq)]
-#[serde(rename_all = "camelCase")]
 pub(crate) struct Resources {
     /// Resource requests of the container.
-    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     #[schemars(schema_with = "amounts")]
     pub requests: BTreeMap<String, Amount>,
 
     /// Resource limits of the container.
-    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     #[schemars(schema_with = "amounts")]
     pub limits: BTreeMap<String, Amount>,
 }
@@ -389,22 +378,13 @@ impl Resources {
 }
 
 /// A quantity, such as `2`, `500m` or `1Gi`.
-#[derive(Serialize, Deserialize, Clone, Debug, PartialEq)]
+#[derive(Serialize, Deserialize, Clone, Debug, derive_more::Display, PartialEq)]
 #[serde(untagged)]
 pub(crate) enum Amount {
     /// A number without a suffix.
     Number(i64),
     /// A string with a suffix.
     Text(String),
-}
-
-impl std::fmt::Display for Amount {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        match self {
-            Self::Number(number) => write!(f, "{number}"),
-            Self::Text(text) => f.write_str(text),
-        }
-    }
 }
 
 impl Default for Replication {
@@ -421,6 +401,10 @@ impl Default for Replication {
 
 pub(crate) fn is_default<T: Default + PartialEq>(value: &T) -> bool {
     *value == T::default()
+}
+
+fn yes() -> bool {
+    true
 }
 
 fn default_replicas() -> i32 {

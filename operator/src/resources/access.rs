@@ -3,14 +3,15 @@
 
 use kube::KubeSchema;
 use mqtt_settings::sources::resource::{AuthSource, Jwt, LoginServer, MovedUsers, Permission};
+use mqtt_settings_macro::api_fields;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::{ConfinedNamespace, Devices, Provisioning};
 
 /// Authentication and authorization of clients.
+#[api_fields]
 #[derive(Serialize, Deserialize, KubeSchema, Clone, Debug, Default, PartialEq)]
-#[serde(rename_all = "camelCase")]
 #[x_kube(
     validation = Rule::new("!has(self.serviceAccounts) || !(has(self.passwords) || has(self.acls) || (has(self.allowAnonymous) && self.allowAnonymous))")
         .message("auth.serviceAccounts needs MqttUsers: remove auth.passwords, auth.acls and auth.allowAnonymous"),
@@ -24,107 +25,86 @@ use super::{ConfinedNamespace, Devices, Provisioning};
 pub(crate) struct Auth {
     /// Accept clients without credentials. Without `passwords`, everybody who reaches the Service may then use every topic that
     /// `acls` does not deny.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub allow_anonymous: Option<bool>,
 
     /// Secret with the users and their password hashes, in the format of the broker's password file. Without it, and unless
     /// `allowAnonymous` is set, the operator makes a user and puts its password into the Secret that `status.binding` names.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub passwords: Option<PasswordsSecret>,
 
     /// Secret with the access control list, in the format of Mosquitto. The users of `passwords` need it, other rules, or `noMatch`.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub acls: Option<AclsSecret>,
 
     /// Rules and passwords of a fleet, beside `MqttUser`s. A device is each user that neither an `MqttUser` nor `acls` names, however it has
     /// logged in. With this field, whatever no rule allows is denied.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub devices: Option<Devices>,
 
     /// Keep users and roles in the cluster, where the admin API, `kubectl mqtt user` and the console manage them. A change restarts the
     /// brokers one by one. Defaults to false.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub stored_users: Option<bool>,
 
     /// Tokens that only manage stored users, and the admin API with TLS on port 8082 of the Service `NAME-admin`.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub provisioning: Option<Provisioning>,
 
     /// How access rules apply.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub acl_mode: Option<AclMode>,
 
     /// Further namespaces whose `MqttUser`s and `MqttQueue`s this broker takes. It always takes those of its own.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 1000))]
     pub allowed_namespaces: Vec<String>,
 
     /// Namespaces whose users, queues and bridges this broker takes only within prefixes, whether or not `allowedNamespaces` lists them.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 100))]
     #[x_kube(merge_strategy = ListMerge::Map(vec!["name".to_owned()]))]
     pub confined_namespaces: Vec<ConfinedNamespace>,
 
     /// Accept tokens of ServiceAccounts as passwords. Each account needs an `MqttUser` with `serviceAccountRef`.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub service_accounts: Option<ServiceAccounts>,
 
     /// Issuers of signed tokens that clients may send as their password.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 16))]
     #[x_kube(merge_strategy = ListMerge::Map(vec!["issuer".to_owned()]))]
     pub jwt: Vec<Jwt>,
 
     /// HTTP server that decides about logins that neither a password of the broker nor a token decides.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub http: Option<LoginServer>,
 
     /// Fields that are ignored in the rules of `http` with the format `Emqx`, beside `id`, `comment` and `description`. Any other unknown
     /// field in a rule that allows fails the login. Do not list a condition such as `ipaddr`: its rule would always apply.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 64), inner(length(min = 1, max = 128)))]
     pub ignored_rule_fields: Option<Vec<String>>,
 
     /// Back ends that decide about logins and topics, in the order in which they are asked. They also decide the topics of anonymous
     /// clients.
     // An atomic list, since a merge by name would not keep the order.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 16))]
     pub sources: Vec<AuthSource>,
 
     /// What holds for a topic that no rule and no source decides. `Allow` also applies to `MqttUser`s, and to topics that begin with `$`.
     /// With `sources`, it defaults to `Deny`. Where there are logins and no rules, it is required.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub no_match: Option<Permission>,
 
     /// True disconnects every client that is denied a topic, and false none. By default, only a client before MQTT 5.0 is disconnected,
     /// instead of getting an acknowledgement for a denied message.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub disconnect_on_denial: Option<bool>,
 
     /// For how long a stored subscription goes on collecting the topics that it has lost, so that a revert loses nothing. What it has
     /// collected stays. Defaults to 86400.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 0, max = 31_536_000))]
     pub suspension_seconds: Option<i32>,
 
     /// Whether a client whose will is denied is refused, or admitted without its will (`Drop`). Defaults to `Refuse`.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub denied_will: Option<DeniedWill>,
 
     /// Let `${username}` of an anonymous client be the name that it has sent, which nobody has checked. Defaults to false.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub unverified_user_names: Option<bool>,
 
     /// Users who log in at another source now, and keep their sessions. Without an entry, a session needs the source that has opened it.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 16))]
     pub moved_users: Vec<MovedUsers>,
 
     /// The client ids that a user may have. `User`: every id that no session of another user has. `Prefix`: the same, and the id must begin
     /// with the user name. `Any`: new sessions belong to nobody, so a device may change its user name, and every user can take them over.
     /// Defaults to `User` where clients log in. It is required where a rule allows by the client id.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub client_id: Option<ClientIdRule>,
 }
 
@@ -147,19 +127,18 @@ pub(crate) enum AclMode {
 }
 
 /// Tokens of ServiceAccounts as passwords.
+#[api_fields]
 #[derive(Serialize, Deserialize, KubeSchema, Clone, Debug, Default, PartialEq)]
-#[serde(rename_all = "camelCase")]
 pub(crate) struct ServiceAccounts {
     /// The audience that tokens must have, so that a token for something else is useless here, and one for this broker elsewhere.
     /// Defaults to `NAME.NAMESPACE.svc`, the address of the broker.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 253))]
     pub audience: Option<String>,
 }
 
 /// Secret with a password file.
+#[api_fields]
 #[derive(Serialize, Deserialize, KubeSchema, Clone, Debug, PartialEq)]
-#[serde(rename_all = "camelCase")]
 pub(crate) struct PasswordsSecret {
     /// Name of the Secret.
     #[schemars(length(min = 1, max = 253))]
@@ -171,8 +150,8 @@ pub(crate) struct PasswordsSecret {
 }
 
 /// Secret with an access control list.
+#[api_fields]
 #[derive(Serialize, Deserialize, KubeSchema, Clone, Debug, PartialEq)]
-#[serde(rename_all = "camelCase")]
 pub(crate) struct AclsSecret {
     /// Name of the Secret.
     #[schemars(length(min = 1, max = 253))]

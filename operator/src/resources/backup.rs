@@ -3,6 +3,7 @@
 
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{Condition, Time};
 use kube::{CustomResource, KubeSchema};
+use mqtt_settings_macro::api_fields;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
@@ -28,6 +29,7 @@ pub(crate) const IDENTITY_KEY: &str = "identity";
 pub(crate) const CONSENT_LABEL: &str = "mqttbroker.dev/backups";
 
 /// One backup of an MQTT broker.
+#[api_fields]
 #[derive(CustomResource, KubeSchema, Serialize, Deserialize, Clone, Debug, PartialEq)]
 #[kube(
     group = "mqttbroker.dev",
@@ -54,7 +56,6 @@ pub(crate) const CONSENT_LABEL: &str = "mqttbroker.dev/backups";
         json_path = ".status.conditions[?(@.type==\"Ready\")].message"
     )
 )]
-#[serde(rename_all = "camelCase")]
 pub(crate) struct MqttBackupSpec {
     /// The broker to back up.
     pub broker_ref: LocalBrokerRef,
@@ -68,15 +69,14 @@ pub(crate) struct MqttBackupSpec {
     pub timeout_seconds: i32,
 
     /// Encrypts with age, to `recipients`, to `identity`, or to both. No backup begins without one of them or `none: true`.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub encryption: Option<Encryption>,
 
     /// Variables and resources of the Jobs.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub job: Option<JobSettings>,
 }
 
 /// Backups of an MQTT broker at regular times.
+#[api_fields]
 #[derive(CustomResource, KubeSchema, Serialize, Deserialize, Clone, Debug, PartialEq)]
 #[kube(
     group = "mqttbroker.dev",
@@ -112,7 +112,6 @@ pub(crate) struct MqttBackupSpec {
         json_path = ".status.conditions[?(@.type==\"Ready\")].message"
     )
 )]
-#[serde(rename_all = "camelCase")]
 pub(crate) struct MqttBackupScheduleSpec {
     /// The broker to back up.
     pub broker_ref: LocalBrokerRef,
@@ -126,7 +125,6 @@ pub(crate) struct MqttBackupScheduleSpec {
     pub schedule: String,
 
     /// Time zone of `schedule`, such as `Europe/Berlin`. Defaults to UTC.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 64))]
     pub time_zone: Option<String>,
 
@@ -146,11 +144,9 @@ pub(crate) struct MqttBackupScheduleSpec {
     pub timeout_seconds: i32,
 
     /// Encrypts with age, to `recipients`, to `identity`, or to both. No backup begins without one of them or `none: true`.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub encryption: Option<Encryption>,
 
     /// Variables and resources of the Jobs.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub job: Option<JobSettings>,
 }
 
@@ -163,6 +159,7 @@ pub(crate) struct LocalBrokerRef {
 }
 
 /// A backup that a new cluster begins with.
+#[api_fields]
 #[derive(Serialize, Deserialize, JsonSchema, Clone, Debug, PartialEq)]
 pub(crate) struct RestoreFrom {
     /// Where the backup is: the `destination` that it was written to.
@@ -173,100 +170,88 @@ pub(crate) struct RestoreFrom {
     pub file: String,
 
     /// Secret with the age identity that opens an encrypted backup. The key defaults to `identity`.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub identity: Option<SecretKey>,
 
     /// Variables and resources of the Job.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub job: Option<JobSettings>,
 }
 
 /// Who can open a backup.
+#[api_fields]
 #[derive(Serialize, Deserialize, JsonSchema, Clone, Debug, PartialEq)]
 #[schemars(extend("minProperties" = 1))]
 pub(crate) struct Encryption {
     /// Public keys, as `age-keygen` prints them. The identity of any of them opens the backup.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(min = 1, max = 16), inner(length(min = 62, max = 2048), regex(pattern = r"^age1[a-z0-9]+$")))]
     pub recipients: Vec<String>,
 
     /// Secret with an identity, as `age-keygen` writes it. The key defaults to `identity`. Keep a copy outside of Kubernetes.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub identity: Option<SecretKey>,
 
     /// With `true` and no key, backups are not encrypted: whoever can read their files can read all messages.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub none: Option<bool>,
 }
 
 /// Where backups are kept.
+#[api_fields]
 #[derive(Serialize, Deserialize, JsonSchema, Clone, Debug, PartialEq)]
 #[schemars(extend("minProperties" = 1, "maxProperties" = 1))]
 pub(crate) struct BackupStorage {
     /// A bucket of S3 or a compatible service.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub s3: Option<S3Storage>,
 
     /// A volume. It must outlive the namespace to be of use after its loss.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub volume: Option<VolumeStorage>,
 }
 
 /// A bucket.
+#[api_fields]
 #[derive(Serialize, Deserialize, JsonSchema, Clone, Debug, PartialEq)]
-#[serde(rename_all = "camelCase")]
 pub(crate) struct S3Storage {
     /// Name of the bucket.
     #[schemars(length(max = 255), regex(pattern = r"^[A-Za-z0-9][A-Za-z0-9_.-]*$"))]
     pub bucket: String,
 
     /// Folder in the bucket, such as `mqtt/production`.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 512), regex(pattern = r"^([A-Za-z0-9_][A-Za-z0-9_.=-]*(/|$))*$"))]
     pub prefix: Option<String>,
 
     /// URL of the service, if it is not Amazon's.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 512), regex(pattern = r"^https?://[^\s]+$"))]
     pub endpoint: Option<String>,
 
     /// Region of the bucket.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 64))]
     pub region: Option<String>,
 
     /// Secret with the keys `AWS_ACCESS_KEY_ID` and `AWS_SECRET_ACCESS_KEY`.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 253))]
     pub secret_name: Option<String>,
 
     /// ServiceAccount of the Job, for a web identity instead of keys. It needs the label `mqttbroker.dev/backups: "true"`.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 253))]
     pub service_account_name: Option<String>,
 
     /// Secret with the certificate authority of `endpoint`. The key defaults to `ca.crt`.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub ca_secret: Option<SecretKey>,
 }
 
 /// A volume.
+#[api_fields]
 #[derive(Serialize, Deserialize, JsonSchema, Clone, Debug, PartialEq)]
-#[serde(rename_all = "camelCase")]
 pub(crate) struct VolumeStorage {
     /// Name of the volume claim. It needs the label `mqttbroker.dev/backups: "true"`.
     #[schemars(length(min = 1, max = 253))]
     pub claim_name: String,
 
     /// Folder on the volume, such as `mqtt/production`. It is made if it is missing.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 512), regex(pattern = r"^([A-Za-z0-9_][A-Za-z0-9_.=-]*(/|$))*$"))]
     pub folder: Option<String>,
 }
 
 /// Observed state of a backup.
+#[api_fields]
 #[derive(Serialize, Deserialize, KubeSchema, Clone, Debug, Default, PartialEq)]
-#[serde(rename_all = "camelCase")]
 pub(crate) struct MqttBackupStatus {
     /// The condition `Ready`: the backup is complete and verified. Its message says what it waits for, or has the error.
     #[serde(default)]
@@ -274,7 +259,6 @@ pub(crate) struct MqttBackupStatus {
     pub conditions: Vec<Condition>,
 
     /// Generation of the resource that this status describes; -1 until an operator has seen it.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub observed_generation: Option<i64>,
 
     /// `Pending`, `Running`, `Completed` or `Failed`; or `Copied` for a saved copy of a resource, which takes no backup.
@@ -282,24 +266,19 @@ pub(crate) struct MqttBackupStatus {
     pub phase: BackupPhase,
 
     /// Name of the file, for `restoreFrom`. No other resource writes to it.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub file: Option<String>,
 
     /// Where the file is: `s3://BUCKET/KEY` or `CLAIM:PATH`.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub location: Option<String>,
 
     /// The time whose state the backup holds.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(schema_with = "time")]
     pub time: Option<Time>,
 
     /// Size of the file.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub bytes: Option<i64>,
 
     /// The same for people.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub size: Option<String>,
 
     /// Whether the file was read back and found whole. False again once a schedule has begun to delete it, and while the
@@ -308,15 +287,12 @@ pub(crate) struct MqttBackupStatus {
     pub verified: bool,
 
     /// Id of the cluster whose state the backup holds, or `unknown`. A cluster that is restored or begins anew has another.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub cluster: Option<String>,
 
     /// How many Jobs were made to take it. One that is deleted before its result is known is made again.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub jobs: Option<i32>,
 
     /// The objects in its namespace that the resource refers to, such as `Secret/tls`. `kubectl mqtt save-resources` saves them.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub references: Vec<String>,
 }
 
@@ -344,8 +320,8 @@ impl BackupPhase {
 }
 
 /// Observed state of a schedule.
+#[api_fields]
 #[derive(Serialize, Deserialize, KubeSchema, Clone, Debug, Default, PartialEq)]
-#[serde(rename_all = "camelCase")]
 pub(crate) struct MqttBackupScheduleStatus {
     /// The condition `Ready`: the last backup is verified, the next is neither hindered nor overdue, and old ones can be deleted.
     #[serde(default)]
@@ -353,30 +329,24 @@ pub(crate) struct MqttBackupScheduleStatus {
     pub conditions: Vec<Condition>,
 
     /// Generation of the resource that this status describes; -1 until an operator has seen it.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub observed_generation: Option<i64>,
 
     /// The last time for which an `MqttBackup` was made, other than to repeat a failed one.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(schema_with = "time")]
     pub last_schedule_time: Option<Time>,
 
     /// Time of the last verified backup.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(schema_with = "time")]
     pub last_backup_time: Option<Time>,
 
     /// When the first backup after that one is due, or was. Unset while the schedule is suspended.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(schema_with = "time")]
     pub due_time: Option<Time>,
 
     /// The backups that stay beyond `keep`, and why; at most the newest 100.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub kept: Vec<KeptBackup>,
 
     /// The objects in its namespace that the resource refers to, such as `Secret/tls`. `kubectl mqtt save-resources` saves them.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub references: Vec<String>,
 }
 

@@ -1,21 +1,20 @@
 //! What a resource may set on the Jobs of backups and restores. Deliberately absent: which of it is allowed (`backups::needs`).
 
+use mqtt_settings_macro::api_fields;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::{PodTemplate, Resources};
 
 /// Variables and resources of a Job.
+#[api_fields]
 #[derive(Serialize, Deserialize, JsonSchema, Clone, Debug, Default, PartialEq)]
-#[serde(rename_all = "camelCase")]
 pub(crate) struct JobSettings {
     /// Variables, such as `HTTPS_PROXY` or `AWS_SERVER_SIDE_ENCRYPTION`. Those that could give away the admin token are refused.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 64))]
     pub env: Vec<Variable>,
 
     /// ConfigMaps and Secrets whose keys all become variables.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 16))]
     pub env_from: Vec<VariablesSource>,
 
@@ -24,7 +23,6 @@ pub(crate) struct JobSettings {
     pub resources: Resources,
 
     /// Labels and placement of the pod, as in a pod template of Kubernetes.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(schema_with = "PodTemplate::job_schema")]
     pub pod_template: Option<PodTemplate>,
 }
@@ -36,48 +34,42 @@ impl JobSettings {
 }
 
 /// An environment variable.
+#[api_fields]
 #[derive(Serialize, Deserialize, JsonSchema, Clone, Debug, PartialEq)]
-#[serde(rename_all = "camelCase")]
 pub(crate) struct Variable {
     /// Name of the variable.
     #[schemars(length(max = 253), regex(pattern = r"^[A-Za-z_][A-Za-z0-9_]*$"))]
     pub name: String,
 
     /// Its value. `$(NAME)` is not replaced.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 8192))]
     pub value: Option<String>,
 
     /// Where its value is, instead of `value`.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub value_from: Option<ValueSource>,
 }
 
 /// Where the value of a variable is.
+#[api_fields]
 #[derive(Serialize, Deserialize, JsonSchema, Clone, Debug, PartialEq)]
-#[serde(rename_all = "camelCase")]
 #[schemars(extend("minProperties" = 1, "maxProperties" = 1))]
 pub(crate) struct ValueSource {
     /// A key of a ConfigMap.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub config_map_key_ref: Option<KeyRef>,
 
     /// A key of a Secret, which needs the label `mqttbroker.dev/backups: "true"`.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub secret_key_ref: Option<KeyRef>,
 }
 
 /// An object whose keys all become variables.
+#[api_fields]
 #[derive(Serialize, Deserialize, JsonSchema, Clone, Debug, PartialEq)]
-#[serde(rename_all = "camelCase")]
 #[schemars(extend("minProperties" = 1, "maxProperties" = 1))]
 pub(crate) struct VariablesSource {
     /// A ConfigMap.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub config_map_ref: Option<NameRef>,
 
     /// A Secret, which needs the label `mqttbroker.dev/backups: "true"`.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub secret_ref: Option<NameRef>,
 }
 

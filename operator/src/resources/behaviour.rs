@@ -1,6 +1,7 @@
 //! Settings of the brokers themselves, with the names and bounds of their configuration file, in camelCase. A test compares both.
 
 use kube::KubeSchema;
+use mqtt_settings_macro::api_fields;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
@@ -112,8 +113,8 @@ limits! {
 }
 
 /// Queues of persistent sessions. A change reaches the brokers while they run.
+#[api_fields]
 #[derive(Serialize, Deserialize, KubeSchema, Clone, Debug, Default, PartialEq)]
-#[serde(rename_all = "camelCase")]
 pub(crate) struct Queues {
     /// What happens at a queue's own `messagesMax` or `bytesMax`: `DropOldest`, `DropNewest` or `Refuse`. With `Refuse`, a publisher of
     /// MQTT 5.0 gets 0x97 and one of 3.1.1 waits, whatever other queues do. A full store or quota drops nothing.
@@ -122,7 +123,6 @@ pub(crate) struct Queues {
 
     /// Messages in one queue. With `DropOldest`, messages that may be in flight to a connected client do not count. Unset: no limit,
     /// and publishers wait when the store is full.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 1, max = UNLIMITED))]
     pub messages_max: Option<i64>,
 
@@ -133,12 +133,10 @@ pub(crate) struct Queues {
 
     /// Memory of each broker for queued messages; beyond it, the oldest are in files of its volume. Defaults to a quarter of
     /// `resources.limits.memory`, or to 64 MiB without that.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 0, max = 1_099_511_627_776i64))]
     pub memory_bytes: Option<i64>,
 
     /// Up to 32 classes of sessions with other limits, by user or client id. The first class that matches a session applies.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 32))]
     #[x_kube(
         validation = Rule::new("self.all(a, self.exists_one(b, b.name == a.name))")
@@ -152,14 +150,13 @@ pub(crate) struct Queues {
 
     /// How long the oldest message of a group, a bridge or a connected client may stay unfinished before health reports a stall. Raise it
     /// for groups whose workers run only now and then. 0 reports no stalls. Defaults to 60.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 0, max = 4_294_967_295_i64))]
     pub consumer_stall_seconds: Option<i64>,
 }
 
 /// Sessions whose queues have limits of their own.
+#[api_fields]
 #[derive(Serialize, Deserialize, KubeSchema, Clone, Debug, PartialEq)]
-#[serde(rename_all = "camelCase")]
 #[x_kube(
     validation = Rule::new("has(self.user) || has(self.clientId)")
         .message("queues.classes: a class needs a pattern, set user, clientId or both")
@@ -174,21 +171,17 @@ pub(crate) struct QueueClass {
     pub name: String,
 
     /// Pattern for the user of the session's latest connection, with `*` for any text. Anonymous clients never match.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 128))]
     pub user: Option<String>,
 
     /// Pattern for the client id, in the same form. A class needs at least one pattern; with two, both must match.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 128))]
     pub client_id: Option<String>,
 
     /// What happens at the `messagesMax` or `bytesMax` of its queues. Defaults to `queues.overflow`.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub overflow: Option<Overflow>,
 
     /// Messages in one queue. Defaults to `queues.messagesMax`.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 1, max = UNLIMITED))]
     pub messages_max: Option<i64>,
 
@@ -261,15 +254,13 @@ impl Overflow {
 }
 
 /// What the brokers log. A change reaches them while they run.
+#[api_fields]
 #[derive(Serialize, Deserialize, KubeSchema, Clone, Debug, Default, PartialEq)]
-#[serde(rename_all = "camelCase")]
 pub(crate) struct Log {
     /// `Text` for people, or `Json`: one object a line. Defaults to `Text`.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub format: Option<LogFormat>,
 
     /// Level (`error`, `warn`, `info`, `debug`, `trace`, `off`), or `TARGET=LEVEL` separated by commas. Defaults to `info`.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 1024))]
     pub filter: Option<String>,
 }
@@ -284,57 +275,49 @@ pub(crate) enum LogFormat {
 }
 
 /// Persistent sessions. A change reaches the brokers while they run.
+#[api_fields]
 #[derive(Serialize, Deserialize, KubeSchema, Clone, Debug, Default, PartialEq)]
-#[serde(rename_all = "camelCase")]
 pub(crate) struct Sessions {
     /// A session ends, with its subscriptions and its queue, when its client has been away for this long, whatever expiry the client has
     /// asked for and also in MQTT 3.1.1. Unset or 0: no limit.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 0, max = 4_294_967_295_i64))]
     pub absence_seconds_max: Option<i64>,
 }
 
 /// The retained state of each client on `$SYS/presence/CLIENT_ID`. A change reaches the brokers while they run.
+#[api_fields]
 #[derive(Serialize, Deserialize, KubeSchema, Clone, Debug, Default, PartialEq)]
-#[serde(rename_all = "camelCase")]
 pub(crate) struct Presence {
     /// Publish and retain whether each client is online. Defaults to `true` if `users` or `clientIds` is set, and otherwise to `false`.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub enabled: Option<bool>,
 
     /// Only the clients of these users have presence. In each pattern, `*` stands for any text. Unset: all clients.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 256))]
     pub users: Option<Vec<String>>,
 
     /// Only clients with these ids have presence. The patterns are like those of `users`. Unset: all client ids.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 256))]
     pub client_ids: Option<Vec<String>>,
 
     /// A client that reconnects within this time stays online, so `offline` is published only after it. Defaults to 0.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 0, max = 86_400))]
     pub offline_delay_seconds: Option<i64>,
 
     /// For how long the state of an offline client is retained; 0 is for ever. Defaults to 2592000, which is 30 days.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 0, max = 4_294_967_295_i64))]
     pub offline_expiry_seconds: Option<i64>,
 
     /// Also publish connects and disconnects on the `$SYS` topics of EMQX, and in its shape. Defaults to false.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub emqx_events: Option<bool>,
 }
 
 /// Shared subscriptions (`$share/NAME/FILTER`). A change reaches the brokers while they run.
+#[api_fields]
 #[derive(Serialize, Deserialize, KubeSchema, Clone, Debug, Default, PartialEq)]
-#[serde(rename_all = "camelCase")]
 pub(crate) struct SharedSubscriptions {
     /// How a broker chooses the connected member that receives a message: in turn (`RoundRobin`), by chance (`Random`), always the
     /// same while it is there (`Sticky`), or by the client id of the publisher (`HashClient`) or the topic (`HashTopic`). Defaults to
     /// `RoundRobin`.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub strategy: Option<Strategy>,
 }
 

@@ -10,6 +10,7 @@ use mqtt_settings::bridge::{
         PostgresTarget,
     },
 };
+use mqtt_settings_macro::api_fields;
 use serde::{Deserialize, Serialize};
 
 use super::{
@@ -21,6 +22,7 @@ use super::{
 pub(crate) const BRIDGE_CONTAINER: &str = "mqtt-bridge";
 
 /// A bridge between an MQTT broker and another system.
+#[api_fields]
 #[derive(CustomResource, KubeSchema, Serialize, Deserialize, Clone, Debug, PartialEq)]
 #[kube(
     group = "mqttbroker.dev",
@@ -74,7 +76,6 @@ pub(crate) const BRIDGE_CONTAINER: &str = "mqtt-bridge";
     validation = Rule::new("!has(self.discardUnstorable) || !has(self.to) || has(self.to.mqtt) && has(self.to.mqtt.inbound)")
         .message("discardUnstorable is about inbound messages: remove it")
 )]
-#[serde(rename_all = "camelCase")]
 pub(crate) struct MqttBridgeSpec {
     /// The broker whose messages the bridge reads, or to which it publishes.
     pub broker_ref: BrokerRef,
@@ -87,7 +88,6 @@ pub(crate) struct MqttBridgeSpec {
     pub from: BridgeSource,
 
     /// Where the bridge writes what it reads from the broker. Unset with `from.mqtt` and `from.kafka`.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub to: Option<BridgeTarget>,
 
     /// What becomes of the messages.
@@ -96,7 +96,6 @@ pub(crate) struct MqttBridgeSpec {
 
     /// Tells the bridge, at the other side, from bridges of the same name that other brokers have. It becomes part of `status.remoteId` and
     /// of the bridge's name. With MQTT and Kafka, it defaults to a hash of the id of the broker's cluster.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 32))]
     #[x_kube(validation = Rule::new("self.matches('^[a-z0-9-]+$')").message("idSuffix may have only small letters, digits and '-'"))]
     pub id_suffix: Option<String>,
@@ -113,6 +112,7 @@ pub(crate) struct MqttBridgeSpec {
 }
 
 /// What a bridge reads.
+#[api_fields]
 #[derive(Serialize, Deserialize, KubeSchema, Clone, Debug, PartialEq)]
 #[x_kube(
     validation = Rule::new(
@@ -128,26 +128,21 @@ pub(crate) struct MqttBridgeSpec {
 pub(crate) struct BridgeSource {
     /// Up to 16 topic filters. The operator makes an `MqttQueue` for them that is called like the bridge. Its dead letters are in the queue
     /// `NAME:dead`.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(schema_with = "super::queue::filters")]
     pub filters: Vec<String>,
 
     /// Name of an `MqttQueue` in the same namespace and of the same broker.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 253))]
     pub queue: Option<String>,
 
     /// A group of that queue, which only this bridge reads.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 64))]
     pub group: Option<String>,
 
     /// Another MQTT broker, whose messages the bridge publishes to this one.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub mqtt: Option<MqttSource>,
 
     /// Topics of Kafka, whose records the bridge publishes to the broker.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub kafka: Option<KafkaSource>,
 }
 
@@ -163,8 +158,8 @@ pub(crate) enum Side<'a> {
 }
 
 /// Observed state of a bridge.
+#[api_fields]
 #[derive(Serialize, Deserialize, KubeSchema, Clone, Debug, Default, PartialEq)]
-#[serde(rename_all = "camelCase")]
 pub(crate) struct MqttBridgeStatus {
     /// The condition `Ready`: the bridge reaches the broker and the other side, and its queue, if it has one, stores every matching message.
     #[serde(default)]
@@ -172,51 +167,40 @@ pub(crate) struct MqttBridgeStatus {
     pub conditions: Vec<Condition>,
 
     /// Generation of the resource that this status describes; -1 until an operator has seen it.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub observed_generation: Option<i64>,
 
     /// Where the bridge reports its state: `$bridges/NAME`, or `$bridges/NAMESPACE.NAME` outside of the broker's namespace. With `to.kafka`
     /// or `idSuffix`, `_SUFFIX` follows. Its last level is the bridge's name in the admin API and in metrics.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub status_topic: Option<String>,
 
     /// `bridge-NAME_SUFFIX`: the default of the client id at another MQTT broker and of the consumer group in Kafka, and the beginning of
     /// the transactional ids. The suffix stays until `idSuffix` names another.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub remote_id: Option<String>,
 
     /// The generated suffix that the bridge had before `idSuffix` was set. Removing `idSuffix` goes back to it.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub default_id_suffix: Option<String>,
 
     /// The other side, in the bridge's own words and without credentials. That of an inbound bridge begins with `from`.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub target: Option<String>,
 
     /// Messages that are not written yet. It is unset while unknown and for an inbound bridge, and about ten seconds old at most.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub backlog: Option<i64>,
 
     /// When the oldest of them was stored. Unset also where there is none.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(schema_with = "time")]
     pub oldest_message_time: Option<Time>,
 
     /// The bridge's last error, which may have passed.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub last_error: Option<String>,
 
     /// When that occurred.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(schema_with = "time")]
     pub last_error_time: Option<Time>,
 
     /// Figures as `kubectl get` shows them.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub columns: Option<BridgeColumns>,
 
     /// The objects in its namespace that the resource refers to, such as `Secret/tls`. `kubectl mqtt save-resources` saves them.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub references: Vec<String>,
 }
 

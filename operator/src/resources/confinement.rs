@@ -1,12 +1,13 @@
 //! The namespaces whose resources are confined to prefixes. Deliberately absent: what follows from that (`confinement`).
 
 use kube::KubeSchema;
+use mqtt_settings_macro::api_fields;
 use schemars::{Schema, SchemaGenerator, json_schema};
 use serde::{Deserialize, Serialize};
 
 /// A namespace whose users, queues and bridges stay within prefixes.
+#[api_fields]
 #[derive(Serialize, Deserialize, KubeSchema, Clone, Debug, Default, PartialEq)]
-#[serde(rename_all = "camelCase")]
 pub(crate) struct ConfinedNamespace {
     /// Name of the namespace. Its queues, client ids, user names and groups begin with this name and a dot.
     #[schemars(length(min = 1, max = 63))]
@@ -15,11 +16,11 @@ pub(crate) struct ConfinedNamespace {
     /// Up to 8 prefixes of the topics that it may use, such as `shop/`. Each ends with `/`, and has no wildcard, no space and no `$` in
     /// front.
     #[schemars(schema_with = "topic_prefixes")]
+    #[required]
     pub topic_prefixes: Vec<String>,
 
     /// Up to 8 further prefixes of its client ids, user names and groups, such as `till-`. Each ends with `-`, `_` or `.`. Every user
     /// with such a name is confined, also one with a certificate or a token.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(schema_with = "name_prefixes")]
     pub name_prefixes: Vec<String>,
 

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use kube::KubeSchema;
+use mqtt_settings_macro::api_fields;
 use serde::{Deserialize, Serialize};
 
 use super::{Listener, MqttBrokerSpec, Permission};
@@ -11,39 +12,35 @@ use super::{Listener, MqttBrokerSpec, Permission};
 pub(crate) const SECRET_PARTS_MAX: usize = 64;
 
 /// The rules and passwords of devices.
+#[api_fields]
 #[derive(Serialize, Deserialize, KubeSchema, Clone, Debug, Default, PartialEq)]
-#[serde(rename_all = "camelCase")]
 pub(crate) struct Devices {
     /// What each device may do. In a topic filter, `%u` stands for its user name and `%c` for its client id.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 64))]
     pub allow: Vec<Permission>,
 
     /// Topic filters, also with `%u` and `%c`, that a device may neither publish to nor receive from, whatever `allow` says.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 64), inner(length(min = 1, max = 1024)))]
     pub deny: Vec<String>,
 
     /// The user names of devices begin with one of these texts. Other names get none of these rules, and no `MqttUser` of another
     /// namespace can have the name of a device. Unset: any name may be that of a device.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 64), inner(length(min = 1, max = 128)))]
     pub user_prefixes: Vec<String>,
 
     /// Secrets with the parts of a password file. `key` defaults to `passwords`.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub passwords: Option<SecretParts>,
 }
 
 /// A list in several Secrets.
+#[api_fields]
 #[derive(Serialize, Deserialize, KubeSchema, Clone, Debug, PartialEq)]
-#[serde(rename_all = "camelCase")]
 pub(crate) struct SecretParts {
     /// Names of the Secrets. Brokers follow their content while they run; adding or removing a name restarts them one by one.
     #[schemars(length(min = 1, max = 64), inner(length(min = 1, max = 253)))]
+    #[required]
     pub secret_names: Vec<String>,
     /// Key of the file in each Secret.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 253))]
     pub key: Option<String>,
 }

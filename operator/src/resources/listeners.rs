@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use k8s_openapi::api::networking::v1::NetworkPolicyPeer;
 use kube::KubeSchema;
+use mqtt_settings_macro::api_fields;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
@@ -28,6 +29,7 @@ const POD_PORTS_MAX: i32 = 80;
 const _: () = assert!(POD_PORTS_MAX as usize >= 4 * LISTENERS_MAX);
 
 /// An address at which clients connect.
+#[api_fields]
 #[derive(Serialize, Deserialize, KubeSchema, Clone, Debug, PartialEq)]
 #[x_kube(
     validation = Rule::new("(self.type in ['mqtts', 'wss']) == has(self.tls)")
@@ -39,7 +41,6 @@ const _: () = assert!(POD_PORTS_MAX as usize >= 4 * LISTENERS_MAX);
     validation = Rule::new("!(self.name in ['admin', 'peers', 'probes'])")
         .message("listeners: the names admin, peers and probes are taken by other ports of the pods, choose another")
 )]
-#[serde(rename_all = "camelCase")]
 pub(crate) struct Listener {
     /// Name of the listener, unique within the resource. The port of the Service has the same name.
     #[schemars(length(min = 1, max = 15))]
@@ -55,68 +56,55 @@ pub(crate) struct Listener {
     pub type_: ListenerType,
 
     /// Port of the Service. Defaults to 1883 for `mqtt`, 8883 for `mqtts`, 8083 for `ws` and 8084 for `wss`.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 1, max = 65535))]
     pub port: Option<i32>,
 
     /// Port of every node, for a Service of type NodePort or LoadBalancer. Defaults to one that Kubernetes chooses.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 1, max = 65535))]
     pub node_port: Option<i32>,
 
     /// Certificates. Required for `mqtts` and `wss`.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub tls: Option<ListenerTls>,
 
     /// Accept clients without credentials. Defaults to `auth.allowAnonymous`. They may use every topic that `auth.acls` does not deny.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub allow_anonymous: Option<bool>,
 
     /// Pods, namespaces and networks that the NetworkPolicy admits to this listener, as in an ingress rule. Defaults to all.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(schema_with = "super::network::sources")]
     pub from: Option<Vec<NetworkPolicyPeer>>,
 
     /// Expect a PROXY protocol header (version 1 or 2) from a load balancer at the start of each connection. A connection without one
     /// is closed.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub proxy_protocol: Option<ProxyProtocol>,
 
     /// Origins (`https://HOST[:PORT]`) whose web pages may connect by WebSocket. Defaults to all.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 64), inner(length(max = 512)))]
     pub origins: Option<Vec<String>>,
 
     /// HTTP proxies whose header `X-Forwarded-For` is believed by `ws` and `wss`: addresses, or networks such as `10.0.0.0/8`. The client's
     /// address is the last one in the header that is not in this list. Defaults to `config.trusted_proxies`, or to none.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 64), inner(length(min = 1, max = 64)))]
     pub trusted_proxies: Option<Vec<String>>,
 
     /// Number of connections that each broker accepts here at the same time. Further ones are closed. Defaults to no limit.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 1, max = 10_000_000))]
     pub connections_max: Option<i64>,
 
     /// Number of connections that each broker accepts here per second. Further ones wait. Defaults to no limit.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 1, max = 1_000_000))]
     pub connections_per_second: Option<i64>,
 
     /// Messages per second that all clients of this listener together may publish to each broker. Clients that send more are read more
     /// slowly. Defaults to no limit.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 1, max = 1_000_000_000))]
     pub messages_per_second: Option<i64>,
 
     /// The same in bytes of all packets.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 1, max = 1_000_000_000_000i64))]
     pub bytes_per_second: Option<i64>,
 
     /// A Service of its own for this listener, called `NAME-LISTENER`; it keeps its name if the listener is renamed. Unset: the listener is
     /// part of the Service that `spec.service` describes.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub service: Option<ClientService>,
 }
 
@@ -185,6 +173,7 @@ impl ListenerType {
 }
 
 /// Certificates of a listener.
+#[api_fields]
 #[derive(Serialize, Deserialize, KubeSchema, Clone, Debug, PartialEq)]
 #[x_kube(
     validation = Rule::new("has(self.clientCA) || !(has(self.clientCertificates) || has(self.userFrom))")
@@ -194,7 +183,6 @@ impl ListenerType {
     validation = Rule::new("has(self.issuerRef) || !has(self.dnsNames)")
         .message("listeners: tls.dnsNames are for the certificate that tls.issuerRef makes: set issuerRef, or remove them")
 )]
-#[serde(rename_all = "camelCase")]
 pub(crate) struct ListenerTls {
     /// Name of a Secret of type `kubernetes.io/tls` with `tls.crt` and `tls.key`, such as cert-manager creates. A renewed certificate is
     /// used without a restart.
@@ -203,16 +191,13 @@ pub(crate) struct ListenerTls {
 
     /// Issuer of [cert-manager](https://cert-manager.io) that is to make the certificate: the operator creates a Certificate, whose Secret is
     /// `secretName`. Unset: somebody else makes the Secret.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub issuer_ref: Option<IssuerRef>,
 
     /// Names that clients connect to, for the certificate of `issuerRef`. Defaults to those of the Service inside the Kubernetes cluster.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 64), inner(length(min = 1, max = 253)))]
     pub dns_names: Vec<String>,
 
     /// Secrets with further certificates. Each is presented for the names it is valid for, that of `secretName` for all others.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 16), inner(length(min = 1, max = 253)))]
     pub further_secret_names: Vec<String>,
 
@@ -221,19 +206,15 @@ pub(crate) struct ListenerTls {
     pub client_ca: Option<ClientCa>,
 
     /// Secrets with revocation lists of `clientCA` (PEM or DER), all of which are obeyed. `key` defaults to `ca.crl`.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub revocation_lists: Option<SecretParts>,
 
     /// Whether a client must present a certificate. Defaults to `Required`.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub client_certificates: Option<ClientCertificates>,
 
     /// The part of a client's certificate that becomes its user name. Defaults to `None`: the client must have a password, too.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub user_from: Option<UserFrom>,
 
     /// Oldest version of TLS to accept. Defaults to `TLSv1.2`.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub min_version: Option<TlsVersion>,
 }
 
@@ -245,8 +226,8 @@ impl ListenerTls {
 }
 
 /// Secret with a certificate authority.
+#[api_fields]
 #[derive(Serialize, Deserialize, KubeSchema, Clone, Debug, PartialEq)]
-#[serde(rename_all = "camelCase")]
 pub(crate) struct ClientCa {
     /// Name of the Secret.
     #[schemars(length(min = 1, max = 253))]
@@ -291,16 +272,18 @@ pub(crate) enum TlsVersion {
 }
 
 /// Who may say for whom a connection is made.
+#[api_fields]
 #[derive(Serialize, Deserialize, KubeSchema, Clone, Debug, Default, PartialEq)]
-#[serde(rename_all = "camelCase")]
 pub(crate) struct ProxyProtocol {
     /// Load balancers whose headers are believed: addresses, or networks such as `10.0.0.0/8`. A client with another address keeps it,
     /// whatever its header says.
     #[schemars(length(min = 1, max = 64), inner(length(min = 1, max = 64)))]
+    #[required]
     pub from: Vec<String>,
 }
 
 /// Service for clients.
+#[api_fields]
 #[derive(Serialize, Deserialize, KubeSchema, Clone, Debug, Default, PartialEq)]
 #[x_kube(
     validation = Rule::new("self.type != 'ClusterIP' || !has(self.externalTrafficPolicy)")
@@ -310,27 +293,22 @@ pub(crate) struct ProxyProtocol {
     validation = Rule::new("self.type == 'LoadBalancer' || !has(self.loadBalancerIP)")
         .message("service.loadBalancerIP needs service.type LoadBalancer: set it, or remove the address")
 )]
-#[serde(rename_all = "camelCase")]
 pub(crate) struct ClientService {
     /// Type of the Service.
     #[serde(default, rename = "type")]
     pub type_: ServiceType,
 
     /// Annotations of the Service, for example for a load balancer.
-    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub annotations: BTreeMap<String, String>,
 
     /// Further labels of the Service.
-    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub labels: BTreeMap<String, String>,
 
     /// `Local` keeps the addresses of clients and uses only brokers on the node that a client reaches; `Cluster` uses all. Defaults to
     /// `Cluster`.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub external_traffic_policy: Option<ExternalTrafficPolicy>,
 
     /// Class of the load balancer. Defaults to that of the Kubernetes cluster. It can't be changed while the type is LoadBalancer.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 253))]
     pub load_balancer_class: Option<String>,
 
@@ -341,27 +319,22 @@ pub(crate) struct ClientService {
     pub load_balancer_ip: Option<String>,
 
     /// Networks, such as `203.0.113.0/24`, whose clients the load balancer lets in. Defaults to all.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 256), inner(length(min = 1, max = 64)))]
     pub load_balancer_source_ranges: Option<Vec<String>>,
 
     /// Whether the Service has addresses of IPv4 and IPv6. Defaults to `SingleStack`.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub ip_family_policy: Option<IpFamilyPolicy>,
 
     /// The kinds of addresses that the Service has; with `SingleStack`, one. Defaults to what the Kubernetes cluster prefers. Kubernetes
     /// doesn't let the first one change: delete the Service then, and the operator makes it again.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 2))]
     pub ip_families: Option<Vec<IpFamily>>,
 
     /// Which brokers clients inside the Kubernetes cluster are led to: those of the same zone or node, while there are any. Defaults to
     /// all.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub traffic_distribution: Option<TrafficDistribution>,
 
     /// `ClientIP` leads all connections from one address to the same broker. Sessions do not need that. Defaults to `None`.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub session_affinity: Option<SessionAffinity>,
 }
 

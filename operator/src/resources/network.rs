@@ -2,6 +2,7 @@
 
 use k8s_openapi::api::networking::v1::{NetworkPolicyEgressRule, NetworkPolicyIngressRule};
 use kube::KubeSchema;
+use mqtt_settings_macro::api_fields;
 use schemars::{Schema, SchemaGenerator, json_schema};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
@@ -10,21 +11,19 @@ use serde_json::{Value, json};
 const ITEMS_MAX: usize = 64;
 
 /// The NetworkPolicy of the brokers' pods.
+#[api_fields]
 #[derive(Serialize, Deserialize, KubeSchema, Clone, Debug, PartialEq)]
-#[serde(rename_all = "camelCase")]
 pub(crate) struct NetworkPolicySettings {
     /// Create a NetworkPolicy. If false, it is deleted, and the other fields here and `listeners[].from` have no effect.
-    #[serde(default = "yes")]
+    #[serde(default = "super::yes")]
     pub enabled: bool,
 
     /// Further ingress rules, as in a NetworkPolicy.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(schema_with = "ingress_rules")]
     pub extra_ingress: Vec<NetworkPolicyIngressRule>,
 
     /// Egress rules, as in a NetworkPolicy. If this is set, even to an empty list, the policy allows brokers to reach DNS, each other
     /// and these destinations, and nothing else. Unset: it says nothing about egress.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(schema_with = "egress_rules")]
     pub extra_egress: Option<Vec<NetworkPolicyEgressRule>>,
 }
@@ -103,8 +102,4 @@ fn selector(description: &str) -> Value {
 
 fn list(description: &str, items: Value) -> Value {
     json!({ "description": description, "type": "array", "maxItems": ITEMS_MAX, "items": items })
-}
-
-fn yes() -> bool {
-    true
 }

@@ -4,6 +4,7 @@
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{Condition, Time};
 use kube::{CustomResource, KubeSchema};
 use mqtt_settings::schema::FILTERS_RULE;
+use mqtt_settings_macro::api_fields;
 use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use serde::{Deserialize, Serialize};
 
@@ -16,6 +17,7 @@ use super::{
 pub(crate) const OWNER_ANNOTATION: &str = "mqttbroker.dev/owner";
 
 /// A message queue of an MQTT broker.
+#[api_fields]
 #[derive(CustomResource, KubeSchema, Serialize, Deserialize, Clone, Debug, PartialEq)]
 #[kube(
     group = "mqttbroker.dev",
@@ -64,13 +66,11 @@ pub(crate) const OWNER_ANNOTATION: &str = "mqttbroker.dev/owner";
     validation = Rule::new("!has(self.messagesMax) || self.messagesMax >= self.partitions")
         .message("messagesMax is below partitions: raise it, each partition gets an equal share")
 )]
-#[serde(rename_all = "camelCase")]
 pub(crate) struct MqttQueueSpec {
     /// The broker that has this queue.
     pub broker_ref: BrokerRef,
 
     /// Up to 16 topic filters. The queue stores each message that matches one of them, once.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(schema_with = "filters")]
     pub filters: Vec<String>,
 
@@ -80,7 +80,6 @@ pub(crate) struct MqttQueueSpec {
     pub dead_letters: bool,
 
     /// The queue collects a receipt when a persistent session stores a command, and one when that leaves. It then needs no filters.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub receipts: Option<Receipts>,
 
     /// Number of partitions, over which topics are spread.
@@ -92,11 +91,10 @@ pub(crate) struct MqttQueueSpec {
     pub partitions: i32,
 
     /// Also store messages of QoS 0, on a best-effort basis.
-    #[serde(default = "yes")]
+    #[serde(default = "super::yes")]
     pub store_qos0: bool,
 
     /// Most messages; each partition gets an equal share. Unset: no limit, and publishers wait when the store is full.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 1, max = UNLIMITED))]
     pub messages_max: Option<i64>,
 
@@ -115,37 +113,36 @@ pub(crate) struct MqttQueueSpec {
     pub keep: Keep,
 
     /// Up to 16 groups. Each gets every message, and shares it out among its members.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 16))]
     #[x_kube(merge_strategy = ListMerge::Map(vec!["name".to_owned()]))]
     pub groups: Vec<Group>,
 
     /// What deleting this resource does. `WhenEmpty` waits until the queue holds no messages, not even for replay or as default dead letters, and has no
-    /// `receipts`. `Discard` deletes it with its messages, and also allows removing a group that has a backlog. `Retain` leaves the queue in the
+    /// `receipts`. `Discard` deletes it with its messages, and also allows removing `receipts` or a group with a backlog. `Retain` leaves the queue in the
     /// broker, where it goes on storing. If the namespace is deleted, the resource goes at once, and a queue that remains stores nothing new.
     #[serde(default)]
     pub deletion_policy: QueueDeletionPolicy,
 }
 
 /// The commands whose receipts a queue collects.
+#[api_fields]
 #[derive(Serialize, Deserialize, KubeSchema, Clone, Debug, PartialEq)]
-#[serde(rename_all = "camelCase")]
 pub(crate) struct Receipts {
     /// 1 to 16 topic filters. A message is a command if one of them matches it.
     #[schemars(schema_with = "command_filters", length(min = 1))]
+    #[required]
     pub of: Vec<String>,
 
     /// Up to 16 topic filters, each of which overlaps one of `of`. A command that one matches replaces the waiting ones of its topic.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(schema_with = "command_filters")]
     pub latest_only: Vec<String>,
 }
 
 /// How much a queue keeps of what was acknowledged.
+#[api_fields]
 #[derive(Serialize, Deserialize, KubeSchema, Clone, Debug, Default, PartialEq)]
 pub(crate) struct Keep {
     /// For how long such messages stay.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 0, max = 4_294_967_295_i64))]
     pub seconds: Option<i64>,
 
@@ -156,8 +153,8 @@ pub(crate) struct Keep {
 }
 
 /// A group of a message queue.
+#[api_fields]
 #[derive(Serialize, Deserialize, KubeSchema, Clone, Debug, PartialEq)]
-#[serde(rename_all = "camelCase")]
 pub(crate) struct Group {
     /// Members subscribe to `$share/NAME/FILTER`. On a broker, a name belongs to the namespace that had it first.
     #[schemars(length(min = 1, max = 64))]
@@ -185,7 +182,6 @@ pub(crate) struct Group {
 
     /// Name of an `MqttQueue` with `deadLetters`, in the same namespace and of the same broker. Unset: the brokers keep the dead letters
     /// in a queue of their own, `QUEUE:dead`.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 253))]
     pub dead_letter_queue: Option<String>,
 
@@ -221,8 +217,8 @@ pub(crate) enum QueueDeletionPolicy {
 }
 
 /// Observed state of a message queue.
+#[api_fields]
 #[derive(Serialize, Deserialize, KubeSchema, Clone, Debug, Default, PartialEq)]
-#[serde(rename_all = "camelCase")]
 pub(crate) struct MqttQueueStatus {
     /// The condition `Ready`: the queue is as the resource says, and stores every matching message.
     #[serde(default)]
@@ -230,53 +226,44 @@ pub(crate) struct MqttQueueStatus {
     pub conditions: Vec<Condition>,
 
     /// Generation of the resource that this status describes; -1 until an operator has seen it.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub observed_generation: Option<i64>,
 
     /// Name of the queue in the admin API and in metrics: that of the resource, or `NAMESPACE.NAME` outside of the broker's namespace.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub queue_name: Option<String>,
 
     /// Messages that wait or are in flight. Like all figures, it is unset while unknown, and about ten seconds old at most.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub backlog: Option<i64>,
 
     /// When the oldest message was stored. Unset also where there is none.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(schema_with = "time")]
     pub oldest_message_time: Option<Time>,
 
     /// Members of all groups.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub members: Option<i64>,
 
     /// The figures of each group.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[x_kube(merge_strategy = ListMerge::Map(vec!["name".to_owned()]))]
     pub groups: Vec<GroupStatus>,
 
     /// Where KEDA's `metrics-api` trigger reads the backlog; add `?group=NAME` for that of one group. Unset unless the broker has
     /// `monitoring.apiReaders`.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub backlog_url: Option<String>,
 
     /// Figures as `kubectl get` shows them.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub columns: Option<QueueColumns>,
 }
 
 /// Observed state of a group.
+#[api_fields]
 #[derive(Serialize, Deserialize, KubeSchema, Clone, Debug, Default, PartialEq)]
 pub(crate) struct GroupStatus {
     /// Name of the group.
     pub name: String,
 
     /// Messages that wait for it or are in flight.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub backlog: Option<i64>,
 
     /// Its members.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub members: Option<i64>,
 }
 
@@ -313,10 +300,6 @@ fn filters_with(rule: &str, message: &str) -> Schema {
             { "rule": rule, "message": message },
         ],
     })
-}
-
-fn yes() -> bool {
-    true
 }
 
 fn default_partitions() -> i32 {

@@ -2,6 +2,7 @@
 
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{Condition, Time};
 use kube::KubeSchema;
+use mqtt_settings_macro::api_fields;
 use schemars::{Schema, SchemaGenerator, json_schema};
 use serde::{Deserialize, Serialize};
 
@@ -43,8 +44,8 @@ pub(crate) mod condition {
 }
 
 /// Observed state of the brokers.
+#[api_fields]
 #[derive(Serialize, Deserialize, KubeSchema, Clone, Debug, Default, PartialEq)]
-#[serde(rename_all = "camelCase")]
 pub(crate) struct MqttBrokerStatus {
     /// The conditions `Ready`, `Available`, `Progressing`, `Degraded`, `FailoverReady`, `ConfigApplied` and `Paused`; and while they are
     /// true, `Exposed`, `VolumesDiffer`, `SubscriptionsSuspended`, `PublishersWaiting`, `Reconciling` and `Stalled`. With `restoreFrom`,
@@ -54,7 +55,6 @@ pub(crate) struct MqttBrokerStatus {
     pub conditions: Vec<Condition>,
 
     /// Generation of the resource that this status describes; -1 until an operator has seen it.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub observed_generation: Option<i64>,
 
     /// Whether the cluster was ever founded.
@@ -63,7 +63,6 @@ pub(crate) struct MqttBrokerStatus {
 
     /// Member that is leaving the cluster. The operator records it before the member starts to leave, so that a broker
     /// that has left is never taken for a new one.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub leaving: Option<String>,
 
     /// Number of pods.
@@ -75,77 +74,62 @@ pub(crate) struct MqttBrokerStatus {
     pub ready_replicas: i32,
 
     /// Number of members of the broker cluster, in any state.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub members: Option<i32>,
 
     /// Number of shards without their full set of in-sync replicas.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub shards_under_replicated: Option<i32>,
 
     /// How many nodes, and how many zones, may fail at once without a loss, such as `1 node, 1 zone`. A node fails with all
     /// brokers on it. Zones are known where nodes have the label `topology.kubernetes.io/zone`.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 64))]
     pub survives: Option<String>,
 
     /// Number of client connections of all brokers.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub connections: Option<i64>,
 
     /// Number of persistent sessions, with or without a connected client.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub sessions: Option<i64>,
 
     /// Version of the brokers; several during an update.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub version: Option<String>,
 
     /// Version of the formats that the brokers store and send. It rises when an upgrade is finalized, and then brokers of the previous
     /// release can't run any more.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub cluster_version: Option<i64>,
 
     /// The most that a volume claim asks for.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 32))]
     pub volume_size: Option<String>,
 
     /// The database that keeps the state, and whether the brokers can write to it; or one that they have left, which still has their
     /// old state. Unset where they have always had volumes.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 1024))]
     pub storage: Option<String>,
 
     /// How full the volume or database of each broker is. Figures change in steps of 5 % of its size.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[x_kube(merge_strategy = ListMerge::Map(vec!["broker".to_owned()]))]
     pub stores: Vec<StoreStatus>,
 
     /// The Secret with a user for clients, its password and the address, if the operator makes one.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub binding: Option<Binding>,
 
     /// Address for clients: that of the first listener.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub endpoint: Option<String>,
 
     /// Where clients reach each listener.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[x_kube(merge_strategy = ListMerge::Map(vec!["name".to_owned()]))]
     pub listeners: Vec<ListenerStatus>,
 
     /// Label selector of the pods, for autoscalers.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub selector: Option<String>,
 
     /// The objects in its namespace that the resource refers to, such as `Secret/tls`. `kubectl mqtt save-resources` saves them.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub references: Vec<String>,
 }
 
 /// How full the volume or database of a broker is.
+#[api_fields]
 #[derive(Serialize, Deserialize, KubeSchema, Clone, Debug, Default, PartialEq)]
-#[serde(rename_all = "camelCase")]
 pub(crate) struct StoreStatus {
     /// Name of the broker's pod.
     pub broker: String,
@@ -154,17 +138,15 @@ pub(crate) struct StoreStatus {
     pub used_bytes: i64,
 
     /// Free bytes. Unset where the size is unknown.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub free_bytes: Option<i64>,
 
     /// Fill level. At 100, the publishers of the largest holder wait.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub fill_percent: Option<i64>,
 }
 
 /// Where clients reach a listener.
+#[api_fields]
 #[derive(Serialize, Deserialize, KubeSchema, Clone, Debug, Default, PartialEq)]
-#[serde(rename_all = "camelCase")]
 pub(crate) struct ListenerStatus {
     /// Name of the listener.
     pub name: String,
@@ -173,7 +155,6 @@ pub(crate) struct ListenerStatus {
     pub url: String,
 
     /// When the first of its certificates expires.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(schema_with = "time")]
     pub certificate_expires: Option<Time>,
 }

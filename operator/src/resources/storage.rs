@@ -1,6 +1,7 @@
 //! Where brokers keep their state: on volumes, or in a database.
 
 use kube::KubeSchema;
+use mqtt_settings_macro::api_fields;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
@@ -8,12 +9,12 @@ use super::SecretKey;
 use crate::kubernetes::quantity;
 
 /// Volumes of the brokers.
+#[api_fields]
 #[derive(Serialize, Deserialize, KubeSchema, Clone, Debug, PartialEq)]
 #[x_kube(
     validation = Rule::new("!has(self.maxSize) || isQuantity(self.maxSize) && (!isQuantity(self.size) || !quantity(self.maxSize).isLessThan(quantity(self.size)))")
         .message("persistence.maxSize must be a quantity of at least persistence.size: raise it, or remove it")
 )]
-#[serde(rename_all = "camelCase")]
 pub(crate) struct Persistence {
     /// Size of each broker's volume. It can grow where the storage class allows it, never shrink: after a lower value, the volumes
     /// keep their size (`status.volumeSize`), and new ones get as much.
@@ -27,13 +28,11 @@ pub(crate) struct Persistence {
 
     /// Lets the volumes grow by themselves up to this size: all double when one is 80 % full. The storage class must allow expansion.
     /// Unset, they grow only with `size`.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 32))]
     pub max_size: Option<String>,
 
     /// Storage class of the volumes. Defaults to the default class of the Kubernetes cluster. A change applies to new claims, and
     /// `kubectl mqtt replace-volumes` replaces the others.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 253))]
     pub storage_class_name: Option<String>,
 
@@ -68,6 +67,7 @@ fn default_size() -> String {
 }
 
 /// A database that keeps the state of the brokers: one of the two.
+#[api_fields]
 #[derive(Serialize, Deserialize, KubeSchema, Clone, Debug, Default, PartialEq)]
 #[x_kube(
     validation = Rule::new("has(self.postgres) != has(self.redis)")
@@ -77,15 +77,12 @@ fn default_size() -> String {
 )]
 pub(crate) struct Storage {
     /// PostgreSQL.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub postgres: Option<Database>,
     /// Redis or Valkey, which must write everything to disk before it answers (`appendfsync always`).
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub redis: Option<Database>,
     /// What all brokers together may store in the database, such as `20Gi`; each gets an equal part of at least 16Mi. PostgreSQL's volume
     /// needs half as much again, and room for its WAL. A change reaches the brokers while they run. Unset: `maxmemory` of Redis, or else
     /// each broker assumes 8Gi.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 32))]
     #[x_kube(
         validation = Rule::new("isQuantity(self) && quantity(self).isGreaterThan(quantity('0'))")
@@ -108,12 +105,12 @@ impl Storage {
 }
 
 /// A database, and the part of it that belongs to this resource.
+#[api_fields]
 #[derive(Serialize, Deserialize, KubeSchema, Clone, Debug, PartialEq)]
 #[x_kube(
     validation = Rule::new("has(self.schema) == has(oldSelf.schema) && (!has(self.schema) || self.schema == oldSelf.schema)")
         .message("storage: schema can't change, the state of the brokers is there: make a new MqttBroker to use another")
 )]
-#[serde(rename_all = "camelCase")]
 pub(crate) struct Database {
     /// Secret with the URL, such as `postgres://USER:PASSWORD@HOST/DATABASE`. `key` defaults to `uri`. When the URL changes, the brokers
     /// are restarted one by one; it must lead to the same data.
@@ -121,12 +118,10 @@ pub(crate) struct Database {
 
     /// Secret with the certificate authority of the server (PEM). `key` defaults to `ca.crt`. Unset: those that the system trusts; for
     /// PostgreSQL, only with `sslmode=verify-ca` or `verify-full`.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub ca_secret: Option<SecretKey>,
 
     /// The schema in PostgreSQL, or the beginning of all keys in Redis. Two MqttBrokers must not have the same. Defaults to a name that is
     /// made from namespace and name of this resource.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 63))]
     #[x_kube(
         validation = Rule::new("self.matches('^[a-z0-9_]+$')")
@@ -135,7 +130,6 @@ pub(crate) struct Database {
     pub schema: Option<String>,
 
     /// Use a server that may forget what it has confirmed when its machine fails. Acknowledged messages can be lost then. Defaults to false.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub accept_weaker: Option<bool>,
 }
 

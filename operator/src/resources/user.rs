@@ -3,6 +3,7 @@
 
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 use kube::{CustomResource, KubeSchema};
+use mqtt_settings_macro::api_fields;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
@@ -12,6 +13,7 @@ use super::{
 };
 
 /// A user of an MQTT broker.
+#[api_fields]
 #[derive(CustomResource, KubeSchema, Serialize, Deserialize, Clone, Debug, PartialEq)]
 #[kube(
     group = "mqttbroker.dev",
@@ -41,13 +43,11 @@ use super::{
         json_path = ".status.conditions[?(@.type==\"Ready\")].message"
     )
 )]
-#[serde(rename_all = "camelCase")]
 pub(crate) struct MqttUserSpec {
     /// The broker that knows this user.
     pub broker_ref: BrokerRef,
 
     /// Name with which clients connect. Defaults to the name of the resource.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 128))]
     #[x_kube(
         validation = Rule::new("self.matches('^[^#: ]([^:]*[^: ])?$')")
@@ -57,86 +57,68 @@ pub(crate) struct MqttUserSpec {
 
     /// Secret with the password. Without it, the operator makes a password and puts it into a Secret that is called like this
     /// resource, together with the address of the broker.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub password: Option<PasswordSecret>,
 
     /// What happens to the Secret with a generated password when this resource is deleted. With `Retain`, a new resource of the same name
     /// has the same password; until then, nobody can log in with it. Defaults to `Delete`.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub secret_deletion_policy: Option<SecretDeletionPolicy>,
 
     /// Name of the listener whose address the generated Secret has, with a host that its certificate covers. It does not keep the user
     /// from other listeners. Defaults to the first that needs no client certificate and no PROXY protocol, with TLS if there is one.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 15))]
     pub listener: Option<String>,
 
     /// For how many seconds the previous password stays valid after a change. Lower or remove it to end that early. Defaults to 0.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 0, max = 31_536_000))]
     pub previous_password_seconds: Option<i64>,
 
     /// ServiceAccount whose tokens are the password; the broker needs `auth.serviceAccounts`. The user name is
     /// `system:serviceaccount:NAMESPACE:NAME` then, whatever a client sends.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub service_account_ref: Option<ServiceAccountRef>,
 
     /// The user proves who it is with a certificate, whose common name is the user name, and has no password. The broker needs a listener
     /// with `tls.clientCA` and `tls.userFrom: CommonName`.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub certificate: Option<ClientCertificate>,
 
     /// What the user may do. Without any rule, it may connect and nothing else.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 64))]
     pub allow: Vec<Permission>,
 
     /// Topic filters that the user may neither publish to nor receive from, whatever `allow` says.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 64))]
     pub deny: Vec<String>,
 
     /// What the clients of this user may use, all together, of each broker.
-    #[serde(default, skip_serializing_if = "UserLimits::is_empty")]
+    #[serde(default, skip_serializing_if = "super::is_default")]
     pub limits: UserLimits,
 }
 
 /// What the clients of a user may use of each broker.
+#[api_fields]
 #[derive(Serialize, Deserialize, KubeSchema, Clone, Debug, Default, PartialEq)]
-#[serde(rename_all = "camelCase")]
 pub(crate) struct UserLimits {
     /// Messages per second that they may publish. Clients that send more are read more slowly.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 1, max = 1_000_000_000))]
     pub messages_per_second: Option<i64>,
     /// Bytes per second that they may send.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 1, max = 1_000_000_000_000_i64))]
     pub bytes_per_second: Option<i64>,
     /// Clients that may be connected at the same time.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 1, max = 1_000_000_000))]
     pub connections: Option<i64>,
 }
 
-impl UserLimits {
-    /// Whether no limit is set.
-    pub(crate) fn is_empty(&self) -> bool {
-        *self == Self::default()
-    }
-}
-
 /// The certificate of a user.
+#[api_fields]
 #[derive(Serialize, Deserialize, KubeSchema, Clone, Debug, Default, PartialEq)]
-#[serde(rename_all = "camelCase")]
 pub(crate) struct ClientCertificate {
     /// Issuer of cert-manager that is to make and renew the certificate, in a Secret that is called like this resource. It must be the
     /// authority that the listener's `clientCA` names. Unset: the certificate is made elsewhere.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub issuer_ref: Option<IssuerRef>,
 }
 
 /// Names an `MqttBroker`.
+#[api_fields]
 #[derive(Serialize, Deserialize, KubeSchema, Clone, Debug, PartialEq)]
 pub(crate) struct BrokerRef {
     /// Name of the `MqttBroker`.
@@ -144,7 +126,6 @@ pub(crate) struct BrokerRef {
     pub name: String,
 
     /// Its namespace, if it is another than that of this resource. The broker must list the latter in `auth.allowedNamespaces`.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 63))]
     pub namespace: Option<String>,
 }
@@ -158,8 +139,8 @@ pub(crate) struct ServiceAccountRef {
 }
 
 /// A Secret with a password.
+#[api_fields]
 #[derive(Serialize, Deserialize, KubeSchema, Clone, Debug, PartialEq)]
-#[serde(rename_all = "camelCase")]
 pub(crate) struct PasswordSecret {
     /// Name of the Secret, in the namespace of the user.
     #[schemars(length(min = 1, max = 253))]
@@ -170,7 +151,6 @@ pub(crate) struct PasswordSecret {
     pub key: String,
     /// The key holds the hash of the password, as a password file has it behind the user name: Mosquitto's `$6$` or `$7$`, or argon2id.
     /// It may also be bcrypt or a hash of `ctl import emqx`.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub hashed: Option<bool>,
 }
 
@@ -225,8 +205,8 @@ impl Access {
 }
 
 /// Observed state of a user.
+#[api_fields]
 #[derive(Serialize, Deserialize, KubeSchema, Clone, Debug, Default, PartialEq)]
-#[serde(rename_all = "camelCase")]
 pub(crate) struct MqttUserStatus {
     /// The condition `Ready`: clients can connect as this user.
     #[serde(default)]
@@ -234,19 +214,15 @@ pub(crate) struct MqttUserStatus {
     pub conditions: Vec<Condition>,
 
     /// Generation of the resource that this status describes; -1 until an operator has seen it.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub observed_generation: Option<i64>,
 
     /// Connections that clients have as this user now, to all brokers together. Unset while no broker can be asked.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub connections: Option<i64>,
 
     /// The Secret with the password and the address, if the operator makes it.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub binding: Option<Binding>,
 
     /// The objects in its namespace that the resource refers to, such as `Secret/tls`. `kubectl mqtt save-resources` saves them.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub references: Vec<String>,
 }
 

@@ -1,8 +1,10 @@
-//! The attribute [`macro@forms`], with which the crate `mqtt-settings` declares each setting once.
+//! The attribute [`macro@forms`], with which the crate `mqtt-settings` declares each setting once, and
+//! [`macro@api_fields`] for the structs that only a resource has.
 //!
 //! One generic type would not do for both forms. The keys of credentials have other names, a file refuses unknown keys while a resource
 //! must ignore them, and serde's `flatten` loses the line numbers and the unknown keys of a file.
 
+mod api_fields;
 mod file;
 mod resource;
 
@@ -33,6 +35,16 @@ use syn::{Attribute, Error, Field, Ident, Item, ItemMod, Result, parse_macro_inp
 pub fn forms(program: TokenStream, declaration: TokenStream) -> TokenStream {
     let (program, declaration) = (parse_macro_input!(program as Ident), parse_macro_input!(declaration as ItemMod));
     expand(&program, declaration).unwrap_or_else(Error::into_compile_error).into()
+}
+
+/// Gives the fields of a struct the conventions of Kubernetes. It stands before the struct's `derive`.
+///
+/// Keys are camelCase. An `Option`, a `Vec` or a `BTreeMap` may be absent, and is left out while it is empty, unless the field is marked
+/// `#[required]` or has its own `#[serde(…)]`.
+#[proc_macro_attribute]
+pub fn api_fields(_: TokenStream, declaration: TokenStream) -> TokenStream {
+    let section = api_fields::expand(parse_macro_input!(declaration as syn::ItemStruct));
+    quote!(#section).into()
 }
 
 /// The program that reads the file.
