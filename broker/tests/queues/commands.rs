@@ -99,6 +99,20 @@ fn a_declaration_is_shown_and_a_wrong_one_names_its_key() {
 
 #[test]
 #[ignore = "e2e/test processes"]
+fn a_declaration_without_receipts_gives_up_outcomes_only_with_discard() {
+    let scene = Scene::start();
+    scene.ctl(DECLARE);
+    enrol(&scene, "cp-7");
+    send(&scene.broker, "cmd/cp-7/unlock", "1");
+    let without = "queue declare receipts --filter cmd/# --group billing --keep-seconds 3600";
+    ctl_fails(&scene.broker, without, "receipts: it is left out");
+    scene.ctl("cancel cmd/cp-7/unlock 1");
+    until_found(&scene.broker, "id=1", &["1 queued", "1 cancelled"]);
+    assert!(!scene.ctl(&format!("{without} --discard")).contains("receipts of:"));
+}
+
+#[test]
+#[ignore = "e2e/test processes"]
 fn an_upgraded_cluster_takes_receipts_once_it_is_finalized() {
     let config = format!(
         "data_dir: FOLDER/data\nreplication: {{ shards: 2 }}\nlisteners: [{{ url: \"mqtt://{}\" }}]",

@@ -137,8 +137,8 @@ impl<'a> Round<'a> {
     async fn suspend(&mut self, name: &str, cause: &str) {
         let Some(declaration) = self.held.get(name).and_then(suspension) else { return };
         let broker = &self.host.names.broker;
-        match self.declare(name, &declaration, false).await {
-            Ok(_) => tracing::info!(broker, queue = name, cause, "a queue stops storing"),
+        match self.restrict(name, &declaration).await {
+            Ok(()) => tracing::info!(broker, queue = name, cause, "a queue stops storing"),
             Err(why) => tracing::warn!(broker, queue = name, cause, why = why.message, "a queue can't be stopped yet"),
         }
     }
@@ -148,10 +148,20 @@ impl<'a> Round<'a> {
         let correction = |held| confined::correction(&self.host.confinement_of(held)?, held);
         let Some(declaration) = self.held.get(name).and_then(correction) else { return };
         let broker = &self.host.names.broker;
-        match self.declare(name, &declaration, false).await {
-            Ok(_) => tracing::info!(broker, queue = name, "a queue is narrowed to its confinement"),
+        match self.restrict(name, &declaration).await {
+            Ok(()) => tracing::info!(broker, queue = name, "a queue is narrowed to its confinement"),
             Err(why) => tracing::warn!(broker, queue = name, why = why.message, "a queue can't be narrowed yet"),
         }
+    }
+
+    /// Has a queue store less. One that may collect no receipts any more must not get the outcomes of waiting commands either.
+    async fn restrict(&mut self, name: &str, less: &Declaration) -> Result<(), Verdict> {
+        let discard = self.ends_receipts(name, less);
+        self.declare(name, less, discard).await.map(drop)
+    }
+
+    fn ends_receipts(&self, name: &str, new: &Declaration) -> bool {
+        new.receipts.is_none() && self.held.get(name).is_some_and(|held| held.declaration.receipts.is_some())
     }
 
     /// Does what a resource asks for. Returns what to say of it, unless it is gone.
@@ -207,9 +217,11 @@ impl<'a> Round<'a> {
             Err(error @ BrokerError::Refused(_, StatusCode::CONFLICT, _)) => {
                 let before = self.held.get(name).into_iter().flat_map(|held| groups(&held.declaration));
                 let removed = before.filter(|old| groups(wanted).iter().all(|new| new.name != old.name)).count();
-                let remedy = match removed > 0 && !discard {
-                    true => "; to remove a group with its backlog, set deletionPolicy to Discard",
-                    false => "",
+                let remedy = match (self.ends_receipts(name, wanted), removed) {
+                    _ if discard => "",
+                    (true, _) => "; to remove receipts with those outcomes, set deletionPolicy to Discard",
+                    (false, 1..) => "; to remove a group with its backlog, set deletionPolicy to Discard",
+                    (false, 0) => "",
                 };
                 Err(Verdict::no("Conflict", format!("nothing has changed: {}{remedy}", error.words())))
             }

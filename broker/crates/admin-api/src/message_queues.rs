@@ -36,7 +36,7 @@ operations! {
     /// Declares or changes it: `{"filters": ["orders/#"], "groups": [{"name": "billing"}]}`.
     ///
     /// It waits up to five seconds until the queue is ready. 409 if it has another `owner`, if `partitions` or `dead_letters` would
-    /// change, or if `keep` with a history or a group with a backlog is left out without `discard=true`.
+    /// change, or if `receipts`, `keep` with a history, or a group with a backlog is left out without `discard=true`.
     declare_message_queue: PUT "/message-queues/{name}" {
         path: [name: QueueName],
         query: Discard,

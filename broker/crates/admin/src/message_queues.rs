@@ -96,16 +96,23 @@ pub(super) async fn declare(
     }
 }
 
-/// Refuses a declaration that leaves out a group with a backlog, or `keep` while there is a history.
+/// Refuses a declaration that leaves out `receipts`, a group with a backlog, or `keep` while there is a history.
 async fn check_losses(access: &Access<'_>, known: &DeclaredQueue, new: &Declaration) -> Result<(), Failure> {
     let removed: Vec<_> = known.declaration.groups.iter().filter(|group| new.group(&group.name).is_none()).collect();
     let keeps = |declaration: &Declaration| declaration.keep_seconds.or(declaration.keep_bytes).is_some();
     let ends_history = keeps(&known.declaration) && !keeps(new);
-    if removed.is_empty() && !ends_history {
+    let ends_receipts = known.declaration.receipts.is_some() && new.receipts.is_none();
+    if removed.is_empty() && !ends_history && !ends_receipts {
         return Ok(());
     }
     // Nobody is advised to discard messages for a declaration that would be refused anyway.
     access.catalog.clone().declare(new.clone(), known.history, 0)?;
+    // Commands wait in the sessions of all shards, so the queue cannot tell whether any do.
+    if ends_receipts {
+        let what = "receipts: it is left out, and commands that still wait would never get their outcome; repeat it, or give those up \
+                    with ?discard=true (ctl: --discard)";
+        return Err(Failure(StatusCode::CONFLICT, what.to_owned()));
+    }
     let partitions = access.settled_statuses(known).await?;
     for name in removed.into_iter().map(|group| &group.name) {
         let backlog = group_backlog(&partitions, name).ok_or_else(|| Failure::not_ready(known))?;

@@ -132,6 +132,16 @@ async fn a_group_can_be_removed_while_its_last_acknowledgements_are_being_stored
 }
 
 #[tokio::test]
+async fn receipts_are_left_out_only_with_discard() {
+    let cluster = with_orders().await;
+    cluster.ok("PUT", "/outcomes", r#"{"receipts": {"of": ["cmd/#"]}}"#).await;
+    cluster.ok("PUT", "/outcomes", r#"{"receipts": {"of": ["other/#"]}}"#).await;
+    let without = r#"{"filters": ["cmd/#"]}"#;
+    cluster.refuses("PUT /outcomes", without, 409, "receipts: it is left out").await;
+    cluster.ok("PUT", "/outcomes?discard=true", without).await;
+}
+
+#[tokio::test]
 async fn messages_are_given_up_only_with_discard() {
     let cluster = with_orders().await;
     store(&cluster, 1, [1, 2]);

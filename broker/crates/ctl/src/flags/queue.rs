@@ -85,7 +85,7 @@ pub struct DeclareArguments {
     /// Or its most common keys.
     #[command(flatten)]
     pub flags: DeclarationFlags,
-    /// Give up the backlogs of groups that are left out
+    /// Give up the backlogs of groups that are left out, and the outcomes of waiting commands if the receipts are
     #[arg(long)]
     pub discard: bool,
 }

@@ -61,7 +61,12 @@ pub(super) fn admin_api(catalog: Arc<Mutex<Catalog>>) -> Router {
         if let Some(code) = catalog.refusal.filter(|_| query.as_deref() != Some("discard=true")) {
             return (code, Json(json!({"error": "groups: the broker's words"})));
         }
-        catalog.declarations.insert(name.clone(), serde_json::from_str(&body).unwrap());
+        let declaration: Value = serde_json::from_str(&body).unwrap();
+        let had_receipts = catalog.declarations.get(&name).is_some_and(|old| !old["receipts"].is_null());
+        if had_receipts && declaration["receipts"].is_null() && query.as_deref() != Some("discard=true") {
+            return (StatusCode::CONFLICT, Json(json!({"error": "receipts: it is left out"})));
+        }
+        catalog.declarations.insert(name.clone(), declaration);
         (StatusCode::OK, Json(catalog.view(&name)))
     };
     let delete = async |State(catalog): Shared, Path(name): Path<String>, RawQuery(query): RawQuery| {
@@ -241,6 +246,28 @@ async fn a_refused_change_shows_the_words_of_the_broker() {
     stage.queue("ns/jobs", "{filters: [jobs/#], deletionPolicy: Discard}");
     stage.round().await;
     assert_eq!(stage.declared("jobs")["groups"], json!([]));
+}
+
+#[tokio::test]
+async fn receipts_end_only_by_the_policy_or_with_the_right_of_their_namespace() {
+    let mut stage = Stage::with_catalog().await;
+    stage.queue("ns/own", "{filters: [a], receipts: {of: [cmd/#]}}");
+    stage.queue("team/other", "{receipts: {of: [cmd/#]}}");
+    stage.round().await;
+    stage.queue("ns/own", "{filters: [a]}");
+    stage.round().await;
+    stage.says("ns/own", "False", "Conflict", "to remove receipts with those outcomes, set deletionPolicy to Discard");
+    for name in ["own", "team.other"] {
+        assert_eq!(stage.declared(name)["receipts"]["of"], json!(["cmd/#"]), "{name}");
+    }
+
+    stage.queue("ns/own", "{filters: [a], deletionPolicy: Discard}");
+    stage.spec().auth.allowed_namespaces.clear();
+    stage.round().await;
+    for (name, filter) in [("own", "a"), ("team.other", "$suspended")] {
+        let declared = stage.declared(name);
+        assert_eq!((&declared["filters"], &declared["receipts"]), (&json!([filter]), &Value::Null), "{name}");
+    }
 }
 
 #[tokio::test]
