@@ -83,7 +83,7 @@ pub enum Grant {
 /// The rules of an access control list.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Acl {
-    mode: AclMode,
+    pub(crate) mode: AclMode,
     /// The last rules of every client that is no stored user. Only an [open list](open_acl) has any.
     open: Rules,
     patterns: Rules,
@@ -182,10 +182,6 @@ impl Acl {
         let (rules, request) = (self.rules_of(client, None), TopicRequest::publish(topic, QoS::AtMostOnce, false));
         let denials = rules.all().filter(|rule| !rule.allows);
         rules.is_outside(topic) || evaluate(denials, rules.requester, request, |_, _| {}).is_some()
-    }
-
-    pub(crate) fn mode(&self) -> AclMode {
-        self.mode
     }
 
     /// The decision where there are no sources.

@@ -10,6 +10,7 @@ mod recent;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::net::{IpAddr, Ipv6Addr};
+use std::sync::atomic::Ordering;
 use std::sync::{Arc, Condvar, Mutex, PoisonError};
 use std::time::Duration;
 
@@ -278,12 +279,12 @@ impl PasswordChecker {
 
     /// How many passwords were checked with a slow hash.
     pub fn slow_hashes(&self) -> u64 {
-        self.shared.memory.slow_hashes()
+        self.shared.memory.slow_hashes.load(Ordering::Relaxed)
     }
 
     /// How many logins had a user's previous password.
     pub fn previous_logins(&self) -> u64 {
-        self.shared.memory.previous_logins()
+        self.shared.memory.previous_logins.load(Ordering::Relaxed)
     }
 
     /// Records such a login without a check here.

@@ -10,9 +10,7 @@ use base64::engine::general_purpose::STANDARD;
 /// # Errors
 /// If the system provides no random bytes.
 pub fn password() -> anyhow::Result<String> {
-    let mut bytes = [0; 16];
-    aws_lc_rs::rand::fill(&mut bytes).map_err(|_| anyhow::anyhow!("the system gives no random bytes"))?;
-    Ok(format!("{:032x}", u128::from_be_bytes(bytes)))
+    Ok(format!("{:032x}", u128::from_be_bytes(crate::passwords::random()?)))
 }
 
 /// The password of a user that follows from a secret, which is as random as a [`password`].

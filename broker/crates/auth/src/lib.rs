@@ -22,7 +22,6 @@ pub mod sources;
 mod tokens;
 pub mod verified;
 
-use std::fmt;
 use std::sync::Arc;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
@@ -161,13 +160,8 @@ impl Policy {
     pub fn may_keep(&self, author: Client<'_>, topic: &str) -> bool {
         let by_login = || {
             let Some(user) = author.user else { return false };
-            let is_in_a_file = self.passwords.as_ref().is_some_and(|passwords| passwords.contains(user))
-                || self.acl.as_ref().is_some_and(|acl| acl.knows(user));
-            let has_rules = |issuer: &Arc<Issuer>| issuer.settings.rules_claim.is_some();
-            !is_in_a_file
-                && (self.sources.login_server().is_some()
-                    || self.stored_users().is_some()
-                    || self.sources.issuers().any(has_rules))
+            let is_in_a_file = self.has_password(user) || self.acl.as_ref().is_some_and(|acl| acl.knows(user));
+            !is_in_a_file && (self.sources.gives_rules_beside_acl() || self.stored_users().is_some())
         };
         let by_source = || {
             (self.sources.access.checks_all_clients() || by_login())
@@ -190,12 +184,12 @@ impl Policy {
 
     /// Whether the author of a will is still a user. One with a certificate or a token needs no password.
     fn knows(&self, principal: &Principal) -> bool {
-        match (&principal.user, &self.passwords) {
-            (None, _) => true,
-            _ if principal.certified => true,
-            (Some(user), Some(passwords)) => passwords.contains(user),
-            (Some(_), None) => false,
-        }
+        principal.certified || principal.user.as_deref().is_none_or(|user| self.has_password(user))
+    }
+
+    /// Whether the password file, or that of the devices, has this user.
+    fn has_password(&self, user: &str) -> bool {
+        self.passwords.as_ref().is_some_and(|passwords| passwords.contains(user))
     }
 }
 
@@ -232,7 +226,8 @@ fn wall_time() -> Duration {
 }
 
 /// A worker's access to the policy.
-#[derive(Clone)]
+#[derive(Clone, derive_more::Debug)]
+#[debug("AuthHandle")]
 pub struct AuthHandle {
     policy: watch::Receiver<Arc<Policy>>,
     checker: Arc<PasswordChecker>,
@@ -284,11 +279,5 @@ impl AuthHandle {
     /// Checks passwords.
     pub fn checker(&self) -> &PasswordChecker {
         &self.checker
-    }
-}
-
-impl fmt::Debug for AuthHandle {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("AuthHandle")
     }
 }

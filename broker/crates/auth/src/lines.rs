@@ -1,20 +1,13 @@
 //! The lines of password files and access control lists, however an editor has saved them.
 
-use std::fmt;
-
 /// A line that is accepted, but probably does not do what its author expects.
-#[derive(Debug, PartialEq, Eq, Clone)]
+#[derive(Debug, derive_more::Display, PartialEq, Eq, Clone)]
+#[display("line {line}: {what}")]
 pub struct Warning {
     /// Line number, from 1.
     pub line: usize,
     /// Describes the effect and the remedy, without quoting the line.
     pub what: String,
-}
-
-impl fmt::Display for Warning {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "line {}: {}", self.line, self.what)
-    }
 }
 
 impl Warning {

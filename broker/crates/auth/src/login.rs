@@ -1,7 +1,6 @@
 //! What every source answers about a client that it accepts, and how long that holds.
 
 use std::collections::BTreeMap;
-use std::fmt;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -58,17 +57,13 @@ pub enum Proof {
 }
 
 /// The credentials of a CONNECT, with which servers are [asked again](crate::AuthHandle::prove_again).
+#[derive(derive_more::Debug)]
+#[debug("Credentials")]
 pub struct Credentials {
     pub(crate) username: Option<Arc<str>>,
     pub(crate) password: Box<[u8]>,
     /// A source that could have denied them has not answered.
     pub(crate) has_passed_outage: bool,
-}
-
-impl fmt::Debug for Credentials {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("Credentials")
-    }
 }
 
 /// The rules in a signed token, in the answer of a server, or in the roles of a stored user.
@@ -332,7 +327,7 @@ impl Policy {
     }
 
     fn objection(&self, login: &Login) -> Option<&'static str> {
-        let has_password = self.passwords.as_ref().is_some_and(|passwords| passwords.contains(&login.user));
+        let has_password = self.has_password(&login.user);
         let has_heading = self.acl.as_ref().is_some_and(|acl| acl.knows(&login.user));
         let (is_accepted, why) = match &login.proof {
             // Otherwise any client of the source could have the rights and the sessions of that user.

@@ -394,20 +394,14 @@ impl Verifier {
         if proof.starts_with("$argon2id$") {
             return Argon2Hash::parse(proof).map(|_| Verifier::Argon2(proof.into()));
         }
-        let mut parts = proof.strip_prefix('$')?.split('$');
-        let kind = parts.next()?;
-        let iterations = match kind {
-            "6" => None,
-            "7" => Some(parts.next()?.parse().ok()?),
-            _ => return ImportedHash::parse(proof).map(Verifier::Imported),
-        };
-        let (salt, hash) = (STANDARD.decode(parts.next()?).ok()?, STANDARD.decode(parts.next()?).ok()?);
-        if parts.next().is_some() || hash.len() != digest::SHA512_OUTPUT_LEN {
-            return None;
-        }
-        Some(match iterations {
-            None => Verifier::Sha512 { salt, hash },
-            Some(iterations) => Verifier::Pbkdf2 { iterations, salt, hash },
+        let decode = |text: &str| STANDARD.decode(text).ok();
+        let sha512 = |text: &str| decode(text).filter(|hash| hash.len() == digest::SHA512_OUTPUT_LEN);
+        Some(match proof.split('$').collect::<Vec<_>>()[..] {
+            ["", "6", salt, hash] => Verifier::Sha512 { salt: decode(salt)?, hash: sha512(hash)? },
+            ["", "7", iterations, salt, hash] => {
+                Verifier::Pbkdf2 { iterations: iterations.parse().ok()?, salt: decode(salt)?, hash: sha512(hash)? }
+            }
+            _ => Verifier::Imported(ImportedHash::parse(proof)?),
         })
     }
 
@@ -417,8 +411,8 @@ impl Verifier {
             Verifier::Argon2(phc) => Cost::Argon2(phc.split('$').nth(3).unwrap_or_default().into()),
             Verifier::Sha512 { .. } => Cost::Sha512,
             Verifier::Pbkdf2 { iterations, .. } => Cost::Pbkdf2(*iterations),
-            Verifier::Scram(scram) => Cost::Scram(scram.iterations()),
-            Verifier::Imported(imported) => Cost::Imported(imported.scheme()),
+            Verifier::Scram(scram) => Cost::Scram(scram.iterations),
+            Verifier::Imported(imported) => Cost::Imported(imported.scheme),
         }
     }
 
@@ -549,7 +543,7 @@ pub fn hash_password(user: &str, password: &[u8], scram: bool) -> anyhow::Result
 /// Like [`hash_password`].
 pub fn generate_password(user: &str, scram: bool) -> anyhow::Result<(String, String)> {
     check_user_name(user)?;
-    let password = format!("{:032x}", u128::from_be_bytes(random()?));
+    let password = crate::generated::password()?;
     let (salt, mut hash) = (random::<GENERATED_SALT_BYTES>()?, [0; digest::SHA512_OUTPUT_LEN]);
     pbkdf2::derive(pbkdf2::PBKDF2_HMAC_SHA512, FAST_ITERATIONS_MAX, &salt, password.as_bytes(), &mut hash);
     let hash = format!("$7${FAST_ITERATIONS_MAX}${}${}", STANDARD.encode(salt), STANDARD.encode(hash));

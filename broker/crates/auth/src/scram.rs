@@ -25,9 +25,10 @@ const NONCE_BYTES: usize = 18;
 const MESSAGE_BYTES_MAX: usize = 4096;
 
 /// A user's SCRAM verifier, in the format of PostgreSQL: `SCRAM-SHA-256$ITERATIONS:SALT$STORED_KEY:SERVER_KEY`.
-#[derive(Clone, PartialEq, Eq)]
+#[derive(Clone, derive_more::Debug, PartialEq, Eq)]
+#[debug("ScramVerifier")]
 pub struct ScramVerifier {
-    iterations: NonZeroU32,
+    pub(super) iterations: NonZeroU32,
     salt: Vec<u8>,
     stored_key: [u8; KEY_BYTES],
     server_key: [u8; KEY_BYTES],
@@ -104,10 +105,6 @@ impl ScramVerifier {
         ScramVerifier { iterations, salt, stored_key: [0; KEY_BYTES], server_key: [0; KEY_BYTES] }
     }
 
-    pub(super) fn iterations(&self) -> NonZeroU32 {
-        self.iterations
-    }
-
     /// Whether it is the verifier of this password. Takes milliseconds.
     pub fn is_of(&self, password: &[u8]) -> bool {
         constant_time::verify_slices_are_equal(&self.for_password(password).stored_key, &self.stored_key).is_ok()
@@ -128,12 +125,6 @@ impl fmt::Display for ScramVerifier {
         let encode = |bytes: &[u8]| STANDARD.encode(bytes);
         let (salt, stored, server) = (encode(&self.salt), encode(&self.stored_key), encode(&self.server_key));
         write!(f, "SCRAM-SHA-256${}:{salt}${stored}:{server}", self.iterations)
-    }
-}
-
-impl fmt::Debug for ScramVerifier {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("ScramVerifier")
     }
 }
 

@@ -21,7 +21,6 @@ mod topics;
 mod values;
 
 use std::any::Any;
-use std::fmt;
 use std::sync::atomic::AtomicU32;
 use std::sync::{Arc, Once};
 
@@ -93,6 +92,8 @@ pub struct Role {
 }
 
 /// A source in the list. It outlives a reload that leaves its settings unchanged.
+#[derive(derive_more::Debug)]
+#[debug("Source({})", settings.name)]
 pub struct Entry {
     /// Its configuration.
     pub settings: SourceSettings,
@@ -186,12 +187,6 @@ impl Entry {
     }
 }
 
-impl fmt::Debug for Entry {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "Source({})", self.settings.name)
-    }
-}
-
 impl Sources {
     /// The issuers of tokens.
     pub fn issuers(&self) -> impl Iterator<Item = &Arc<Issuer>> {
@@ -206,6 +201,11 @@ impl Sources {
     /// The entry of `auth.http`.
     pub fn login_server(&self) -> Option<&Arc<Entry>> {
         self.entries.iter().find(|entry| matches!(entry.settings.kind, Kind::LoginServer(_)))
+    }
+
+    /// Whether a login may bring rules that are valid beside those of the access control list.
+    pub(crate) fn gives_rules_beside_acl(&self) -> bool {
+        self.login_server().is_some() || self.issuers().any(|issuer| issuer.settings.rules_claim.is_some())
     }
 
     /// Whether a source other than the password file decides about logins.

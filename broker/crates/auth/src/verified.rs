@@ -197,11 +197,8 @@ impl Table {
 impl Proof {
     fn is_for(&self, passwords: &Passwords) -> bool {
         let previous = passwords.previous_of(&self.user).map(|previous| &previous.hash);
-        passwords
-            .password_of(&self.user)
-            .into_iter()
-            .chain(previous)
-            .any(|hash| hash_id(&self.user, hash) == self.hash_id)
+        let mut hashes = passwords.password_of(&self.user).into_iter().chain(previous);
+        hashes.any(|hash| hash_id(&self.user, hash) == self.hash_id)
     }
 
     fn bucket(&self) -> usize {

@@ -25,8 +25,8 @@ pub(super) struct Memory {
     attempts: Mutex<Attempts>,
     hashing: Mutex<Hashing>,
     hashed: Condvar,
-    slow_hashes: AtomicU64,
-    previous_logins: AtomicU64,
+    pub(super) slow_hashes: AtomicU64,
+    pub(super) previous_logins: AtomicU64,
 }
 
 #[derive(Default)]
@@ -85,14 +85,6 @@ impl Memory {
             slow_hashes: AtomicU64::new(0),
             previous_logins: AtomicU64::new(0),
         }
-    }
-
-    pub(super) fn slow_hashes(&self) -> u64 {
-        self.slow_hashes.load(Ordering::Relaxed)
-    }
-
-    pub(super) fn previous_logins(&self) -> u64 {
-        self.previous_logins.load(Ordering::Relaxed)
     }
 
     /// Returns the hash that an accepted password matches, and notes it if it is the user's previous one. A slow hash has a proof by then.

@@ -31,7 +31,7 @@ const PBKDF2_HASH_BYTES_MAX: usize = 64;
 /// The hash of a password, as another program has made it.
 #[derive(PartialEq, Eq)]
 pub struct ImportedHash {
-    scheme: Scheme,
+    pub(super) scheme: Scheme,
     salt: Vec<u8>,
     hash: Vec<u8>,
 }
@@ -82,10 +82,6 @@ impl ImportedHash {
     /// A hash that belongs to no known password.
     pub(super) fn of_nobody(scheme: Scheme) -> ImportedHash {
         ImportedHash { scheme, salt: vec![0; BCRYPT_SALT_BYTES], hash: vec![0; scheme.hash_bytes()] }
-    }
-
-    pub(super) fn scheme(&self) -> Scheme {
-        self.scheme
     }
 
     pub(super) fn is_fast(&self) -> bool {

@@ -132,12 +132,9 @@ impl<'a> AbsentClient<'a> {
 
     /// Whether its login may come with rules, which can also deny what the access control list allows.
     fn may_bring_rules(&self) -> bool {
-        let Policy { passwords, sources, .. } = self.policy;
-        let is_in_file = |user| passwords.as_ref().is_some_and(|passwords| passwords.contains(user));
-        let gives_rules =
-            sources.login_server().is_some() || sources.issuers().any(|issuer| issuer.settings.rules_claim.is_some());
+        let gives_rules = self.policy.sources.gives_rules_beside_acl();
         !matches!(self.stored, Ok(None))
             || self.read_rules.is_some_and(|rules| !rules.of_login.as_text().is_empty())
-            || (gives_rules && self.client.user.is_some_and(|user| !is_in_file(user)))
+            || (gives_rules && self.client.user.is_some_and(|user| !self.policy.has_password(user)))
     }
 }

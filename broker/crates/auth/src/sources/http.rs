@@ -107,10 +107,8 @@ impl Source for Http {
                 }
                 Ok(reply)
             };
-            attempt
-                .ask(gate, &rendered.question("login"), send)
-                .await
-                .map_or(LoginReply::Unavailable, Answered::into_reply)
+            let answered = attempt.ask(gate, &rendered.question("login"), send).await;
+            answered.map_or(LoginReply::Unavailable, Answered::into_reply)
         })
     }
 

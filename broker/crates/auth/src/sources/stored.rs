@@ -50,7 +50,7 @@ impl Policy {
 
     /// Whether the password file or the access control list names a user. No stored user can have that name.
     pub fn has_file_user(&self, name: &str) -> bool {
-        self.passwords.as_ref().is_some_and(|passwords| passwords.contains(name))
+        self.has_password(name)
             || self.acl.as_ref().is_some_and(|acl| acl.knows(name) || acl.confinement_of(Some(name)).is_some())
     }
 

@@ -1,7 +1,6 @@
 //! What sources are told about a client.
 
 use std::borrow::Cow;
-use std::fmt;
 use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 
@@ -16,7 +15,8 @@ use crate::rules::Requester;
 use crate::{Client, Login, Policy};
 
 /// The client of one connection.
-#[derive(Clone)]
+#[derive(Clone, derive_more::Debug)]
+#[debug("Subject({client_id:?})")]
 pub struct Subject {
     /// The user as the broker knows it; `None` before the login, and for an anonymous client.
     pub user: Option<Arc<str>>,
@@ -128,12 +128,6 @@ impl Subject {
     }
 }
 
-impl fmt::Debug for Subject {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "Subject({:?})", self.client_id)
-    }
-}
-
 const HIDDEN: &str = "(a token)";
 
 impl Policy {
@@ -141,7 +135,7 @@ impl Policy {
     pub fn shown_username<'a>(&self, username: &'a str) -> &'a str {
         let takes_tokens =
             |entry: &Arc<Entry>| matches!(&entry.settings.kind, Kind::Http(server) if server.has_token_in_username());
-        let is_public = || username.is_empty() || self.passwords.as_ref().is_some_and(|file| file.contains(username));
+        let is_public = || username.is_empty() || self.has_password(username);
         if self.sources.entries.iter().any(takes_tokens) && !is_public() { HIDDEN } else { without_token(username) }
     }
 }

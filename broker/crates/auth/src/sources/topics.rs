@@ -163,7 +163,7 @@ impl Policy {
             let why = if ruling.allows == Some(true) { NO_SOURCE } else { "it does not open dead letters" };
             draft.add(ruling, |_| Decider::NoMatch(why.into()));
         }
-        Ok(draft.finish(acl.mode(), || self.undecided(subject)))
+        Ok(draft.finish(acl.mode, || self.undecided(subject)))
     }
 
     /// The denial of a shared subscription's group. Such a rule holds also if an earlier list allows the topics.

@@ -66,15 +66,12 @@ pub(super) fn login(
     // A token without rules needs no memory for them.
     granted.has_any_client_id = granted.allows_by_any_id();
     Ok(Login {
-        user: format!("{}{user}", settings.user_prefix).into(),
         is_name_proven: !settings.admits_any_name() || client.subject.username().is_empty(),
         keeps_username: settings.user_prefix.is_empty() && settings.is_user_of_connect || settings.is_token_in_username,
         granted: granted.shared(),
         valid_for: if settings.waivers.disconnect { Duration::MAX } else { Duration::from_secs(left) },
-        source: None,
-        credentials: None,
         proof: Proof::Token(issuer.clone(), key),
-        has_stored_namesake: false,
+        ..Login::of_user(format!("{}{user}", settings.user_prefix).into())
     })
 }
 

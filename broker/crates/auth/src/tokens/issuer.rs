@@ -1,7 +1,6 @@
 //! An issuer's keys, and the logins that wait for a newer set because their token names a key that is not known (OpenID Connect
 //! Core 10.1.1). Such a login occupies no thread and no place in the queue of password checks, and all share one request.
 
-use std::fmt;
 use std::net::IpAddr;
 use std::sync::{Arc, Mutex};
 
@@ -15,6 +14,8 @@ use super::{IssuerSettings, KeyFingerprint, KeySet};
 use crate::limits::{TOKEN_KEYS_PAUSE, TOKEN_WAITING_BYTES_MAX, TOKEN_WAITING_BYTES_MIN};
 
 /// An issuer with its keys, which change while the broker runs.
+#[derive(derive_more::Debug)]
+#[debug("Issuer({})", settings.issuer)]
 pub struct Issuer {
     /// Its configuration.
     pub settings: IssuerSettings,
@@ -48,12 +49,6 @@ struct WaitingLogin {
     address: Option<IpAddr>,
     amount: Amount,
     resume: Resume,
-}
-
-impl fmt::Debug for Issuer {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "Issuer({})", self.settings.issuer)
-    }
 }
 
 impl Issuer {

@@ -130,6 +130,10 @@ fn refusal_in(error: &anyhow::Error) -> Option<&DbError> {
 }
 
 /// A parameter in text form, whose type the server infers as it does for a quoted literal.
+///
+/// The client logs parameters at the level `debug`, so this hides its text.
+#[derive(derive_more::Debug)]
+#[debug("Untyped")]
 struct Untyped<'a>(&'a str);
 
 impl ToSql for Untyped<'_> {
@@ -147,11 +151,4 @@ impl ToSql for Untyped<'_> {
     }
 
     to_sql_checked!();
-}
-
-/// The client logs parameters at the level `debug`.
-impl std::fmt::Debug for Untyped<'_> {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.write_str("Untyped")
-    }
 }
