@@ -17,6 +17,9 @@ use super::users::{self, USERS_MAX};
 use crate::Imported;
 use crate::flags::EmqxUsers;
 
+const SUPERUSER_NEEDS_RULES: &str =
+    "is a superuser: give it `topic readwrite #` and `topic read $SYS/#` in auth.acl_file";
+
 /// A user that comes along.
 struct User {
     hash: String,
@@ -33,10 +36,8 @@ pub(crate) fn import(wanted: &EmqxUsers) -> Result<Imported> {
     );
     let (mut notes, mut report) = (Notes::default(), Report::default());
     let users = users_of(&records, wanted, &mut notes)?;
-    report.add_places(
-        notes,
-        |number| if has_lines { format!("{file}:{number}") } else { format!("{file}, user {number}") },
-    );
+    let place = |number| if has_lines { format!("{file}:{number}") } else { format!("{file}, user {number}") };
+    report.add_places(notes, place);
     let text = match wanted.as_password_file {
         true => {
             report.add("EMQX's rules are not imported: without auth.acl_file, every user may use every topic");
@@ -52,12 +53,6 @@ pub(crate) fn import(wanted: &EmqxUsers) -> Result<Imported> {
 
 fn users_of<'r>(records: &'r [Record], wanted: &EmqxUsers, notes: &mut Notes) -> Result<BTreeMap<&'r str, User>> {
     let mut users = BTreeMap::new();
-    let hashing = hash::Hashing {
-        algorithm: wanted.algorithm.clone(),
-        salt_position: wanted.salt_position.clone(),
-        mac_fun: wanted.mac_fun.clone(),
-        iterations: wanted.iterations,
-    };
     for record in records {
         let (number, name) = (record.number, record.user.as_str());
         let hash = match record.fault {
@@ -67,7 +62,7 @@ fn users_of<'r>(records: &'r [Record], wanted: &EmqxUsers, notes: &mut Notes) ->
                     .to_owned())
             }
             None if users.contains_key(name) => Err(format!("{name:?} is in the file twice; remove one of them")),
-            None => hash::convert(name, &record.password, &hashing)?.map_err(|why| format!("{name:?}: {why}")),
+            None => hash::convert(name, &record.password, &wanted.hashing)?.map_err(|why| format!("{name:?}: {why}")),
         };
         let refusal = |hash: &str| users::why_refused(name, hash).filter(|_| !wanted.as_password_file);
         let hash = match hash.and_then(|hash| refusal(&hash).map_or(Ok(hash), Err)) {
@@ -77,18 +72,14 @@ fn users_of<'r>(records: &'r [Record], wanted: &EmqxUsers, notes: &mut Notes) ->
                 continue;
             }
         };
-        match (record.is_superuser, wanted.as_password_file) {
-            (Some(true), false) => notes.add(number, format!("{name:?} is a superuser, and may use # and read $SYS/#")),
-            (Some(true), true) => notes.add(
-                number,
-                format!(
-                    "{name:?} is a superuser: give it `topic readwrite #` and `topic read $SYS/#` in auth.acl_file"
-                ),
-            ),
-            (None, _) => {
-                notes.add(number, format!("{name:?} is not a superuser, since is_superuser is neither true nor false"))
-            }
-            (Some(false), _) => {}
+        let remark = match (record.is_superuser, wanted.as_password_file) {
+            (Some(true), false) => Some("is a superuser, and may use # and read $SYS/#"),
+            (Some(true), true) => Some(SUPERUSER_NEEDS_RULES),
+            (None, _) => Some("is not a superuser, since is_superuser is neither true nor false"),
+            (Some(false), _) => None,
+        };
+        if let Some(remark) = remark {
+            notes.add(number, format!("{name:?} {remark}"));
         }
         if let Some(clash) = users::name_clash(name, &wanted.target.broker).filter(|_| !wanted.as_password_file) {
             notes.add(number, clash);

@@ -108,11 +108,8 @@ impl Folder<'_> {
             ["name", "type", "host", "port", "path", "tls", "proxyProtocol"].map(|key| listener[key].take());
         let host = host_in_url(host.as_str().unwrap_or("0.0.0.0"));
         let mut listener = self.renamed(&listener);
-        listener["url"] = json!(format!(
-            "{}://{host}:{port}{}",
-            kind.as_str().unwrap_or_default(),
-            path.as_str().unwrap_or_default()
-        ));
+        let [kind, path] = [&kind, &path].map(|text| text.as_str().unwrap_or_default());
+        listener["url"] = json!(format!("{kind}://{host}:{port}{path}"));
         if proxy.is_object() {
             (listener["proxy_protocol"], listener["proxy_protocol_from"]) = (json!(true), proxy["from"].clone());
         }

@@ -37,15 +37,8 @@ pub(crate) fn import(wanted: &MosquittoConf) -> Result<Imported> {
 fn translate(file: &Path, translation: &mut Translation<'_>) -> Result<String> {
     let mut conf = Conf::read(file, translation)?;
     let mut plugins = plugins::resolve(&mut conf, translation)?;
-    let Conf { mut global, listeners, connections, .. } = conf;
-    let default_listener = Setting { file: file.to_owned(), line: 0, key: "listener".to_owned(), value: String::new() };
-    let served = listeners::translate(
-        (default_listener, listeners),
-        &mut global,
-        plugins.has_unknown,
-        !connections.is_empty(),
-        translation,
-    )?;
+    let served = listeners::translate(&mut conf, file, plugins.has_unknown, translation)?;
+    let Conf { mut global, connections, .. } = conf;
     ensure!(
         !served.listeners.is_empty(),
         "{} has no listener that can be imported; add one, such as `listener 1883`",

@@ -178,10 +178,8 @@ impl<'t> Rules<'t> {
         let (full, anybody) =
             (Acl::parse(&full).unwrap_or_default(), Client { user: None, client_id: "", granted: None });
         let for_user = |level: &str| if level.contains("%c") { "+".to_owned() } else { level.replace("%u", user) };
-        let patterns = self
-            .patterns
-            .iter()
-            .map(|pattern| (pattern, pattern.filter.split('/').map(for_user).collect::<Vec<_>>().join("/")));
+        let filled = |filter: &str| filter.split('/').map(for_user).collect::<Vec<_>>().join("/");
+        let patterns = self.patterns.iter().map(|pattern| (pattern, filled(pattern.filter)));
         patterns.filter(|(_, filter)| !full.may_receive(anybody, filter)).collect()
     }
 }

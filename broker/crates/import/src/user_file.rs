@@ -215,25 +215,14 @@ fn of_table(table: Table, options: &Options) -> Result<Contents> {
     // Other hashes are as a password file has them.
     let is_of_emqx = |hash: &str| options.hashing.algorithm.is_some() || (table.is_of_emqx && !hash.starts_with('$'));
     for record in table.records {
-        let Record {
-            number,
-            user,
-            password,
-            is_superuser,
-            roles,
-            client_id,
-            disabled,
-            certificate,
-            description,
-            fault,
-        } = record;
-        if is_superuser == Some(true) {
+        let Record { user, roles, client_id, disabled, certificate, description, .. } = record;
+        if record.is_superuser == Some(true) {
             contents.notes.push(format!("{user:?} is a superuser in EMQX, and here has only the rights of its roles"));
         }
         let (name, roles) = (Some(user), Some(roles));
         let user =
             UserSettings { name, roles, client_id, disabled, certificate, description, ..UserSettings::default() };
-        let user = match (fault, password) {
+        let user = match (record.fault, record.password) {
             (Some(fault), _) => Err(fault.to_owned()),
             (None, Password::Missing) => Ok(user),
             (None, Password::Clear(password)) => Ok(UserSettings { password: Some(password), ..user }),
@@ -244,16 +233,21 @@ fn of_table(table: Table, options: &Options) -> Result<Contents> {
             (None, hashed) => convert("user", &hashed, &options.hashing)?
                 .map(|hash| UserSettings { password_hash: Some(hash), ..user }),
         };
-        contents.add_user(number, user);
+        contents.add_user(record.number, user);
     }
     Ok(contents)
 }
 
-#[test]
-fn the_error_about_a_repeated_name_says_that_it_disables_the_user() {
-    for (second, is_disabled) in [("yes", true), ("no", false)] {
-        let contents = read(&format!("name,password,disabled\na,b,no\na,c,{second}"), &Options::default()).unwrap();
-        assert_eq!(contents.users[0].1.disabled, Some(is_disabled));
-        assert_eq!(contents.errors[0].1.contains("it is disabled"), is_disabled);
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_error_about_a_repeated_name_says_that_it_disables_the_user() {
+        for (second, is_disabled) in [("yes", true), ("no", false)] {
+            let contents = read(&format!("name,password,disabled\na,b,no\na,c,{second}"), &Options::default()).unwrap();
+            assert_eq!(contents.users[0].1.disabled, Some(is_disabled));
+            assert_eq!(contents.errors[0].1.contains("it is disabled"), is_disabled);
+        }
     }
 }

@@ -14,25 +14,26 @@ const JOINED_SALT_BYTES: usize = 4;
 type Converted = Result<String, String>;
 
 /// The `password_hash_algorithm` of an authenticator, as far as it is known.
-#[derive(Default)]
+#[derive(Clone, Debug, Default, clap::Args)]
 pub struct Hashing {
-    /// Its `name`.
+    /// The `name` in the authenticator's `password_hash_algorithm`; users with md5 are left out
+    #[arg(long, value_parser = ["sha256", "sha512", "sha", "bcrypt", "pbkdf2", "plain", "md5"])]
     pub algorithm: Option<String>,
-    /// `prefix`, `suffix` or `disable`.
+    /// Its `salt_position`. With the wrong one, no password is accepted
+    #[arg(long, value_parser = ["prefix", "suffix", "disable"])]
     pub salt_position: Option<String>,
-    /// The hash function of pbkdf2.
+    /// Its `mac_fun`, for pbkdf2
+    #[arg(long, value_parser = ["sha", "sha256", "sha384", "sha512"])]
     pub mac_fun: Option<String>,
-    /// The iterations of pbkdf2.
+    /// Its `iterations`, for pbkdf2
+    #[arg(long, value_name = "N")]
     pub iterations: Option<u32>,
 }
 
 /// Fails if a flag is missing.
 pub(crate) fn convert(user: &str, password: &Password, flags: &Hashing) -> Result<Converted> {
-    let algorithm = || {
-        flags.algorithm.as_deref().context(
-            "the file has hashes: give --algorithm, the `password_hash_algorithm.name` of EMQX's authenticator",
-        )
-    };
+    let remedy = "the file has hashes: give --algorithm, the `password_hash_algorithm.name` of EMQX's authenticator";
+    let algorithm = || flags.algorithm.as_deref().context(remedy);
     let hash = match password {
         Password::Missing => return Ok(Err("there is no password_hash and no password".to_owned())),
         Password::Clear(password) => return anew(user, password).map(Ok),
@@ -45,11 +46,8 @@ pub(crate) fn convert(user: &str, password: &Password, flags: &Hashing) -> Resul
         Password::Hashed { hash, salt } => match algorithm()? {
             "bcrypt" => Some(hash.clone()).filter(|hash| hash.starts_with("$2") && !hash.contains([':', '\r', '\n'])),
             "pbkdf2" => {
-                let (function, iterations) = flags
-                    .mac_fun
-                    .as_deref()
-                    .zip(flags.iterations)
-                    .context("pbkdf2 needs --mac-fun and --iterations")?;
+                let given = flags.mac_fun.as_deref().zip(flags.iterations);
+                let (function, iterations) = given.context("pbkdf2 needs --mac-fun and --iterations")?;
                 let (function, salt) = (function_name(function), STANDARD.encode(salt));
                 base64_of(hash).map(|hash| format!("$pbkdf2-{function}${iterations}${salt}${hash}"))
             }

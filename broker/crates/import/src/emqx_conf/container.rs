@@ -23,11 +23,8 @@ pub(super) fn read(text: &str, given: &Variables, emqx: &mut Emqx<'_>) -> Result
         document.apply_merge()?;
         resources.extend(items(&document["items"]).chain([&document]).filter(|one| one["kind"] == "EMQX").cloned());
         let named = document["services"].as_mapping().into_iter().flatten();
-        services.extend(
-            named
-                .filter(|(name, service)| is_emqx(name, service))
-                .map(|(name, service)| (name.clone(), service.clone())),
-        );
+        let of_emqx = named.filter(|(name, service)| is_emqx(name, service));
+        services.extend(of_emqx.map(|(name, service)| (name.clone(), service.clone())));
     }
     match (&resources[..], &services[..]) {
         ([resource], []) => of_resource(&resource["spec"], text, emqx).map(Some),
@@ -81,13 +78,10 @@ fn of_service(service: &Value, text: &str, given: &Variables, emqx: &mut Emqx<'_
         "the image is older than EMQX 5, whose settings differ"
     );
     emqx.is_version_5 = [":5", ":6"].iter().any(|tag| image.rsplit('/').next().is_some_and(|name| name.contains(tag)));
-    for key in
-        ["build", "extends", "configs", "entrypoint", "command"].into_iter().filter(|key| !service[*key].is_null())
-    {
-        emqx.close(
-            &place_of(key, text, file),
-            "it may change the configuration; import the emqx.conf of the running container",
-        );
+    let opaque = ["build", "extends", "configs", "entrypoint", "command"];
+    for key in opaque.into_iter().filter(|key| !service[*key].is_null()) {
+        let why = "it may change the configuration; import the emqx.conf of the running container";
+        emqx.close(&place_of(key, text, file), why);
     }
     for named in items(&service["env_file"]).chain([&service["env_file"]]) {
         let path = named.as_str().or(named["path"].as_str()).map(|path| home.join(path));
@@ -111,16 +105,12 @@ fn of_service(service: &Value, text: &str, given: &Variables, emqx: &mut Emqx<'_
         if may_exist(&home.join(source)) && source.starts_with(['.', '/']) {
             emqx.mounts.push((target.to_owned(), home.join(source)));
         } else if is_configuration(target) {
-            emqx.close(
-                &place_of(target, text, file),
-                "its volume is not found; import the emqx.conf of the running container",
-            );
+            let why = "its volume is not found; import the emqx.conf of the running container";
+            emqx.close(&place_of(target, text, file), why);
         }
     }
-    emqx.translation.note(
-        &Node::empty(file, 0, "ports"),
-        "are not read: the broker opens the container's own ports, also unpublished ones",
-    );
+    let what = "are not read: the broker opens the container's own ports, also unpublished ones";
+    emqx.translation.note(&Node::empty(file, 0, "ports"), what);
     Ok(())
 }
 

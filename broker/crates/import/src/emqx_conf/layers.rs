@@ -81,10 +81,10 @@ impl Reader<'_, '_> {
     }
 
     fn parse(&mut self, text: &str, place: (&Path, usize), depth: usize) -> Result<Node> {
+        let is_of_version_4 =
+            |line: &str| line.starts_with("listener.tcp.external") || line.starts_with("zone.external.");
         ensure!(
-            !text
-                .lines()
-                .any(|line| ["listener.tcp.external", "zone.external."].iter().any(|key| line.starts_with(key))),
+            !text.lines().any(is_of_version_4),
             "{} is for EMQX 4 or older, and only the settings of EMQX 5 are read; `ctl import emqx` takes its users",
             place.0.display()
         );

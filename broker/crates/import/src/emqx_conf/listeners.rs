@@ -40,6 +40,8 @@ struct Candidate {
     listener: Value,
     chain: Vec<Node>,
     zone: String,
+    /// EMQX opens it by default.
+    is_unasked: bool,
 }
 
 pub(super) fn translate(root: &mut Node, emqx: &mut Emqx<'_>) -> Result<Served> {
@@ -66,7 +68,7 @@ pub(super) fn translate(root: &mut Node, emqx: &mut Emqx<'_>) -> Result<Served> 
             let is_unasked = rest.is_empty();
             let zone = rest.get("zone").and_then(|zone| zone.text().ok()).unwrap_or("default").to_owned();
             match listener(&mut rest, (kind, port), &global, root, emqx) {
-                Ok((listener, chain)) => candidates.push((is_unasked, Candidate { rest, listener, chain, zone })),
+                Ok((listener, chain)) => candidates.push(Candidate { rest, listener, chain, zone, is_unasked }),
                 Err(_) if is_unasked && has_tls(kind) && emqx.find("etc/certs/key.pem").is_none() => {
                     emqx.translation
                         .note(&rest, "is not opened: it is not configured, and has only EMQX's example certificate");
@@ -76,21 +78,16 @@ pub(super) fn translate(root: &mut Node, emqx: &mut Emqx<'_>) -> Result<Served> 
         }
     }
     root.discard("mqtt.peer_cert_as_username");
-    candidates.sort_by_key(|(is_unasked, _)| *is_unasked);
+    candidates.sort_by_key(|candidate| candidate.is_unasked);
     let mut served = Served::default();
-    for (is_unasked, candidate) in candidates {
-        serve(candidate, is_unasked, &mut served, emqx);
+    for candidate in candidates {
+        serve(candidate, &mut served, emqx);
     }
     exposure::confine(&mut served.listeners, &served.places, false, &mut emqx.translation);
     Ok(served)
 }
 
-fn serve(
-    Candidate { rest, listener, chain, zone }: Candidate,
-    is_unasked: bool,
-    served: &mut Served,
-    emqx: &mut Emqx<'_>,
-) {
+fn serve(Candidate { rest, listener, chain, zone, is_unasked }: Candidate, served: &mut Served, emqx: &mut Emqx<'_>) {
     let is_same = chain.iter().map(Node::plain).eq(served.authenticators.iter().map(Node::plain));
     let translation = &mut emqx.translation;
     if served.listeners.iter().any(|one| one["port"] == listener["port"]) {
@@ -99,21 +96,16 @@ fn serve(
             false => translation.leave_out(&rest, "an earlier listener has the same port"),
         };
     } else if !(is_same || chain.is_empty() || served.authenticators.is_empty()) {
-        return translation.leave_out(
-            &rest,
-            "its authenticators differ from another listener's, and a broker has one list; merge them",
-        );
+        let why = "its authenticators differ from another listener's, and a broker has one list; merge them";
+        return translation.leave_out(&rest, why);
     } else if served.listeners.len() == LISTENERS_MAX {
         return translation.leave_out(&rest, "an MqttBroker has at most 16 listeners");
     }
+    let port = &listener["port"];
     if listener["allowAnonymous"] == true {
-        translation
-            .note(&rest, &format!("has no authenticator, so port {} admits clients without a login", listener["port"]));
+        translation.note(&rest, &format!("has no authenticator, so port {port} admits clients without a login"));
     } else if is_unasked {
-        translation.note(
-            &rest,
-            &format!("is not configured, but EMQX opens port {}, and so does the broker", listener["port"]),
-        );
+        translation.note(&rest, &format!("is not configured, but EMQX opens port {port}, and so does the broker"));
     }
     leftovers::name(&rest, emqx);
     served.listeners.push(listener);
@@ -165,10 +157,8 @@ fn listener(
     }
     if has_proxy {
         listener["proxyProtocol"] = json!({ "from": ["::/0"] });
-        emqx.translation.note(
-            rest,
-            "believes every PROXY header, as EMQX does; narrow that to the addresses of your load balancers",
-        );
+        let what = "believes every PROXY header, as EMQX does; narrow that to the addresses of your load balancers";
+        emqx.translation.note(rest, what);
     }
     if kind.starts_with("ws") {
         web_socket(rest, &mut listener, emqx)?;
@@ -214,10 +204,8 @@ fn check_restrictions(rest: &mut Node, root: &Node) -> Result<()> {
         bail!("its zone has a mqtt.{key} of its own, and there are no zones");
     }
     // EMQX has none of these here, but whoever wrote one has meant to restrict clients.
-    let misplaced = ["authorization", "verify", "fail_if_no_peer_cert", "ssl"]
-        .iter()
-        .chain(&OF_IDENTITY)
-        .find_map(|key| rest.get(key));
+    let keys = ["authorization", "verify", "fail_if_no_peer_cert", "ssl"];
+    let misplaced = keys.iter().chain(&OF_IDENTITY).find_map(|key| rest.get(key));
     misplaced.map_or(Ok(()), |one| bail!("`{}` has no equivalent, and may restrict clients", one.key))
 }
 

@@ -94,8 +94,7 @@ fn hashing(one: &mut Node) -> Result<Hashing> {
     let mut section = one.section("password_hash_algorithm");
     ensure!(section.is_object(), "write `{}` as {{ name = … }}", section.key);
     let name = section.choice("name", "sha256 sha512 sha md5 plain bcrypt pbkdf2")?;
-    let mut hashing =
-        Hashing { algorithm: Some(name.to_owned()), salt_position: None, mac_fun: None, iterations: None };
+    let mut hashing = Hashing { algorithm: Some(name.to_owned()), ..Hashing::default() };
     match name {
         "bcrypt" => {}
         "pbkdf2" => {

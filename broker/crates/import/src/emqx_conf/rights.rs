@@ -65,9 +65,9 @@ pub(super) fn translate(mut section: Node, emqx: &mut Emqx<'_>) -> Result<(Value
 
 fn cache_seconds(mut cache: Node, emqx: &mut Emqx<'_>) -> Result<u64> {
     let excludes = cache.take_filled("excludes");
-    excludes
-        .iter()
-        .for_each(|one| emqx.translation.note(one, "turns the cache off, since that has no exceptions here"));
+    if let Some(excludes) = &excludes {
+        emqx.translation.note(excludes, "turns the cache off, since that has no exceptions here");
+    }
     let seconds = (cache.text_or("ttl", "1m").amount(MILLISECONDS)? / 1000).min(CACHE_SECONDS_MAX);
     Ok(if cache.flag("enable", true)? && excludes.is_none() { seconds } else { 0 })
 }

@@ -5,24 +5,16 @@ use std::path::PathBuf;
 use clap::Args;
 
 use super::ImportTarget;
+use crate::emqx::hash::Hashing;
 
 /// A file with EMQX's users, and the settings of the authenticator that had them.
 #[derive(Clone, Debug, Args)]
 pub struct EmqxUsers {
     /// CSV or JSON with user_id, password_hash, salt and is_superuser, or with password; or the JSON of EMQX 4's `data export`
     pub file: PathBuf,
-    /// The `name` in the authenticator's `password_hash_algorithm`; users with md5 are left out
-    #[arg(long, value_parser = ["sha256", "sha512", "sha", "bcrypt", "pbkdf2", "plain", "md5"])]
-    pub algorithm: Option<String>,
-    /// Its `salt_position`. With the wrong one, no password is accepted
-    #[arg(long, value_parser = ["prefix", "suffix", "disable"])]
-    pub salt_position: Option<String>,
-    /// Its `mac_fun`, for pbkdf2
-    #[arg(long, value_parser = ["sha", "sha256", "sha384", "sha512"])]
-    pub mac_fun: Option<String>,
-    /// Its `iterations`, for pbkdf2
-    #[arg(long, value_name = "N")]
-    pub iterations: Option<u32>,
+    /// How the hashes were made.
+    #[command(flatten)]
+    pub hashing: Hashing,
     /// The users' rules, in Mosquitto's format [default: only superusers may use a topic]
     #[arg(long, value_name = "FILE")]
     pub acl_file: Option<PathBuf>,

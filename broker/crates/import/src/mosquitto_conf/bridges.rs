@@ -131,10 +131,8 @@ fn route(head: &Setting, section: &mut Section, translation: &mut Translation<'_
     let is_version_5 = match (version.as_ref().map(|version| (version, version.first_word())), echoing) {
         (Some((_, "mqttv50")), _) => true,
         (_, Some((setting, _))) => {
-            translation.note(
-                setting,
-                "overlaps the other direction, so the bridge uses MQTT 5.0, which the other broker must have",
-            );
+            let what = "overlaps the other direction, so the bridge uses MQTT 5.0, which the other broker must have";
+            translation.note(setting, what);
             true
         }
         (Some((version, word)), None) if word != "mqttv311" => {

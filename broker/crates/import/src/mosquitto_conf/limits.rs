@@ -36,10 +36,8 @@ pub(super) fn translate(global: &mut Section, translation: &mut Translation<'_>)
             number => number,
         };
         if !(min..=max).contains(&number) {
-            translation.note(
-                &setting,
-                &format!("becomes {}, since {section}.{field} is from {min} to {max}", number.clamp(min, max)),
-            );
+            let what = format!("becomes {}, since {section}.{field} is from {min} to {max}", number.clamp(min, max));
+            translation.note(&setting, &what);
         } else if key == "message_size_limit" {
             translation.note(&setting, "becomes limits.packetBytesMax, with 64 KiB more for the topic and the properties, so a payload may be larger than before");
         }

@@ -1,11 +1,13 @@
 //! Mosquitto's listeners, with their certificates. A listener that would admit more than it did is restricted or left out.
 
+use std::path::Path;
+
 use anyhow::{Context as _, Result, ensure};
 use mqtt_runtime::pem;
 use serde_json::{Value, json};
 
 use super::guards::Guards;
-use super::settings::{Section, Setting};
+use super::settings::{Conf, Section, Setting};
 use super::{Translation, certificates, dynamic_security, leftovers};
 use crate::exposure;
 
@@ -41,13 +43,14 @@ struct Candidate {
 }
 
 pub(super) fn translate(
-    (default_listener, sections): (Setting, Vec<Section>),
-    global: &mut Section,
+    conf: &mut Conf,
+    file: &Path,
     has_plugin: bool,
-    has_bridges: bool,
     translation: &mut Translation<'_>,
 ) -> Result<Served> {
-    let shared = global.take_all(&format!("allow_anonymous {}", Guards::KEYS.join(" ")));
+    let sections = std::mem::take(&mut conf.listeners);
+    let default_listener = Setting { file: file.to_owned(), line: 0, key: "listener".to_owned(), value: String::new() };
+    let shared = conf.global.take_all(&format!("allow_anonymous {}", Guards::KEYS.join(" ")));
     let (mut candidates, is_alone) = (Vec::new(), sections.len() == 1);
     for mut section in sections {
         let head = section.take("listener port");
@@ -79,7 +82,7 @@ pub(super) fn translate(
         candidate.serve(&mut served, translation)?;
         places.push(place);
     }
-    exposure::confine(&mut served.listeners, &places, has_bridges, translation);
+    exposure::confine(&mut served.listeners, &places, !conf.connections.is_empty(), translation);
     Ok(served)
 }
 
@@ -182,14 +185,8 @@ impl Candidate {
     /// The settings that are left out with it.
     fn own_settings(&self, shared: &[Setting]) -> Vec<Setting> {
         let is_own = |file: &&Setting| !shared.iter().any(|one| (&one.file, one.line) == (&file.file, file.line));
-        self.guards
-            .password_file
-            .iter()
-            .chain(&self.guards.acl_file)
-            .filter(is_own)
-            .chain(&self.rest.0)
-            .cloned()
-            .collect()
+        let files = self.guards.password_file.iter().chain(&self.guards.acl_file);
+        files.filter(is_own).chain(&self.rest.0).cloned().collect()
     }
 
     fn serve(self, served: &mut Served, translation: &mut Translation<'_>) -> Result<()> {
@@ -207,10 +204,9 @@ impl Candidate {
             listener["connectionsMax"] = json!(Some(setting.number()?.min(CONNECTIONS_MAX)).filter(|count| *count > 0));
         }
         let origins = if is_web_socket { rest.take_all("websockets_origin") } else { Vec::new() };
-        origins
-            .iter()
-            .skip(ORIGINS_MAX)
-            .for_each(|origin| translation.leave_out(origin, "a listener has at most 64 origins"));
+        for origin in origins.iter().skip(ORIGINS_MAX) {
+            translation.leave_out(origin, "a listener has at most 64 origins");
+        }
         if !origins.is_empty() {
             listener["origins"] = origins.iter().take(ORIGINS_MAX).map(Setting::first_word).collect();
         }

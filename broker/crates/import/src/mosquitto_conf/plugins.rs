@@ -141,11 +141,8 @@ fn settings_of<'c>(conf: &'c Conf, users: &[Option<usize>], key: &str) -> Vec<&'
 
 fn add(setting: Setting, users: &[Option<usize>], conf: &mut Conf) -> Result<()> {
     if let Some(other) = settings_of(conf, users, &setting.key).into_iter().find(|other| other.value != setting.value) {
-        bail!(setting.invalid(&format!(
-            "{}:{} gives the same listener another; merge them",
-            other.file.display(),
-            other.line
-        )));
+        let remedy = format!("{}:{} gives the same listener another; merge them", other.file.display(), other.line);
+        bail!(setting.invalid(&remedy));
     }
     for user in users {
         user.map_or(&mut conf.global, |at| &mut conf.listeners[at]).0.push(setting.clone());

@@ -213,9 +213,7 @@ impl Setting {
     }
 
     pub(super) fn unreadable(&self, path: &Path) -> String {
-        self.invalid(&format!(
-            "cannot read {} (if Mosquitto's files were copied into a folder, give --root)",
-            path.display()
-        ))
+        let path = path.display();
+        self.invalid(&format!("cannot read {path} (if Mosquitto's files were copied into a folder, give --root)"))
     }
 }

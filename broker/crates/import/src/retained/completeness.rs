@@ -20,6 +20,8 @@ const COUNT_AGE_MAX: Duration = Duration::from_secs(12);
 /// Bytes of topics in `$SYS`. A source with more has no count.
 const SYS_TOPICS_BYTES_MAX: usize = 1 << 20;
 const MOSQUITTO_COUNT: &str = "$SYS/broker/retained messages/count";
+/// How the topics with the number of retained messages end.
+const COUNT_ENDS: [&str; 3] = [MOSQUITTO_COUNT, "/retained/count", "/retained.count"];
 
 /// What the retained messages in `$SYS` say of the source.
 #[derive(Default)]
@@ -64,12 +66,8 @@ pub(super) fn check(
         source.pause(1);
         description.count = Description::of(source).count.or(description.count);
     }
-    if copied > 0
-        && description
-            .count
-            .as_ref()
-            .is_some_and(|count| [copied, listed].contains(count.start()) || *count.end() == copied)
-    {
+    let confirms = |count: &RangeInclusive<usize>| [copied, listed].contains(count.start()) || *count.end() == copied;
+    if copied > 0 && description.count.as_ref().is_some_and(confirms) {
         return Ok(true);
     }
     if let Some((filter, count)) =
@@ -122,10 +120,7 @@ impl Description {
                 topics.insert(message.topic.clone());
                 is_unlimited |= message.topic == "$SYS/broker/version"
                     && ["mosquitto", "mqtt-broker"].iter().any(|name| message.payload.starts_with(name.as_bytes()));
-                if [MOSQUITTO_COUNT, "/retained/count", "/retained.count"]
-                    .iter()
-                    .any(|end| message.topic.ends_with(end))
-                {
+                if COUNT_ENDS.iter().any(|end| message.topic.ends_with(end)) {
                     count = count.max(str::from_utf8(&message.payload).ok().and_then(|text| text.trim().parse().ok()));
                 }
             }

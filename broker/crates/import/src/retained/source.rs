@@ -4,7 +4,7 @@
 use std::ops::ControlFlow;
 use std::time::Duration;
 
-use anyhow::{Context as _, Result, anyhow, bail, ensure};
+use anyhow::{Context as _, Result, anyhow, ensure};
 use mqtt_client::{
     Address, Connection, Credentials, Error, Event, Message, Options, QoS, ReasonCode, Subscription, Unreadable,
     Version,
@@ -99,23 +99,17 @@ impl<'a> Source<'a> {
 
     /// Connects with a new session.
     pub(super) fn connect(&mut self) -> Result<Subscriber<'_>> {
-        loop {
-            match self.runtime.block_on(self.open())? {
-                connection @ Some(_) => {
-                    let calm_ticks = self.flags.wait * (1000 / TICK.subsec_millis());
-                    return Ok(Subscriber {
-                        runtime: &self.runtime,
-                        connection,
-                        calm_ticks,
-                        timeout: self.options.timeout,
-                    });
-                }
-                None if self.version == Version::V5 => self.version = Version::V3_1_1,
-                None => bail!(
-                    "the broker takes neither MQTT 5.0 nor 3.1.1 here; check the port, and whether it needs mqtts://"
-                ),
-            }
+        let mut connection = self.runtime.block_on(self.open())?;
+        if connection.is_none() && self.version == Version::V5 {
+            self.version = Version::V3_1_1;
+            connection = self.runtime.block_on(self.open())?;
         }
+        ensure!(
+            connection.is_some(),
+            "the broker takes neither MQTT 5.0 nor 3.1.1 here; check the port, and whether it needs mqtts://"
+        );
+        let calm_ticks = self.flags.wait * (1000 / TICK.subsec_millis());
+        Ok(Subscriber { runtime: &self.runtime, connection, calm_ticks, timeout: self.options.timeout })
     }
 
     /// Waits so many times `--wait`, in which a broker that limits the rate of retained messages regains its allowance.

@@ -121,11 +121,8 @@ pub(super) fn read(text: &str) -> Result<Contents> {
         groups.entry(&member.name).or_default().insert((Reverse(member.priority()), &group.groupname), group);
     }
     for client in &file.clients {
-        let of_groups = groups
-            .get(&*client.username)
-            .into_iter()
-            .flat_map(BTreeMap::values)
-            .flat_map(|group| in_order(&group.roles));
+        let own_groups = groups.get(&*client.username).into_iter().flat_map(BTreeMap::values);
+        let of_groups = own_groups.flat_map(|group| in_order(&group.roles));
         contents.users.push((line_of(&client.username), client.settings(of_groups.map(|(name, _)| name))));
     }
     contents.refuse_users_of(&refused);
@@ -255,17 +252,21 @@ fn in_order(roles: &[Link]) -> Vec<(&str, i32)> {
     roles
 }
 
-#[test]
-fn a_role_that_allows_a_filter_gets_a_note_about_shared_subscriptions() {
-    let acl =
-        |kind: &str, topic: &str, allow: bool| serde_json::json!({ "acltype": kind, "topic": topic, "allow": allow });
-    for (acls, has_note) in [
-        (vec![acl("subscribePattern", "a/#", true)], true),
-        (vec![acl("subscribeLiteral", "a/#", true)], true),
-        (vec![acl("subscribePattern", "a/#", true), acl("subscribePattern", "$share/#", false)], false),
-        (vec![acl("publishClientSend", "a/#", true), acl("subscribePattern", "$share/g/a/#", true)], false),
-    ] {
-        let file = serde_json::json!({ "roles": [{ "rolename": "r", "acls": acls }] }).to_string();
-        assert_eq!(read(&file).unwrap().notes.concat().contains("`deny subscribe $share/#`"), has_note, "{file}");
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_role_that_allows_a_filter_gets_a_note_about_shared_subscriptions() {
+        let acl = |kind: &str, topic: &str, allow: bool| serde_json::json!({ "acltype": kind, "topic": topic, "allow": allow });
+        for (acls, has_note) in [
+            (vec![acl("subscribePattern", "a/#", true)], true),
+            (vec![acl("subscribeLiteral", "a/#", true)], true),
+            (vec![acl("subscribePattern", "a/#", true), acl("subscribePattern", "$share/#", false)], false),
+            (vec![acl("publishClientSend", "a/#", true), acl("subscribePattern", "$share/g/a/#", true)], false),
+        ] {
+            let file = serde_json::json!({ "roles": [{ "rolename": "r", "acls": acls }] }).to_string();
+            assert_eq!(read(&file).unwrap().notes.concat().contains("`deny subscribe $share/#`"), has_note, "{file}");
+        }
     }
 }

@@ -1,92 +1,37 @@
 //! What people and spreadsheets write into a cell.
 
-const YES: [&str; 8] = ["true", "yes", "y", "x", "1", "t", "wahr", "ja"];
-const NO: [&str; 7] = ["false", "no", "n", "0", "f", "falsch", "nein"];
+use crate::translation::is_among;
+
+const YES: &str = "true yes y x 1 t wahr ja";
+const NO: &str = "false no n 0 f falsch nein";
 /// Words for a user who is kept out, in a cell or in a heading.
-pub(super) const BARRED: [&str; 10] = [
-    "disabled",
-    "inactive",
-    "deactivated",
-    "locked",
-    "blocked",
-    "banned",
-    "revoked",
-    "suspended",
-    "expired",
-    "deleted",
-];
+pub(super) const BARRED: &str = "disabled inactive deactivated locked blocked banned revoked suspended expired \
+    deleted";
 /// Further values that are like no.
-const REFUSALS: [&str; 11] = ["off", "non", "faux", "falso", "✗", "❌", "☐", "0.0", "deny", "denied", "нет"];
+const REFUSALS: &str = "off non faux falso ✗ ❌ ☐ 0.0 deny denied нет";
 /// Further values of a column that may say who is disabled.
-const STATES: [&str; 17] = [
-    "on",
-    "enabled",
-    "active",
-    "unlocked",
-    "oui",
-    "vrai",
-    "sí",
-    "verdadero",
-    "✓",
-    "✔",
-    "✅",
-    "☑",
-    "1.0",
-    "-1",
-    "allow",
-    "allowed",
-    "да",
-];
+const STATES: &str = "on enabled active unlocked oui vrai sí verdadero ✓ ✔ ✅ ☑ 1.0 -1 allow allowed да";
 /// What a formula leaves when it fails, without `#` and the final `!` or `?`: in English, German, French, Spanish and Russian.
-const ERRORS: [&str; 29] = [
-    "N/A",
-    "REF",
-    "VALUE",
-    "DIV/0",
-    "NAME",
-    "NULL",
-    "NUM",
-    "SPILL",
-    "CALC",
-    "ERROR",
-    "FIELD",
-    "BLOCKED",
-    "BUSY",
-    "CONNECT",
-    "UNKNOWN",
-    "GETTING_DATA",
-    "NV",
-    "BEZUG",
-    "WERT",
-    "ZAHL",
-    "VALEUR",
-    "NOM",
-    "NOMBRE",
-    "N/D",
-    "VALOR",
-    "Н/Д",
-    "ССЫЛКА",
-    "ЗНАЧ",
-    "ИМЯ",
-];
+const ERRORS: &str = "N/A REF VALUE DIV/0 NAME NULL NUM SPILL CALC ERROR FIELD BLOCKED BUSY CONNECT UNKNOWN \
+    GETTING_DATA NV BEZUG WERT ZAHL VALEUR NOM NOMBRE N/D VALOR Н/Д ССЫЛКА ЗНАЧ ИМЯ";
 /// A spreadsheet runs a cell that begins with one of these as a formula.
 const FORMULA_STARTS: [char; 4] = ['=', '+', '-', '@'];
 
 pub(super) fn flag(text: &str) -> Option<bool> {
     let text = text.to_lowercase();
-    YES.contains(&&*text).then_some(true).or(NO.contains(&&*text).then_some(false))
+    is_among(&text, YES).then_some(true).or(is_among(&text, NO).then_some(false))
 }
 
 /// Whether a text is such as yes or no.
 pub(super) fn is_state(text: &str) -> bool {
     let state = state_in(text);
-    YES.contains(&&*state) || STATES.contains(&&*state) || is_refusal(text)
+    is_among(&state, YES) || is_among(&state, STATES) || is_refusal(text)
 }
 
 /// Whether a text is such as no or disabled.
 pub(super) fn is_refusal(text: &str) -> bool {
     let state = state_in(text);
-    NO.iter().chain(&BARRED).chain(&REFUSALS).any(|word| *word == state)
+    [NO, BARRED, REFUSALS].into_iter().any(|words| is_among(&state, words))
 }
 
 /// A remark may follow a state, as in `no (stolen)`.
@@ -104,7 +49,7 @@ pub(super) fn is_blank(text: &str) -> bool {
 
 /// Whether a text is the error of a formula, such as `#N/A` or LibreOffice's `Err:502`, or the `####` of a narrow column.
 pub(super) fn is_error(text: &str) -> bool {
-    let is_named = |rest: &str| ERRORS.contains(&rest.trim_matches(['!', '?', '¡', '¿']));
+    let is_named = |rest: &str| is_among(rest.trim_matches(['!', '?', '¡', '¿']), ERRORS);
     text.strip_prefix('#').is_some_and(is_named)
         || text.strip_prefix("Err:").is_some_and(|code| code.parse::<u16>().is_ok())
         || (text.starts_with("###") && text.bytes().all(|byte| byte == b'#'))
@@ -133,8 +78,13 @@ fn is_formula(text: &str) -> bool {
     text.trim_start_matches(['\'', ' ']).starts_with(FORMULA_STARTS)
 }
 
-#[test]
-fn a_state_may_be_a_symbol_or_have_a_remark() {
-    assert!(["❌", "0.0", "Deny", "no (stolen)", "yes - stolen"].into_iter().all(is_state));
-    assert!(!["no signal", "cellar (north)"].into_iter().any(is_state));
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_state_may_be_a_symbol_or_have_a_remark() {
+        assert!(["❌", "0.0", "Deny", "no (stolen)", "yes - stolen"].into_iter().all(is_state));
+        assert!(!["no signal", "cellar (north)"].into_iter().any(is_state));
+    }
 }

@@ -41,6 +41,6 @@ impl Tally {
         let refuses = self.has_refusal || self.has_zero && !self.has_other_number;
         self.states == self.values
             || refuses && (self.states * 2 >= self.values || OF_STATES.contains(&&*name))
-            || cells::BARRED.iter().any(|word| name.contains(word))
+            || cells::BARRED.split(' ').any(|word| name.contains(word))
     }
 }

@@ -45,15 +45,11 @@ pub(super) fn http(
     if is_token {
         http["headers"]["authorization"] = json!("Bearer ${username}");
     }
+    let of_topics = if is_token { "clientid topic acc" } else { "username clientid topic acc" };
     for (request, option, is_registered, fields) in [
         ("login", "getuser_uri", checks.logins, if is_token { "" } else { "username password clientid" }),
         ("superuser", "superuser_uri", checks.superusers, if is_token { "" } else { "username" }),
-        (
-            "topics",
-            "aclcheck_uri",
-            checks.topics,
-            if is_token { "clientid topic acc" } else { "username clientid topic acc" },
-        ),
+        ("topics", "aclcheck_uri", checks.topics, of_topics),
     ] {
         let Some(path) = options.value(&key(option)).filter(|_| is_registered) else {
             ensure!(!is_registered || request == "superuser", "it has no auth_opt_{}", key(option));
@@ -69,11 +65,11 @@ pub(super) fn http(
         http["checkRead"] = json!(true);
         translation.note(&host, READS_ARE_CHECKED_ONCE);
     }
-    let seconds = options
-        .value(if is_token { "jwt_http_timeout" } else { "http_timeout" })
-        .and_then(|text| text.parse::<u64>().ok());
-    let timeout = seconds
-        .map(|seconds| if seconds == 0 { TIMEOUT_MS_MAX } else { seconds.saturating_mul(1000).min(TIMEOUT_MS_MAX) });
+    let written = options.value(if is_token { "jwt_http_timeout" } else { "http_timeout" });
+    let timeout = written.and_then(|text| text.parse::<u64>().ok()).map(|seconds| match seconds {
+        0 => TIMEOUT_MS_MAX,
+        seconds => seconds.saturating_mul(1000).min(TIMEOUT_MS_MAX),
+    });
     Ok(json!({ "http": http, "timeoutMs": timeout }))
 }
 
@@ -90,10 +86,8 @@ pub(super) fn postgres(
     back_ends::check_server(&server, host.as_ref().unwrap_or(list), translation)?;
     let mode = options.value("pg_sslmode");
     if mode.is_none() {
-        translation.note(
-            list,
-            "has postgres without pg_sslmode, which means verify-full; set disable if the database has no TLS",
-        );
+        let what = "has postgres without pg_sslmode, which means verify-full; set disable if the database has no TLS";
+        translation.note(list, what);
     }
     let mode = mode.as_deref().filter(|mode| is_among(mode, "disable require verify-ca")).unwrap_or("verify-full");
     let (user, database) = (options.required("pg_user")?.value, options.required("pg_dbname")?.value);
