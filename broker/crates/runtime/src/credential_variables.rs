@@ -1,7 +1,7 @@
 //! The environment variables with credentials. Each has a second variable that names a file with the value, as Docker's secrets need it.
 
+use std::env;
 use std::path::{Path, PathBuf};
-use std::{env, fmt};
 
 use anyhow::{Result, anyhow, ensure};
 
@@ -22,14 +22,9 @@ pub const ADMIN_TOKEN: &str = "MQTT_BROKER_ADMIN_TOKEN";
 pub const ADMIN_TOKEN_FILE: &str = "MQTT_BROKER_ADMIN_TOKEN_FILE";
 
 /// A password or a token, which `Debug` does not show.
-#[derive(Clone, PartialEq, Eq)]
+#[derive(Clone, PartialEq, Eq, derive_more::Debug)]
+#[debug("Secret")]
 pub struct Secret(pub String);
-
-impl fmt::Debug for Secret {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("Secret")
-    }
-}
 
 /// A credential that the environment has.
 pub struct Variable {

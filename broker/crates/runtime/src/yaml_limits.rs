@@ -40,7 +40,7 @@ pub fn check(text: &str) -> Result<(), Excess> {
     Events::of(text).try_for_each(|(line, event)| count.add(event).map_err(|what| Excess { line: Some(line), what }))
 }
 
-#[derive(Clone, Copy, Default)]
+#[derive(Clone, Copy, Default, derive_more::AddAssign, derive_more::Sub)]
 struct Size {
     values: u64,
     bytes: u64,
@@ -72,9 +72,9 @@ impl Count {
             Event::CollectionStart { anchor, bytes } => self.begin(anchor, bytes)?,
             Event::CollectionEnd => self.end(),
             Event::Alias(anchor) => match self.anchors.get(&anchor) {
-                Some(Some(size)) => self.grow(*size),
+                Some(Some(size)) => self.total += *size,
                 Some(None) => return Err(format!("the alias *{anchor} is nested in what it names; remove it")),
-                None => self.grow(Size { values: 1, bytes: 0 }),
+                None => self.total.values += 1,
             },
             Event::Other => {}
         }
@@ -95,20 +95,14 @@ impl Count {
             self.redefined = self.anchors.insert(anchor.clone(), None).map(|_| anchor.clone());
         }
         self.open.push((anchor, self.total));
-        self.grow(Size { values: 1, bytes });
+        self.total += Size { values: 1, bytes };
         Ok(())
     }
 
     fn end(&mut self) {
         if let Some((Some(anchor), before)) = self.open.pop() {
-            let size = Size { values: self.total.values - before.values, bytes: self.total.bytes - before.bytes };
-            self.anchors.insert(anchor, Some(size));
+            self.anchors.insert(anchor, Some(self.total - before));
         }
-    }
-
-    fn grow(&mut self, by: Size) {
-        self.total.values += by.values;
-        self.total.bytes += by.bytes;
     }
 }
 

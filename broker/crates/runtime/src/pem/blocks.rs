@@ -106,11 +106,8 @@ fn of_der(bytes: &[u8]) -> Option<(Block, &[u8])> {
         [OBJECT_ID, ..] => PKCS_7,
         _ => return None,
     };
-    let content = Some(object.encoded.to_vec());
-    Some((
-        Block { label: label.to_owned(), content, is_encrypted: label == ENCRYPTED_KEY },
-        &bytes[object.encoded.len()..],
-    ))
+    let (content, is_encrypted) = (Some(object.encoded.to_vec()), label == ENCRYPTED_KEY);
+    Some((Block { label: label.to_owned(), content, is_encrypted }, &bytes[object.encoded.len()..]))
 }
 
 #[cfg(test)]

@@ -2,7 +2,6 @@
 //!
 //! The crate `pkcs5` does not read them all: it refuses a salt of more than 32 bytes.
 
-use std::fmt;
 use std::num::NonZeroU32;
 use std::path::Path;
 
@@ -23,6 +22,8 @@ const HMAC: &[u8] = &oid!(raw 1.2.840.113549.2);
 const AES: &[u8] = &oid!(raw 2.16.840.1.101.3.4.1);
 
 /// An encrypted key; displayed as its path.
+#[derive(derive_more::Display)]
+#[display("{}", path.display())]
 pub(super) struct EncryptedKey<'a> {
     pub(super) path: &'a Path,
     /// `None` in the traditional format, with a header `Proc-Type`.
@@ -114,12 +115,6 @@ impl<'a> Encryption<'a> {
         let plain = key.decrypt(&mut bytes, DecryptionContext::Iv128(self.iv.into())).ok()?;
         // One of 256 wrong passwords gives a valid padding.
         Element::whole(plain).map(|key| key.encoded.to_vec())
-    }
-}
-
-impl fmt::Display for EncryptedKey<'_> {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        fmt::Display::fmt(&self.path.display(), f)
     }
 }
 

@@ -1,7 +1,6 @@
 //! Sends spans to an OpenTelemetry collector, over HTTP.
 
 use std::collections::HashMap;
-use std::fmt;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -113,6 +112,8 @@ fn exporter(settings: &Settings, name: &str, failed: watch::Sender<String>) -> R
 }
 
 /// The broker's own HTTP client, for the library.
+#[derive(derive_more::Debug)]
+#[debug("Client")]
 struct Client {
     client: HttpClient,
     headers: HeaderMap,
@@ -124,12 +125,6 @@ impl Client {
     fn fail(&self, why: String) -> HttpError {
         self.failed.send_replace(why.clone());
         why.into()
-    }
-}
-
-impl fmt::Debug for Client {
-    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        formatter.debug_struct("Client").finish_non_exhaustive()
     }
 }
 
@@ -315,9 +310,7 @@ impl Gathered {
     pub(super) fn take(&mut self, now: Instant, all: bool) -> Vec<Span> {
         let all = all || self.deliveries.len() >= SPANS_BATCH_MAX;
         let ready = self.deliveries.extract_if(|_, (since, _)| all || *since + SPANS_INTERVAL <= now);
-        let ready: Vec<Span> = ready.map(|(_, (_, span))| span).collect();
-        let mut spans = std::mem::take(&mut self.spans);
-        spans.extend(ready);
-        spans
+        self.spans.extend(ready.map(|(_, (_, span))| span));
+        std::mem::take(&mut self.spans)
     }
 }
