@@ -18,7 +18,6 @@ mod prune;
 pub(crate) mod restore;
 mod retention;
 mod schedule;
-mod verdict;
 
 use std::{sync::Arc, time::Duration};
 
@@ -28,7 +27,7 @@ use futures_util::{
 };
 use k8s_openapi::api::core::v1::PersistentVolumeClaim;
 use kube::{
-    Api, ResourceExt,
+    ResourceExt,
     runtime::{
         Controller, WatchStreamExt,
         controller::{self, Action},
@@ -38,7 +37,6 @@ use kube::{
 };
 use serde::Serialize;
 
-pub(crate) use self::verdict::Verdict;
 #[cfg(test)]
 pub(crate) use self::{backup::reconcile as reconcile_backup, schedule::reconcile as reconcile_schedule};
 use crate::{
@@ -136,11 +134,6 @@ fn is_outdated(error: &kube::Error) -> bool {
     matches!(error, kube::Error::Api(status) if [404, 409].contains(&status.code))
 }
 
-/// The resources of a kind in the namespace of another.
-fn beside<K: Child>(resource: &impl ResourceExt, context: &Context) -> Api<K> {
-    Api::namespaced(context.client.clone(), &resource.namespace().unwrap_or_default())
-}
-
 /// Counts a write. One that somebody else has made needless is no error.
 fn count_write<T>(kind: &str, result: Result<T, kube::Error>, context: &Context) -> Result<(), kube::Error> {
     match result {
@@ -153,7 +146,7 @@ fn count_write<T>(kind: &str, result: Result<T, kube::Error>, context: &Context)
 
 /// Writes a status, unless the resource has changed since it was read.
 async fn write_status<K: Child>(resource: &K, status: &impl Serialize, context: &Context) -> Result<K, kube::Error> {
-    let api = beside::<K>(resource, context);
+    let api = context.beside::<K>(resource);
     let written = status::apply(&api, &resource.name_any(), resource.resource_version(), status).await?;
     context.metrics.wrote(&K::kind(&()));
     Ok(written)

@@ -36,7 +36,7 @@ use crate::{
     broker::{listeners::Listeners, names::Names, observe::Observed, status::Outcome},
     broker_client::BrokerError,
     controller::Context,
-    kubernetes::{readiness::Verdict, watched::fingerprint},
+    kubernetes::{verdict::Verdict, watched::fingerprint},
     resources::{MqttBridge, MqttBroker},
 };
 
@@ -58,7 +58,7 @@ pub(crate) async fn reconcile(
 ) -> Option<Duration> {
     let names = Names::of(broker);
     let bridges = resources(&names, context);
-    let frozen = frozen(&names, outcome);
+    let frozen = outcome.frozen().map(|frozen| frozen.verdict("bridge", &names));
     let queues = context.caches.mqtt_queues.naming(&names).map(|queue| fingerprint(&*queue));
     let mut fingerprints: Vec<u64> = bridges.iter().map(|bridge| fingerprint(&**bridge)).chain(queues).collect();
     fingerprints.sort_unstable();
@@ -112,7 +112,7 @@ pub(crate) async fn tell_orphans(broker: &Names, context: &Context) {
 
 /// Says to the bridges of a broker that nobody can ask it.
 pub(crate) async fn tell_unknown(broker: &Names, why: &str, context: &Context) {
-    tell_all(broker, &Verdict::unknown(why), context).await;
+    tell_all(broker, &Verdict::unasked(why), context).await;
 }
 
 async fn tell_all(broker: &Names, verdict: &Verdict, context: &Context) {
@@ -162,10 +162,10 @@ async fn sweep(
 
 /// What the bridges have reported.
 async fn list(observed: &Observed, context: &Context) -> Result<BridgeList, Verdict> {
-    observed.known_cluster().map_err(Verdict::unknown)?;
-    let (address, access) = observed.serving_broker().ok_or_else(|| Verdict::unknown("no broker is ready"))?;
+    observed.known_cluster().map_err(Verdict::unasked)?;
+    let (address, access) = observed.serving_broker().ok_or_else(|| Verdict::unasked("no broker is ready"))?;
     let list = context.brokers.patient().ask(address, &access, &list_bridges()).await;
-    list.map_err(|error| Verdict::unknown(&error.words()))
+    list.map_err(|error| Verdict::unasked(&error.words()))
 }
 
 /// What one bridge has reported. It is read by its name if the list may have omitted it.
@@ -179,15 +179,9 @@ async fn report_of(
     if listed.is_some() || !list.omitted.iter().any(|prefix| name.starts_with(prefix)) {
         return Ok(listed.cloned());
     }
-    let (address, access) = observed.serving_broker().ok_or_else(|| Verdict::unknown("no broker is ready"))?;
+    let (address, access) = observed.serving_broker().ok_or_else(|| Verdict::unasked("no broker is ready"))?;
     match context.brokers.patient().ask(address, &access, &get_bridge(name)).await {
         Err(BrokerError::Refused(_, StatusCode::NOT_FOUND, _)) => Ok(None),
-        answer => answer.map(Some).map_err(|error| Verdict::unknown(&error.words())),
+        answer => answer.map(Some).map_err(|error| Verdict::unasked(&error.words())),
     }
-}
-
-/// Why no object may change, if that is so.
-fn frozen(broker: &Names, outcome: &Outcome) -> Option<Verdict> {
-    let (reason, state) = outcome.standstill()?;
-    Some(Verdict::no(reason, format!("no bridge changes while MqttBroker {} is {state}", broker.broker)))
 }

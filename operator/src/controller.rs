@@ -354,17 +354,11 @@ pub(crate) struct Watches {
 
 impl Watches {
     /// Watches all objects of a kind with the operator's label; returns their cache and their changes.
-    fn start<K>(&self) -> (Store<K>, impl Stream<Item = Result<K, watcher::Error>> + Send + use<K>)
-    where
-        K: Child,
-    {
+    fn start<K: Child>(&self) -> (Store<K>, impl Stream<Item = Result<K, watcher::Error>> + Send + use<K>) {
         reflect(watcher(self.api::<K>(), labelled()).default_backoff())
     }
 
-    pub(crate) fn api<K>(&self) -> Api<K>
-    where
-        K: Resource<DynamicType = (), Scope = k8s_openapi::NamespaceResourceScope>,
-    {
+    pub(crate) fn api<K: Child>(&self) -> Api<K> {
         match &self.namespace {
             Some(namespace) => Api::namespaced(self.client.clone(), namespace),
             None => Api::all(self.client.clone()),

@@ -16,6 +16,7 @@ pub(crate) mod api_error;
 pub(crate) mod event;
 pub(crate) mod readiness;
 pub(crate) mod status;
+pub(crate) mod verdict;
 
 // Values in objects and in the cluster's DNS.
 pub mod cluster_domain;

@@ -18,7 +18,7 @@ mod workers;
 use std::{collections::BTreeMap, net::IpAddr, sync::Arc, time::Duration};
 
 use futures_util::{Stream, StreamExt, stream};
-use kube::{Resource, ResourceExt};
+use kube::ResourceExt;
 use mqtt_admin_api::message_queues::MessageQueue;
 use tokio::time::sleep;
 
@@ -42,7 +42,7 @@ use crate::{
     controller::Context,
     kubernetes::{
         event::Event,
-        readiness::Verdict,
+        verdict::Verdict,
         watched::{Watched, fingerprint},
     },
     resources::{MqttBroker, MqttBrokerStatus, MqttQueue, QueueDeletionPolicy, condition::AVAILABLE},
@@ -79,7 +79,7 @@ pub(crate) async fn reconcile(
     let names = Names::of(broker);
     let host = Host { groups_of_bridges: bridges::groups(&names, context), names, auth: &broker.spec.auth };
     let queues = resources(&host.names, context);
-    let frozen = frozen(&host.names, outcome);
+    let frozen = outcome.frozen().map(|frozen| frozen.verdict("queue", &host.names));
     let fingerprints: Vec<u64> = queues.iter().map(|queue| fingerprint(&**queue)).collect();
     let outage = outage(&host.names, observed, status);
     let recorded = observed.cluster_record.as_deref().map(|secret| deletions::of(secret).len());
@@ -94,7 +94,7 @@ pub(crate) async fn reconcile(
     if let Some(outage) = outage {
         states
             .iter_mut()
-            .filter(|state| state.verdict.ready == Some(true))
+            .filter(|state| state.verdict.holds == Some(true))
             .for_each(|state| state.verdict = outage.clone());
     }
     workers::advise(&mut states, &host.names, context);
@@ -107,7 +107,7 @@ pub(crate) async fn reconcile(
     let is_news = report.as_ref() != status.condition(orphans::ORPHANED).map(|condition| &condition.message);
     let orphaned = report.filter(|_| is_news).map(|report| Event::warning(orphans::ORPHANED, report));
     for event in hanging.into_iter().chain(orphaned) {
-        context.recorder.tell(&broker.object_ref(&()), event, &context.metrics, (context.now)()).await;
+        context.record(broker, event).await;
     }
     if is_news { Some(Duration::ZERO) } else { (!queues.is_empty()).then_some(wait) }
 }
@@ -122,7 +122,7 @@ pub(crate) async fn tell_orphans(broker: &Names, context: &Context) {
 
 /// Says to the queues of a broker that nobody can ask it.
 pub(crate) async fn tell_unknown(broker: &Names, why: &str, context: &Context) {
-    let states = without_brokers(broker, &resources(broker, context), Verdict::unknown(why), context).await;
+    let states = without_brokers(broker, &resources(broker, context), Verdict::unasked(why), context).await;
     tell(states, None, context).await;
 }
 
@@ -191,18 +191,12 @@ fn hanging_deletion(QueueState { queue, verdict, .. }: &QueueState) -> Option<Ev
 }
 
 async fn list(observed: &Observed, context: &Context) -> Result<(IpAddr, AdminAccess, Held), Verdict> {
-    observed.known_cluster().map_err(Verdict::unknown)?;
-    let (address, access) = observed.serving_broker().ok_or_else(|| Verdict::unknown("no broker is ready"))?;
+    observed.known_cluster().map_err(Verdict::unasked)?;
+    let (address, access) = observed.serving_broker().ok_or_else(|| Verdict::unasked("no broker is ready"))?;
     let held = context.brokers.list_queues(address, &access).await;
-    let held = held.map_err(|error| Verdict::unknown(&error.words()))?;
+    let held = held.map_err(|error| Verdict::unasked(&error.words()))?;
     let declared = held.into_iter().filter(|queue| !judge::is_default_dead_letters(&queue.name));
     Ok((address, access, declared.map(|queue| (queue.name.clone(), judge::as_written(queue))).collect()))
-}
-
-/// Why nothing may change in the brokers, if that is so.
-fn frozen(broker: &Names, outcome: &Outcome) -> Option<Verdict> {
-    let (reason, state) = outcome.standstill()?;
-    Some(Verdict::no(reason, format!("no queue changes while MqttBroker {} is {state}", broker.broker)))
 }
 
 /// Gives all queues the same verdict. A deletion waits only for brokers that should answer, and never holds up a namespace.
@@ -215,7 +209,7 @@ async fn without_brokers(
     let (mut states, mut namespaces) = (Vec::new(), Namespaces::new(broker, &context.client));
     for queue in queues {
         let is_retained = queue.spec.deletion_policy == QueueDeletionPolicy::Retain;
-        let waits = verdict.ready.is_none() && !is_retained && !is_of_bridge(&**queue);
+        let waits = verdict.holds.is_none() && !is_retained && !is_of_bridge(&**queue);
         let verdict = match is_deleted(queue) {
             false => Some(verdict.clone()),
             true if !waits || namespaces.phase(&queue.namespace().unwrap_or_default()).await.is_deleted() => {

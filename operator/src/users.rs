@@ -36,7 +36,7 @@ pub(crate) use self::{
     judge::{Account, Refusal, admit, is_filter},
     password_secrets::is_name as is_secret_name,
     service_accounts::{ISSUER_KEY, KEYS_KEY, TokenIssuer, look_for_issuer},
-    tell::{Frozen, tell, tell_frozen, tell_orphans},
+    tell::{tell, tell_frozen, tell_orphans},
 };
 use crate::{
     broker::{

@@ -9,15 +9,15 @@ use k8s_openapi::{
     apimachinery::pkg::apis::meta::v1::{Condition, Time},
 };
 use kube::{
-    Resource, ResourceExt,
-    api::{DeleteParams, Patch, PatchParams, Preconditions},
+    ResourceExt,
+    api::{DeleteParams, Preconditions},
     runtime::controller::Action,
 };
 use serde::Deserialize;
 use serde_json::json;
 
 use super::{
-    JOB_INTERVAL, RETRY_INTERVAL, Verdict, beside, count_write, encryption,
+    JOB_INTERVAL, RETRY_INTERVAL, count_write, encryption,
     job::{self, State},
     pod::{Task, Verb, location, template_in},
     presence::{self, Claims},
@@ -26,7 +26,7 @@ use super::{
 use crate::{
     broker::{names::Names, status::whole_seconds},
     controller::Context,
-    kubernetes::{content_hash, event::Event},
+    kubernetes::{content_hash, event::Event, verdict::Verdict},
     references,
     resources::{
         BackupPhase, FILE_ANNOTATION, MqttBackup, MqttBackupSchedule, MqttBackupSpec, MqttBackupStatus, PodTemplate,
@@ -79,7 +79,7 @@ pub(crate) async fn reconcile(
         return Ok(Action::await_change());
     }
     // A cache that lags may show the time before a Job that is gone again.
-    let present = beside::<MqttBackup>(cached, context).get_opt(&cached.name_any()).await?;
+    let present = context.beside::<MqttBackup>(cached).get_opt(&cached.name_any()).await?;
     let Some(mut backup) = present.filter(|backup| !is_over(backup)) else { return Ok(Action::await_change()) };
     let job = job::find(&backup, Verb::Backup, context).await?;
     let progress = advance(&mut backup, schedule, job.as_ref(), context).await?;
@@ -99,7 +99,7 @@ pub(crate) async fn reconcile(
         BackupPhase::Completed => Event::normal("BackupCompleted", progress.verdict.message),
         BackupPhase::Failed => Event::warning("BackupFailed", progress.verdict.message),
     };
-    context.recorder.tell(&backup.object_ref(&()), event, &context.metrics, (context.now)()).await;
+    context.record(&backup, event).await;
     // That of a failed one stays for its log.
     if let Some(job) = job.filter(|_| progress.phase == BackupPhase::Completed) {
         job::delete(&job, context).await?;
@@ -162,11 +162,23 @@ pub(super) fn pod_template<'a>(
     template_in(spec.job.as_ref()).or_else(|| template_in(schedule?.spec.job.as_ref()))
 }
 
+/// Writes whether a completed backup still counts.
+pub(super) async fn write_verdict(
+    backup: &MqttBackup,
+    verdict: &Verdict,
+    context: &Context,
+) -> kube::Result<MqttBackup> {
+    let mut status = backup.status.clone().unwrap_or_default();
+    status.verified = verdict.holds == Some(true);
+    status.conditions = vec![verdict.condition(condition::READY, &[], backup.metadata.generation, (context.now)())];
+    write_status(backup, &status, context).await
+}
+
 /// Deletes the resource, and with it its Jobs, if it is as it was read.
 pub(super) async fn delete(backup: &MqttBackup, context: &Context) -> Result<(), kube::Error> {
     let same = Preconditions { uid: backup.uid(), resource_version: backup.resource_version() };
     let parameters = DeleteParams::background().preconditions(same);
-    let deleted = beside::<MqttBackup>(backup, context).delete(&backup.name_any(), &parameters).await;
+    let deleted = context.beside::<MqttBackup>(backup).delete(&backup.name_any(), &parameters).await;
     count_write("MqttBackup", deleted, context)
 }
 
@@ -244,9 +256,7 @@ async fn begin(
     if !has_begun {
         let metadata =
             json!({ "resourceVersion": backup.resource_version(), "annotations": { FILE_ANNOTATION: file } });
-        let (api, patch) = (beside::<MqttBackup>(&*backup, context), Patch::Merge(json!({ "metadata": metadata })));
-        *backup = api.patch(&backup.name_any(), &PatchParams::default(), &patch).await?;
-        context.metrics.wrote("MqttBackup");
+        *backup = context.merge(&*backup, json!({ "metadata": metadata })).await?;
     }
     Ok(match job::start(&job, &broker, context).await {
         Ok(()) => Progress::new(BackupPhase::Running, RUNNING, format!("Job {} starts", job.name_any())),

@@ -11,7 +11,7 @@ use serde_json::{Value, json};
 
 pub(super) use super::job_state::State;
 use super::{
-    beside, brokers_pod, count_write, job_state, needs,
+    brokers_pod, count_write, job_state, needs,
     pod::{self, CONTAINER, Task, USAGE_EXIT_CODE, Verb},
 };
 use crate::{
@@ -51,7 +51,7 @@ pub(super) fn name(owner: &impl ResourceExt, verb: Verb) -> String {
 }
 
 pub(super) async fn find(owner: &impl ResourceExt, verb: Verb, context: &Context) -> Result<Option<Job>, kube::Error> {
-    beside::<Job>(owner, context).get_opt(&name(owner, verb)).await
+    context.beside::<Job>(owner).get_opt(&name(owner, verb)).await
 }
 
 /// Whether a Job works on the file of this task, with its settings.
@@ -82,7 +82,7 @@ pub(super) async fn state(job: &Job, context: &Context) -> Result<State, kube::E
 
 /// Deletes a Job. Its name stays taken until its pods have ended.
 pub(super) async fn delete(job: &Job, context: &Context) -> Result<(), kube::Error> {
-    count_write("Job", beside::<Job>(job, context).delete(&job.name_any(), &DeleteParams::foreground()).await, context)
+    count_write("Job", context.beside::<Job>(job).delete(&job.name_any(), &DeleteParams::foreground()).await, context)
 }
 
 /// Builds the Job of a task, or says what it lacks.
@@ -145,7 +145,7 @@ pub(super) fn inherited_from(broker: &Names, context: &Context) -> InheritedMeta
 /// Starts a Job for a broker, unless it exists.
 pub(super) async fn start(job: &Job, broker: &Names, context: &Context) -> Result<(), String> {
     admit(broker, context).await?;
-    let made = beside::<Job>(job, context).create(&PostParams::default(), job).await;
+    let made = context.beside::<Job>(job).create(&PostParams::default(), job).await;
     count_write("Job", made, context)
         .map_err(|error| format!("Job {} can't be made: {}", job.name_any(), api_error::in_words(&error)))
 }
@@ -169,7 +169,7 @@ async fn admit(broker: &Names, context: &Context) -> Result<(), String> {
             }],
         },
     }))?;
-    let (api, inherited) = (beside::<NetworkPolicy>(&policy, context), inherited_from(broker, context));
+    let (api, inherited) = (context.beside::<NetworkPolicy>(&policy), inherited_from(broker, context));
     inherited.add_to(&mut policy.metadata);
     let made = match api.get_opt(&name).await.map(|present| present.map(|one| inherited.changes_for(&one.metadata))) {
         Ok(None) => api.create(&PostParams::default(), &policy).await,

@@ -13,7 +13,7 @@ use kube::{
     api::{DeleteParams, ListParams},
 };
 
-use super::{beside, count_write, pod::CONTAINER};
+use super::{count_write, pod::CONTAINER};
 use crate::{broker::observe::last_warning, controller::Context};
 
 /// A pod that does not start for so long is hindered, although nobody says by what.
@@ -39,13 +39,13 @@ pub(super) enum State {
 pub(super) async fn state(job: &Job, context: &Context) -> Result<State, kube::Error> {
     let (name, now) = (job.name_any(), (context.now)());
     let selector = format!("batch.kubernetes.io/controller-uid={}", job.uid().unwrap_or_default());
-    let pods = beside::<Pod>(job, context).list(&ListParams::default().labels(&selector)).await?;
+    let pods = context.beside::<Pod>(job).list(&ListParams::default().labels(&selector)).await?;
     let pod = pods.iter().max_by_key(|pod| pod.creation_timestamp().map(|time| time.0));
     if let Some(end) = end(job, pod) {
         return Ok(end);
     }
     if is_past(pod.and_then(|pod| pod.metadata.deletion_timestamp.clone()), LOST_TIMEOUT, now) {
-        count_write("Job", beside::<Job>(job, context).delete(&name, &DeleteParams::background()).await, context)?;
+        count_write("Job", context.beside::<Job>(job).delete(&name, &DeleteParams::background()).await, context)?;
         return Ok(State::Hindered(format!("the pod of Job {name} is lost with its node")));
     }
     if let Some(state) = pod.and_then(|pod| progress(&name, pod)) {

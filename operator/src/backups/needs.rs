@@ -6,10 +6,7 @@
 use k8s_openapi::api::core::v1::{ConfigMap, PersistentVolumeClaim, Secret, ServiceAccount};
 use kube::{Resource, ResourceExt, api::ListParams};
 
-use super::{
-    beside,
-    pod::{S3_KEYS, Task},
-};
+use super::pod::{S3_KEYS, Task};
 use crate::{
     controller::{Child, Context},
     kubernetes::api_error,
@@ -33,7 +30,7 @@ async fn check_storage(owner: &impl Resource, storage: &BackupStorage, context: 
         (Some(s3), None) => s3,
         (None, Some(volume)) => {
             let labelled = ListParams::default().labels(&format!("{CONSENT_LABEL}=true"));
-            let claims = beside::<PersistentVolumeClaim>(owner, context).list(&labelled).await.map_err(unreadable)?;
+            let claims = context.beside::<PersistentVolumeClaim>(owner).list(&labelled).await.map_err(unreadable)?;
             let is_there = claims.iter().any(|claim| claim.name_any() == volume.claim_name);
             return if is_there { Ok(()) } else { Err(lacks_consent("pvc", &volume.claim_name)) };
         }
@@ -67,7 +64,7 @@ async fn check_variables(owner: &impl Resource, settings: &JobSettings, context:
             secret.data.iter().flatten().try_for_each(|(name, _)| check_name(name))?;
         }
         if let Some(named) = &source.config_map_ref {
-            let map = beside::<ConfigMap>(owner, context).get_opt(&named.name).await.map_err(unreadable)?;
+            let map = context.beside::<ConfigMap>(owner).get_opt(&named.name).await.map_err(unreadable)?;
             let map = map.ok_or_else(|| format!("ConfigMap {} is missing: make it", named.name))?;
             map.data.iter().flatten().try_for_each(|(name, _)| check_name(name))?;
         }
@@ -91,13 +88,13 @@ fn check_name(name: &str) -> Result<(), String> {
 }
 
 async fn check_key(owner: &impl Resource, (name, key): (&str, &str), context: &Context) -> Result<(), String> {
-    let secret = beside::<Secret>(owner, context).get_opt(name).await.map_err(unreadable)?;
+    let secret = context.beside::<Secret>(owner).get_opt(name).await.map_err(unreadable)?;
     let has_key = secret.and_then(|secret| secret.data).is_some_and(|data| data.contains_key(key));
     if has_key { Ok(()) } else { Err(format!("Secret {name} is missing or has no key {key}: add it")) }
 }
 
 async fn with_consent<K: Child>(owner: &impl Resource, name: &str, context: &Context) -> Result<K, String> {
-    let object = beside::<K>(owner, context).get_opt(name).await.map_err(unreadable)?;
+    let object = context.beside::<K>(owner).get_opt(name).await.map_err(unreadable)?;
     let object = object.filter(|object| object.labels().get(CONSENT_LABEL).is_some_and(|value| value == "true"));
     object.ok_or_else(|| lacks_consent(&K::kind(&()).to_lowercase(), name))
 }

@@ -7,20 +7,17 @@ use std::collections::BTreeMap;
 
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::PersistentVolumeClaim;
-use kube::{
-    Api, Client, ResourceExt,
-    api::{ListParams, Patch, PatchParams},
-};
+use kube::{Api, Client, ResourceExt, api::ListParams};
 use serde_json::json;
 
 use super::{
-    Verdict,
     backup::{self, is_verified, phase},
-    beside, prune, write_status,
+    prune,
 };
 use crate::{
     controller::Context,
-    resources::{BackupPhase, MqttBackup, condition},
+    kubernetes::verdict::Verdict,
+    resources::{BackupPhase, MqttBackup},
 };
 
 /// The reason of a backup whose volume is gone.
@@ -105,10 +102,7 @@ pub(super) async fn check(backup: &mut MqttBackup, claims: &mut Claims, context:
         Some(claim) => return annotate(backup, claim, context).await,
         None => return Ok(()),
     };
-    let mut status = backup.status.clone().unwrap_or_default();
-    status.verified = verdict.is_true;
-    status.conditions = vec![verdict.condition(condition::READY, &[], backup.metadata.generation, (context.now)())];
-    *backup = write_status(&*backup, &status, context).await?;
+    *backup = backup::write_verdict(backup, &verdict, context).await?;
     Ok(())
 }
 
@@ -144,8 +138,6 @@ async fn annotate(
     }
     let annotations = json!({ CLAIM_UID_ANNOTATION: claim.uid(), VOLUME_ANNOTATION: volume(claim) });
     let patch = json!({ "metadata": { "resourceVersion": backup.resource_version(), "annotations": annotations } });
-    let api = beside::<MqttBackup>(&*backup, context);
-    *backup = api.patch(&backup.name_any(), &PatchParams::default(), &Patch::Merge(patch)).await?;
-    context.metrics.wrote("MqttBackup");
+    *backup = context.merge(&*backup, patch).await?;
     Ok(())
 }

@@ -7,7 +7,7 @@ use kube::{Resource, ResourceExt, api::ListParams, core::Request, runtime::contr
 use serde::Deserialize;
 
 use super::{
-    JOB_INTERVAL, RETRY_INTERVAL, Verdict,
+    JOB_INTERVAL, RETRY_INTERVAL,
     backup::{self, Summary, is_verified, phase},
     job::{self, State},
     pod::{Task, Verb},
@@ -17,7 +17,8 @@ use super::{
 };
 use crate::{
     controller::Context,
-    resources::{BackupPhase, KeptBackup, MqttBackup, MqttBackupSchedule, MqttBroker, condition},
+    kubernetes::verdict::Verdict,
+    resources::{BackupPhase, KeptBackup, MqttBackup, MqttBackupSchedule, MqttBroker},
 };
 
 /// How many old backups are deleted at the same time.
@@ -171,17 +172,10 @@ async fn run(
         Err(why) => return Ok(Err(why)),
     };
     if verb == Verb::Delete && is_verified(old) {
-        withdraw(old, context).await?;
+        let verdict = Verdict::no("Pruning", "its schedule has begun to delete the file, which may be gone");
+        backup::write_verdict(old, &verdict, context).await?;
     }
     Ok(job::start(&job, &broker, context).await.map(|()| State::Running(String::new())))
-}
-
-async fn withdraw(old: &MqttBackup, context: &Context) -> Result<(), kube::Error> {
-    let verdict = Verdict::no("Pruning", "its schedule has begun to delete the file, which may be gone");
-    let mut status = old.status.clone().unwrap_or_default();
-    status.verified = false;
-    status.conditions = vec![verdict.condition(condition::READY, &[], old.metadata.generation, (context.now)())];
-    write_status(old, &status, context).await.map(drop)
 }
 
 /// A Job that has waited, as for its volume, must not delete a file that a `restoreFrom` has come to name meanwhile.

@@ -5,13 +5,11 @@
 
 use jiff::SignedDuration;
 use k8s_openapi::api::core::v1::PersistentVolumeClaim;
-use kube::{Resource, ResourceExt, api::ListParams};
+use kube::{ResourceExt, api::ListParams};
 use serde::{Deserialize, Serialize};
 
 use super::{
-    Verdict,
     advice::{Advice, starting_over},
-    beside,
     job::{self, State},
     pod::{Task, Verb, location, template_in},
 };
@@ -23,7 +21,7 @@ use crate::{
         plan::{Plan, VOLUMES_LOST, founding::FoundingStep},
     },
     controller::Context,
-    kubernetes::{api_error, event::Event},
+    kubernetes::{api_error, event::Event, verdict::Verdict},
     resources::{CONSENT_LABEL, MqttBroker, RestoreFrom},
 };
 
@@ -125,7 +123,7 @@ pub(crate) async fn reconcile(
     if let Some(words) = advice.passed_over() {
         verdict.message = format!("{}; {words}", verdict.message);
         let event = Event::warning("NotNewestBackup", words);
-        context.recorder.tell(&broker.object_ref(&()), event, &context.metrics, (context.now)()).await;
+        context.record(broker, event).await;
     }
     Some(verdict)
 }
@@ -195,7 +193,7 @@ async fn send(
 async fn unbound_claim(broker: &MqttBroker, from: &RestoreFrom, context: &Context) -> Option<String> {
     let name = &from.source.volume.as_ref()?.claim_name;
     let consenting = ListParams::default().labels(&format!("{CONSENT_LABEL}=true"));
-    let claims = beside::<PersistentVolumeClaim>(broker, context).list(&consenting).await.ok()?;
+    let claims = context.beside::<PersistentVolumeClaim>(broker).list(&consenting).await.ok()?;
     let claim = claims.into_iter().find(|claim| claim.name_any() == *name)?;
     if claim.status?.phase? == "Bound" {
         return None;

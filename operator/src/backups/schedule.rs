@@ -15,9 +15,9 @@ use kube::{
 };
 
 use super::{
-    JOB_INTERVAL, RETRY_INTERVAL, Verdict,
+    JOB_INTERVAL, RETRY_INTERVAL,
     backup::{self, is_hindered, is_verified, phase},
-    beside, count_write,
+    count_write,
     cron::Times,
     encryption, job,
     presence::{self, Claims, STORAGE_LOST, is_lost},
@@ -27,7 +27,7 @@ use super::{
 use crate::{
     broker::{names::Names, status::whole_seconds},
     controller::Context,
-    kubernetes::api_error,
+    kubernetes::{api_error, verdict::Verdict},
     references,
     resources::{
         BackupPhase, JobSettings, MqttBackup, MqttBackupSchedule, MqttBackupScheduleStatus, MqttBackupSpec,
@@ -123,7 +123,7 @@ async fn backups(
     context: &Context,
 ) -> Result<Vec<MqttBackup>, kube::Error> {
     let selector = ListParams::default().labels(&format!("{SCHEDULE_LABEL}={}", schedule.name_any()));
-    let mut backups = beside::<MqttBackup>(schedule, context).list(&selector).await?.items;
+    let mut backups = context.beside::<MqttBackup>(schedule).list(&selector).await?.items;
     backups.retain(|one| one.spec.broker_ref == schedule.spec.broker_ref && one.metadata.deletion_timestamp.is_none());
     backups.sort_by_cached_key(|one| (one.creation_timestamp().map_or(now, |time| time.0), one.name_any()));
     backups.reverse();
@@ -215,7 +215,7 @@ async fn make(
     let broker =
         Names { broker: schedule.spec.broker_ref.name.clone(), namespace: schedule.namespace().unwrap_or_default() };
     job::inherited_from(&broker, context).add_to(&mut backup.metadata);
-    let made = beside::<MqttBackup>(schedule, context).create(&PostParams::default(), &backup).await;
+    let made = context.beside::<MqttBackup>(schedule).create(&PostParams::default(), &backup).await;
     count_write("MqttBackup", made, context).map_err(|error| {
         Verdict::no("BackupRefused", format!("an MqttBackup can't be made: {}", api_error::in_words(&error)))
     })?;
@@ -278,7 +278,7 @@ fn proof(schedule: &MqttBackupSchedule, newest_first: &[MqttBackup], kept: usize
         (false, Some(_)) => ("Scheduled", message),
         (false, None) => ("FirstBackup", format!("a backup is being taken; {message}")),
     };
-    Verdict { is_true: last.is_some(), reason, message }
+    Verdict { holds: Some(last.is_some()), ..Verdict::no(reason, message) }
 }
 
 /// When the first backup after the last good one is due. With a wrong schedule, it is at once.

@@ -15,7 +15,7 @@ use crate::{
         names::{APPLIED_HASH_ANNOTATION, OPERATOR},
     },
     controller::{Child, Context},
-    kubernetes::{api_error, content_hash, readiness::Verdict},
+    kubernetes::{api_error, content_hash, verdict::Verdict},
     resources::{InheritedMetadata, MqttBridge},
 };
 
@@ -33,7 +33,7 @@ pub(super) struct Children<'a> {
 impl Children<'_> {
     /// The objects of a kind in the bridge's namespace.
     pub(super) fn api<K: Child>(&self) -> Api<K> {
-        Api::namespaced(self.context.client.clone(), &self.bridge.namespace().unwrap_or_default())
+        self.context.beside(self.bridge)
     }
 
     /// The object with this name, unless it is `cached`. It is an error if it is not the bridge's own.
@@ -99,15 +99,12 @@ impl Children<'_> {
 
     /// Adds the metadata and the defaults of the type. The hash tells when a field is no longer set.
     fn complete<K: Child + Serialize>(&self, name: &str, mut object: Value) -> Result<Value, serde_json::Error> {
-        let owner = json!({
-            "apiVersion": MqttBridge::api_version(&()), "kind": MqttBridge::kind(&()),
-            "name": self.names.resource, "uid": self.bridge.uid(), "controller": true,
-        });
+        let owner = self.bridge.controller_owner_ref(&());
         let hash = content_hash::of(&object);
         let mut annotations = object["metadata"]["annotations"].take();
         annotations[APPLIED_HASH_ANNOTATION] = json!(hash);
         object["metadata"] = json!({
-            "name": name, "namespace": self.bridge.namespace(), "labels": self.names.labels(), "ownerReferences": [owner],
+            "name": name, "namespace": self.bridge.namespace(), "labels": self.names.labels(), "ownerReferences": owner.as_slice(),
             "annotations": annotations,
         });
         self.inherited.add_to_json(&mut object);
@@ -119,5 +116,5 @@ impl Children<'_> {
 /// The verdict while the API server does not show something.
 pub(super) fn unreadable(what: &str, error: &kube::Error) -> Verdict {
     let message = format!("{what} can't be read: {}", api_error::in_words(error));
-    Verdict { ready: None, ..Verdict::no("ObserveFailed", message) }
+    Verdict::unknown("ObserveFailed", message)
 }

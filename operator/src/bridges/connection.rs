@@ -7,7 +7,7 @@ use crate::{
         listeners::{Listeners, Served},
         names::Names,
     },
-    kubernetes::readiness::Verdict,
+    kubernetes::verdict::Verdict,
     resources::{ClientCertificates, MqttBroker},
     users,
 };

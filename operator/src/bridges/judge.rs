@@ -8,7 +8,7 @@ use super::names::BridgeNames;
 use crate::{
     broker::names::Names,
     confinement::shares::{Shares, Shortage, used_up},
-    kubernetes::readiness::Verdict,
+    kubernetes::verdict::Verdict,
     resources::{MqttBridge, MqttBroker},
     settings::Settings,
     users::{self, Refusal},

@@ -22,7 +22,7 @@ use crate::{
     broker::{listeners::Listeners, names::Names, observe::Observed},
     confinement::{Confinement, RECEIPT_PREFIX},
     controller::Context,
-    kubernetes::{readiness::Verdict, watched::named_broker},
+    kubernetes::{verdict::Verdict, watched::named_broker},
     resources::{CA_KEY, MqttBridge, MqttBroker, MqttQueue, MqttUser, Side},
 };
 
@@ -76,7 +76,7 @@ impl Round<'_> {
         let (deployment, held) = self.run(children, Program { spec, names, config, broker_ca }).await?;
 
         match state::of_program(&deployment, report, side.is_inbound()) {
-            Some(running @ Verdict { ready: Some(true), .. }) => {
+            Some(running @ Verdict { holds: Some(true), .. }) => {
                 queue.as_ref().map_or(Ok(()), state::of_queue)?;
                 Ok(held.or_else(|| queue.as_ref().and_then(state::of_narrowed)).unwrap_or(running))
             }
@@ -173,7 +173,7 @@ impl Round<'_> {
         let config_map = children.get::<ConfigMap>(name, None).await?;
         let deployment = children.get::<Deployment>(name, None).await?;
         let brokers = BrokersPod::find(self.observed, deployment.as_ref());
-        let mut brokers = brokers.ok_or_else(|| Verdict::unknown("they have no StatefulSet"))?;
+        let mut brokers = brokers.ok_or_else(|| Verdict::unasked("they have no StatefulSet"))?;
         let wanted = (&mut brokers.image, &mut program.config);
         let held = upgrade::reconcile(wanted, deployment.as_ref(), self.observed, children).await?;
         let desired = program.deployment(&brokers, children.bridge.namespace() == self.broker.namespace());

@@ -15,7 +15,10 @@ use super::connection::Connection;
 use crate::{
     broker::status::{last_lines, one_line},
     confinement::NARROWED,
-    kubernetes::readiness::{self, CONSUMER_REASONS, Verdict},
+    kubernetes::{
+        readiness::{self, CONSUMER_REASONS},
+        verdict::Verdict,
+    },
     resources::{BRIDGE_CONTAINER, MqttQueue, MqttUser},
 };
 
@@ -56,7 +59,7 @@ fn of_child<K: Resource<DynamicType = ()>>(
             Err(Verdict::not_yet("Pending", format!("{subject}: {}", ready.message)))
         }
         Some(ready) => Err(Verdict {
-            ready: (ready.status == "False").then_some(false),
+            holds: (ready.status == "False").then_some(false),
             ..Verdict::no(reason, format!("{subject}: {}", ready.message))
         }),
     }
@@ -89,7 +92,7 @@ pub(super) fn of_program(deployment: &Deployment, report: Option<&Bridge>, is_in
         State::Gap => Some(Verdict::no("Gap", format!("the bridge writes nothing more: {error}"))),
         State::Unknown => {
             let message = "the bridge reports a state that this operator does not know: upgrade the operator";
-            Some(Verdict { ready: None, ..Verdict::no("StateUnknown", message) })
+            Some(Verdict::unknown("StateUnknown", message))
         }
         State::Starting | State::Stopped => None,
     }

@@ -5,7 +5,6 @@ use std::sync::Arc;
 use futures_util::{StreamExt, stream};
 use jiff::Timestamp;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{Condition, Time};
-use kube::Resource;
 use mqtt_admin_api::bridges::Bridge;
 
 use super::{
@@ -18,12 +17,9 @@ use crate::{
         status::{one_line, whole_seconds},
     },
     controller::Context,
-    kubernetes::{
-        event::Event,
-        readiness::{self, Verdict},
-    },
+    kubernetes::{event::Event, readiness, verdict::Verdict},
     references,
-    resources::{BridgeColumns, MqttBridge, MqttBridgeStatus},
+    resources::{BridgeColumns, MqttBridge, MqttBridgeStatus, condition::READY},
 };
 
 /// The most statuses that one round writes: more than a broker has bridges, but anybody may make resources that name it.
@@ -59,14 +55,14 @@ fn status(
     let backlog = report.and_then(|report| report.backlog);
     // The target stays true while the brokers can't be asked.
     let target = reported.map(|status| one_line(&status.target)).filter(|target| !target.is_empty());
-    let target = target.or_else(|| before.filter(|_| verdict.ready.is_none())?.target.clone());
+    let target = target.or_else(|| before.filter(|_| verdict.holds.is_none())?.target.clone());
     let error_time =
         reported.and_then(|status| Timestamp::from_millisecond(status.last_error_at_ms?.cast_signed()).ok());
     let oldest_before = before.and_then(|before| before.oldest_message_time.as_ref());
     let oldest_age = report.and_then(|report| report.oldest_age_seconds);
     let column = |text: Option<String>| text.unwrap_or_else(|| "unknown".to_owned());
     MqttBridgeStatus {
-        conditions: vec![verdict.condition(said(bridge), bridge.metadata.generation, now)],
+        conditions: vec![verdict.condition(READY, conditions(bridge), bridge.metadata.generation, now)],
         observed_generation: bridge.metadata.generation,
         status_topic: Some(names.status_topic()),
         remote_id: names.remote_id,
@@ -87,18 +83,19 @@ fn status(
     }
 }
 
-fn said(bridge: &MqttBridge) -> Option<&Condition> {
-    readiness::ready(&bridge.status.as_ref()?.conditions)
+fn conditions(bridge: &MqttBridge) -> &[Condition] {
+    bridge.status.as_ref().map_or(&[][..], |status| &status.conditions)
 }
 
 /// Writes a status, and an Event if it has another reason.
 async fn publish(BridgeState { bridge, verdict, .. }: BridgeState, status: MqttBridgeStatus, context: &Context) {
-    let is_news = !verdict.passes && said(&bridge).is_none_or(|before| before.reason != verdict.reason);
+    let before = readiness::ready(conditions(&bridge));
+    let is_news = !verdict.passes && before.is_none_or(|before| before.reason != verdict.reason);
     if context.write_status(&*bridge, &status).await && is_news {
-        let event = match verdict.ready {
+        let event = match verdict.holds {
             Some(true) => Event::normal("BridgeReady", verdict.message),
             _ => Event::warning("BridgeNotReady", format!("{}: {}", verdict.reason, verdict.message)),
         };
-        context.recorder.tell(&bridge.object_ref(&()), event, &context.metrics, (context.now)()).await;
+        context.record(&*bridge, event).await;
     }
 }

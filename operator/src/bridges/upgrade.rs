@@ -12,7 +12,7 @@ use super::{
 };
 use crate::{
     broker::{cluster_record::ClusterRecord, image, observe::Observed},
-    kubernetes::readiness::Verdict,
+    kubernetes::verdict::Verdict,
 };
 
 const PLAIN_HTTP: &str = "to.http sends a password or a token in readable form: write https://, or on a network that you trust, \

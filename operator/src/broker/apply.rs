@@ -7,20 +7,17 @@
 mod drift;
 mod owners;
 
-use std::{fmt::Debug, marker::PhantomData, sync::Arc};
+use std::{marker::PhantomData, sync::Arc};
 
-use k8s_openapi::{
-    NamespaceResourceScope,
-    api::{
-        apps::v1::StatefulSet,
-        core::v1::{Secret, Service},
-    },
+use k8s_openapi::api::{
+    apps::v1::StatefulSet,
+    core::v1::{Secret, Service},
 };
 use kube::{
-    Api, Client, Resource, ResourceExt,
+    Api, Resource, ResourceExt,
     api::{DeleteParams, Patch, PatchParams, PostParams, Preconditions, PropagationPolicy},
 };
-use serde::{Serialize, de::DeserializeOwned};
+use serde::Serialize;
 use serde_json::{Value, json};
 
 pub(crate) use self::{
@@ -36,11 +33,10 @@ use crate::{
         plan::storage::is_same_template,
         validate::ValidBroker,
     },
-    controller::Context,
+    controller::{Child, Context},
     kubernetes::{api_error, certificate::Certificate, content_hash},
     recent::RecentMap,
     resources::MqttBroker,
-    telemetry::Metrics,
 };
 
 /// Why an object could not be applied.
@@ -58,12 +54,16 @@ pub(crate) enum ApplyError {
 }
 
 impl ApplyError {
+    /// The failure of a request for the object with this name.
+    pub(crate) fn api<K: Child>(name: &str, source: kube::Error) -> Self {
+        Self::Api { kind: K::kind(&()).into_owned(), name: name.to_owned(), source: Box::new(source) }
+    }
+
     /// A short reason for conditions and metrics.
     pub(crate) fn reason(&self) -> &'static str {
         match self {
-            Self::Api { .. } => "ApplyFailed",
+            Self::Api { .. } | Self::Serialise { .. } => "ApplyFailed",
             Self::Foreign { .. } => "NameTaken",
-            Self::Serialise { .. } => "ApplyFailed",
         }
     }
 
@@ -85,10 +85,7 @@ impl ApplyError {
 
     fn code(&self) -> Option<u16> {
         match self {
-            Self::Api { source, .. } => match &**source {
-                kube::Error::Api(status) => Some(status.code),
-                _ => None,
-            },
+            Self::Api { source, .. } if let kube::Error::Api(status) = &**source => Some(status.code),
             _ => None,
         }
     }
@@ -112,24 +109,16 @@ pub(crate) struct AppliedVersions(RecentMap<(String, String)>);
 
 /// Applies the objects of one resource.
 pub(crate) struct Applier<'a> {
-    /// The client of the API server.
-    pub client: &'a Client,
     /// The resource that the objects belong to.
     pub broker: &'a ValidBroker,
-    /// The versions that were applied before.
-    pub applied_versions: &'a AppliedVersions,
-    /// The changes of owners that were refused.
-    pub owner_refusals: &'a OwnerRefusals,
-    /// Counts the writes.
-    pub metrics: &'a Metrics,
+    pub context: &'a Context,
     /// Services that are no longer wanted stay for now.
     pub keeps_services: bool,
 }
 
 impl<'a> Applier<'a> {
     pub(crate) fn new(broker: &'a ValidBroker, context: &'a Context) -> Self {
-        let Context { client, applied_versions, owner_refusals, metrics, .. } = context;
-        Self { client, broker, applied_versions, owner_refusals, metrics, keeps_services: false }
+        Self { broker, context, keeps_services: false }
     }
 
     /// Applies everything, the StatefulSet last: its pods need the rest. What running pods can do without doesn't stop the others:
@@ -139,57 +128,41 @@ impl<'a> Applier<'a> {
         prepared: Resources<Prepared>,
         observed: &Observed,
     ) -> Result<(Resources<Applied>, Vec<ApplyError>), ApplyError> {
-        // No `..`: forgetting an object here does not compile.
-        let Resources {
-            service_account,
-            peer_ca,
-            peer_keys,
-            peer_tls,
-            admin_token,
-            cluster_record,
-            user,
-            users,
-            config_map,
-            peers_service,
-            client_services,
-            disruption_budget,
-            surplus_budget,
-            network_policy,
-            pod_monitor,
-            certificates,
-            stateful_set,
-            state: PhantomData,
-        } = prepared;
         let mut failures = Vec::new();
+        // No `..`: forgetting an object here does not compile.
         let resources = Resources {
-            service_account: self.put(service_account, observed.service_account.as_ref()).await?,
-            peer_ca: self.put(peer_ca, observed.peer_ca.as_ref()).await?,
-            peer_keys: self.put(peer_keys, observed.peer_keys.as_ref()).await?,
-            peer_tls: self.put(peer_tls, observed.peer_tls.as_ref()).await?,
-            admin_token: self.put(admin_token, observed.admin_token.as_ref()).await?,
-            cluster_record: self.put(cluster_record, observed.cluster_record.as_ref()).await?,
-            user: self.put_if_any(user, observed.user.as_ref()).await?,
-            users: self.put_users(users, observed).await?,
-            config_map: self.put(config_map, observed.config_map.as_ref()).await?,
-            peers_service: self.put(peers_service, observed.peers_service.as_ref()).await?,
-            client_services: self.put_client_services(client_services, observed, &mut failures).await?,
+            service_account: self.put(prepared.service_account, observed.service_account.as_ref()).await?,
+            peer_ca: self.put(prepared.peer_ca, observed.peer_ca.as_ref()).await?,
+            peer_keys: self.put(prepared.peer_keys, observed.peer_keys.as_ref()).await?,
+            peer_tls: self.put(prepared.peer_tls, observed.peer_tls.as_ref()).await?,
+            admin_token: self.put(prepared.admin_token, observed.admin_token.as_ref()).await?,
+            cluster_record: self.put(prepared.cluster_record, observed.cluster_record.as_ref()).await?,
+            user: match prepared.user {
+                Some(user) => Some(self.put(user, observed.user.as_ref()).await?),
+                // What was written before stays: a password may be needed again.
+                None => None,
+            },
+            users: self.put_users(prepared.users, observed).await?,
+            config_map: self.put(prepared.config_map, observed.config_map.as_ref()).await?,
+            peers_service: self.put(prepared.peers_service, observed.peers_service.as_ref()).await?,
+            client_services: self.put_client_services(prepared.client_services, observed, &mut failures).await?,
             disruption_budget: or_present(
-                self.put_or_remove(disruption_budget, observed.disruption_budget.as_ref()).await,
+                self.put_or_remove(prepared.disruption_budget, observed.disruption_budget.as_ref()).await,
                 Some(observed.disruption_budget.as_deref().cloned()),
                 &mut failures,
             )?,
             surplus_budget: or_present(
-                self.put_or_remove(surplus_budget, observed.surplus_budget.as_ref()).await,
+                self.put_or_remove(prepared.surplus_budget, observed.surplus_budget.as_ref()).await,
                 Some(observed.surplus_budget.as_deref().cloned()),
                 &mut failures,
             )?,
             network_policy: or_present(
-                self.put_or_remove(network_policy, observed.network_policy.as_ref()).await,
+                self.put_or_remove(prepared.network_policy, observed.network_policy.as_ref()).await,
                 observed.network_policy.as_deref().filter(|present| self.is_ours(*present)).cloned().map(Some),
                 &mut failures,
             )?,
             pod_monitor: or_present(
-                match self.put_or_remove(pod_monitor, observed.pod_monitor.as_ref()).await {
+                match self.put_or_remove(prepared.pod_monitor, observed.pod_monitor.as_ref()).await {
                     // The kind was removed, and its watch will find that out.
                     Err(error) if error.is_not_found() => Ok(None),
                     written => written,
@@ -197,8 +170,8 @@ impl<'a> Applier<'a> {
                 Some(observed.pod_monitor.as_deref().cloned()),
                 &mut failures,
             )?,
-            certificates: self.put_certificates(certificates, observed, &mut failures).await?,
-            stateful_set: self.put_stateful_set(stateful_set, observed.stateful_set.as_ref()).await?,
+            certificates: self.put_certificates(prepared.certificates, observed, &mut failures).await?,
+            stateful_set: self.put_stateful_set(prepared.stateful_set, observed.stateful_set.as_ref()).await?,
             state: PhantomData,
         };
         Ok((resources, failures))
@@ -255,11 +228,7 @@ impl<'a> Applier<'a> {
         match self.api::<StatefulSet>().create(&dry_run, &desired).await {
             // The name is checked after all policies. The deletion frees it, and so it does a quota of StatefulSets.
             Err(kube::Error::Api(status)) if status.code == 409 || status.message.contains("exceeded quota") => Ok(()),
-            Err(source) => Err(ApplyError::Api {
-                kind: "StatefulSet".to_owned(),
-                name: desired.name_any(),
-                source: Box::new(source),
-            }),
+            Err(source) => Err(ApplyError::api::<StatefulSet>(&desired.name_any(), source)),
             Ok(_) => Ok(()),
         }
     }
@@ -301,32 +270,19 @@ impl<'a> Applier<'a> {
     }
 
     /// Writes an object, or deletes it if it is no longer wanted.
-    async fn put_or_remove<K>(&self, desired: Option<K>, observed: Option<&Arc<K>>) -> Result<Option<K>, ApplyError>
-    where
-        K: Resource<DynamicType = (), Scope = NamespaceResourceScope> + Clone + Debug + Serialize + DeserializeOwned,
-    {
+    async fn put_or_remove<K: Child + Serialize>(
+        &self,
+        desired: Option<K>,
+        observed: Option<&Arc<K>>,
+    ) -> Result<Option<K>, ApplyError> {
         match desired {
             Some(desired) => self.put(desired, observed).await.map(Some),
             None => self.remove(observed).await.map(|()| None),
         }
     }
 
-    /// Writes an object if there is one to write. What was written before stays: a password may be needed again.
-    async fn put_if_any<K>(&self, desired: Option<K>, observed: Option<&Arc<K>>) -> Result<Option<K>, ApplyError>
-    where
-        K: Resource<DynamicType = (), Scope = NamespaceResourceScope> + Clone + Debug + Serialize + DeserializeOwned,
-    {
-        match desired {
-            Some(desired) => self.put(desired, observed).await.map(Some),
-            None => Ok(None),
-        }
-    }
-
     /// Writes an object if necessary; returns it as the API server has it.
-    async fn put<K>(&self, desired: K, observed: Option<&Arc<K>>) -> Result<K, ApplyError>
-    where
-        K: Resource<DynamicType = (), Scope = NamespaceResourceScope> + Clone + Debug + Serialize + DeserializeOwned,
-    {
+    async fn put<K: Child + Serialize>(&self, desired: K, observed: Option<&Arc<K>>) -> Result<K, ApplyError> {
         let brokers = |object: &K| -> Vec<_> {
             object.owner_references().iter().filter(|owner| owner.kind == MqttBroker::kind(&())).cloned().collect()
         };
@@ -337,14 +293,11 @@ impl<'a> Applier<'a> {
         let owned = Owned::of::<K>(self.broker, &self.broker.names.namespace);
         // On the heap, because a reconcile needs much of a thread's stack.
         let (change, keep) = (Box::pin(self.write(desired, observed)), Box::pin(self.write(unchanged, observed)));
-        self.owner_refusals.write(owned, change, keep).await
+        self.context.owner_refusals.write(owned, change, keep).await
     }
 
     /// The same with exactly the owner that `desired` has.
-    async fn write<K>(&self, mut desired: K, observed: Option<&Arc<K>>) -> Result<K, ApplyError>
-    where
-        K: Resource<DynamicType = (), Scope = NamespaceResourceScope> + Clone + Debug + Serialize + DeserializeOwned,
-    {
+    async fn write<K: Child + Serialize>(&self, mut desired: K, observed: Option<&Arc<K>>) -> Result<K, ApplyError> {
         let kind = K::kind(&()).into_owned();
         let name = desired.name_any();
         let json = |object: &K| {
@@ -356,35 +309,28 @@ impl<'a> Applier<'a> {
         desired.annotations_mut().insert(APPLIED_HASH_ANNOTATION.to_owned(), hash.clone());
         let desired_json = json(&desired)?;
 
-        match observed {
-            Some(observed) if !self.is_ours(&**observed) => {
-                return Err(ApplyError::Foreign { kind, name });
-            }
-            Some(observed) if is_as_wanted(&desired_json, &json(observed)?) => {
-                return Ok((**observed).clone());
-            }
-            Some(observed) if self.is_answer_to(&kind, &hash, &**observed) => {
-                return Ok((**observed).clone());
-            }
+        match observed.map(Arc::as_ref) {
+            Some(present) if !self.is_ours(present) => return Err(ApplyError::Foreign { kind, name }),
+            Some(present) if is_as_wanted(&desired_json, &json(present)?) => return Ok(present.clone()),
+            Some(present) if self.is_answer_to(&kind, &hash, present) => return Ok(present.clone()),
             Some(_) => {}
             None => self.refuse_foreign::<K>(&name).await?,
         }
 
-        let applied = self.patch(&name, desired_json, observed).await.map_err(|source| ApplyError::Api {
-            kind: kind.clone(),
-            name: name.clone(),
-            source: Box::new(source),
-        })?;
-        self.metrics.wrote(&kind);
+        let applied = self.patch(&name, desired_json, observed).await;
+        let applied = applied.map_err(|source| ApplyError::api::<K>(&name, source))?;
+        self.context.metrics.wrote(&kind);
         tracing::info!(kind, name, namespace = self.broker.names.namespace, "applied");
         self.remember(&kind, hash, &applied);
         Ok(applied)
     }
 
-    async fn patch<K>(&self, name: &str, mut desired: Value, observed: Option<&Arc<K>>) -> Result<K, kube::Error>
-    where
-        K: Resource<DynamicType = (), Scope = NamespaceResourceScope> + Clone + Debug + DeserializeOwned,
-    {
+    async fn patch<K: Child>(
+        &self,
+        name: &str,
+        mut desired: Value,
+        observed: Option<&Arc<K>>,
+    ) -> Result<K, kube::Error> {
         // With the version that was read, the API server refuses a decision based on an outdated object.
         if let Some(version) = observed.and_then(|observed| observed.resource_version()) {
             desired["metadata"]["resourceVersion"] = Value::String(version);
@@ -404,10 +350,7 @@ impl<'a> Applier<'a> {
     }
 
     /// Deletes an object that is no longer wanted, if it belongs to the resource.
-    async fn remove<K>(&self, observed: Option<&Arc<K>>) -> Result<(), ApplyError>
-    where
-        K: Resource<DynamicType = (), Scope = NamespaceResourceScope> + Clone + Debug + DeserializeOwned,
-    {
+    async fn remove<K: Child>(&self, observed: Option<&Arc<K>>) -> Result<(), ApplyError> {
         let Some(observed) = observed.filter(|observed| self.is_ours(&***observed)) else {
             return Ok(());
         };
@@ -415,34 +358,28 @@ impl<'a> Applier<'a> {
         self.delete(&**observed, &DeleteParams::default().preconditions(same)).await
     }
 
-    async fn delete<K>(&self, object: &K, parameters: &DeleteParams) -> Result<(), ApplyError>
-    where
-        K: Resource<DynamicType = (), Scope = NamespaceResourceScope> + Clone + Debug + DeserializeOwned,
-    {
+    async fn delete<K: Child>(&self, object: &K, parameters: &DeleteParams) -> Result<(), ApplyError> {
         let (name, kind) = (object.name_any(), K::kind(&()).into_owned());
         match self.api::<K>().delete(&name, parameters).await {
             Ok(_) => {
-                self.metrics.wrote(&kind);
+                self.context.metrics.wrote(&kind);
                 tracing::info!(kind, name, namespace = self.broker.names.namespace, "deleted");
                 Ok(())
             }
             Err(kube::Error::Api(status)) if status.code == 404 => Ok(()),
-            Err(source) => Err(ApplyError::Api { kind, name, source: Box::new(source) }),
+            Err(source) => Err(ApplyError::api::<K>(&name, source)),
         }
     }
 
     /// The caches only contain objects with the operator's label, so the name is checked once before an object is
     /// created.
-    async fn refuse_foreign<K>(&self, name: &str) -> Result<(), ApplyError>
-    where
-        K: Resource<DynamicType = (), Scope = NamespaceResourceScope> + Clone + Debug + DeserializeOwned,
-    {
+    async fn refuse_foreign<K: Child>(&self, name: &str) -> Result<(), ApplyError> {
         let kind = K::kind(&()).into_owned();
         match self.api::<K>().get_metadata_opt(name).await {
             Ok(None) => Ok(()),
             Ok(Some(present)) if self.is_ours(&present) => Ok(()),
             Ok(Some(_)) => Err(ApplyError::Foreign { kind, name: name.to_owned() }),
-            Err(source) => Err(ApplyError::Api { kind, name: name.to_owned(), source: Box::new(source) }),
+            Err(source) => Err(ApplyError::api::<K>(name, source)),
         }
     }
 
@@ -459,22 +396,19 @@ impl<'a> Applier<'a> {
         }
     }
 
-    fn api<K>(&self) -> Api<K>
-    where
-        K: Resource<DynamicType = (), Scope = NamespaceResourceScope>,
-    {
-        Api::namespaced(self.client.clone(), &self.broker.names.namespace)
+    fn api<K: Child>(&self) -> Api<K> {
+        self.context.api(&self.broker.names.namespace)
     }
 
     /// Whether the object is unchanged since the same content was applied.
     fn is_answer_to(&self, kind: &str, hash: &str, observed: &impl Resource<DynamicType = ()>) -> bool {
-        let answer = self.applied_versions.0.get(&self.version_key(kind, observed));
+        let answer = self.context.applied_versions.0.get(&self.version_key(kind, observed));
         answer.is_some_and(|(known, version)| known == hash && observed.meta().resource_version == Some(version))
     }
 
     fn remember(&self, kind: &str, hash: String, applied: &impl Resource<DynamicType = ()>) {
         let version = applied.meta().resource_version.clone().unwrap_or_default();
-        self.applied_versions.0.insert(self.version_key(kind, applied), (hash, version));
+        self.context.applied_versions.0.insert(self.version_key(kind, applied), (hash, version));
     }
 
     fn version_key(&self, kind: &str, object: &impl Resource<DynamicType = ()>) -> String {

@@ -2,15 +2,12 @@
 //! any change of the pod, so pods whose brokers have not read the present files get an annotation.
 
 use jiff::{SignedDuration, Timestamp};
-use k8s_openapi::api::core::v1::{ConfigMap, Pod};
-use kube::{
-    Api, ResourceExt,
-    api::{Patch, PatchParams},
-};
+use k8s_openapi::api::core::v1::ConfigMap;
+use kube::ResourceExt;
 use serde_json::json;
 
 use crate::{
-    broker::{config_files, names::FILES_ANNOTATION, observe::Observed, validate::ValidBroker},
+    broker::{config_files, names::FILES_ANNOTATION, observe::Observed},
     controller::Context,
     kubernetes::api_error,
 };
@@ -31,8 +28,7 @@ pub(crate) struct Files<'a> {
 }
 
 /// Has nodes bring the files to brokers that have not read them.
-pub(crate) async fn hurry(files: &Files<'_>, broker: &ValidBroker, observed: &Observed, context: &Context) {
-    let api: Api<Pod> = Api::namespaced(context.client.clone(), &broker.names.namespace);
+pub(crate) async fn hurry(files: &Files<'_>, observed: &Observed, context: &Context) {
     for (_, pod) in &observed.pods {
         let name = pod.name_any();
         let Some(read) = observed.reloads.get(&name) else { continue };
@@ -44,12 +40,9 @@ pub(crate) async fn hurry(files: &Files<'_>, broker: &ValidBroker, observed: &Ob
         let before = pod.annotations().get(FILES_ANNOTATION).map(String::as_str);
         let Some(value) = next(before, &unread[..MARK_CHARS.min(unread.len())], (context.now)()) else { continue };
         let patch = json!({ "metadata": { "annotations": { FILES_ANNOTATION: value } } });
-        match api.patch(&name, &PatchParams::default(), &Patch::Merge(&patch)).await {
-            Ok(_) => context.metrics.wrote("Pod"),
-            Err(error) => {
-                let error = api_error::in_words(&error);
-                tracing::info!(name, error, "the node can't be asked to bring changed files, they come later");
-            }
+        if let Err(error) = context.merge(&**pod, patch).await {
+            let error = api_error::in_words(&error);
+            tracing::info!(name, error, "the node can't be asked to bring changed files, they come later");
         }
     }
 }

@@ -10,18 +10,15 @@ mod since;
 mod traffic;
 mod warnings;
 
-use std::{collections::BTreeMap, fmt::Debug, net::IpAddr, sync::Arc};
+use std::{collections::BTreeMap, net::IpAddr, sync::Arc};
 
 use futures_util::future::{join_all, join3};
 use jiff::{SignedDuration, Timestamp};
-use k8s_openapi::{
-    NamespaceResourceScope,
-    api::{
-        apps::v1::StatefulSet,
-        core::v1::{ConfigMap, PersistentVolumeClaim, Pod, Secret, Service, ServiceAccount},
-        networking::v1::NetworkPolicy,
-        policy::v1::PodDisruptionBudget,
-    },
+use k8s_openapi::api::{
+    apps::v1::StatefulSet,
+    core::v1::{ConfigMap, PersistentVolumeClaim, Pod, Secret, Service, ServiceAccount},
+    networking::v1::NetworkPolicy,
+    policy::v1::PodDisruptionBudget,
 };
 use kube::{
     Api, Client, Resource, ResourceExt,
@@ -31,10 +28,9 @@ use kube::{
 use mqtt_admin_api::cluster::Cluster;
 use mqtt_admin_api::node::StorageState;
 use mqtt_admin_api::settings::Report;
-use serde::de::DeserializeOwned;
 
 use crate::{
-    backups::{Verdict, advice::Newest},
+    backups::advice::Newest,
     broker::{
         admin_tls,
         names::{BROKER_LABEL, Names, USER_FILES_MAX, broker_of},
@@ -43,7 +39,8 @@ use crate::{
         validate::{Invalid, ValidBroker, check_acl},
     },
     broker_client::{AdminAccess, BrokerClient, BrokerError, Node},
-    kubernetes::{certificate::Certificate, kind::Kind, pod_monitor::PodMonitor, watched::Watched},
+    controller::Child,
+    kubernetes::{certificate::Certificate, kind::Kind, pod_monitor::PodMonitor, verdict::Verdict, watched::Watched},
     resources::{Listener, MqttBridge, MqttBroker, MqttQueue, MqttUser, URL_KEY},
     users::{ServerCertificate, TokenIssuer},
 };
@@ -447,14 +444,11 @@ pub(crate) async fn present_pods(names: &Names, client: &Client) -> Result<Vec<(
     present(names, client, |pod| names.ordinal(pod)).await
 }
 
-async fn present<K>(
+async fn present<K: Child>(
     names: &Names,
     client: &Client,
     ordinal: impl Fn(&str) -> Option<i32>,
-) -> Result<Vec<(i32, Arc<K>)>, kube::Error>
-where
-    K: Resource<DynamicType = (), Scope = NamespaceResourceScope> + Clone + Debug + DeserializeOwned,
-{
+) -> Result<Vec<(i32, Arc<K>)>, kube::Error> {
     let api: Api<K> = Api::namespaced(client.clone(), &names.namespace);
     let found = api.list(&ListParams::default().labels(&format!("{BROKER_LABEL}={}", names.broker))).await?;
     let of = |object: &K| ordinal(&object.name_any());
@@ -582,17 +576,11 @@ fn address(pod: &Pod) -> Option<IpAddr> {
     status.pod_ip.as_ref()?.parse().ok()
 }
 
-fn cached<K>(store: &Store<K>, names: &Names, name: &str) -> Option<Arc<K>>
-where
-    K: Resource<DynamicType = ()> + Clone + 'static,
-{
+fn cached<K: Child>(store: &Store<K>, names: &Names, name: &str) -> Option<Arc<K>> {
     store.get(&ObjectRef::new(name).within(&names.namespace))
 }
 
-fn of_instance<K>(store: &Store<K>, names: &Names, ordinal: impl Fn(&str) -> Option<i32>) -> Vec<(i32, Arc<K>)>
-where
-    K: Resource<DynamicType = ()> + Clone + 'static,
-{
+fn of_instance<K: Child>(store: &Store<K>, names: &Names, ordinal: impl Fn(&str) -> Option<i32>) -> Vec<(i32, Arc<K>)> {
     let mut found: Vec<(i32, Arc<K>)> = store
         .state()
         .into_iter()

@@ -1,7 +1,7 @@
 //! The limits of the queues of sessions (`spec.queues`), which the brokers are told through their admin API. Deliberately absent: declared
 //! queues (`queues`).
 
-use kube::{Resource, ResourceExt};
+use kube::ResourceExt;
 use serde_json::Value;
 
 use crate::{
@@ -51,7 +51,7 @@ pub(crate) async fn keep(
     let told = context.brokers.keep_queues(&observed.brokers(), access, &wanted).await;
     let is_news = told.map_err(|error| format!("the brokers can't be told what queues may hold: {error}"))?;
     for event in is_news.then(|| change(&wanted)).into_iter().chain(advice(stored_defaults)) {
-        context.recorder.tell(&broker.object_ref(&()), event, &context.metrics, (context.now)()).await;
+        context.record(broker, event).await;
     }
     Ok(())
 }

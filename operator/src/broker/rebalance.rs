@@ -4,7 +4,6 @@
 
 use jiff::{SignedDuration, Timestamp};
 use k8s_openapi::api::core::v1::Pod;
-use kube::Resource;
 use mqtt_admin_api::rebalance::{self, Balance, RebalanceRun, RebalanceSettings, RunState};
 
 use crate::{
@@ -58,7 +57,7 @@ pub(crate) async fn reconcile(
         Err(error) => (Decision::Rest, may_move.then(|| failure(&error))),
     };
     if let Some(event) = event {
-        context.recorder.tell(&broker.object_ref(&()), event, &context.metrics, (context.now)()).await;
+        context.record(broker, event).await;
     }
     decision != Decision::Rest
 }

@@ -22,7 +22,7 @@ mod error;
 use std::{sync::Arc, time::Duration};
 
 use kube::{
-    Resource, ResourceExt,
+    ResourceExt,
     runtime::{controller::Action, reflector::ObjectRef},
 };
 use tokio::time::sleep;
@@ -94,7 +94,7 @@ async fn take_steps(broker: Arc<MqttBroker>, context: Arc<Context>) -> Result<Ac
             "the operator {other} looks after this resource, so {own} leaves it alone: uninstall one of them, or give them different namespaces"
         );
         let event = Event::warning("OtherOperator", note);
-        context.record(&broker, event).await;
+        context.record(&*broker, event).await;
         return Ok(Action::requeue(requeue::REST_INTERVAL));
     }
     let mut observed = observe(&broker, &context.caches, &context.brokers).await;
@@ -126,7 +126,7 @@ async fn take_steps(broker: Arc<MqttBroker>, context: Arc<Context>) -> Result<Ac
     };
 
     if is_paused(&broker) {
-        users::tell_frozen(&Names::of(&*broker), users::Frozen::Paused, &context).await;
+        users::tell_frozen(&Names::of(&*broker), status::Frozen::Paused, &context).await;
     } else if !matches!(outcome, Outcome::Applied { .. })
         && (old.is_some() || !Box::pin(rollback::follow_trial(&broker, &outcome, &mut observed, &context)).await)
     {
@@ -146,7 +146,7 @@ async fn take_steps(broker: Arc<MqttBroker>, context: Arc<Context>) -> Result<Ac
     status.conditions.extend(queues::condition(&broker, &context));
     report::publish(&broker, &status, status::course(&broker, &observed, now), &context).await?;
     if let Some(event) = status::overflow(&observed) {
-        context.recorder.tell(&broker.object_ref(&()), event, &context.metrics, now).await;
+        context.record(&*broker, event).await;
     }
     let queues_due = queues::reconcile(&broker, &observed, &outcome, &status, &context).await;
     let bridges_due = bridges::reconcile(&broker, &observed, &outcome, &context).await;
@@ -187,7 +187,7 @@ async fn carry_out(
     let mut prepared = build(&input);
     let config_sha256 = config_files::sha256(config_files::of_template(&prepared.config_map, &plan.restart_hash));
     let users_sha256 = users_sha256(&prepared.users).unwrap_or_default();
-    objects::check_config(&prepared, &plan, observed, credentials, context).await?;
+    objects::check_config(&prepared, &input, &context.brokers).await?;
     Box::pin(outdated_config::update(&mut prepared.config_map, &input, &context.brokers)).await;
 
     let (resources, mut failures) = objects::apply(prepared, &plan, valid, observed, context).await?;

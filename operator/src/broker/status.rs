@@ -39,18 +39,22 @@ use crate::{
         validate::Invalid,
     },
     broker_client::Engine,
-    kubernetes::{self, event::Event},
+    kubernetes::{self, verdict::Verdict},
     references,
     resources::{Binding, ListenerStatus, MqttBroker, MqttBrokerStatus},
     settings::Settings,
 };
 
 pub(crate) use self::{
-    conditions::{Course, whole_seconds},
+    conditions::{Course, course, news, whole_seconds},
     diagnosis::{last_lines, one_line},
     space::{FILL_WARNING_PERCENT, is_hindered, overflow},
     warnings::warnings,
 };
+
+/// Reasons in the statuses of the resources that name a broker.
+pub(crate) const BROKER_PAUSED: &str = "BrokerPaused";
+pub(crate) const BROKER_INVALID: &str = "BrokerInvalid";
 
 /// The result of a reconcile.
 #[derive(Debug)]
@@ -83,21 +87,37 @@ pub(crate) enum Outcome {
     },
 }
 
+/// Why the users, queues or bridges of a broker can't change.
+#[derive(Clone, Copy)]
+pub(crate) enum Frozen {
+    Paused,
+    /// For users, only if no earlier spec is known.
+    Invalid,
+    /// Its brokers may refuse the files of this operator.
+    TooOld,
+}
+
 impl Outcome {
-    /// Why nothing that names the broker may change, if that is so: a reason, and the broker's state with its remedy.
-    pub(crate) fn standstill(&self) -> Option<(&'static str, &'static str)> {
+    /// Why nothing that names the broker may change, if that is so.
+    pub(crate) fn frozen(&self) -> Option<Frozen> {
         match self {
-            Self::Paused => Some(("BrokerPaused", "paused: resume it")),
-            Self::Invalid(_) => Some(("BrokerInvalid", "invalid: correct what its status names")),
-            Self::TooOld(_) => Some((BROKERS_TOO_OLD, "too old for this operator: upgrade it as its status says")),
+            Self::Paused => Some(Frozen::Paused),
+            Self::Invalid(_) => Some(Frozen::Invalid),
+            Self::TooOld(_) => Some(Frozen::TooOld),
             Self::Failed { .. } | Self::Applied { .. } => None,
         }
     }
 }
 
-impl From<ApplyError> for Outcome {
-    fn from(error: ApplyError) -> Self {
-        Self::Failed { reason: error.reason(), message: error.to_string() }
+impl Frozen {
+    /// What to say to a `thing` that names the broker.
+    pub(crate) fn verdict(self, thing: &str, broker: &Names) -> Verdict {
+        let (reason, state) = match self {
+            Self::Paused => (BROKER_PAUSED, "paused: resume it"),
+            Self::Invalid => (BROKER_INVALID, "invalid: correct what its status names"),
+            Self::TooOld => (BROKERS_TOO_OLD, "too old for this operator: upgrade it as its status says"),
+        };
+        Verdict::no(reason, format!("no {thing} changes while MqttBroker {} is {state}", broker.broker))
     }
 }
 
@@ -180,16 +200,6 @@ pub(crate) async fn publish(
     let api: Api<Stored> = Api::namespaced(client.clone(), &broker.namespace().unwrap_or_default());
     kubernetes::status::apply(&api, &broker.name_any(), None, status).await?;
     Ok(true)
-}
-
-/// The differences between two statuses, as Events.
-pub(crate) fn news(before: Option<&MqttBrokerStatus>, after: &MqttBrokerStatus, course: Course) -> Vec<Event> {
-    conditions::news(before, after, course)
-}
-
-/// What a change of the status is part of.
-pub(crate) fn course(broker: &MqttBroker, observed: &Observed, now: Timestamp) -> Course {
-    conditions::course(broker, observed, now)
 }
 
 /// Brokers of release 0.1 have none.

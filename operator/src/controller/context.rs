@@ -3,8 +3,12 @@
 use std::sync::Arc;
 
 use jiff::Timestamp;
-use kube::{Api, Client, Resource, ResourceExt};
+use kube::{
+    Api, Client, ResourceExt,
+    api::{Patch, PatchParams},
+};
 use serde::Serialize;
+use serde_json::Value;
 
 use super::Child;
 use crate::{
@@ -20,7 +24,6 @@ use crate::{
         status,
     },
     queues::Findings,
-    resources::MqttBroker,
     settings::Settings,
     telemetry::Metrics,
     users::{Connections, Hashes},
@@ -59,11 +62,28 @@ pub(crate) struct Context {
 }
 
 impl Context {
+    /// The objects of a kind in a namespace.
+    pub(crate) fn api<K: Child>(&self, namespace: &str) -> Api<K> {
+        Api::namespaced(self.client.clone(), namespace)
+    }
+
+    /// The objects of a kind in the namespace of another.
+    pub(crate) fn beside<K: Child>(&self, resource: &impl ResourceExt) -> Api<K> {
+        self.api(&resource.namespace().unwrap_or_default())
+    }
+
+    /// Sends a merge patch for an object, and counts the write.
+    pub(crate) async fn merge<K: Child>(&self, object: &K, patch: Value) -> kube::Result<K> {
+        let api = self.beside::<K>(object);
+        let merged = api.patch(&object.name_any(), &PatchParams::default(), &Patch::Merge(patch)).await?;
+        self.metrics.wrote(&K::kind(&()));
+        Ok(merged)
+    }
+
     /// Writes the status of a user, a queue or a bridge, and says whether it could. A failure is only logged: the next round tries again.
     pub(crate) async fn write_status<K: Child>(&self, resource: &K, status: &impl Serialize) -> bool {
         let (kind, name, namespace) = (K::kind(&()), resource.name_any(), resource.namespace().unwrap_or_default());
-        let api: Api<K> = Api::namespaced(self.client.clone(), &namespace);
-        let written = status::apply(&api, &name, None, status).await;
+        let written = status::apply(&self.api::<K>(&namespace), &name, None, status).await;
         match &written {
             Ok(_) => self.metrics.wrote(&kind),
             // It was deleted meanwhile.
@@ -75,8 +95,8 @@ impl Context {
         written.is_ok()
     }
 
-    /// Writes an Event about a broker, unless it repeats the last one of its subject.
-    pub(crate) async fn record(&self, broker: &MqttBroker, event: Event) {
-        self.recorder.tell(&broker.object_ref(&()), event, &self.metrics, (self.now)()).await;
+    /// Writes an Event about a resource, unless it repeats the last one of its subject.
+    pub(crate) async fn record<K: Child>(&self, resource: &K, event: Event) {
+        self.recorder.tell(&resource.object_ref(&()), event, &self.metrics, (self.now)()).await;
     }
 }

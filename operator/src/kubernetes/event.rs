@@ -62,10 +62,7 @@ impl Recorder {
             return;
         }
         let Event { warning, reason, mut note } = event;
-        if note.len() > NOTE_BYTES_MAX {
-            let end = (0..=NOTE_BYTES_MAX).rev().find(|end| note.is_char_boundary(*end)).unwrap_or(0);
-            note.truncate(end);
-        }
+        note.truncate(note.floor_char_boundary(NOTE_BYTES_MAX));
         tracing::info!(reason, note, name = about.name, namespace = about.namespace, "event");
         let namespace = about.namespace.clone().unwrap_or_default();
         let object = v1::Event {

@@ -1,7 +1,6 @@
 //! Kinds that Kubernetes may not know, because their CustomResourceDefinition is not installed, or not yet.
 
 use std::{
-    fmt::Debug,
     future::{Ready, ready},
     sync::Arc,
     time::Duration,
@@ -9,11 +8,12 @@ use std::{
 
 use futures_util::{Stream, StreamExt, stream};
 use kube::{
-    Api, Resource,
+    Api,
     runtime::{WatchStreamExt, watcher},
 };
-use serde::de::DeserializeOwned;
 use tokio::{sync::watch, time::sleep};
+
+use crate::controller::Child;
 
 /// How often the kind is looked for while it is missing.
 const LOOK_INTERVAL: Duration = Duration::from_secs(15);
@@ -70,10 +70,7 @@ impl Kind {
     }
 
     /// A watch that begins anew while the kind is missing.
-    pub(crate) fn watch<K>(self, api: Api<K>, config: watcher::Config) -> impl Stream<Item = Watched<K>> + Send
-    where
-        K: Resource + Clone + Debug + DeserializeOwned + Send + 'static,
-    {
+    pub(crate) fn watch<K: Child>(self, api: Api<K>, config: watcher::Config) -> impl Stream<Item = Watched<K>> + Send {
         let attempts = stream::unfold(Duration::ZERO, move |wait| {
             let (api, config) = (api.clone(), config.clone());
             async move {

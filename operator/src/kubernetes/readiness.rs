@@ -5,24 +5,14 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::{Condition, Time};
 
 use mqtt_admin_api::monitoring::{BRIDGE_DOWN, CONSUMER_REJECTING, CONSUMER_STALLED, Finding};
 
-use crate::broker::status::one_line;
-use crate::{broker::status::whole_seconds, resources::condition::READY};
+use super::verdict::Verdict;
+use crate::{
+    broker::status::{one_line, whole_seconds},
+    resources::condition::READY,
+};
 
 /// The time of the oldest message is computed from its age, some time after a broker has told that. Nearer times are the same.
 const TIME_TOLERANCE: SignedDuration = SignedDuration::from_secs(5);
-
-/// The condition `Ready` without its times.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Verdict {
-    /// `None`: nobody knows.
-    pub ready: Option<bool>,
-    /// A short reason in CamelCase.
-    pub reason: &'static str,
-    /// A sentence with the remedy.
-    pub message: String,
-    /// It usually passes within seconds, without anybody's help.
-    pub passes: bool,
-}
 
 /// The reason for each kind of the brokers' findings about a consumer.
 pub(crate) const CONSUMER_REASONS: [(&str, &str); 3] =
@@ -35,39 +25,9 @@ impl Verdict {
         Some(Self::no(reason, one_line(&format!("{} {}", finding.what, finding.next_step))))
     }
 
-    pub(crate) fn yes(reason: &'static str, message: impl Into<String>) -> Self {
-        Self { ready: Some(true), ..Self::no(reason, message) }
-    }
-
-    pub(crate) fn no(reason: &'static str, message: impl Into<String>) -> Self {
-        Self { ready: Some(false), reason, message: message.into(), passes: false }
-    }
-
-    pub(crate) fn not_yet(reason: &'static str, message: impl Into<String>) -> Self {
-        Self { passes: true, ..Self::no(reason, message) }
-    }
-
     /// A reconcile follows when the cluster can be asked again, so this does not hurry the next round.
-    pub(crate) fn unknown(why: &str) -> Self {
-        Self { ready: None, ..Self::no("BrokerUnavailable", format!("the brokers can't be asked: {why}")) }
-    }
-
-    /// The condition. It keeps the time of the one `before` while its status stays.
-    pub(crate) fn condition(&self, before: Option<&Condition>, generation: Option<i64>, now: Timestamp) -> Condition {
-        let status = match self.ready {
-            Some(true) => "True",
-            Some(false) => "False",
-            None => "Unknown",
-        };
-        let since = before.filter(|before| before.status == status).map(|before| before.last_transition_time.clone());
-        Condition {
-            type_: READY.to_owned(),
-            status: status.to_owned(),
-            reason: self.reason.to_owned(),
-            message: self.message.clone(),
-            observed_generation: generation,
-            last_transition_time: since.unwrap_or_else(|| Time(whole_seconds(now))),
-        }
+    pub(crate) fn unasked(why: &str) -> Self {
+        Self::unknown("BrokerUnavailable", format!("the brokers can't be asked: {why}"))
     }
 }
 

@@ -1,29 +1,24 @@
 //! Writes the status of a resource.
 
-use std::fmt::Debug;
-
 use kube::{
-    Api, Resource,
+    Api,
     api::{Patch, PatchParams},
 };
-use serde::{Serialize, de::DeserializeOwned};
+use serde::Serialize;
 use serde_json::json;
 
-use crate::broker::names::OPERATOR;
+use crate::{broker::names::OPERATOR, controller::Child};
 
 /// The fields of statuses that the definition of an earlier release may lack.
 const LATER_FIELDS: [&str; 3] = ["references", "clusterVersion", "stores"];
 
 /// Applies a status. With a `version`, the API server refuses it if the resource has changed since.
-pub(crate) async fn apply<K>(
+pub(crate) async fn apply<K: Child>(
     api: &Api<K>,
     name: &str,
     version: Option<String>,
     status: &impl Serialize,
-) -> Result<K, kube::Error>
-where
-    K: Resource<DynamicType = ()> + Clone + Debug + DeserializeOwned,
-{
+) -> Result<K, kube::Error> {
     let mut patch = json!({ "apiVersion": K::api_version(&()), "kind": K::kind(&()), "status": status });
     if let Some(version) = version {
         patch["metadata"] = json!({ "resourceVersion": version });

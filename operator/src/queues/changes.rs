@@ -22,7 +22,7 @@ use crate::{
     broker::observe::Observed,
     broker_client::{AdminAccess, BrokerError},
     controller::Context,
-    kubernetes::readiness::Verdict,
+    kubernetes::verdict::Verdict,
     resources::{MqttQueue, QueueDeletionPolicy},
 };
 
@@ -107,7 +107,7 @@ impl<'a> Round<'a> {
         if !is_any_new && observed.cluster_record.as_deref().is_none_or(|secret| deletions::of(secret).is_empty()) {
             return Ok(Vec::new());
         }
-        let cluster = observed.known_cluster().map_err(Verdict::unknown)?;
+        let cluster = observed.known_cluster().map_err(Verdict::unasked)?;
         let wanted: BTreeSet<&String> = queues
             .iter()
             .filter(|queue| !is_deleted(queue))
@@ -225,7 +225,7 @@ impl<'a> Round<'a> {
                 };
                 Err(Verdict::no("Conflict", format!("nothing has changed: {}{remedy}", error.words())))
             }
-            Err(error) => Err(Verdict { passes: true, ..Verdict::unknown(&error.words()) }),
+            Err(error) => Err(Verdict { passes: true, ..Verdict::unasked(&error.words()) }),
         }
     }
 

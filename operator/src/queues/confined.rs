@@ -6,7 +6,7 @@ use mqtt_model::filters::overlaps;
 use super::judge::{groups, suspension};
 use crate::{
     confinement::{Confinement, NARROWED, OUTSIDE},
-    kubernetes::readiness::Verdict,
+    kubernetes::verdict::Verdict,
     resources::MqttQueueSpec,
 };
 

@@ -15,7 +15,7 @@ use crate::{
         cluster_record::ClusterRecord,
         names::{Names, OPERATOR},
     },
-    kubernetes::{api_error, readiness::Verdict, watched::named_broker},
+    kubernetes::{api_error, verdict::Verdict, watched::named_broker},
     resources::{MqttQueue, QueueDeletionPolicy},
 };
 

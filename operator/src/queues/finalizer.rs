@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 use crate::{
     broker::names::OPERATOR,
     controller::Context,
-    kubernetes::{api_error, readiness::Verdict},
+    kubernetes::{api_error, verdict::Verdict},
     resources::MqttQueue,
 };
 

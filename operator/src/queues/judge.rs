@@ -17,7 +17,7 @@ use crate::{
         Confinement,
         shares::{Shares, Shortage, used_up},
     },
-    kubernetes::readiness::Verdict,
+    kubernetes::verdict::Verdict,
     resources::{Auth, Group, Keep, MqttQueue, MqttQueueSpec, OWNER_ANNOTATION, Order, Overflow, Receipts},
     users::{self, Refusal},
 };
@@ -71,7 +71,7 @@ impl Verdict {
     fn of(held: &MessageQueue) -> Self {
         match held.ready {
             true if held.full == Some(true) => Self::full(held),
-            true => (held.groups.iter().filter_map(Self::of_group).min_by_key(|verdict| verdict.ready))
+            true => (held.groups.iter().filter_map(Self::of_group).min_by_key(|verdict| verdict.holds))
                 .unwrap_or_else(|| Self::yes(STORING, "the queue stores every matching message")),
             false => Self::not_yet("PartitionsNotReady", held.reason.as_deref().unwrap_or("a partition is not ready")),
         }
@@ -82,7 +82,7 @@ impl Verdict {
         let finding = group.finding.as_ref()?;
         let is_absent = finding.kind == BRIDGE_DOWN
             || (finding.kind == CONSUMER_STALLED && group.members == Some(0) && group.bridge.is_none());
-        Some(Self { ready: Some(is_absent), ..Self::of_consumer(finding)? })
+        Some(Self { holds: Some(is_absent), ..Self::of_consumer(finding)? })
     }
 
     /// A queue that drops its oldest messages still stores every new one, and may be meant to be full.
@@ -101,7 +101,7 @@ impl Verdict {
         };
         let message =
             format!("a partition of the queue is full, and {effect}: add members to its groups, purge it, or {room}");
-        Self { ready: Some(ready), ..Self::no(FULL, message) }
+        Self { holds: Some(ready), ..Self::no(FULL, message) }
     }
 }
 

@@ -11,10 +11,9 @@ use super::{
     judge::{Host, stores},
 };
 use crate::{
-    backups,
     broker::names::Names,
     controller::Context,
-    kubernetes::watched::named_broker,
+    kubernetes::{verdict::Verdict, watched::named_broker},
     resources::{MqttBroker, MqttQueue},
 };
 
@@ -30,7 +29,7 @@ pub(crate) fn condition(broker: &MqttBroker, context: &Context) -> Option<Condit
         Some(orphans) => report(&orphans, &Names::of(broker))?,
         None => before.iter().find(|one| one.type_ == ORPHANED)?.message.clone(),
     };
-    let verdict = backups::Verdict { is_true: true, reason: "ResourceMissing", message };
+    let verdict = Verdict::yes("ResourceMissing", message);
     Some(verdict.condition(ORPHANED, before, broker.metadata.generation, (context.now)()))
 }
 

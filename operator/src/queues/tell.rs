@@ -5,7 +5,6 @@ use std::sync::Arc;
 use futures_util::{StreamExt, stream};
 use jiff::Timestamp;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
-use kube::Resource;
 use mqtt_admin_api::message_queues::{GroupFigures, MessageQueue};
 
 use super::judge::FULL;
@@ -14,9 +13,10 @@ use crate::{
     controller::Context,
     kubernetes::{
         event::Event,
-        readiness::{self, CONSUMER_REASONS, Verdict},
+        readiness::{self, CONSUMER_REASONS},
+        verdict::Verdict,
     },
-    resources::{GroupStatus, MqttQueue, MqttQueueStatus, QueueColumns},
+    resources::{GroupStatus, MqttQueue, MqttQueueStatus, QueueColumns, condition::READY},
 };
 
 /// How many statuses are written at the same time.
@@ -57,9 +57,9 @@ fn status(
     };
     let oldest_before = before.and_then(|before| before.oldest_message_time.as_ref());
     // Names and addresses stay true while the brokers can't be asked.
-    let known_before = before.filter(|_| verdict.ready.is_none());
+    let known_before = before.filter(|_| verdict.holds.is_none());
     MqttQueueStatus {
-        conditions: vec![verdict.condition(said(queue), queue.metadata.generation, now)],
+        conditions: vec![verdict.condition(READY, conditions(queue), queue.metadata.generation, now)],
         observed_generation: queue.metadata.generation,
         queue_name: held.map(|held| held.name.clone()).or_else(|| known_before?.queue_name.clone()),
         backlog,
@@ -78,15 +78,16 @@ fn signed(figure: Option<u64>) -> Option<i64> {
     figure.map(u64::cast_signed)
 }
 
-fn said(queue: &MqttQueue) -> Option<&Condition> {
-    readiness::ready(&queue.status.as_ref()?.conditions)
+fn conditions(queue: &MqttQueue) -> &[Condition] {
+    queue.status.as_ref().map_or(&[][..], |status| &status.conditions)
 }
 
 /// Writes a status, and an Event if it has another reason.
 async fn publish(QueueState { queue, verdict, .. }: QueueState, status: MqttQueueStatus, context: &Context) {
-    let is_news = !verdict.passes && said(&queue).is_none_or(|before| before.reason != verdict.reason);
+    let before = readiness::ready(conditions(&queue));
+    let is_news = !verdict.passes && before.is_none_or(|before| before.reason != verdict.reason);
     if context.write_status(&*queue, &status).await && is_news {
-        let event = match verdict.ready {
+        let event = match verdict.holds {
             _ if verdict.reason == FULL => Event::warning("QueueFull", verdict.message),
             _ if CONSUMER_REASONS.iter().any(|(_, reason)| *reason == verdict.reason) => {
                 Event::warning("ConsumerFailing", format!("{}: {}", verdict.reason, verdict.message))
@@ -94,6 +95,6 @@ async fn publish(QueueState { queue, verdict, .. }: QueueState, status: MqttQueu
             Some(true) => Event::normal("QueueReady", verdict.message),
             _ => Event::warning("QueueNotReady", format!("{}: {}", verdict.reason, verdict.message)),
         };
-        context.recorder.tell(&queue.object_ref(&()), event, &context.metrics, (context.now)()).await;
+        context.record(&*queue, event).await;
     }
 }

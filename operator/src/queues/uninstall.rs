@@ -10,7 +10,7 @@ use super::{deletions, finalizer, is_deleted};
 use crate::{
     bridges::is_of_bridge,
     controller::Scope,
-    kubernetes::{api_error, lease::Candidate, readiness::Verdict},
+    kubernetes::{api_error, lease::Candidate, verdict::Verdict},
     resources::{MqttBridge, MqttQueue},
 };
 

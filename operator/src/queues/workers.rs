@@ -19,7 +19,7 @@ pub(super) fn advise(states: &mut [QueueState], broker: &Names, context: &Contex
     let of_bridges = crate::bridges::groups(broker, context);
     for QueueState { queue, verdict, held } in states {
         let stores =
-            verdict.ready == Some(true) || CONSUMER_REASONS.iter().any(|(_, reason)| *reason == verdict.reason);
+            verdict.holds == Some(true) || CONSUMER_REASONS.iter().any(|(_, reason)| *reason == verdict.reason);
         let Some(held) = held.as_ref().filter(|_| stores && !queue.spec.groups.is_empty()) else { continue };
         let namespace = queue.namespace().unwrap_or_default();
         let of_workers = queue.spec.groups.iter().map(|group| &group.name);

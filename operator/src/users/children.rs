@@ -1,8 +1,8 @@
 //! The objects that belong to a user, its Secret or its Certificate, and their adoption after a restore has removed their owner.
 
-use k8s_openapi::apimachinery::pkg::apis::meta::v1::{ObjectMeta, OwnerReference};
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
 use kube::{
-    Api, Resource, ResourceExt,
+    Resource, ResourceExt,
     api::{Patch, PatchParams},
 };
 use serde::Serialize;
@@ -60,7 +60,7 @@ pub(super) async fn write<K: Child + Serialize>(
 ) -> Result<(), ApplyError> {
     *object.meta_mut() = metadata(present, user, broker);
     let mut with_owner = object.clone();
-    with_owner.owner_references_mut().push(reference(user));
+    with_owner.owner_references_mut().extend(user.controller_owner_ref(&()));
     if present.is_some_and(|present| present.owner_references().is_empty()) {
         let (adopt, leave) = (apply(&with_owner, true, context), apply(&object, true, context));
         return context.owner_refusals.write(owned::<K>(user, broker), adopt, leave).await;
@@ -97,28 +97,13 @@ fn metadata<K: Child>(present: Option<&K>, user: &MqttUser, broker: &ValidBroker
 }
 
 async fn apply<K: Child + Serialize>(object: &K, force: bool, context: &Context) -> Result<(), ApplyError> {
-    let (kind, name) = (K::kind(&()).into_owned(), object.name_any());
-    let api: Api<K> = Api::namespaced(context.client.clone(), &object.namespace().unwrap_or_default());
-    match api.patch(&name, &PatchParams { force, ..PatchParams::apply(OPERATOR) }, &Patch::Apply(object)).await {
-        Ok(_) => {
-            context.metrics.wrote(&kind);
-            Ok(())
-        }
-        Err(source) => Err(ApplyError::Api { kind, name, source: Box::new(source) }),
-    }
+    let (api, name) = (context.beside::<K>(object), object.name_any());
+    let applied = api.patch(&name, &PatchParams { force, ..PatchParams::apply(OPERATOR) }, &Patch::Apply(object)).await;
+    applied.map_err(|source| ApplyError::api::<K>(&name, source))?;
+    context.metrics.wrote(&K::kind(&()));
+    Ok(())
 }
 
 fn owned<K: Child>(user: &MqttUser, broker: &ValidBroker) -> Owned {
     Owned::of::<K>(broker, &user.namespace().unwrap_or_default())
-}
-
-fn reference(user: &MqttUser) -> OwnerReference {
-    OwnerReference {
-        api_version: MqttUser::api_version(&()).into_owned(),
-        kind: MqttUser::kind(&()).into_owned(),
-        name: user.name_any(),
-        uid: user.uid().unwrap_or_default(),
-        controller: Some(true),
-        block_owner_deletion: None,
-    }
 }

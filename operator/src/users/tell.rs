@@ -4,34 +4,25 @@ use std::sync::Arc;
 
 use futures_util::{StreamExt, stream};
 use jiff::{SignedDuration, Timestamp};
-use k8s_openapi::apimachinery::pkg::apis::meta::v1::{Condition, Time};
 use kube::ResourceExt;
 use mqtt_admin_api::settings::Report;
 
 use super::{Account, CONCURRENCY, Refusal, Verdicts, WRITES_MAX, certificates, room::TOO_MANY_USERS};
 use crate::{
-    broker::{names::Names, observe::Observed, status::whole_seconds, too_old::BROKERS_TOO_OLD},
+    broker::{
+        names::Names,
+        observe::Observed,
+        status::{BROKER_INVALID, BROKER_PAUSED, Frozen},
+    },
     confinement::NARROWED,
     controller::Context,
+    kubernetes::verdict::Verdict,
     references,
     resources::{Binding, MqttBroker, MqttUser, MqttUserStatus, condition},
 };
 
 /// For so long a broker must be unavailable before its users stop being ready.
 const OUTAGE_MIN: SignedDuration = SignedDuration::from_secs(30);
-
-const BROKER_PAUSED: &str = "BrokerPaused";
-const BROKER_INVALID: &str = "BrokerInvalid";
-
-/// Why the files of a broker's users can't change.
-#[derive(Clone, Copy)]
-pub(crate) enum Frozen {
-    Paused,
-    /// It is invalid, and no earlier spec is known.
-    Invalid,
-    /// Its brokers may refuse the files of this operator.
-    TooOld,
-}
 
 /// Says what became of each user; returns whether some are still to be told to a broker.
 pub(crate) async fn tell(
@@ -118,12 +109,8 @@ pub(crate) async fn tell_orphans(broker: &Names, context: &Context) {
 
 /// Says to new and edited users that the brokers do not know them as they are.
 pub(crate) async fn tell_frozen(broker: &Names, frozen: Frozen, context: &Context) {
-    let (reason, state) = match frozen {
-        Frozen::Paused => (BROKER_PAUSED, "paused: resume it"),
-        Frozen::Invalid => (BROKER_INVALID, "invalid: correct what its status names"),
-        Frozen::TooOld => (BROKERS_TOO_OLD, "too old for this operator: upgrade it as its status says"),
-    };
-    let refusal = Refusal { reason, message: format!("no user changes while MqttBroker {} is {state}", broker.broker) };
+    let Verdict { reason, message, .. } = frozen.verdict("user", broker);
+    let refusal = Refusal { reason, message };
     let edited = context.caches.mqtt_users.of_broker(broker).into_iter().filter(|user| !is_unedited(user));
     let states = edited.take(WRITES_MAX).map(|user| {
         let binding = user.status.as_ref().and_then(|status| Some(status.binding.clone()?.name));
@@ -158,22 +145,14 @@ fn waiting(observed: &Observed, users_sha256: &str) -> Option<Refusal> {
 }
 
 fn status(user: &MqttUser, state: Readiness, binding: Option<String>, now: Timestamp) -> MqttUserStatus {
-    let (status, reason, message) = match state {
-        Ok(None) => ("True", "Known", "all brokers know the user".to_owned()),
-        Ok(Some(narrowing)) => ("True", NARROWED, narrowing),
-        Err(refusal) => ("False", refusal.reason, refusal.message),
+    let verdict = match state {
+        Ok(None) => Verdict::yes("Known", "all brokers know the user"),
+        Ok(Some(narrowing)) => Verdict::yes(NARROWED, narrowing),
+        Err(refusal) => Verdict::no(refusal.reason, refusal.message),
     };
-    let before = user.status.iter().flat_map(|status| &status.conditions).find(|one| one.type_ == condition::READY);
-    let since = before.filter(|before| before.status == status).map(|before| before.last_transition_time.clone());
+    let before = user.status.as_ref().map_or(&[][..], |status| &status.conditions);
     MqttUserStatus {
-        conditions: vec![Condition {
-            type_: condition::READY.to_owned(),
-            status: status.to_owned(),
-            reason: reason.to_owned(),
-            message,
-            observed_generation: user.metadata.generation,
-            last_transition_time: since.unwrap_or_else(|| Time(whole_seconds(now))),
-        }],
+        conditions: vec![verdict.condition(condition::READY, before, user.metadata.generation, now)],
         observed_generation: user.metadata.generation,
         connections: None,
         binding: binding.map(|name| Binding { name }),

@@ -52,7 +52,7 @@ pub(super) async fn follow_health(broker: &MqttBroker, observed: &Observed, cont
             // Its watch brings the next reconcile.
             Err(kube::Error::Api(status)) if status.code == 404 || status.code == 409 => return,
             Err(source) => {
-                let error = ApplyError::Api { kind: KIND.to_owned(), name, source: Box::new(source) };
+                let error = ApplyError::api::<PodDisruptionBudget>(&name, source);
                 return context.record(broker, Event::warning(error.reason(), error.to_string())).await;
             }
         }

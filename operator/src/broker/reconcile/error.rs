@@ -56,22 +56,10 @@ impl Error {
 }
 
 /// Why a resource that has passed validation is not carried out.
-#[derive(Debug)]
+#[derive(Debug, derive_more::From)]
 pub(super) enum Abort {
     /// The resource does not fit the cluster that exists. Only a change of the resource helps.
     Invalid(Invalid),
     /// The reconcile is to be repeated.
     Failed(Error),
-}
-
-impl From<Invalid> for Abort {
-    fn from(invalid: Invalid) -> Self {
-        Self::Invalid(invalid)
-    }
-}
-
-impl From<Error> for Abort {
-    fn from(error: Error) -> Self {
-        Self::Failed(error)
-    }
 }

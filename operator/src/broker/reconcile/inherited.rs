@@ -1,10 +1,7 @@
 //! Brings the inherited labels and annotations of existing pods and claims up to date. Their templates reach only new ones.
 
 use k8s_openapi::api::apps::v1::StatefulSet;
-use kube::{
-    Api, ResourceExt,
-    api::{Patch, PatchParams},
-};
+use kube::ResourceExt;
 use serde_json::json;
 
 use crate::{
@@ -38,12 +35,9 @@ async fn patch<K: Child>(object: &K, inherited: &InheritedMetadata, context: &Co
     if changes.is_empty() || object.meta().deletion_timestamp.is_some() {
         return Ok(());
     }
-    let (kind, name) = (K::kind(&()).into_owned(), object.name_any());
-    let api: Api<K> = Api::namespaced(context.client.clone(), &object.namespace().unwrap_or_default());
-    match api.patch(&name, &PatchParams::default(), &Patch::Merge(json!({ "metadata": changes }))).await {
-        Ok(_) => context.metrics.wrote(&kind),
-        Err(kube::Error::Api(status)) if status.code == 404 => {}
-        Err(source) => return Err(ApplyError::Api { kind, name, source: Box::new(source) }),
+    match context.merge(object, json!({ "metadata": changes })).await {
+        Ok(_) => Ok(()),
+        Err(kube::Error::Api(status)) if status.code == 404 => Ok(()),
+        Err(source) => Err(ApplyError::api::<K>(&object.name_any(), source)),
     }
-    Ok(())
 }

@@ -2,7 +2,7 @@
 
 use k8s_openapi::api::core::v1::PersistentVolumeClaim;
 use kube::{
-    Api, ResourceExt,
+    ResourceExt,
     api::{Patch, PatchParams},
 };
 use serde_json::Value;
@@ -11,26 +11,24 @@ use super::Error;
 use crate::{
     broker::{
         apply::{Applier, ApplyError, Owned},
-        build::{Applied, Prepared, Resources, users_sha256},
+        build::{Applied, BuildInput, Prepared, Resources, users_sha256},
         config_files, image,
         mounted::{self, Files},
         observe::Observed,
-        peer_pki::Credentials,
         plan::{Plan, claims::ClaimPatch},
         validate::{Invalid, ValidBroker, ValidationError},
     },
+    broker_client::BrokerClient,
     controller::Context,
 };
 
 /// Fails if the brokers would not start with the new configuration file.
 pub(super) async fn check_config(
     prepared: &Resources<Prepared>,
-    plan: &Plan,
-    observed: &Observed,
-    credentials: &Credentials,
-    context: &Context,
+    input: &BuildInput<'_>,
+    brokers: &BrokerClient,
 ) -> Result<(), Invalid> {
-    let Some(why) = config_error(prepared, plan, observed, credentials, context).await else { return Ok(()) };
+    let Some(why) = config_error(prepared, input, brokers).await else { return Ok(()) };
     let message = format!("the brokers would not start with it, correct the field of spec that it names: {why}");
     Err(Invalid(vec![ValidationError { field: "spec".to_owned(), message }]))
 }
@@ -39,11 +37,10 @@ pub(super) async fn check_config(
 /// there are none, the first new pod will tell.
 async fn config_error(
     prepared: &Resources<Prepared>,
-    plan: &Plan,
-    observed: &Observed,
-    credentials: &Credentials,
-    context: &Context,
+    input: &BuildInput<'_>,
+    brokers: &BrokerClient,
 ) -> Option<String> {
+    let BuildInput { plan, observed, credentials, .. } = *input;
     let text =
         config_files::of_template(&prepared.config_map, &plan.restart_hash).filter(|_| plan.rolled_back().is_none())?;
     if observed.config_map.as_deref().and_then(|map| config_files::of_template(map, &plan.restart_hash)) == Some(text) {
@@ -54,7 +51,7 @@ async fn config_error(
     let addresses: Vec<_> = pods.filter_map(|(_, pod)| observed.broker(&pod.name_any())).collect();
     let mut ready_first = observed.brokers();
     ready_first.retain(|address| addresses.contains(address));
-    context.brokers.refusal_of(&ready_first, &observed.access_with(&credentials.admin_token), text).await
+    brokers.refusal_of(&ready_first, &observed.access_with(&credentials.admin_token), text).await
 }
 
 /// Applies the objects, and has the kubelets refresh the files that have changed. Returns the objects as the API server has them, and the
@@ -69,7 +66,7 @@ pub(super) async fn apply(
     let applier = Applier { keeps_services: plan.holds_removals, ..Applier::new(valid, context) };
     let (applied, failures) = applier.apply(prepared, observed).await?;
     let files = Files { config_map: &applied.config_map, users_sha256: users_sha256(&applied.users) };
-    mounted::hurry(&files, valid, observed, context).await;
+    mounted::hurry(&files, observed, context).await;
     Ok((applied, failures))
 }
 
@@ -89,14 +86,11 @@ pub(super) async fn patch_claims(plan: &Plan, valid: &ValidBroker, context: &Con
 }
 
 async fn patch_claim(claim: &str, patch: Value, valid: &ValidBroker, context: &Context) -> Result<(), ApplyError> {
-    let kind = "PersistentVolumeClaim";
-    let api: Api<PersistentVolumeClaim> = Api::namespaced(context.client.clone(), &valid.names.namespace);
+    let api = context.api::<PersistentVolumeClaim>(&valid.names.namespace);
     match api.patch(claim, &PatchParams::default(), &Patch::Merge(patch)).await {
-        Ok(_) => context.metrics.wrote(kind),
+        Ok(_) => context.metrics.wrote("PersistentVolumeClaim"),
         Err(kube::Error::Api(status)) if status.code == 404 || status.code == 409 => {}
-        Err(source) => {
-            return Err(ApplyError::Api { kind: kind.to_owned(), name: claim.to_owned(), source: Box::new(source) });
-        }
+        Err(source) => return Err(ApplyError::api::<PersistentVolumeClaim>(claim, source)),
     }
     Ok(())
 }

@@ -4,10 +4,7 @@
 use std::collections::BTreeMap;
 
 use k8s_openapi::{ByteString, api::core::v1::Secret};
-use kube::{
-    Api, ResourceExt,
-    api::{Patch, PatchParams},
-};
+use kube::ResourceExt;
 use serde_json::json;
 
 use super::Error;
@@ -44,7 +41,6 @@ async fn renew(names: &Names, observed: &Observed, context: &Context) -> Result<
     };
     let domains = addresses::certified_domains(names, observed, &context.settings.cluster_domain);
     let renewed = Credentials::complete(kept, names, &domains, now)?;
-    let api: Api<Secret> = Api::namespaced(context.client.clone(), &names.namespace);
     for (present, files, not_after) in [
         (ca, renewed.authority_files(), renewed.ca.not_after),
         (tls, renewed.certificate_files(), renewed.peers.not_after),
@@ -56,10 +52,8 @@ async fn renew(names: &Names, observed: &Observed, context: &Context) -> Result<
         // Without its hash, the Secret is applied in full when the resource is valid again.
         let annotations = json!({ APPLIED_HASH_ANNOTATION: null, NOT_AFTER_ANNOTATION: not_after.to_string() });
         let metadata = json!({ "resourceVersion": present.resource_version(), "annotations": annotations });
-        let (name, patch) = (present.name_any(), Patch::Merge(json!({ "metadata": metadata, "data": data })));
-        let patched = api.patch(&name, &PatchParams::default(), &patch).await;
-        patched.map_err(|source| ApplyError::Api { kind: "Secret".to_owned(), name, source: Box::new(source) })?;
-        context.metrics.wrote("Secret");
+        let patched = context.merge(&**present, json!({ "metadata": metadata, "data": data })).await;
+        patched.map_err(|source| ApplyError::api::<Secret>(&present.name_any(), source))?;
     }
     Ok(renewed.peers != ending)
 }

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use kube::{Resource, ResourceExt, runtime::controller::Action};
+use kube::{ResourceExt, runtime::controller::Action};
 
 use super::{Error, budget};
 use crate::{
@@ -57,7 +57,7 @@ pub(crate) async fn tell_unreadable(unreadable: &Unreadable, context: &Context) 
     if changed {
         context.metrics.wrote("MqttBroker");
         let event = Event::warning(status::unreadable::UNREADABLE, unreadable.why.clone());
-        context.recorder.tell(&stored.object_ref(&()), event, &context.metrics, now).await;
+        context.record(&stored, event).await;
     }
     Box::pin(budget::follow_health_of_unreadable(unreadable, context)).await
 }

@@ -11,6 +11,7 @@ use crate::{
         mounted::{self, Files},
         names::Names,
         observe::{Observed, look_for_named_secrets, look_for_secrets},
+        status::Frozen,
         too_old::TooOld,
         validate::ValidBroker,
     },
@@ -28,14 +29,14 @@ pub(super) async fn follow_users(
     context: &Context,
 ) {
     if TooOld::find(broker, observed).is_some() {
-        return users::tell_frozen(&Names::of(broker), users::Frozen::TooOld, context).await;
+        return users::tell_frozen(&Names::of(broker), Frozen::TooOld, context).await;
     }
     let secret = observed.cluster_record.as_deref().filter(|secret| ClusterRecord::unreadable_keys(secret).is_empty());
     let inputs = secret
         .and_then(ClusterRecord::read)
         .and_then(|record| Some((access::last_applied(broker, written, &record)?, record.salt_key?, record.listeners)));
     let Some((valid, salt_key, listeners)) = inputs else {
-        return users::tell_frozen(&Names::of(broker), users::Frozen::Invalid, context).await;
+        return users::tell_frozen(&Names::of(broker), Frozen::Invalid, context).await;
     };
     // What is found out here is about an earlier spec, and must not reach the status.
     let mut own = observed.clone();
@@ -66,7 +67,7 @@ async fn write(
     let files = Applier::new(valid, context).put_users(user_files::build(&input), observed).await?;
     let sha256 = users_sha256(&files);
     if let Some(config_map) = &observed.config_map {
-        mounted::hurry(&Files { config_map, users_sha256: sha256.clone() }, valid, observed, context).await;
+        mounted::hurry(&Files { config_map, users_sha256: sha256.clone() }, observed, context).await;
     }
     users::count(&verdicts, valid, observed, context).await;
     Ok(users::tell(&verdicts, broker, observed, &sha256.unwrap_or_default(), context).await)

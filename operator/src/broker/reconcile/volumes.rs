@@ -2,11 +2,8 @@
 
 use std::sync::Arc;
 
-use k8s_openapi::api::core::v1::{ConfigMap, PersistentVolumeClaim, Pod};
-use kube::{
-    Api, ResourceExt,
-    api::{Patch, PatchParams},
-};
+use k8s_openapi::api::core::v1::{PersistentVolumeClaim, Pod};
+use kube::ResourceExt;
 use serde_json::json;
 
 use super::step::delete;
@@ -45,7 +42,7 @@ pub(super) async fn reconcile(broker: &MqttBroker, observed: &mut Observed, outc
             context.record(broker, Event::warning("StepFailed", failure.clone())).await;
             step_failure.get_or_insert(failure);
         }
-    } else if let Err(failure) = publish_size(&names, observed, context).await {
+    } else if let Err(failure) = publish_size(observed, context).await {
         // The status names what is wrong with the resource.
         context.record(broker, Event::warning("VolumeNotGrowing", failure)).await;
     }
@@ -59,7 +56,6 @@ async fn grow(
     context: &Context,
 ) -> Option<Resize> {
     let (_, seen) = observed.claims.iter_mut().find(|(_, seen)| seen.name_any() == *claim)?;
-    let api: Api<PersistentVolumeClaim> = Api::namespaced(context.client.clone(), &broker.namespace()?);
     let patch = json!({
         "metadata": { "resourceVersion": seen.resource_version() },
         "spec": { "resources": { "requests": { "storage": size } } },
@@ -67,10 +63,9 @@ async fn grow(
     let persistence = &broker.spec.persistence;
     let is_lowered = storage::asked(seen).and_then(bytes) > bytes(size);
     let is_by_itself = *size != persistence.size;
-    match api.patch(claim, &PatchParams::default(), &Patch::Merge(&patch)).await {
+    match context.merge(&**seen, patch).await {
         Ok(grown) => {
             *seen = Arc::new(grown);
-            context.metrics.wrote("PersistentVolumeClaim");
             let note = format!("{claim} asks for {size}");
             let event = match is_by_itself && persistence.max_size.as_ref() == Some(size) {
                 true => Event::warning(
@@ -99,7 +94,7 @@ async fn grow(
 }
 
 /// Brokers use no more of a volume than their ConfigMap says, which is not applied while the resource is invalid.
-async fn publish_size(names: &Names, observed: &Observed, context: &Context) -> Result<(), String> {
+async fn publish_size(observed: &Observed, context: &Context) -> Result<(), String> {
     let Some(map) = observed.config_map.as_deref() else { return Ok(()) };
     let published = map.data.as_ref().and_then(|files| bytes(files.get(SIZE_FILE)?.trim()));
     let size = storage::largest_volume(observed).and_then(bytes);
@@ -107,9 +102,8 @@ async fn publish_size(names: &Names, observed: &Observed, context: &Context) -> 
     let patch = json!({
         "metadata": { "resourceVersion": map.resource_version() }, "data": { SIZE_FILE: format!("{size}\n") },
     });
-    let api: Api<ConfigMap> = Api::namespaced(context.client.clone(), &names.namespace);
-    match api.patch(&map.name_any(), &PatchParams::default(), &Patch::Merge(&patch)).await {
-        Ok(_) => context.metrics.wrote("ConfigMap"),
+    match context.merge(map, patch).await {
+        Ok(_) => {}
         Err(kube::Error::Api(status)) if status.code == 404 || status.code == 409 => {}
         Err(error) => {
             let (name, why) = (map.name_any(), api_error::in_words(&error));

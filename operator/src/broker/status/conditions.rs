@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use jiff::{SignedDuration, Timestamp};
-use k8s_openapi::apimachinery::pkg::apis::meta::v1::{Condition, ObjectMeta, Time};
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::{Condition, ObjectMeta};
 use kube::ResourceExt;
 use mqtt_admin_api::cluster::{Cluster, MemberState};
 use mqtt_admin_api::settings::Report;
@@ -31,7 +31,7 @@ use crate::{
         validate::is_paused,
     },
     broker_client::Node,
-    kubernetes::event::Event,
+    kubernetes::{event::Event, verdict::Verdict},
     resources::{Listener, MqttBroker, MqttBrokerStatus, PAUSED_ANNOTATION, REPLICAS_MAX, ServiceType, condition},
 };
 
@@ -53,30 +53,6 @@ const IN_SYNC: &str = "InSync";
 const SCALING: &str = "Scaling";
 /// How long shards may be without a leader, or all brokers silent, before a condition turns: elections and a lost answer pass.
 const PASSING: SignedDuration = SignedDuration::from_secs(5);
-/// The most characters of a message; the schema allows eight times as many.
-const MESSAGE_CHARS_MAX: usize = 4096;
-
-/// The state of a condition.
-#[derive(Clone)]
-struct ConditionState {
-    status: &'static str,
-    reason: &'static str,
-    message: String,
-}
-
-impl ConditionState {
-    fn yes(reason: &'static str, message: impl Into<String>) -> Self {
-        Self { status: "True", reason, message: message.into() }
-    }
-
-    fn no(reason: &'static str, message: impl Into<String>) -> Self {
-        Self { status: "False", reason, message: message.into() }
-    }
-
-    fn unknown(reason: &'static str, message: impl Into<String>) -> Self {
-        Self { status: "Unknown", reason, message: message.into() }
-    }
-}
 
 /// Computes all conditions.
 pub(super) fn conditions(
@@ -87,50 +63,29 @@ pub(super) fn conditions(
 ) -> Vec<Condition> {
     let before = |type_: &str| broker.status.as_ref().and_then(|status| status.condition(type_));
     let degraded = degraded(broker, observed, outcome, now);
-    let mut states: Vec<(&str, ConditionState)> = condition::ALL
-        .into_iter()
-        .filter(|type_| *type_ != condition::READY)
-        .map(|type_| {
-            let state = match type_ {
-                condition::AVAILABLE => available(broker, observed, before(type_), now),
-                condition::PROGRESSING => progressing(broker, observed, outcome, &degraded),
-                condition::DEGRADED => degraded.clone(),
-                condition::FAILOVER_READY => failover_ready(broker, observed, outcome, before(type_), now),
-                condition::CONFIG_APPLIED => config_applied(broker, observed, outcome, before(type_), now),
-                _ => paused(broker),
-            };
-            (type_, state)
-        })
-        .collect();
+    let mut states = vec![
+        (condition::AVAILABLE, available(broker, observed, before(condition::AVAILABLE), now)),
+        (condition::PROGRESSING, progressing(broker, observed, outcome, &degraded)),
+        (condition::DEGRADED, degraded),
+        (condition::FAILOVER_READY, failover_ready(broker, observed, outcome, before(condition::FAILOVER_READY), now)),
+        (condition::CONFIG_APPLIED, config_applied(broker, observed, outcome, before(condition::CONFIG_APPLIED), now)),
+        (condition::PAUSED, paused(broker)),
+    ];
     say_stopped(&mut states, broker, observed);
     states.insert(0, (condition::READY, ready(&states, faults::critical(observed, now), outcome)));
     states.extend(exposed(broker).map(|state| (condition::EXPOSED, state)));
     say_volumes_differ(&mut states, broker, observed);
-    let majority = placement::majority(&broker.spec, observed).map(|words| ConditionState::yes("SharedNode", words));
+    let majority = placement::majority(&broker.spec, observed).map(|words| Verdict::yes("SharedNode", words));
     states.extend(majority.map(|state| (condition::MAJORITY_ON_ONE_NODE, state)));
-    let suspended = faults::suspensions(observed).map(|words| ConditionState::yes("RightLost", words));
+    let suspended = faults::suspensions(observed).map(|words| Verdict::yes("RightLost", words));
     states.extend(suspended.map(|state| (condition::SUBSCRIPTIONS_SUSPENDED, state)));
-    let waiting = space::waiting(broker, observed).map(|found| ConditionState::yes(found.reason, found.message));
+    let waiting = space::waiting(broker, observed).map(|found| Verdict::yes(found.reason, found.message));
     states.extend(waiting.map(|state| (condition::PUBLISHERS_WAITING, state)));
     states.extend(for_kstatus(&states));
-    states
-        .into_iter()
-        .map(|(type_, state)| {
-            let since = before(type_)
-                .filter(|before| before.status == state.status)
-                .map(|before| before.last_transition_time.clone());
-            Condition {
-                type_: type_.to_owned(),
-                status: state.status.to_owned(),
-                reason: state.reason.to_owned(),
-                message: bounded(state.message),
-                observed_generation: broker.metadata.generation,
-                // In whole seconds, like the API server stores times: the stored status must equal this one.
-                last_transition_time: since.unwrap_or_else(|| Time(whole_seconds(now))),
-            }
-        })
-        .chain(restored(broker, observed, outcome, now))
-        .collect()
+    let (all_before, generation) =
+        (broker.status.as_ref().map_or(&[][..], |status| &status.conditions), broker.metadata.generation);
+    let conditions = states.iter().map(|(type_, state)| state.condition(type_, all_before, generation, now));
+    conditions.chain(restored(broker, observed, outcome, now)).collect()
 }
 
 /// It stays as it was while the operator does not get as far as the restore.
@@ -144,34 +99,26 @@ fn restored(broker: &MqttBroker, observed: &Observed, outcome: &Outcome, now: Ti
 }
 
 /// Tells a cluster that was stopped on purpose from one whose brokers have failed.
-fn say_stopped(states: &mut [(&str, ConditionState)], broker: &MqttBroker, observed: &Observed) {
+fn say_stopped(states: &mut [(&str, Verdict)], broker: &MqttBroker, observed: &Observed) {
     if broker.spec.replicas > 0 || observed.pods.iter().any(|(_, pod)| is_ready(pod)) {
         return;
     }
     for (type_, state) in states {
         if [condition::AVAILABLE, condition::FAILOVER_READY].contains(type_) || state.reason == "Settled" {
             let message = "replicas is 0: the brokers are stopped and their data is kept, raise replicas to resume";
-            *state = ConditionState::no("Stopped", message);
+            *state = Verdict::no("Stopped", message);
         }
     }
 }
 
 /// `Ready` stays true, so that no sync waits for a person, but does not call another class what was asked for.
-fn say_volumes_differ(states: &mut Vec<(&str, ConditionState)>, broker: &MqttBroker, observed: &Observed) {
-    let state = |Diagnosis { reason, message }| ConditionState::yes(reason, message);
-    let ready = states.iter_mut().find(|(type_, state)| *type_ == condition::READY && state.status == "True");
+fn say_volumes_differ(states: &mut Vec<(&str, Verdict)>, broker: &MqttBroker, observed: &Observed) {
+    let state = |Diagnosis { reason, message }| Verdict::yes(reason, message);
+    let ready = states.iter_mut().find(|(type_, state)| *type_ == condition::READY && state.holds == Some(true));
     if let Some(((_, ready), other)) = ready.zip(volumes::other_class(broker, observed)) {
         *ready = state(other);
     }
     states.extend(volumes::difference(broker, observed).map(|found| (condition::VOLUMES_DIFFER, state(found))));
-}
-
-/// The API server refuses a status with a longer message.
-fn bounded(mut message: String) -> String {
-    if let Some((end, _)) = message.char_indices().nth(MESSAGE_CHARS_MAX) {
-        message.truncate(end);
-    }
-    message
 }
 
 /// What was true stays true while something lasts that usually passes within seconds, such as the election of a leader.
@@ -179,33 +126,31 @@ fn unless_it_passes(
     since: Option<Timestamp>,
     (before, reason): (Option<&Condition>, &'static str),
     now: Timestamp,
-    state: ConditionState,
-) -> ConditionState {
+    state: Verdict,
+) -> Verdict {
     let passes = since.is_some_and(|since| now.duration_since(since) < PASSING);
     match before {
-        Some(before) if passes && before.status == "True" => ConditionState::yes(reason, before.message.clone()),
+        Some(before) if passes && before.status == "True" => Verdict::yes(reason, before.message.clone()),
         _ => state,
     }
 }
 
 /// For tools that know no other condition.
-fn ready(states: &[(&str, ConditionState)], fault: Option<Diagnosis>, outcome: &Outcome) -> ConditionState {
+fn ready(states: &[(&str, Verdict)], fault: Option<Diagnosis>, outcome: &Outcome) -> Verdict {
     if let Some((_, failed)) = states.iter().find(|(_, state)| state.reason == restore::FAILED) {
-        return ConditionState::no(failed.reason, failed.message.clone());
+        return Verdict::no(failed.reason, failed.message.clone());
     }
     let needed = [condition::AVAILABLE, condition::CONFIG_APPLIED];
     let needed = || states.iter().filter(|(type_, _)| needed.contains(type_)).map(|(_, state)| state);
-    let lacks = |status: &str| needed().find(|state| state.status == status);
-    let fault = fault.map(|Diagnosis { reason, message }| ConditionState::no(reason, message));
+    let with = |holds: Option<bool>| needed().find(|state| state.holds == holds);
+    let fault = fault.map(|Diagnosis { reason, message }| Verdict::no(reason, message));
     let not_spread = || needed().find(|state| state.reason == NOT_SPREAD);
-    match lacks("False").or(fault.as_ref()).or_else(|| lacks("Unknown")).or_else(not_spread) {
+    match with(Some(false)).or(fault.as_ref()).or_else(|| with(None)).or_else(not_spread) {
         Some(state) => state.clone(),
         // It stays true, since a wait for it would never end where Kubernetes has no load balancers.
         None => match pending_load_balancers(outcome) {
-            Some(message) => ConditionState::yes("LoadBalancerPending", message),
-            None => {
-                ConditionState::yes("AsAskedFor", "clients are served, and every broker runs what the resource says")
-            }
+            Some(message) => Verdict::yes("LoadBalancerPending", message),
+            None => Verdict::yes("AsAskedFor", "clients are served, and every broker runs what the resource says"),
         },
     }
 }
@@ -216,12 +161,15 @@ fn pending_load_balancers(outcome: &Outcome) -> Option<String> {
 }
 
 /// Helm and Flux wait while `Reconciling` is true, also where `Ready` stays true during a change, and give up at `Stalled`.
-fn for_kstatus(states: &[(&str, ConditionState)]) -> Option<(&'static str, ConditionState)> {
+fn for_kstatus(states: &[(&str, Verdict)]) -> Option<(&'static str, Verdict)> {
     let if_true = |wanted: &str| {
-        states.iter().find(|(type_, state)| *type_ == wanted && state.status == "True").map(|(_, state)| state.clone())
+        states
+            .iter()
+            .find(|(type_, state)| *type_ == wanted && state.holds == Some(true))
+            .map(|(_, state)| state.clone())
     };
     let rolled_back = states.iter().find(|(_, state)| state.reason == ROLLED_BACK);
-    let rolled_back = rolled_back.map(|(_, state)| ConditionState::yes(ROLLED_BACK, state.message.clone()));
+    let rolled_back = rolled_back.map(|(_, state)| Verdict::yes(ROLLED_BACK, state.message.clone()));
     match if_true(condition::DEGRADED)
         .filter(|state| ["Invalid", BROKERS_TOO_OLD, VOLUMES_LOST].contains(&state.reason))
         .or(rolled_back)
@@ -232,25 +180,25 @@ fn for_kstatus(states: &[(&str, ConditionState)]) -> Option<(&'static str, Condi
 }
 
 /// A broker is ready only with a majority behind it, so one ready broker serves its clients; those of a shard without a leader wait.
-fn available(broker: &MqttBroker, observed: &Observed, before: Option<&Condition>, now: Timestamp) -> ConditionState {
+fn available(broker: &MqttBroker, observed: &Observed, before: Option<&Condition>, now: Timestamp) -> Verdict {
     if let Some(Diagnosis { reason, message }) = outage::of_blocked(broker, observed, outage::spare_copies(observed)) {
-        return ConditionState::no(reason, message);
+        return Verdict::no(reason, message);
     }
     if !observed.pods.iter().any(|(_, pod)| is_ready(pod)) {
-        return ConditionState::no("NoBrokerReady", with_words("no broker is ready", observed));
+        return Verdict::no("NoBrokerReady", with_words("no broker is ready", observed));
     }
     match observed.known_cluster() {
         Err(reason) => {
-            let state = ConditionState::unknown("BrokersSilent", format!("brokers are ready, but {reason}"));
+            let state = Verdict::unknown("BrokersSilent", format!("brokers are ready, but {reason}"));
             unless_it_passes(observed.since.silent, (before, SERVED), now, state)
         }
         Ok(cluster) if cluster.shards.without_leader > 0 => {
             let (missing, total) = (cluster.shards.without_leader, cluster.shards.total);
             let message = format!("{missing} of {total} shards have no leader: clients of these are not served");
-            let state = ConditionState::no("ShardsWithoutLeader", message);
+            let state = Verdict::no("ShardsWithoutLeader", message);
             unless_it_passes(observed.since.leaderless, (before, SERVED), now, state)
         }
-        Ok(_) => ConditionState::yes(SERVED, "brokers are ready, and every shard has a leader"),
+        Ok(_) => Verdict::yes(SERVED, "brokers are ready, and every shard has a leader"),
     }
 }
 
@@ -271,92 +219,82 @@ fn with_words(sentence: &str, observed: &Observed) -> String {
     std::iter::once(sentence.to_owned()).chain(words).collect()
 }
 
-fn progressing(
-    broker: &MqttBroker,
-    observed: &Observed,
-    outcome: &Outcome,
-    degraded: &ConditionState,
-) -> ConditionState {
+fn progressing(broker: &MqttBroker, observed: &Observed, outcome: &Outcome, degraded: &Verdict) -> Verdict {
     match outcome {
-        Outcome::Invalid(_) => ConditionState::no("Invalid", "the resource is wrong, nothing is being done"),
-        Outcome::Paused => ConditionState::no("Paused", "the resource is paused, nothing is being done"),
-        Outcome::TooOld(_) => ConditionState::no(BROKERS_TOO_OLD, "the cluster is too old, nothing is being done"),
-        Outcome::Failed { reason, message } => ConditionState::yes(reason, message.clone()),
-        Outcome::Applied { step_failure: Some(failure), .. } => ConditionState::yes("Retrying", failure.clone()),
+        Outcome::Invalid(_) => Verdict::no("Invalid", "the resource is wrong, nothing is being done"),
+        Outcome::Paused => Verdict::no("Paused", "the resource is paused, nothing is being done"),
+        Outcome::TooOld(_) => Verdict::no(BROKERS_TOO_OLD, "the cluster is too old, nothing is being done"),
+        Outcome::Failed { reason, message } => Verdict::yes(reason, message.clone()),
+        Outcome::Applied { step_failure: Some(failure), .. } => Verdict::yes("Retrying", failure.clone()),
         Outcome::Applied { plan, .. } => match (&observed.restore, &plan.waiting) {
             (Some(restore), _) if plan.record.restore == Some(Stage::Begun) && plan.replicas > 0 => {
-                ConditionState::yes(restore.reason, restore.message.clone())
+                Verdict::yes(restore.reason, restore.message.clone())
             }
-            (_, Some(waiting)) => ConditionState::yes(waiting.reason, with_words(&waiting.message, observed)),
+            (_, Some(waiting)) => Verdict::yes(waiting.reason, with_words(&waiting.message, observed)),
             (_, None) => settled_unless_resizing(broker, observed, outcome, degraded),
         },
     }
 }
 
 /// The operator has nothing left to do, but a storage driver may.
-fn settled_unless_resizing(
-    broker: &MqttBroker,
-    observed: &Observed,
-    outcome: &Outcome,
-    degraded: &ConditionState,
-) -> ConditionState {
+fn settled_unless_resizing(broker: &MqttBroker, observed: &Observed, outcome: &Outcome, degraded: &Verdict) -> Verdict {
     let mut unanswered = None;
     for resize in resize::all(observed, observed.at) {
         match resize {
-            Resize::Running(message) | Resize::Failed(message) => return ConditionState::yes("Growing", message),
+            Resize::Running(message) | Resize::Failed(message) => return Verdict::yes("Growing", message),
             Resize::Unanswered(message) => unanswered = unanswered.or(Some(message)),
         }
     }
     // `kubectl get -o wide` shows this message.
-    let fault = (degraded.status == "True").then(|| format!("nothing to change, but degraded: {}", degraded.reason));
+    let fault = (degraded.holds == Some(true)).then(|| format!("nothing to change, but degraded: {}", degraded.reason));
     let difference = volumes::difference(broker, observed).map(|difference| difference.message);
     let lack = fault.or(difference).or(unanswered).or_else(|| pending_load_balancers(outcome));
-    ConditionState::no("Settled", lack.unwrap_or_else(|| "everything is as asked for".to_owned()))
+    Verdict::no("Settled", lack.unwrap_or_else(|| "everything is as asked for".to_owned()))
 }
 
-fn degraded(broker: &MqttBroker, observed: &Observed, outcome: &Outcome, now: Timestamp) -> ConditionState {
+fn degraded(broker: &MqttBroker, observed: &Observed, outcome: &Outcome, now: Timestamp) -> Verdict {
     match outcome {
         Outcome::Invalid(invalid) => {
             let earlier = earlier_edit(broker, observed, now).map(|words| format!("; of the last valid edit: {words}"));
-            return ConditionState::yes("Invalid", format!("{invalid}{}", earlier.unwrap_or_default()));
+            return Verdict::yes("Invalid", format!("{invalid}{}", earlier.unwrap_or_default()));
         }
-        Outcome::TooOld(advice) => return ConditionState::yes(BROKERS_TOO_OLD, advice),
-        Outcome::Failed { reason, message } => return ConditionState::yes(reason, message.clone()),
+        Outcome::TooOld(advice) => return Verdict::yes(BROKERS_TOO_OLD, advice),
+        Outcome::Failed { reason, message } => return Verdict::yes(reason, message.clone()),
         Outcome::Applied { step_failure: Some(failure), .. } => {
-            return ConditionState::yes("StepFailed", failure.clone());
+            return Verdict::yes("StepFailed", failure.clone());
         }
         Outcome::Applied { plan, .. } => {
             if let Some(lost) = plan.waiting.as_ref().filter(|waiting| waiting.reason == VOLUMES_LOST) {
-                return ConditionState::yes(VOLUMES_LOST, lost.message.clone());
+                return Verdict::yes(VOLUMES_LOST, lost.message.clone());
             }
         }
         Outcome::Paused => {}
     }
     if let Some(failed) = observed.restore.as_ref().filter(|verdict| verdict.reason == restore::FAILED) {
-        return ConditionState::yes(failed.reason, failed.message.clone());
+        return Verdict::yes(failed.reason, failed.message.clone());
     }
     if !observed.missing_secrets.is_empty() {
-        return ConditionState::yes("SecretMissing", observed.missing_secrets.join("; "));
+        return Verdict::yes("SecretMissing", observed.missing_secrets.join("; "));
     }
     let diagnoses = faults::with_unfit_member(observed, diagnoses(broker, observed, now));
     if let Some(first) = diagnoses.first() {
         let messages: Vec<&str> = diagnoses.iter().map(|diagnosis| diagnosis.message.as_str()).collect();
-        return ConditionState::yes(first.reason, messages.join("; "));
+        return Verdict::yes(first.reason, messages.join("; "));
     }
     if let Some(Diagnosis { reason, message }) = faults::critical(observed, now) {
-        return ConditionState::yes(reason, message);
+        return Verdict::yes(reason, message);
     }
     if let Some(Diagnosis { reason, message }) = failed_edit(outcome) {
-        return ConditionState::yes(reason, message);
+        return Verdict::yes(reason, message);
     }
     if let Outcome::Applied { failures, .. } = outcome
         && let Some(first) = failures.first()
     {
         let messages: Vec<String> = failures.iter().map(ToString::to_string).collect();
-        return ConditionState::yes(first.reason(), messages.join("; "));
+        return Verdict::yes(first.reason(), messages.join("; "));
     }
     if let Some(words) = not_reloaded(observed) {
-        return ConditionState::yes("ReloadFailed", words);
+        return Verdict::yes("ReloadFailed", words);
     }
     let names = Names { broker: broker.name_any(), namespace: broker.namespace().unwrap_or_default() };
     let lasts = observed.since.unanswered.is_some_and(|since| now.duration_since(since) >= PASSING);
@@ -370,19 +308,19 @@ fn degraded(broker: &MqttBroker, observed: &Observed, outcome: &Outcome, now: Ti
     let fault =
         space::shortage(broker, observed, &names).or_else(|| faults::present(observed)).or(silent).or(downgrade);
     let otherwise = match (fault, faults::expiring(observed)) {
-        (Some(Diagnosis { reason, message }), _) => ConditionState::yes(reason, message),
-        (None, Some(Diagnosis { reason, message })) => ConditionState::no(reason, message),
-        (None, None) => ConditionState::no("AsExpected", space::unknown_size(broker, observed)),
+        (Some(Diagnosis { reason, message }), _) => Verdict::yes(reason, message),
+        (None, Some(Diagnosis { reason, message })) => Verdict::no(reason, message),
+        (None, None) => Verdict::no("AsExpected", space::unknown_size(broker, observed)),
     };
     match observed.known_cluster() {
         Err(reason) if observed.since.silent.is_some_and(|since| now.duration_since(since) >= PASSING) => {
             let reason =
                 if observed.cluster.is_err() { diagnosis::with_access_remedy(reason) } else { reason.to_owned() };
-            ConditionState::yes("BrokersSilent", format!("brokers are ready, but {reason}"))
+            Verdict::yes("BrokersSilent", format!("brokers are ready, but {reason}"))
         }
         Err(_) => otherwise,
         Ok(cluster) => match unreachable(cluster, observed, now) {
-            Some(message) => ConditionState::yes("MembersUnreachable", message),
+            Some(message) => Verdict::yes("MembersUnreachable", message),
             None => otherwise,
         },
     }
@@ -497,45 +435,45 @@ fn failover_ready(
     outcome: &Outcome,
     before: Option<&Condition>,
     now: Timestamp,
-) -> ConditionState {
+) -> Verdict {
     if let Some(Diagnosis { reason, message }) = outage::of_blocked(broker, observed, 0) {
-        return ConditionState::no(reason, message);
+        return Verdict::no(reason, message);
     }
     if !observed.pods.iter().any(|(_, pod)| is_ready(pod)) {
-        return ConditionState::unknown("NoBrokerReady", with_words("no broker is ready to tell", observed));
+        return Verdict::unknown("NoBrokerReady", with_words("no broker is ready to tell", observed));
     }
     let cluster = match observed.known_cluster() {
         Ok(cluster) => cluster,
         Err(reason) => {
-            let state = ConditionState::unknown("BrokersSilent", reason);
+            let state = Verdict::unknown("BrokersSilent", reason);
             return unless_it_passes(observed.since.silent, (before, IN_SYNC), now, state);
         }
     };
     if !cluster.failover_ready && broker.spec.replication.factor == Some(1) {
         let message = "replication.factor is 1, so each shard has a single replica: remove it or set it to 3, with three or more replicas";
-        return ConditionState::no("NotInSync", message);
+        return Verdict::no("NotInSync", message);
     }
     if !cluster.failover_ready {
         let reason = Some(cluster.failover_reason.as_str()).filter(|reason| !reason.is_empty());
-        return ConditionState::no("NotInSync", reason.unwrap_or("the brokers give no reason"));
+        return Verdict::no("NotInSync", reason.unwrap_or("the brokers give no reason"));
     }
     let is_ready = |name: &str| observed.pods.iter().any(|(_, pod)| pod.name_any() == name && is_ready(pod));
     let unready: Vec<&str> =
         cluster.members.iter().map(|member| member.name.as_str()).filter(|name| !is_ready(name)).collect();
     if cluster.shards.total == 0 || cluster.members.is_empty() {
-        return ConditionState::unknown("BrokersSilent", "the brokers name no shards or no members");
+        return Verdict::unknown("BrokersSilent", "the brokers name no shards or no members");
     }
     if !unready.is_empty() {
-        return ConditionState::no("NotInSync", format!("not ready: {}", unready.join(", ")));
+        return Verdict::no("NotInSync", format!("not ready: {}", unready.join(", ")));
     }
     let (members, wanted) = (cluster.members.len(), wanted_brokers(broker));
     if members != wanted && matches!(outcome, Outcome::Applied { .. }) {
-        return ConditionState::no(SCALING, format!("the cluster has {members} members and is to have {wanted}"));
+        return Verdict::no(SCALING, format!("the cluster has {members} members and is to have {wanted}"));
     }
     let survives = survival::describe(observed).map(|words| format!("; what may fail at once: {words}"));
     let survives = survives.unwrap_or_default();
     let total = cluster.shards.total;
-    ConditionState::yes(IN_SYNC, format!("all {total} shards have their full set of in-sync replicas{survives}"))
+    Verdict::yes(IN_SYNC, format!("all {total} shards have their full set of in-sync replicas{survives}"))
 }
 
 fn wanted_brokers(broker: &MqttBroker) -> usize {
@@ -548,15 +486,15 @@ fn config_applied(
     outcome: &Outcome,
     before: Option<&Condition>,
     now: Timestamp,
-) -> ConditionState {
+) -> Verdict {
     let (plan, config_sha256, failures) = match outcome {
         Outcome::Applied { plan, config_sha256, failures, .. } => (plan, config_sha256, failures),
-        Outcome::Paused => return ConditionState::unknown("Paused", "not looked at while paused"),
+        Outcome::Paused => return Verdict::unknown("Paused", "not looked at while paused"),
         Outcome::Invalid(_) => {
-            return ConditionState::no("Invalid", "the resource is wrong and was not applied");
+            return Verdict::no("Invalid", "the resource is wrong and was not applied");
         }
-        Outcome::TooOld(advice) => return ConditionState::no(BROKERS_TOO_OLD, advice),
-        Outcome::Failed { reason, message } => return ConditionState::no(reason, message.clone()),
+        Outcome::TooOld(advice) => return Verdict::no(BROKERS_TOO_OLD, advice),
+        Outcome::Failed { reason, message } => return Verdict::no(reason, message.clone()),
     };
     let current = observed
         .pods
@@ -569,64 +507,61 @@ fn config_applied(
     let behind = |reload: &&Report| reload.config_sha256.as_ref().is_some_and(|read| read != config_sha256);
     let behind = observed.reloads.values().filter(behind).count();
     if let Some(why) = plan.refused_downgrade.as_ref().filter(|_| names_image(&broker.spec)) {
-        return ConditionState::no(DOWNGRADE_REFUSED, why);
+        return Verdict::no(DOWNGRADE_REFUSED, why);
     }
     if let Some(Diagnosis { reason, message }) = failed_edit(outcome) {
-        return ConditionState::no(reason, message);
+        return Verdict::no(reason, message);
     }
     if let Some(failure) = failures.iter().find(|failure| failure.is_about_service_of(&plan.record.listeners)) {
-        return ConditionState::no(failure.reason(), failure.to_string());
+        return Verdict::no(failure.reason(), failure.to_string());
     }
     if plan.moving {
-        return ConditionState::no("Outstanding", "not all brokers have their state where the resource says");
+        return Verdict::no("Outstanding", "not all brokers have their state where the resource says");
     }
     if observed.pods.len() > wanted {
         let message = format!("there are {} pods, and the resource asks for {wanted}", observed.pods.len());
-        return ConditionState::no("Outstanding", message);
+        return Verdict::no("Outstanding", message);
     }
     if current >= wanted && behind > 0 {
         let message = format!(
             "{behind} of {wanted} brokers have not read their new settings yet, nodes bring them within minutes"
         );
-        return ConditionState::no(RELOADING, message);
+        return Verdict::no(RELOADING, message);
     }
     if current < wanted {
-        return ConditionState::no("Outstanding", format!("{current} of {wanted} brokers run what the resource says"));
+        return Verdict::no("Outstanding", format!("{current} of {wanted} brokers run what the resource says"));
     }
     if let Some(words) = not_reloaded(observed) {
-        return ConditionState::no("ReloadFailed", words);
+        return Verdict::no("ReloadFailed", words);
     }
     if let Service::Unknown(why) = &plan.gate.service {
-        return ConditionState::no("Outstanding", why);
+        return Verdict::no("Outstanding", why);
     }
     if observed.since.reloaded.is_some() && broker.spec.auth.asks_servers() {
-        return ConditionState::no(
-            RELOADING,
-            "the brokers have read their new settings, and try their sources of logins",
-        );
+        return Verdict::no(RELOADING, "the brokers have read their new settings, and try their sources of logins");
     }
     match faults::unknown(observed) {
         Some(words) => {
-            let state = ConditionState::unknown("BrokersSilent", words);
+            let state = Verdict::unknown("BrokersSilent", words);
             unless_it_passes(observed.since.unanswered, (before, "AllCurrent"), now, state)
         }
         None => match placement::not_followed(&broker.spec, observed) {
             // Nothing is outstanding, so whoever waits for the resource must not wait for this.
-            Some(words) => ConditionState::yes(NOT_SPREAD, words),
-            None => ConditionState::yes("AllCurrent", "all brokers run what the resource says"),
+            Some(words) => Verdict::yes(NOT_SPREAD, words),
+            None => Verdict::yes("AllCurrent", "all brokers run what the resource says"),
         },
     }
 }
 
-fn paused(broker: &MqttBroker) -> ConditionState {
+fn paused(broker: &MqttBroker) -> Verdict {
     if is_paused(broker) {
-        return ConditionState::yes("Annotated", format!("remove the annotation {PAUSED_ANNOTATION} to go on"));
+        return Verdict::yes("Annotated", format!("remove the annotation {PAUSED_ANNOTATION} to go on"));
     }
-    ConditionState::no("NotAnnotated", "")
+    Verdict::no("NotAnnotated", "")
 }
 
 /// Whether everybody who reaches a load balancer may connect.
-fn exposed(broker: &MqttBroker) -> Option<ConditionState> {
+fn exposed(broker: &MqttBroker) -> Option<Verdict> {
     let spec = &broker.spec;
     let is_open = |listener: &&Listener| {
         let service = listener.service.as_ref().unwrap_or(&spec.service);
@@ -638,12 +573,12 @@ fn exposed(broker: &MqttBroker) -> Option<ConditionState> {
             "everybody who reaches the load balancer may connect without a password (listeners {}): remove allowAnonymous",
             open.join(", ")
         );
-        ConditionState::yes("AnonymousLoadBalancer", message)
+        Verdict::yes("AnonymousLoadBalancer", message)
     })
 }
 
 /// What to tell of a changed status. What a planned end or start of a pod brings with it calls for nobody's attention.
-pub(super) fn news(before: Option<&MqttBrokerStatus>, after: &MqttBrokerStatus, course: Course) -> Vec<Event> {
+pub(crate) fn news(before: Option<&MqttBrokerStatus>, after: &MqttBrokerStatus, course: Course) -> Vec<Event> {
     let mut events = Vec::new();
     if after.initialised && !before.is_some_and(|status| status.initialised) {
         events.push(match course.resumed {
@@ -697,7 +632,7 @@ pub(crate) struct Course {
 }
 
 /// What is going on with a resource.
-pub(super) fn course(broker: &MqttBroker, observed: &Observed, now: Timestamp) -> Course {
+pub(crate) fn course(broker: &MqttBroker, observed: &Observed, now: Timestamp) -> Course {
     let made = broker.metadata.creation_timestamp.as_ref().map(|time| time.0);
     let is_older = |metadata: &ObjectMeta| {
         metadata.creation_timestamp.as_ref().zip(made).is_some_and(|(object, broker)| object.0 < broker)

@@ -2,19 +2,19 @@
 //! when the resource can be read again.
 
 use jiff::Timestamp;
-use k8s_openapi::apimachinery::pkg::apis::meta::v1::{Condition, Time};
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 use kube::{
     Api, Client, ResourceExt,
     api::{Patch, PatchParams},
 };
 use serde_json::json;
 
-use super::conditions::whole_seconds;
 use crate::{
     broker::{
         names::OPERATOR,
         stored::{Stored, Unreadable},
     },
+    kubernetes::verdict::Verdict,
     resources::condition,
 };
 
@@ -23,22 +23,14 @@ pub(crate) const UNREADABLE: &str = "Unreadable";
 
 /// The conditions: the fault is certain, and nobody knows the rest.
 fn conditions(unreadable: &Unreadable, now: Timestamp) -> Vec<Condition> {
-    let state = |type_: &str| match type_ {
-        condition::DEGRADED => "True",
-        condition::READY | condition::CONFIG_APPLIED | condition::PROGRESSING => "False",
-        _ => "Unknown",
-    };
+    let message = format!("nothing is done about this resource: {}", unreadable.why);
     let condition = |type_: &str| {
-        let before = unreadable.conditions.iter().find(|before| before.type_ == type_ && before.status == state(type_));
-        Condition {
-            type_: type_.to_owned(),
-            status: state(type_).to_owned(),
-            reason: UNREADABLE.to_owned(),
-            message: format!("nothing is done about this resource: {}", unreadable.why),
-            observed_generation: unreadable.metadata.generation,
-            last_transition_time: before
-                .map_or_else(|| Time(whole_seconds(now)), |before| before.last_transition_time.clone()),
-        }
+        let verdict = match type_ {
+            condition::DEGRADED => Verdict::yes(UNREADABLE, &message),
+            condition::READY | condition::CONFIG_APPLIED | condition::PROGRESSING => Verdict::no(UNREADABLE, &message),
+            _ => Verdict::unknown(UNREADABLE, &message),
+        };
+        verdict.condition(type_, &unreadable.conditions, unreadable.metadata.generation, now)
     };
     condition::ALL.into_iter().map(condition).collect()
 }
