@@ -1,11 +1,12 @@
 //! Compares `mqtt-bridge` with Telegraf and with Mosquitto's bridge.
 //!
 //! One broker is filled once, with a backlog for each contender of each case. The contenders then run one after the other, each into a
-//! table, a topic or a broker of its own. What has arrived is always asked of the target, never of the contender.
+//! table, a topic, a broker or an HTTP server of its own. What has arrived is always asked of the target, never of the contender.
 
 mod contender;
 mod delay;
 mod drain;
+mod http;
 mod kafka;
 mod options;
 mod postgres;
@@ -77,6 +78,9 @@ impl Bench<'_> {
             Case::Mqtt => self.take_turns(case, |bench, turn| {
                 bench.drain(turn, &Receiver::start(bench.broker, bench.options.messages)?)
             }),
+            Case::Http | Case::HttpLines => {
+                self.take_turns(case, |bench, turn| bench.drain(turn, &http::Server::start(bench.options.messages)?));
+            }
             Case::Delay => {
                 let server = Postgres::start()?;
                 self.take_turns(case, |bench, turn| bench.time(turn, &server));

@@ -35,6 +35,7 @@ pub(super) enum Destination {
     Postgres(String),
     Kafka(SocketAddr),
     Mqtt(SocketAddr),
+    Http(SocketAddr),
 }
 
 /// The paths of the chosen contenders.
@@ -129,6 +130,10 @@ fn bridge(turn: Turn, source: SocketAddr, to: &Destination, options: &Options) -
         Destination::Kafka(target) => format!("kafka: {{ brokers: ['{target}'], topic: {name} }}"),
         Destination::Mqtt(target) => {
             format!("mqtt: {{ url: 'mqtt://{target}', clientId: {name}, inFlight: {} }}", options.in_flight)
+        }
+        Destination::Http(target) => {
+            let form = if turn.case == Case::HttpLines { "jsonLines" } else { "single" };
+            format!("http: {{ url: 'http://{target}/', format: {form} }}")
         }
     };
     format!("broker: {{ url: 'mqtt://{source}' }}\nfrom: {{ queue: {queue}, group: {name} }}\nto: {{ {to} }}\n")

@@ -19,12 +19,12 @@ const STILL: Duration = Duration::from_millis(1500);
 /// What has not arrived after so long without a change is lost.
 const STALL_MAX: Duration = Duration::from_secs(30);
 
-/// A table, a topic of Kafka or a broker, which is empty at first.
+/// A table, a topic of Kafka, a broker or an HTTP server, which is empty at first.
 pub(super) trait Target {
     fn destination(&self) -> Destination;
 
-    /// The process of its server.
-    fn process_id(&self) -> u32;
+    /// The CPU time of its server so far.
+    fn cpu_time(&self) -> Result<Duration>;
 
     /// A number that is cheap to get, and that changes whenever readers can see more.
     fn progress(&self) -> Result<u64>;
@@ -54,7 +54,7 @@ pub(super) fn measure(
     target: &dyn Target,
     options: &Options,
 ) -> Result<Drained> {
-    let (source_before, target_before) = (usage::cpu_time(source)?, usage::cpu_time(target.process_id())?);
+    let (source_before, target_before) = (usage::cpu_time(source)?, target.cpu_time()?);
     let (mut progress, begun) = (target.progress()?, Instant::now());
     let mut program = start()?;
     let (mut elapsed, mut cpu, mut is_counted) = (Duration::ZERO, [Duration::ZERO; 3], true);
@@ -67,7 +67,7 @@ pub(super) fn measure(
             cpu = [
                 usage::cpu_time(program.process_id(0))?,
                 usage::cpu_time(source)?.saturating_sub(source_before),
-                usage::cpu_time(target.process_id())?.saturating_sub(target_before),
+                target.cpu_time()?.saturating_sub(target_before),
             ];
             is_late = elapsed > options.deadline();
         } else if !is_counted && begun.elapsed() - elapsed > STILL {

@@ -10,6 +10,7 @@ use anyhow::{Context as _, Result, ensure};
 use super::contender::Destination;
 use super::drain::Target;
 use super::readings::{self, Counts, Tally};
+use crate::backlog::usage;
 use crate::running::Running;
 use crate::{broker, cluster};
 
@@ -88,8 +89,8 @@ impl Target for Topic<'_> {
         Destination::Kafka(self.server.running.nodes[0])
     }
 
-    fn process_id(&self) -> u32 {
-        self.server.running.process_id(0)
+    fn cpu_time(&self) -> Result<Duration> {
+        usage::cpu_time(self.server.running.process_id(0))
     }
 
     /// The sum of the last stable offsets, up to which a reader with `read_committed` gets records.

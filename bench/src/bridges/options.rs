@@ -59,6 +59,10 @@ pub(super) enum Case {
     Mqtt,
     /// A backlog into Kafka, beside Telegraf
     Kafka,
+    /// A backlog to an HTTP server, with a request for each message
+    Http,
+    /// The same in batches of JSON lines
+    HttpLines,
     /// From the PUBACK to a visible row at 100 messages a second, beside Telegraf
     Delay,
 }
@@ -79,6 +83,8 @@ impl Case {
             Case::Updates => "updates in PostgreSQL",
             Case::Mqtt => "into another broker",
             Case::Kafka => "into Kafka",
+            Case::Http => "to HTTP",
+            Case::HttpLines => "to HTTP as JSON lines",
             Case::Delay => "PUBACK to a visible row",
         }
     }
@@ -97,7 +103,7 @@ impl Options {
     /// The chosen contenders of a case. This project's bridge is the first, so that the other one has the warmer server.
     pub(super) fn turns(&self, case: Case) -> impl Iterator<Item = Turn> + use<> {
         let peer = match case {
-            Case::Updates => None,
+            Case::Updates | Case::Http | Case::HttpLines => None,
             Case::Mqtt => Some(Contender::Mosquitto),
             Case::Postgres | Case::Kafka | Case::Delay => Some(Contender::Telegraf),
         };

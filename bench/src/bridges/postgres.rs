@@ -14,6 +14,7 @@ use tokio_postgres::{Client, NoTls, SimpleQueryMessage};
 use super::contender::Destination;
 use super::drain::Target;
 use super::readings::{Counts, DEVICES, FIRST_MS};
+use crate::backlog::usage;
 use crate::broker;
 use crate::running::Running;
 
@@ -96,8 +97,8 @@ impl Target for Table<'_> {
         Destination::Postgres(url(self.server.running.nodes[0]))
     }
 
-    fn process_id(&self) -> u32 {
-        self.server.running.process_id(0)
+    fn cpu_time(&self) -> Result<Duration> {
+        usage::cpu_time(self.server.running.process_id(0))
     }
 
     /// The transactions that have written and ended.
@@ -129,8 +130,8 @@ impl Target for LatestValues<'_> {
         self.0.destination()
     }
 
-    fn process_id(&self) -> u32 {
-        self.0.process_id()
+    fn cpu_time(&self) -> Result<Duration> {
+        self.0.cpu_time()
     }
 
     fn progress(&self) -> Result<u64> {

@@ -8,12 +8,14 @@ use std::net::{SocketAddr, TcpStream};
 use std::path::Path;
 use std::process::Command;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
 
 use anyhow::{Context as _, Result, bail, ensure};
 
 use super::contender::Destination;
 use super::drain::Target;
 use super::readings::{Counts, Tally};
+use crate::backlog::usage;
 use crate::client::{self, Client};
 use crate::running::Running;
 use crate::{broker, wire};
@@ -62,8 +64,8 @@ impl Target for Receiver {
         Destination::Mqtt(self.running.nodes[0])
     }
 
-    fn process_id(&self) -> u32 {
-        self.running.process_id(0)
+    fn cpu_time(&self) -> Result<Duration> {
+        usage::cpu_time(self.running.process_id(0))
     }
 
     fn progress(&self) -> Result<u64> {
