@@ -16,8 +16,8 @@ use mqtt_bench::scale::Growth;
 use mqtt_bench::scenario::{self, Kind, Scenario};
 use mqtt_bench::side_by_side::{self, LOAD_CORE, Plan};
 use mqtt_bench::{
-    backlog, backup, bars, bridges, broadcast, failover, fleet, floor, listings, load, plot, running, scale, storm,
-    trie,
+    backlog, backup, bars, bridges, broadcast, failover, fleet, floor, habits, listings, load, plot, running, scale,
+    storm, trie,
 };
 
 use crate::{devices, instructions};
@@ -39,6 +39,8 @@ enum What {
     Run(Run),
     /// Measure many devices that each send little, with several builds and other brokers in turn
     Fleet(fleet::Options),
+    /// Measure the CPU time of everyday operations, beside Mosquitto and another build
+    Habits(habits::Options),
     /// Measure a whole fleet that connects at once, and faults after it is in
     Storm(storm::Options),
     /// Run a load process of `storm`
@@ -102,7 +104,10 @@ enum What {
         /// Path of this project's broker [default: beside this program]
         #[arg(long)]
         broker: Option<PathBuf>,
-        /// Number of SIGKILLs, and of SIGSTOPs
+        /// Run only these cases
+        #[arg(long, value_enum, value_delimiter = ',', default_values_t = failover::Case::value_variants().to_vec())]
+        only: Vec<failover::Case>,
+        /// Number of faults in each case
         #[arg(long, default_value_t = 50)]
         rounds: usize,
     },
@@ -317,6 +322,7 @@ pub(crate) fn main() -> Result<()> {
     match Arguments::parse().command {
         What::Run(asked) => run(asked),
         What::Fleet(asked) => fleet::run(&our_broker(asked.broker.clone())?, &asked),
+        What::Habits(asked) => habits::run(&our_broker(asked.broker.clone())?, &asked),
         What::Storm(asked) => storm::run(&our_broker(asked.broker.clone())?, &asked),
         What::StormLoad(share) => storm::serve(share),
         What::Devices(asked) => devices::run(&our_broker(asked.nodes.broker.clone())?, &asked),
@@ -347,9 +353,9 @@ pub(crate) fn main() -> Result<()> {
             Ok(())
         }
         What::Scale(asked) => measure_growth(asked),
-        What::Failover { broker, rounds } => {
+        What::Failover { broker, only, rounds } => {
             let mut cluster = Broker::Ours(our_broker(broker)?).start_cluster()?;
-            print!("{}", bars::markdown(&failover::run(&mut cluster, rounds)?));
+            print!("{}", bars::markdown(&failover::run(&mut cluster, &only, rounds)?));
             Ok(())
         }
         What::Backlog(asked) => measure_backlog(asked),

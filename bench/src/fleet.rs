@@ -4,7 +4,6 @@
 //! has the other. A turn gives one or more samples, and the tables show their medians. With `--alternate`, the clusters
 //! of a round run side by side, and the turn passes after each sample.
 
-mod access;
 mod contender;
 mod cost;
 mod io_counters;

@@ -7,13 +7,14 @@
 //! [`backlog`] lets a queue grow on disk and drains it; [`backup`] backs up a full cluster under load, and restores it.
 //! [`broadcast`] measures the memory and the disk space that absent devices take. [`bridges`] compares `mqtt-bridge` with its peers.
 //! [`fleet`] measures many devices that each send little, and compares builds; [`storm`] lets a whole fleet connect at once.
-//! [`listings`] shows how the lists of the admin API grow.
+//! [`habits`] measures the everyday operations of devices, and [`listings`] shows how the lists of the admin API grow.
 //! [`instructions`] counts what a message costs, for CI. [`wire`] has its own encoder: a load generator must cost less than the
 //! broker, and must not share its bugs. This project's broker runs with its default settings, except for a single
 //! worker on its single core.
 
 #![cfg(target_os = "linux")]
 
+mod access;
 pub mod admin_api;
 pub mod backlog;
 pub mod backup;
@@ -27,6 +28,7 @@ pub mod failover;
 pub mod figure;
 pub mod fleet;
 pub mod floor;
+pub mod habits;
 pub mod idle;
 pub mod instructions;
 pub mod latency;

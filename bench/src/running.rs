@@ -232,9 +232,14 @@ fn anonymous_bytes(status: &str) -> Option<u64> {
 
 /// Sends CONNECT and expects a successful CONNACK: a broker may listen before it accepts clients.
 pub(crate) fn try_connect(address: SocketAddr) -> Result<()> {
+    try_connect_with(address, &wire::connect("bench-start", false))
+}
+
+/// The same with this CONNECT.
+pub(crate) fn try_connect_with(address: SocketAddr, connect: &[u8]) -> Result<()> {
     let mut stream = TcpStream::connect(address)?;
     stream.set_read_timeout(Some(CONNACK_MAX))?;
-    stream.write_all(&wire::connect("bench-start", false))?;
+    stream.write_all(connect)?;
     client::connack(&mut stream)?;
     Ok(stream.write_all(&wire::DISCONNECT)?)
 }

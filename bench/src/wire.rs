@@ -9,6 +9,8 @@ pub const PINGREQ: [u8; 2] = [0xc0, 0];
 /// The flag of a PUBLISH that is to be retained, in its first byte.
 pub const RETAIN: u8 = 1;
 
+/// CONNACK, as returned by [`kind`].
+pub const CONNACK: u8 = 2;
 /// PUBLISH, as returned by [`kind`].
 pub const PUBLISH: u8 = 3;
 /// PUBACK, as returned by [`kind`].
@@ -17,8 +19,12 @@ pub const PUBACK: u8 = 4;
 pub const PUBREC: u8 = 5;
 /// PUBREL, as returned by [`kind`].
 pub const PUBREL: u8 = 6;
+/// PUBCOMP, as returned by [`kind`].
+pub const PUBCOMP: u8 = 7;
 /// SUBACK, as returned by [`kind`].
 pub const SUBACK: u8 = 9;
+/// UNSUBACK, as returned by [`kind`].
+pub const UNSUBACK: u8 = 11;
 /// PINGRESP, as returned by [`kind`].
 pub const PINGRESP: u8 = 13;
 
@@ -153,13 +159,22 @@ pub fn header_len(packet: &[u8]) -> usize {
     1 + packet.iter().skip(1).take_while(|byte| **byte & 0x80 != 0).count() + 1
 }
 
-fn string(body: &mut Vec<u8>, text: &str) {
-    body.extend_from_slice(&(text.len() as u16).to_be_bytes());
-    body.extend_from_slice(text.as_bytes());
+/// Appends a string or binary data, behind two bytes of length.
+pub(crate) fn string(body: &mut Vec<u8>, text: impl AsRef<[u8]>) {
+    let bytes = text.as_ref();
+    body.extend_from_slice(&(bytes.len() as u16).to_be_bytes());
+    body.extend_from_slice(bytes);
 }
 
-fn packet(first: u8, body: &[u8]) -> Vec<u8> {
+/// A packet with this first byte.
+pub(crate) fn packet(first: u8, body: &[u8]) -> Vec<u8> {
     let mut out = vec![first];
+    with_length(&mut out, body);
+    out
+}
+
+/// Appends `body` behind its length, a variable byte integer.
+pub(crate) fn with_length(out: &mut Vec<u8>, body: &[u8]) {
     let mut length = body.len();
     loop {
         let more = length > 0x7f;
@@ -170,7 +185,6 @@ fn packet(first: u8, body: &[u8]) -> Vec<u8> {
         }
     }
     out.extend_from_slice(body);
-    out
 }
 
 #[cfg(test)]

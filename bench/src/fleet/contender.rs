@@ -8,11 +8,11 @@ use std::time::Duration;
 use anyhow::{Context as _, Result};
 use clap::ValueEnum;
 
-use super::access::{self, Access};
 use super::options::Options;
 use super::scenario::Scenario;
 use super::slow_disk::SlowDisk;
 use super::storm;
+use crate::access::{self, Access};
 use crate::broker::{self, Broker};
 use crate::cluster::{self, NODES, Prepared};
 use crate::peers::Peer;

@@ -11,11 +11,11 @@ use tokio::runtime::Runtime;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, sleep_until, timeout, timeout_at};
 
-use super::access::Access;
 use super::contender::Cluster;
 use super::cost::Reading;
 use super::options::Options;
 use super::sample::{Column, Sample};
+use crate::access::Access;
 use crate::running::CONNACK_MAX;
 use crate::tls::Stream;
 use crate::wire;

@@ -121,6 +121,10 @@ fn every_bridge_delivers_a_small_backlog_and_loses_nothing() {
             );
         }
     }
+    for target in ["to HTTP", "to HTTP as JSON lines"] {
+        let figures = row(&stdout, &format!("{target} | mqtt-bridge"));
+        assert!(matches!(figures[..], [rate, .., 0, _] if rate > 0), "{target}: {figures:?}");
+    }
     assert!(stdout.contains("times as fast as inserts"), "the updates were not measured");
     for program in ["mqtt-bridge", "Telegraf"] {
         assert_eq!(row(&stdout, program), [100], "the messages whose delay was measured");
@@ -162,6 +166,41 @@ fn alternating_brokers_take_turns_after_each_sample() {
     assert_eq!(brokers.len(), 6, "{stderr}");
     assert!(stderr.rfind("started in") < stderr.find("20 a second"), "{stderr}");
     assert!(brokers.windows(2).all(|pair| pair[0] != pair[1]), "{stderr}");
+}
+
+#[test]
+#[ignore = "e2e/soak benchmark"]
+fn every_habit_is_measured_beside_mosquitto_and_a_baseline() {
+    let Run { stdout, .. } = measure(&format!(
+        "habits --contenders mosquitto,one --clients 2 --seconds 0.02 --baseline {}",
+        broker().display()
+    ));
+    assert!(stdout.contains("| operation | Mosquitto | one node, baseline | one node | ÷ baseline |"), "{stdout}");
+    for (operation, cells) in [("visit", 4), ("ws-echo", 4), ("post-picture", 3), ("acl-echo", 4)] {
+        let line = stdout.lines().find(|line| line.starts_with(&format!("| {operation} |")));
+        assert_eq!(line.map(|line| line.matches(" / ").count()), Some(cells), "{operation}: {stdout}");
+    }
+}
+
+#[test]
+#[ignore = "e2e/soak benchmark"]
+fn a_contender_that_fails_shows_its_error_and_the_habits_of_the_others_are_measured() {
+    let Run { succeeded, stdout, stderr, .. } = run(
+        &broker(),
+        "habits --contenders three --only wake,will-drop --clients 3 --seconds 0.02 --baseline /bin/false",
+    );
+    assert!(!succeeded, "{stdout}{stderr}");
+    for operation in ["wake", "will-drop"] {
+        let line = stdout.lines().find(|line| line.starts_with(&format!("| {operation} | FAILED: ")));
+        assert!(line.is_some_and(|line| line.contains(" / ")), "{operation}: {stdout}{stderr}");
+    }
+}
+
+#[test]
+#[ignore = "e2e/soak benchmark"]
+fn the_wait_for_a_clean_subscriber_on_a_killed_node_is_measured() {
+    let Run { stdout, .. } = measure("failover --only kill-subscriber --rounds 1");
+    assert_eq!(stdout.matches("| SIGKILL with a clean subscriber: ").count(), 2, "{stdout}");
 }
 
 #[test]
@@ -262,7 +301,7 @@ fn commands_to_a_few_sessions_have_all_their_receipts() {
 
 #[test]
 fn a_broker_that_is_not_there_is_an_error_that_says_what_to_do() {
-    for command in ["run", "storm", "devices", "fan-out", "sources", "sources-cost"] {
+    for command in ["run", "habits", "storm", "devices", "fan-out", "sources", "sources-cost"] {
         let Run { succeeded, stderr, .. } = run(Path::new("/nowhere/mqtt-broker"), command);
         assert!(!succeeded && stderr.contains("cargo build --release -p mqtt-broker"), "{stderr}");
     }

@@ -12,23 +12,23 @@ use base64::engine::general_purpose::STANDARD;
 use crate::tls::{self, Connector};
 
 /// The certificate, its key, and the passwords in Mosquitto's format.
-pub(super) const FILES: [&str; 3] = [tls::CERTIFICATE_FILE, tls::KEY_FILE, PASSWORD_FILE];
+pub(crate) const FILES: [&str; 3] = [tls::CERTIFICATE_FILE, tls::KEY_FILE, PASSWORD_FILE];
 const PASSWORD_FILE: &str = "passwords";
 /// Of PBKDF2, as in `mosquitto_passwd`.
 const ITERATIONS: NonZeroU32 = NonZeroU32::MIN.saturating_add(100);
 
 /// What a device needs to get in.
 #[derive(Clone)]
-pub(super) struct Access {
+pub(crate) struct Access {
     /// The devices share so many users.
-    pub(super) users: u32,
+    pub(crate) users: u32,
     secret: u64,
-    pub(super) connector: Connector,
+    pub(crate) connector: Connector,
 }
 
 impl Access {
     /// Writes [`FILES`] into `folder`.
-    pub(super) fn create(folder: &Path, users: u32) -> Result<Access> {
+    pub(crate) fn create(folder: &Path, users: u32) -> Result<Access> {
         tls::create_certificate(folder)?;
         let connector = Connector::trusting(&folder.join(tls::CERTIFICATE_FILE))?;
         let access = Access { users, secret: rand::random(), connector };
@@ -38,7 +38,7 @@ impl Access {
     }
 
     /// User name and password of a device.
-    pub(super) fn credentials(&self, device: u32) -> (String, String) {
+    pub(crate) fn credentials(&self, device: u32) -> (String, String) {
         let user = device % self.users;
         (format!("user-{user}"), format!("p{:x}-{user}", self.secret))
     }
