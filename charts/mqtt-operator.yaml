@@ -7276,7 +7276,7 @@ spec:
                 default: WhenEmpty
                 description: |-
                   What deleting this resource does. `WhenEmpty` waits until the queue holds no messages, not even for replay or as default dead letters, and has no
-                  `receipts`. `Discard` deletes it with its messages, and also allows removing a group that has a backlog. `Retain` leaves the queue in the
+                  `receipts`. `Discard` deletes it with its messages, and also allows removing `receipts` or a group with a backlog. `Retain` leaves the queue in the
                   broker, where it goes on storing. If the namespace is deleted, the resource goes at once, and a queue that remains stores nothing new.
                 enum:
                 - WhenEmpty
