@@ -1,7 +1,7 @@
 //! The application of log entries: each command is checked against the stream of its origin, dispatched, and answered.
 
-use std::io;
 use std::rc::Rc;
+use std::{io, mem};
 
 use bytes::Bytes;
 use mqtt_model::faults::{self, Bug};
@@ -13,11 +13,12 @@ use crate::command::*;
 use crate::legacy::Capabilities;
 use crate::limits;
 use crate::message_queue::QueueCommand;
+use crate::outbox::Requester;
 use crate::presence::Reason;
 use crate::publish::Publisher;
 use crate::refusals::{Flow, Path, Target};
 use crate::session::connections::{held, opened};
-use crate::session::subscriptions::{QUOTA_EXCEEDED, Request, SESSION_WORK, SUCCESS, filter_work};
+use crate::session::subscriptions::{QUOTA_EXCEEDED, Request, SESSION_WORK, SUCCESS};
 use crate::snapshot::{self, Draft};
 use crate::space::orders::Reclaim;
 use crate::state_machine::Shard;
@@ -129,7 +130,9 @@ impl Shard {
         let before = effects.len();
         // A publish has an answer and mostly one receiver.
         effects.reserve(2 * self.unapplied.len());
-        self.apply_commands(effects);
+        self.step.effects = mem::take(effects);
+        self.apply_commands();
+        *effects = mem::take(&mut self.step.effects);
         for effect in effects.iter().skip(before) {
             match effect {
                 Effect::RouteAdded(filter) => _ = self.wanted.insert(filter),
@@ -139,14 +142,14 @@ impl Shard {
         }
     }
 
-    fn apply_commands(&mut self, effects: &mut Vec<Effect>) {
+    fn apply_commands(&mut self) {
         while !self.step.is_over() {
             self.step.work += 1;
             if let Some(rest) = self.step.rest.pop() {
-                self.resume_deferred(rest, effects);
+                self.resume_deferred(rest);
             } else if let Some(numbered) = self.unapplied.next() {
-                self.numbered(numbered, effects);
-            } else if !self.tend_queues(effects) {
+                self.numbered(numbered);
+            } else if !self.tend_queues() {
                 self.applying = false;
                 return;
             }
@@ -154,17 +157,16 @@ impl Shard {
     }
 
     /// Takes one step of the work at the end of an entry. False if there is none.
-    fn tend_queues(&mut self, effects: &mut Vec<Effect>) -> bool {
-        let (message_queues, mut context) = self.message_queues_with(effects);
+    fn tend_queues(&mut self) -> bool {
+        let (message_queues, mut context) = self.message_queues_with();
         message_queues.tend(&mut context)
             || self.queues.tend(
                 (&mut self.sessions, &self.restrictions),
                 &mut self.unassigned,
                 &self.space,
                 &mut self.step,
-                effects,
             )
-            || self.tend_receipts(effects)
+            || self.tend_receipts()
     }
 
     /// Applies a command that needs no origin.
@@ -175,104 +177,84 @@ impl Shard {
             Command::SetHolderLimits(scope, limits) => self.space.set_holder_limits(scope, *limits),
             Command::DropOfflineStates { .. } if self.restore.is_open => {}
             Command::DropOfflineStates { bytes } => self.step.defer(Rest::Reclaim(Reclaim::DropOfflineStates(bytes))),
-            Command::SetAclRules { client_id, epoch, rules } => {
-                self.restrictions.set_acl_rules(self.sessions.get(&client_id), epoch, rules, self.step.version)
-            }
-            Command::SetReadRules { client_id, epoch, rules } => {
-                _ = self.restrictions.set_read_rules(self.sessions.get(&client_id), epoch, rules, self.step.version)
-            }
+            Command::SetAclRules { client_id, epoch, rules } => self.set_acl_rules(&client_id, epoch, rules),
+            Command::SetReadRules { client_id, epoch, rules } => _ = self.set_read_rules(&client_id, epoch, rules),
             _ => debug_assert!(false, "{command:?} needs an origin"),
         }
     }
 
-    fn numbered(&mut self, Numbered { origin, seq, command }: Numbered, effects: &mut Vec<Effect>) {
+    fn numbered(&mut self, Numbered { origin, seq, command }: Numbered) {
         let outcome = match self.streams.expected(origin) {
             Expected::Nothing => Some(Outcome::Refused(Refusal::Unavailable)),
             Expected::Next(next) if seq < next => match is_publish(&command) && faults::has(Bug::ApplyTwice) {
-                true => self.command(origin, seq, command, effects),
-                false => self.answer_again(origin, seq, &command, effects),
+                true => self.command((origin, seq), command),
+                false => self.answer_again((origin, seq), &command),
             },
             // There is a gap, which the leader should have refused. The command is neither applied nor answered: its
             // origin sends it again in order.
             Expected::Next(next) if seq > next && !faults::has(Bug::ApplyAcrossGaps) => return,
             Expected::Next(_) => {
                 let next = Numbered { origin, seq, command };
-                let Some(earlier) = self.streams.advance(origin, seq) else { return self.next_command(next, effects) };
+                let Some(earlier) = self.streams.advance(origin, seq) else { return self.next_command(next) };
                 self.step.defer(Rest::Command(next));
-                return self.end_incarnation(earlier, effects);
+                return self.end_incarnation(earlier);
             }
         };
         if let Some(outcome) = outcome {
-            self.reply(origin, seq, outcome, effects);
+            self.step.reply((origin, seq), outcome);
         }
     }
 
     /// Applies the next command of a stream, after making room for its message.
-    pub(crate) fn next_command(&mut self, numbered: Numbered, effects: &mut Vec<Effect>) {
+    pub(crate) fn next_command(&mut self, numbered: Numbered) {
         if bytes_to_store(&numbered.command).is_some_and(|bytes| self.needs_relief(bytes)) {
             return self.begin_relief(Some(Rest::Command(numbered)));
         }
         let Numbered { origin, seq, command } = numbered;
         if let (1, Some(before)) = (seq, origin.incarnation.0.checked_sub(1)) {
             let before = NodeIncarnation { incarnation: Incarnation(before), ..origin };
-            self.forget_destinations(before, effects);
-            self.end_leases_of(before, effects);
+            self.forget_destinations(before);
+            self.end_leases_of(before);
         }
-        self.catch_up_for(&command, effects);
+        self.catch_up_for(&command);
         let is_publish = is_publish(&command);
-        match self.command(origin, seq, command, effects) {
-            Some(outcome) if is_publish => self.answer_publish((origin, seq), outcome, effects),
-            Some(outcome) => self.reply(origin, seq, outcome, effects),
+        match self.command((origin, seq), command) {
+            Some(outcome) if is_publish => self.answer_publish((origin, seq), outcome),
+            Some(outcome) => self.step.reply((origin, seq), outcome),
             None => {}
         }
     }
 
-    /// Answers a command. The subscriptions in the answer to a CONNECT count as work.
-    pub(crate) fn reply(&mut self, origin: NodeIncarnation, seq: u64, outcome: Outcome, effects: &mut Vec<Effect>) {
-        if let Outcome::Opened { subscriptions, .. } = &outcome {
-            self.step.work += subscriptions.iter().map(|subscription| filter_work(&subscription.filter)).sum::<usize>();
-        }
-        effects.push(Effect::Reply { origin, seq, outcome });
-    }
-
-    /// Applies a command. `None`: it is answered later.
-    fn command(
-        &mut self,
-        origin: NodeIncarnation,
-        seq: u64,
-        command: Command,
-        effects: &mut Vec<Effect>,
-    ) -> Option<Outcome> {
-        Some(match command {
-            Command::Open(open) => return self.open(origin, seq, open, None, effects),
-            Command::Close(close) => self.close(close, Reason::ConnectionLost, effects),
-            Command::Presence(command) => return self.presence_command((origin, seq), *command, None, effects),
+    /// Applies a command. `None`: it is answered later. Those that have no other answer get [`Outcome::Done`].
+    fn command(&mut self, requester: Requester, command: Command) -> Option<Outcome> {
+        let (origin, version) = (requester.0, self.step.version);
+        match command {
+            Command::Open(open) => return self.open(requester, open, None),
+            Command::Close(close) => return Some(self.close(close, Reason::ConnectionLost)),
+            Command::Presence(command) => return self.presence_command(requester, *command, None),
             Command::PresenceWithEvents(with) => {
-                return self.presence_command((origin, seq), with.command, Some(with.details), effects);
+                return self.presence_command(requester, with.command, Some(with.details));
             }
             Command::SetReadRules { client_id, epoch, rules } => {
-                self.restrictions.set_read_rules(self.sessions.get(&client_id), epoch, rules, self.step.version)
+                return Some(self.set_read_rules(&client_id, epoch, rules));
             }
             Command::Subscribe { client_id, epoch, subscriptions } => {
-                let request = Request { origin, seq, client_id, epoch, codes: Vec::with_capacity(subscriptions.len()) };
-                return self.subscribe(request, subscriptions.into_iter(), effects);
+                let request = Request { requester, client_id, epoch, codes: Vec::with_capacity(subscriptions.len()) };
+                return self.subscribe(request, subscriptions.into_iter());
             }
             Command::Unsubscribe { client_id, epoch, filters } => {
-                let request = Request { origin, seq, client_id, epoch, codes: Vec::with_capacity(filters.len()) };
-                return self.unsubscribe(request, filters.into_iter(), effects);
+                let request = Request { requester, client_id, epoch, codes: Vec::with_capacity(filters.len()) };
+                return self.unsubscribe(request, filters.into_iter());
             }
             Command::Publish(message) => {
-                self.publish(message, Publisher::Command((origin, seq)), None, effects);
+                self.publish(message, Publisher::Command(requester), None);
                 return None;
             }
             Command::PublishBeside(message, other) => {
-                self.publish(message, Publisher::Command((origin, seq)), Some(&other), effects);
+                self.publish(message, Publisher::Command(requester), Some(&other));
                 return None;
             }
-            Command::HeardRefusal(flow, number) => {
-                self.refusals.remove(Path::FromNode(origin), flow, number);
-                Outcome::Done
-            }
+            Command::HeardRefusal(flow, number) => self.refusals.remove(Path::FromNode(origin), flow, number),
             Command::Acknowledge { client_id, epoch, acks } => {
                 let Some(session) = held(&mut self.sessions, &client_id, epoch) else { return Some(Outcome::Stale) };
                 self.step.work += acks.len();
@@ -280,20 +262,18 @@ impl Shard {
                 self.space.reserves.repay(&client_id, bytes as u64, self.step.now_ms);
                 // More messages may be sent now.
                 if session.durable.queue.has_items() {
-                    effects.push(Effect::Deliverable(client_id));
+                    self.step.effects.push(Effect::Deliverable(client_id));
                 }
-                Outcome::Done
             }
             Command::NodeGone(gone) => {
                 if self.streams.end(gone) {
-                    self.end_incarnation(gone, effects);
+                    self.end_incarnation(gone);
                 } else {
-                    self.forget_destinations(gone, effects);
-                    self.end_leases_of(gone, effects);
+                    self.forget_destinations(gone);
+                    self.end_leases_of(gone);
                 }
-                Outcome::Done
             }
-            Command::FireWill { client_id, epoch, fanout } => self.fire_will(&client_id, epoch, fanout, effects),
+            Command::FireWill { client_id, epoch, fanout } => return Some(self.fire_will(&client_id, epoch, fanout)),
             Command::Tick => {
                 self.space.ticked_ms = self.step.now_ms;
                 self.message_queues.tick(&self.space, &mut self.step);
@@ -303,137 +283,95 @@ impl Shard {
                 }
                 self.step.defer(Rest::PassTime(limits::TICK_DUE_MAX));
                 self.step.defer(Rest::ContinueBroadcast(self.broadcasts.batch()));
-                Outcome::Done
-            }
-            Command::Retain { message, .. }
-                if self.refusals.precede(
-                    self.step.version,
-                    origin,
-                    (&message.publisher, &message.topic, message.qos),
-                    Target::Retained,
-                ) =>
-            {
-                Outcome::Refused(Refusal::Quota)
             }
             Command::Retain { message, publisher_epoch } => {
+                let sent = (&*message.publisher, &*message.topic, message.qos);
+                if self.refusals.precede(version, origin, sent, Target::Retained) {
+                    return Some(Outcome::Refused(Refusal::Quota));
+                }
                 let outcome = match publisher_epoch {
                     0 => self.retain(message.clone(), 0),
                     epoch => self.keep(message.clone(), epoch),
                 };
-                self.refusals.note_outcome((origin, seq), &outcome, &self.step, || Flow::to_retained(&message));
-                outcome
+                self.refusals.note_outcome(requester, &outcome, &self.step, || Flow::to_retained(&message));
+                return Some(outcome);
             }
-            Command::RetainIfAbsent(_) if !self.step.version.has_conditional_retain() => {
-                Outcome::Refused(Refusal::Unavailable)
+            Command::RetainIfAbsent(_) if !version.has_conditional_retain() => {
+                return Some(Outcome::Refused(Refusal::Unavailable));
             }
-            Command::RetainIfAbsent(message) if self.retained.has_current(&message.topic, self.step.now_ms) => {
-                Outcome::Done
-            }
-            Command::RetainIfAbsent(message) => self.retain(message, 0),
+            Command::RetainIfAbsent(message) if self.retained.has_current(&message.topic, self.step.now_ms) => {}
+            Command::RetainIfAbsent(message) => return Some(self.retain(message, 0)),
             Command::Enqueue { client_id, epoch, filter, messages, next } => {
-                let page = self.recent_pages.store((origin, seq), &messages, &self.space, &self.step);
-                self.enqueue(&client_id, epoch, &filter, Some(page), next, effects)
+                let page = self.recent_pages.store(requester, &messages, &self.space, &self.step);
+                return Some(self.enqueue(&client_id, epoch, &filter, Some(page), next));
             }
             Command::EnqueueAgain { client_id, epoch, filter, page, next } => {
-                self.enqueue(&client_id, epoch, &filter, self.recent_pages.get(page), next, effects)
+                return Some(self.enqueue(&client_id, epoch, &filter, self.recent_pages.get(page), next));
             }
-            Command::Released { client_id, epoch } => {
-                self.released(client_id, epoch, effects);
-                Outcome::Done
-            }
-            Command::PublishOnce(publish) => return self.publish_once((origin, seq), publish, None, effects),
-            Command::PublishOnceBeside(beside) => {
-                return self.publish_once((origin, seq), beside.0, Some(beside.1), effects);
-            }
+            Command::Released { client_id, epoch } => self.released(client_id, epoch),
+            Command::PublishOnce(publish) => return self.publish_once(requester, publish, None),
+            Command::PublishOnceBeside(beside) => return self.publish_once(requester, beside.0, Some(beside.1)),
             Command::EndExchange { client_id, epoch, packet_id } => {
-                self.end_exchange(&client_id, epoch, packet_id, effects)
+                return Some(self.end_exchange(&client_id, epoch, packet_id));
             }
-            Command::Relay { from, number, message } => {
-                return self.relay_in((origin, seq), (from, number), message, None, effects);
-            }
+            Command::Relay { from, number, message } => return self.relay_in(requester, (from, number), message, None),
             Command::RelayAs { from, number, message, kind } => {
-                return self.relay_in((origin, seq), (from, number), message, Some(kind), effects);
+                return self.relay_in(requester, (from, number), message, Some(kind));
             }
             Command::RetainRelayed { from, number, message, sender } => {
-                self.relay_retained_in((from, number), message, sender)
+                return Some(self.relay_retained_in((from, number), message, sender));
             }
             Command::LeaseOut { message, to, fallback } => {
-                self.lease_published((origin, seq), to, message, fallback, effects)
+                return Some(self.lease_published(requester, to, message, fallback));
             }
             Command::SetQueues(policy) => {
                 self.finish_broadcasts();
                 self.space.follow(&policy);
                 self.queues.set_policy(policy, &self.space, &mut self.step);
                 self.next_relief_ms = 0;
-                Outcome::Done
             }
-            Command::SetMemoryScarce(scarce) => {
-                self.session_shares.set_memory_scarce(scarce, self.step.version);
-                Outcome::Done
-            }
-            Command::Recovered(recoveries) => {
-                self.begin_anew(recoveries);
-                Outcome::Done
-            }
+            Command::SetMemoryScarce(scarce) => self.session_shares.set_memory_scarce(scarce, version),
+            Command::Recovered(recoveries) => self.begin_anew(recoveries),
             Command::SetVersion(_)
             | Command::SetHolderLimits(..)
             | Command::DropOfflineStates { .. }
-            | Command::SetAclRules { .. } => {
-                self.unnumbered(command);
-                Outcome::Done
+            | Command::SetAclRules { .. } => self.unnumbered(command),
+            Command::EndLoans { done, returned } => self.end_leases(origin, &done, &returned),
+            Command::DeleteSession { client_id } => return Some(self.delete_session(&client_id)),
+            Command::DeleteSessionOf { client_id, owner } => {
+                let is_owned = self.sessions.get(&client_id).is_some_and(|of| of.absent_owner() == Some(&owner));
+                return Some(if is_owned { self.delete_session(&client_id) } else { Outcome::NotFound });
             }
-            Command::EndLoans { done, returned } => {
-                self.end_leases(origin, &done, &returned, effects);
-                Outcome::Done
-            }
-            Command::DeleteSession { client_id } => self.delete_session(&client_id, effects),
-            Command::DeleteSessionOf { client_id, owner } => match self.sessions.get(&client_id) {
-                Some(session) if session.absent_owner() == Some(&owner) => self.delete_session(&client_id, effects),
-                _ => Outcome::NotFound,
-            },
-            Command::DeleteAbsent { client_id, epoch } => self.delete_absent(&client_id, epoch, effects),
-            Command::DropQueued { client_id, removal } => {
-                return removal.begin((origin, seq), self.sessions.get(&client_id), &mut self.streams, &mut self.step);
-            }
-            Command::Redistribute(moves) => self.redistribute(moves, effects),
+            Command::DeleteAbsent { client_id, epoch } => return Some(self.delete_absent(&client_id, epoch)),
+            Command::DropQueued { client_id, removal } => return removal.begin(self, requester, &client_id),
+            Command::Redistribute(moves) => return Some(self.redistribute(moves)),
             Command::Relayed(relayed) => {
                 for relayed in relayed {
-                    self.relayed(relayed, effects);
+                    self.relayed(relayed);
                 }
                 self.message_queues.resume_blocked();
-                Outcome::Done
             }
-            Command::SetQueueBudget(bytes) => {
-                self.set_queue_budget(bytes);
-                Outcome::Done
-            }
-            Command::Space(command) => {
-                self.space_command(command);
-                Outcome::Done
-            }
-            Command::SetDropSettings(_) | Command::SetReserves(..) | Command::Collect(_) => {
-                self.payer_command(command);
-                Outcome::Done
-            }
-            Command::MessageQueues(command) => return self.queue_command((origin, seq), command, effects),
+            Command::SetQueueBudget(bytes) => self.set_queue_budget(bytes),
+            Command::Space(command) => self.space_command(command),
+            Command::SetDropSettings(_) | Command::SetReserves(..) | Command::Collect(_)
+                if !version.has_forgotten_sessions() => {}
+            Command::SetDropSettings(settings) => self.space.absences.set(settings),
+            Command::SetReserves(scope, reserves) => self.space.reserves.set(scope, *reserves),
+            Command::Collect(order) => self.begin_collection(*order),
+            Command::MessageQueues(command) => return self.queue_command(requester, command),
             Command::Users(command) => {
-                let (will_bytes, is_memory_scarce) = (self.will_bytes(), self.is_memory_scarce());
-                self.users.command(*command, (&mut self.space, will_bytes), is_memory_scarce, &mut self.step)
+                let (will_bytes, is_scarce) = (self.will_bytes(), self.is_memory_scarce());
+                return Some(self.users.command(*command, (&mut self.space, will_bytes), is_scarce, &mut self.step));
             }
-            Command::Rights(command) => return self.rights_command((origin, seq), *command, effects),
-            Command::Restore(batch) => Outcome::Restored(self.restore_batch(batch, effects)),
-        })
+            Command::Rights(command) => return self.rights_command(requester, *command),
+            Command::Restore(batch) => return Some(Outcome::Restored(self.restore_batch(batch))),
+        }
+        Some(Outcome::Done)
     }
 
     /// Answers a command that was applied before, from the state that it left or a newer one. `None`: it is answered
     /// later.
-    fn answer_again(
-        &self,
-        origin: NodeIncarnation,
-        seq: u64,
-        command: &Command,
-        effects: &mut Vec<Effect>,
-    ) -> Option<Outcome> {
+    fn answer_again(&mut self, (origin, seq): Requester, command: &Command) -> Option<Outcome> {
         let in_epoch = |client_id: &ClientId, epoch: &u64| self.sessions.get(client_id).filter(|s| s.epoch == *epoch);
         Some(match command {
             command if let Some(open) = command.as_open() => match self.sessions.get(&open.client_id) {
@@ -444,8 +382,8 @@ impl Shard {
                     }
                     // The client never got its CONNACK, so it was sent nothing.
                     if session.has_queue() {
-                        effects.push(Effect::Opened(open.client_id.clone()));
-                        effects.push(Effect::Deliverable(open.client_id.clone()));
+                        self.step.effects.push(Effect::Opened(open.client_id.clone()));
+                        self.step.effects.push(Effect::Deliverable(open.client_id.clone()));
                     }
                     opened(session)
                 }
@@ -492,28 +430,28 @@ impl Shard {
 
     /// Handles due wills and expiries, up to `left` of work. The rest waits for the next [`Command::Tick`], so others' commands come
     /// in between, however many sessions expire in one second.
-    pub(crate) fn pass_time(&mut self, left: usize, effects: &mut Vec<Effect>) {
+    pub(crate) fn pass_time(&mut self, left: usize) {
         let caused = self.step.rest.len();
-        if let Some(done) = self.do_next_due(effects).filter(|done| *done < left) {
+        if let Some(done) = self.do_next_due().filter(|done| *done < left) {
             // The work that it has deferred comes first.
             self.step.rest.insert(caused, Rest::PassTime(left - done));
         }
     }
 
     /// Handles one due will or expiry, and returns its work. `None`: there is none.
-    fn do_next_due(&mut self, effects: &mut Vec<Effect>) -> Option<usize> {
+    fn do_next_due(&mut self) -> Option<usize> {
         if let Some(will) = self.wills.next_due(self.step.now_ms) {
-            effects.push(will);
+            self.step.effects.push(will);
             return Some(1);
         }
         if let Some(client_id) = self.evictions.take_overdue(self.step.now_ms) {
-            self.admit_waiting(&client_id, effects);
+            self.admit_waiting(&client_id);
             return Some(1);
         }
         if let Some((_, client_id)) = self.expiries.first().filter(|(at, _)| *at <= self.step.now_ms).cloned() {
             let session = self.sessions.get(&client_id);
             let has = session.map_or(0, |session| session.durable.subscriptions.len() + session.durable.queue.len());
-            self.delete(&client_id, effects);
+            self.delete(&client_id);
             return Some(1 + has / SESSION_WORK);
         }
         (self.queues.end_overdue_postponement(&self.sessions, self.step.now_ms)

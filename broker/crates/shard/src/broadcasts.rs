@@ -12,7 +12,7 @@ use mqtt_model::identity::ClientId;
 use mqtt_model::message::MessageView;
 use serde::{Deserialize, Serialize};
 
-use crate::command::{Command, Effect};
+use crate::command::Command;
 use crate::legacy::Capabilities;
 use crate::limits::{BROADCAST_BATCH, BROADCASTS_PENDING_MAX, COMMAND_BATCH};
 use crate::queue::stored::Stored;
@@ -106,7 +106,7 @@ impl Shard {
     }
 
     /// Queues the oldest pending broadcast for up to `count` further sessions.
-    pub(crate) fn continue_broadcast(&mut self, count: usize, effects: &mut Vec<Effect>) {
+    pub(crate) fn continue_broadcast(&mut self, count: usize) {
         let Some((message, last)) = self.broadcasts.pending.front().cloned() else { return };
         let encoded = message.encoded();
         let view = encoded.view();
@@ -118,7 +118,7 @@ impl Shard {
             };
             self.broadcasts.pending[0].1 = receiver.client_id.clone();
             if !self.broadcasts.caught_up.contains_key(&receiver.client_id) {
-                self.queue_pending(receiver, (0, &message), view.retain.then_some(view.topic), effects);
+                self.queue_pending(receiver, (0, &message), view.retain.then_some(view.topic));
             }
             if self.step.is_over() && left > 0 {
                 return self.step.defer(Rest::ContinueBroadcast(left));
@@ -127,23 +127,23 @@ impl Shard {
     }
 
     /// Has the session of a command catch up, if the command depends on its queue or changes its subscriptions.
-    pub(crate) fn catch_up_for(&mut self, command: &Command, effects: &mut Vec<Effect>) {
+    pub(crate) fn catch_up_for(&mut self, command: &Command) {
         match command {
             _ if self.broadcasts.is_empty() => {}
-            _ if let Some(open) = command.as_open() => self.catch_up(&open.client_id, effects),
-            Command::Rights(command) if let Some(client_id) = command.client_id() => self.catch_up(client_id, effects),
+            _ if let Some(open) = command.as_open() => self.catch_up(&open.client_id),
+            Command::Rights(command) if let Some(client_id) = command.client_id() => self.catch_up(client_id),
             Command::Subscribe { client_id, .. }
             | Command::Unsubscribe { client_id, .. }
             | Command::SetReadRules { client_id, .. }
             | Command::Enqueue { client_id, .. }
             | Command::EnqueueAgain { client_id, .. }
-            | Command::DropQueued { client_id, .. } => self.catch_up(client_id, effects),
+            | Command::DropQueued { client_id, .. } => self.catch_up(client_id),
             _ => {}
         }
     }
 
     /// Queues for a session all pending broadcasts that it has not passed.
-    pub(crate) fn catch_up(&mut self, client_id: &ClientId, effects: &mut Vec<Effect>) {
+    pub(crate) fn catch_up(&mut self, client_id: &ClientId) {
         if self.broadcasts.is_empty() {
             return;
         }
@@ -156,21 +156,15 @@ impl Shard {
             if *client_id > last
                 && let Some(receiver) = Match::of_session(client_id, &view, &self.matching, &mut self.step.work)
             {
-                self.queue_pending(receiver, (index, &message), view.retain.then_some(view.topic), effects);
+                self.queue_pending(receiver, (index, &message), view.retain.then_some(view.topic));
             }
         }
     }
 
     /// The message is acknowledged, so space that has become short since cannot refuse it.
-    fn queue_pending(
-        &mut self,
-        receiver: Match,
-        (index, message): (usize, &Stored),
-        retained_topic: Option<&str>,
-        effects: &mut Vec<Effect>,
-    ) {
+    fn queue_pending(&mut self, receiver: Match, (index, message): (usize, &Stored), retained_topic: Option<&str>) {
         let ticket = self.broadcasts.tickets.get(index).cloned().flatten();
-        self.queue_for(receiver, (message, ticket.as_ref()), retained_topic, Assurance::Promised, effects);
+        self.queue_for(receiver, (message, ticket.as_ref()), retained_topic, Assurance::Promised);
     }
 }
 

@@ -11,7 +11,7 @@ use mqtt_model::message::SubscriptionOptions;
 use mqtt_model::shared_subscription::shared_filter;
 use serde::{Deserialize, Serialize};
 
-use crate::command::{Effect, Evicted, Outcome};
+use crate::command::{Evicted, Outcome};
 use crate::limits::{ADMIN_GROUP_MEMBERS_MAX, LISTING_STEP_ITEMS};
 use crate::queue_policy::QueuePolicy;
 use crate::session::Session;
@@ -242,13 +242,13 @@ impl Shard {
     }
 
     /// Deletes a session and closes the connection that holds it (0x98).
-    pub(crate) fn delete_session(&mut self, client_id: &ClientId, effects: &mut Vec<Effect>) -> Outcome {
+    pub(crate) fn delete_session(&mut self, client_id: &ClientId) -> Outcome {
         if !self.sessions.contains_key(client_id) {
             return Outcome::NotFound;
         }
-        self.evict(client_id, Evicted::Administrative, effects);
-        self.delete(client_id, effects);
-        self.wills.fall_due(client_id, self.step.now_ms, effects);
+        self.evict(client_id, Evicted::Administrative);
+        self.delete(client_id);
+        self.wills.fall_due(client_id, self.step.now_ms, &mut self.step.effects);
         Outcome::Done
     }
 }

@@ -190,7 +190,7 @@ impl MessageQueues {
         (self.catalog, self.shards) = (catalog, shards);
         self.seat_members();
         self.wake_all();
-        announce(&old_routes, &self.routes(), context.effects);
+        announce(&old_routes, &self.routes(), &mut context.step.effects);
     }
 
     /// Stores a message, within the limits of its partition and what space allows. One that `is_moved` from another queue has no
@@ -263,13 +263,8 @@ fn announce(old: &BTreeSet<Arc<str>>, new: &BTreeSet<Arc<str>>, effects: &mut Ve
 
 impl Shard {
     /// Applies a command. `None`: it is answered later.
-    pub(crate) fn queue_command(
-        &mut self,
-        requester: Requester,
-        command: QueueCommand,
-        effects: &mut Vec<Effect>,
-    ) -> Option<Outcome> {
-        let (queues, mut context) = self.message_queues_with(effects);
+    pub(crate) fn queue_command(&mut self, requester: Requester, command: QueueCommand) -> Option<Outcome> {
+        let (queues, mut context) = self.message_queues_with();
         match command {
             _ if !context.step.version.has_message_queues() => return Some(Outcome::Refused(Refusal::Unavailable)),
             QueueCommand::Declare { catalog, shard, shards } if catalog.revision > queues.catalog.revision => {
@@ -324,13 +319,10 @@ impl Shard {
 
     /// The message queues, and what their rules need from the other parts.
     #[inline]
-    pub(crate) fn message_queues_with<'s>(
-        &'s mut self,
-        effects: &'s mut Vec<Effect>,
-    ) -> (&'s mut MessageQueues, Context<'s>) {
+    pub(crate) fn message_queues_with(&mut self) -> (&mut MessageQueues, Context<'_>) {
         let recoveries = self.recoveries();
         let Shard { message_queues, step, space, traffic, .. } = self;
-        (message_queues, Context { step, space, outboxes: traffic, recoveries, effects })
+        (message_queues, Context { step, space, outboxes: traffic, recoveries })
     }
 }
 

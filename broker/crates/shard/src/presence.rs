@@ -25,7 +25,7 @@ pub use self::listing::{Listing, Wanted};
 pub use self::payload::{Payload, State};
 pub use self::publishing::Routed;
 
-use crate::command::{Close, Command, Effect, Holder, Open, Outcome, Refusal};
+use crate::command::{Close, Command, Holder, Open, Outcome, Refusal};
 use crate::legacy::Capabilities;
 use crate::limits;
 use crate::outbox::Requester;
@@ -325,10 +325,9 @@ impl Shard {
     /// Applies a command. `None`: it is answered later.
     pub(crate) fn presence_command(
         &mut self,
-        (origin, seq): Requester,
+        requester: Requester,
         command: PresenceCommand,
         details: Option<Details>,
-        effects: &mut Vec<Effect>,
     ) -> Option<Outcome> {
         // The sender may have learnt of the cluster's version before the leader, and an older snapshot would lose the states.
         let capability =
@@ -336,12 +335,12 @@ impl Shard {
         self.set_version(ClusterVersion::first_with(capability));
         match command {
             PresenceCommand::Open(..) if self.presence.is_full() => Some(Outcome::Refused(Refusal::Unavailable)),
-            PresenceCommand::Open(open, peer) => self.open(origin, seq, open, Some((peer, details)), effects),
-            PresenceCommand::Close(close, reason) => Some(self.close(close, reason, effects)),
+            PresenceCommand::Open(open, peer) => self.open(requester, open, Some((peer, details))),
+            PresenceCommand::Close(close, reason) => Some(self.close(close, reason)),
             PresenceCommand::Track(client_id, connection, peer) => {
-                Some(self.track(origin, &client_id, connection, (peer, details)))
+                Some(self.track(requester.0, &client_id, connection, (peer, details)))
             }
-            PresenceCommand::Publish(events) => self.publish_presence((origin, seq), events.into_iter(), effects),
+            PresenceCommand::Publish(events) => self.publish_presence(requester, events.into_iter()),
             PresenceCommand::Export => {
                 self.presence.delays.clear();
                 while let Some(client_id) = self.presence.online.keys().next().cloned() {

@@ -131,9 +131,8 @@ impl Shard {
         encoded: EncodedMessage,
         publisher: Publisher,
         other_receiver: Option<&OtherReceiver>,
-        effects: &mut Vec<Effect>,
     ) {
-        self.publish_with(encoded, None, publisher, other_receiver, effects);
+        self.publish_with(encoded, None, publisher, other_receiver);
     }
 
     /// The same for a message that is a command if it has a ticket.
@@ -143,19 +142,14 @@ impl Shard {
         ticket: Option<Arc<Ticket>>,
         publisher: Publisher,
         other_receiver: Option<&OtherReceiver>,
-        effects: &mut Vec<Effect>,
     ) {
         self.space.publishes += 1;
         let message = encoded.view();
+        let sent = (message.publisher, message.topic, message.qos);
         if let Publisher::Command(requester) = publisher
-            && self.refusals.precede(
-                self.step.version,
-                requester.0,
-                (message.publisher, message.topic, message.qos),
-                Target::Queues(message.recipient),
-            )
+            && self.refusals.precede(self.step.version, requester.0, sent, Target::Queues(message.recipient))
         {
-            return self.answer_publish(requester, Outcome::Refused(Refusal::Quota), effects);
+            return self.answer_publish(requester, Outcome::Refused(Refusal::Quota));
         }
         let others_receive = other_receiver.is_some_and(|other| self.space.has_room_elsewhere(other));
         if let Some(recipient) = message.recipient {
@@ -164,20 +158,20 @@ impl Shard {
                 let (outline, assurance) = (Outline::of(&message), group.is_none().then_some(assurance));
                 let message = Stored::of_encoded(&self.step.spill_buffer, encoded, outline, self.step.now_ms);
                 let outcome = self.append(partition, message.clone(), assurance);
-                return self.published(publisher, outcome, || message.encoded(), effects);
+                return self.published(publisher, outcome, || message.encoded());
             }
             if let Some(address) = CommandAddress::parse(recipient) {
-                return self.publish_command(&message, address, publisher, effects);
+                return self.publish_command(&message, address, publisher);
             }
-            let outcome = self.store_for(recipient, &encoded, &message, assurance, effects);
-            return self.published(publisher, outcome, || encoded, effects);
+            let outcome = self.store_for(recipient, &encoded, &message, assurance);
+            return self.published(publisher, outcome, || encoded);
         }
         let (receivers, matches) = Receivers::of(&message, &self.matching, &mut self.step.work);
         if receivers.is_empty() {
             if let Some(ticket) = &ticket {
                 self.report_search(ticket, Event::NoSession, false);
             }
-            return self.published(publisher, Outcome::Stored(0), || encoded, effects);
+            return self.published(publisher, Outcome::Stored(0), || encoded);
         }
         let may_be_pending = self.may_leave_pending(&message, matches);
         let space = self.plan_space_check(&message, matches, may_be_pending, others_receive);
@@ -185,10 +179,9 @@ impl Shard {
         let message = Stored::of_encoded(&self.step.spill_buffer, encoded, outline, self.step.now_ms);
         let (matches, publisher) = (matches as u32, Some(publisher));
         let fate = Fate::Dropped;
-        self.broadcast(
-            Broadcast { message, ticket, retained_topic, receivers, matches, may_be_pending, space, publisher, fate },
-            effects,
-        );
+        let broadcast =
+            Broadcast { message, ticket, retained_topic, receivers, matches, may_be_pending, space, publisher, fate };
+        self.broadcast(broadcast);
     }
 
     /// Stores a message for a member of a shared subscription.
@@ -198,18 +191,16 @@ impl Shard {
         encoded: &EncodedMessage,
         message: &MessageView<'_>,
         assurance: Assurance,
-        effects: &mut Vec<Effect>,
     ) -> Outcome {
         let (bytes, version) = (message.size() + QUEUE_ENTRY_BYTES, self.step.version);
         if let Some(Member { client_id, .. }) = Member::parse(recipient)
-            && let Err(shortage) =
-                self.check_space(client_id, bytes, assurance, || Claim::of(version, message), effects)
+            && let Err(shortage) = self.check_space(client_id, bytes, assurance, || Claim::of(version, message))
         {
             return self.fate_in(client_id, shortage).outcome(1);
         }
         // From cluster version 9 on, that has checked the room of the shard too.
         let has_room = version.has_lossless_space() || self.has_room_for(message.size());
-        if has_room { self.dispatch(encoded.decode(), effects) } else { Outcome::Refused(Refusal::Quota) }
+        if has_room { self.dispatch(encoded.decode()) } else { Outcome::Refused(Refusal::Quota) }
     }
 
     /// What becomes of a message for which the queue of a session has no room.
@@ -265,7 +256,7 @@ impl Shard {
     }
 
     /// Checks further queues until the step is over. Returns the broadcast once it is known who gets the message.
-    fn check_space_first(&mut self, mut broadcast: Broadcast, effects: &mut Vec<Effect>) -> Option<Broadcast> {
+    fn check_space_first(&mut self, mut broadcast: Broadcast) -> Option<Broadcast> {
         let SpaceCheck::First(check) = &mut broadcast.space else { return Some(broadcast) };
         let bytes = broadcast.message.size() + QUEUE_ENTRY_BYTES;
         while !check.is_over()
@@ -285,9 +276,9 @@ impl Shard {
             Some(_) if check.search.as_ref().is_some_and(ReceiverSearch::is_received) => SpaceCheck::Passed,
             Some(_) if check.search.as_ref().is_some_and(|search| !search.is_all_or_none) => SpaceCheck::Each,
             Some((client_id, shortage)) => {
-                self.turn_away(&client_id, shortage, check.claim, effects);
+                self.turn_away(&client_id, shortage, check.claim);
                 let (publisher, outcome) = (broadcast.publisher.take()?, self.fate_in(&client_id, shortage).outcome(0));
-                self.answer_broadcast(&broadcast, publisher, outcome, effects);
+                self.answer_broadcast(&broadcast, publisher, outcome);
                 return None;
             }
         };
@@ -295,13 +286,13 @@ impl Shard {
     }
 
     /// Queues a message for further sessions until the step is over.
-    pub(crate) fn broadcast(&mut self, mut broadcast: Broadcast, effects: &mut Vec<Effect>) {
+    pub(crate) fn broadcast(&mut self, mut broadcast: Broadcast) {
         if let SpaceCheck::First(_) = broadcast.space {
-            let Some(checked) = self.check_space_first(broadcast, effects) else { return };
+            let Some(checked) = self.check_space_first(broadcast) else { return };
             broadcast = checked;
         }
         while let Some(receiver) = broadcast.receivers.next(&self.matching, &mut self.step.work) {
-            self.catch_up(&receiver.client_id, effects);
+            self.catch_up(&receiver.client_id);
             let is_promised = matches!(broadcast.space, SpaceCheck::Passed);
             // Any queue may refuse the message while the store is short of space.
             let may_be_pending =
@@ -309,13 +300,8 @@ impl Shard {
             let last = may_be_pending.then(|| receiver.client_id.clone());
             let retained_topic = broadcast.retained_topic.as_deref();
             let assurance = if is_promised { Assurance::Promised } else { Assurance::None };
-            let fate = self.queue_for(
-                receiver,
-                (&broadcast.message, broadcast.ticket.as_ref()),
-                retained_topic,
-                assurance,
-                effects,
-            );
+            let fate =
+                self.queue_for(receiver, (&broadcast.message, broadcast.ticket.as_ref()), retained_topic, assurance);
             broadcast.fate = broadcast.fate.max(fate);
             if let Some(last) = last.filter(|_| broadcast.fate == Fate::Stored) {
                 self.leave_pending(broadcast.message.clone(), broadcast.ticket.clone(), last);
@@ -323,7 +309,7 @@ impl Shard {
             }
             let is_certain = |_: &mut Publisher| broadcast.fate == Fate::Stored && !self.space.may_refuse(&self.queues);
             if let Some(publisher) = broadcast.publisher.take_if(is_certain) {
-                self.answer_broadcast(&broadcast, publisher, Outcome::Stored(broadcast.matches), effects);
+                self.answer_broadcast(&broadcast, publisher, Outcome::Stored(broadcast.matches));
                 if self.step.version.has_holder_rule() {
                     broadcast.space = SpaceCheck::Passed;
                 }
@@ -333,22 +319,16 @@ impl Shard {
             }
         }
         if let Some(publisher) = broadcast.publisher.take() {
-            self.answer_broadcast(&broadcast, publisher, broadcast.fate.outcome(broadcast.matches), effects);
+            self.answer_broadcast(&broadcast, publisher, broadcast.fate.outcome(broadcast.matches));
         }
     }
 
     #[inline]
-    fn answer_broadcast(
-        &mut self,
-        broadcast: &Broadcast,
-        publisher: Publisher,
-        outcome: Outcome,
-        effects: &mut Vec<Effect>,
-    ) {
+    fn answer_broadcast(&mut self, broadcast: &Broadcast, publisher: Publisher, outcome: Outcome) {
         if let (Some(ticket), Outcome::Stored(matches)) = (&broadcast.ticket, &outcome) {
             self.report_search(ticket, Event::NoSession, *matches > 0);
         }
-        self.published(publisher, outcome, || broadcast.message.encoded(), effects);
+        self.published(publisher, outcome, || broadcast.message.encoded());
     }
 
     /// Queues a message for a session, if it may read it and there is space for it.
@@ -358,7 +338,6 @@ impl Shard {
         (message, ticket): (&Stored, Option<&Arc<Ticket>>),
         retained_topic: Option<&str>,
         assurance: Assurance,
-        effects: &mut Vec<Effect>,
     ) -> Fate {
         let Match { client_id, qos, retain, mut identifiers } = receiver;
         let intake = self.intake(&client_id, message);
@@ -382,8 +361,8 @@ impl Shard {
         let queued = Queued { message: message.clone(), qos, retain, received: false, labels };
         let version = self.step.version;
         let claim = || Claim::of(version, &message.encoded().view());
-        let stored = self.check_space(&client_id, queued.size(), assurance, claim, effects).and_then(|()| {
-            self.enqueue_for(&client_id, (queued, intake == Intake::SetAside), assurance, effects)
+        let stored = self.check_space(&client_id, queued.size(), assurance, claim).and_then(|()| {
+            self.enqueue_for(&client_id, (queued, intake == Intake::SetAside), assurance)
                 .map_err(|overflow| (NoRoom::Overflow(overflow), None))
         });
         if let Err(shortage) = stored {
@@ -393,7 +372,7 @@ impl Shard {
             self.edit_queue(&client_id).into_iter().for_each(|mut queue| queue.drop_new_command(ticket));
         }
         if is_held {
-            effects.push(Effect::Deliverable(client_id));
+            self.step.effects.push(Effect::Deliverable(client_id));
         }
         Fate::Stored
     }
@@ -404,12 +383,11 @@ impl Shard {
         client_id: &ClientId,
         (queued, is_withheld): (Queued, bool),
         assurance: Assurance,
-        effects: &mut Vec<Effect>,
     ) -> Result<(), Overflow> {
         self.queues.plan_sweep(&mut self.sessions, [&**client_id], queued.message.expires_at_ms(), &self.step);
         let bounds = self.queue_bounds();
         let Some(mut queue) = self.edit_queue(client_id) else { return Err(self.queues.policy().overflow) };
-        queue.offer((queued, is_withheld), assurance, bounds, effects)
+        queue.offer((queued, is_withheld), assurance, bounds)
     }
 
     /// Takes the space for a message of this size in the queue of a session, or counts the message.
@@ -420,7 +398,6 @@ impl Shard {
         bytes: usize,
         assurance: Assurance,
         claim: impl FnOnce() -> Claim,
-        effects: &mut Vec<Effect>,
     ) -> Result<(), Shortage> {
         let (shortage, claim) = match self.decide(client_id, bytes, assurance, claim) {
             Decision::Admit => return Ok(()),
@@ -428,23 +405,23 @@ impl Shard {
                 self.lend(client_id, bytes);
                 return Ok(());
             }
-            Decision::Displace(quota, _) if self.drop_for_message(client_id, bytes, quota, effects) => return Ok(()),
+            Decision::Displace(quota, _) if self.drop_for_message(client_id, bytes, quota) => return Ok(()),
             Decision::Displace(quota, claim) => ((NoRoom::Overflow(Overflow::DropNewest), quota), claim),
             Decision::TurnAway(shortage, claim) => (shortage, claim),
         };
-        self.turn_away(client_id, shortage, claim, effects);
+        self.turn_away(client_id, shortage, claim);
         Err(shortage)
     }
 
     /// Counts a message that a session does not get. From cluster version 9 on, one whose publisher is refused is no loss.
     #[cold]
-    fn turn_away(&mut self, client_id: &str, (no_room, quota): Shortage, claim: Claim, effects: &mut Vec<Effect>) {
+    fn turn_away(&mut self, client_id: &str, (no_room, quota): Shortage, claim: Claim) {
         if let Some(number) = quota {
             let fate = if let NoRoom::Overflow(overflow) = no_room { overflow } else { Overflow::Refuse };
             self.space.quotas.count(number, fate, 1);
         }
         let Some(session) = self.sessions.get_mut(client_id) else { return };
-        effects.push(Effect::Overflowed(ClientId::clone(&session.client_id)));
+        self.step.effects.push(Effect::Overflowed(ClientId::clone(&session.client_id)));
         match self.step.version.has_lossless_space() {
             true => self.queues.edit(session, &mut self.step).end(Cause::ReserveFull, u64::from(claim == Claim::Will)),
             false if no_room == NoRoom::Refused => self.queues.end(Cause::OldSpaceRule, 1),
@@ -459,41 +436,36 @@ impl Shard {
         publisher: Publisher,
         outcome: Outcome,
         message: impl FnOnce() -> EncodedMessage,
-        effects: &mut Vec<Effect>,
     ) {
         match publisher {
             Publisher::Command(requester) => {
                 self.refusals.note_outcome(requester, &outcome, &self.step, || Flow::to_queues(&message().view()));
-                self.answer_publish(requester, outcome, effects);
+                self.answer_publish(requester, outcome);
             }
-            Publisher::Relay { requester: (origin, seq), from, number, is_awaited } => {
+            Publisher::Relay { requester, from, number, is_awaited } => {
                 if is_awaited && matches!(outcome, Outcome::Refused(_)) {
-                    self.refusals.remember(
-                        Path::FromShard(from),
-                        Flow::to_queues(&message().view()),
-                        number,
-                        &self.step,
-                    );
+                    let flow = Flow::to_queues(&message().view());
+                    self.refusals.remember(Path::FromShard(from), flow, number, &self.step);
                 }
                 self.relayed_in((from, false), number, &outcome);
-                self.reply(origin, seq, outcome, effects);
+                self.step.reply(requester, outcome);
             }
             Publisher::Copy(behalf, recipient) => match outcome {
-                Outcome::Stored(stored) => self.arrived(behalf, stored, None, effects),
+                Outcome::Stored(stored) => self.arrived(behalf, stored, None),
                 Outcome::Refused(why) => {
                     self.stop_exchanges(&behalf, &message().view());
-                    self.arrived(behalf, 0, Some(RefusedCopy { why, to: None, recipient }), effects)
+                    self.arrived(behalf, 0, Some(RefusedCopy { why, to: None, recipient }))
                 }
-                _ => self.arrived(behalf, 0, None, effects),
+                _ => self.arrived(behalf, 0, None),
             },
         }
     }
 
     /// Answers a command that publishes one message. A refusal is remembered, in case the command comes again.
-    pub(crate) fn answer_publish(&mut self, (origin, seq): Requester, outcome: Outcome, effects: &mut Vec<Effect>) {
+    pub(crate) fn answer_publish(&mut self, (origin, seq): Requester, outcome: Outcome) {
         if let Outcome::Refused(_) = outcome {
             self.streams.refuse(origin, seq);
         }
-        effects.push(Effect::Reply { origin, seq, outcome });
+        self.step.effects.push(Effect::Reply { origin, seq, outcome });
     }
 }

@@ -171,26 +171,19 @@ impl RightsCommand {
 
 impl Shard {
     /// `None`: it is answered later.
-    pub(crate) fn rights_command(
-        &mut self,
-        requester: Requester,
-        command: RightsCommand,
-        effects: &mut Vec<Effect>,
-    ) -> Option<Outcome> {
+    pub(crate) fn rights_command(&mut self, requester: Requester, command: RightsCommand) -> Option<Outcome> {
         // Its sender knows that the upgrade is finalized, which the leader may learn a moment later. A report is not sent again.
         self.set_version(ClusterVersion::first_with(ClusterVersion::has_suspended_subscriptions));
         let is_legacy = !self.step.version.has_set_aside_messages();
         Some(match command {
-            RightsCommand::Report(report) => self.take_report(report, effects),
+            RightsCommand::Report(report) => self.take_report(report),
             RightsCommand::EndSuspensions { client_id } if is_legacy => {
-                legacy::withholding::end_suspensions(self, &client_id, u64::MAX, effects)
+                legacy::withholding::end_suspensions(self, &client_id, u64::MAX)
             }
             RightsCommand::EndSuspensions { client_id } => return Ending::begin(self, requester, client_id),
-            RightsCommand::Review { client_id } if is_legacy => {
-                legacy::withholding::end_overdue(self, &client_id, effects)
-            }
-            RightsCommand::Review { client_id } => self.review_members(&client_id, effects),
-            RightsCommand::Stop(stop) if is_legacy => legacy::withholding::stop_delivery(self, stop, effects),
+            RightsCommand::Review { client_id } if is_legacy => legacy::withholding::end_overdue(self, &client_id),
+            RightsCommand::Review { client_id } => self.review_members(&client_id),
+            RightsCommand::Stop(stop) if is_legacy => legacy::withholding::stop_delivery(self, stop),
             RightsCommand::Stop(stop) => {
                 let Some((session, _)) = self.restrictions.stopped(&stop, &self.sessions) else {
                     return Some(Outcome::Stale);
@@ -230,14 +223,14 @@ impl Shard {
         })
     }
 
-    pub(crate) fn sort_head(&mut self, sorting: HeadSorting, effects: &mut Vec<Effect>) {
+    pub(crate) fn sort_head(&mut self, sorting: HeadSorting) {
         let found = self.sessions.get_mut(&sorting.client_id).zip(self.restrictions.of(&sorting.client_id));
         if let Some((session, restricted)) = found {
-            self.queues.edit(session, &mut self.step).sort_head(sorting, restricted, effects);
+            self.queues.edit(session, &mut self.step).sort_head(sorting, restricted);
         }
     }
 
-    fn take_report(&mut self, report: RightsReport, effects: &mut Vec<Effect>) -> Outcome {
+    fn take_report(&mut self, report: RightsReport) -> Outcome {
         let client_id = report.client_id.clone();
         let Some(is_widened) = self.restrictions.report(report, &self.sessions, &mut self.step) else {
             return Outcome::Stale;
@@ -245,11 +238,11 @@ impl Shard {
         if is_widened && let Some(mut queue) = self.edit_queue(&client_id) {
             queue.begin_return();
         }
-        self.revise_restrictions(&client_id, effects);
+        self.revise_restrictions(&client_id);
         Outcome::Done
     }
 
-    fn review_members(&mut self, client_id: &ClientId, effects: &mut Vec<Effect>) -> Outcome {
+    fn review_members(&mut self, client_id: &ClientId) -> Outcome {
         let filters = Vec::from_iter(outdated_members(self, client_id, self.step.now_ms).into_iter().cloned());
         self.restrictions.change(client_id, |restricted| {
             for filter in &filters {
@@ -261,14 +254,14 @@ impl Shard {
             }
         });
         if let Some(session) = self.sessions.get(client_id) {
-            session.tell_members(self.restrictions.of(client_id), effects);
+            session.tell_members(self.restrictions.of(client_id), &mut self.step.effects);
             self.step.work += session.memberships_work();
         }
         Outcome::Done
     }
 
     /// The rights or the subscriptions of a session have changed. If it has restrictions, the leader judges its queue again.
-    pub(crate) fn revise_restrictions(&mut self, client_id: &ClientId, effects: &mut Vec<Effect>) {
+    pub(crate) fn revise_restrictions(&mut self, client_id: &ClientId) {
         self.restrictions.change(client_id, |restricted| {
             restricted.revision += 1;
             restricted.stopped_at = None;
@@ -278,10 +271,10 @@ impl Shard {
         if self.step.version.has_set_aside_messages() {
             self.queues.plan_refill(session);
         }
-        session.tell_members(Some(restricted), effects);
+        session.tell_members(Some(restricted), &mut self.step.effects);
         self.step.work += session.memberships_work();
         if session.durable.queue.has_items() {
-            effects.push(Effect::Deliverable(client_id.clone()));
+            self.step.effects.push(Effect::Deliverable(client_id.clone()));
         }
     }
 }

@@ -11,11 +11,11 @@ use std::sync::Arc;
 use std::vec;
 
 use mqtt_model::cluster_version::ClusterVersion;
-use mqtt_model::message::{EncodedMessage, Subscription};
+use mqtt_model::message::{EncodedMessage, Message, Subscription};
 use mqtt_model::spill_buffer::SpillBuffer;
 
 use crate::backlog::segments::SegmentIo;
-use crate::command::{Effect, Numbered};
+use crate::command::{Effect, Numbered, Outcome};
 use crate::legacy::relief::{Relief, Shrink, Survey};
 use crate::legacy::sweep::FullSweep;
 use crate::limits;
@@ -26,11 +26,12 @@ use crate::presence::Routed;
 use crate::publish::{Broadcast, Publisher};
 use crate::queue::aside::sorting::HeadSorting;
 use crate::queue::removal::Removing;
+use crate::queue::stored::Stored;
 use crate::receipts::arrival::Cancelling;
 use crate::restrictions::ending::Ending;
 use crate::session::SessionPlace;
 use crate::session::ended_incarnations::EndedIncarnation;
-use crate::session::subscriptions::{LeftBehind, Request};
+use crate::session::subscriptions::{LeftBehind, Request, filter_work};
 use crate::space::orders::Reclaim;
 use crate::state_machine::Shard;
 use crate::users::Purge;
@@ -46,6 +47,8 @@ pub(crate) struct Step {
     pub work: usize,
     /// A stack of deferred work, which is done before the next command.
     pub rest: Vec<Rest>,
+    /// The effects so far. The list is the caller's, and is here only during a step.
+    pub effects: Vec<Effect>,
     pub segment_io: SegmentIo,
     /// Holds the queued messages.
     pub spill_buffer: SpillBuffer,
@@ -99,6 +102,20 @@ impl Step {
         self.rest.push(rest);
     }
 
+    /// Answers a command. The subscriptions in the answer to a CONNECT count as work.
+    #[inline]
+    pub(crate) fn reply(&mut self, (origin, seq): Requester, outcome: Outcome) {
+        if let Outcome::Opened { subscriptions, .. } = &outcome {
+            self.work += subscriptions.iter().map(|subscription| filter_work(&subscription.filter)).sum::<usize>();
+        }
+        self.effects.push(Effect::Reply { origin, seq, outcome });
+    }
+
+    /// Keeps a message that is stored at this moment.
+    pub(crate) fn store(&self, message: &Message) -> Stored {
+        Stored::new(&self.spill_buffer, message, self.now_ms)
+    }
+
     /// Whether other tasks are to run before more work begins.
     pub(crate) fn is_over(&self) -> bool {
         self.work >= limits::APPLY_WORK_MAX || self.segment_io.awaited().is_some()
@@ -107,43 +124,37 @@ impl Step {
 
 impl Shard {
     /// Resumes work that was deferred.
-    pub(crate) fn resume_deferred(&mut self, rest: Rest, effects: &mut Vec<Effect>) {
-        let (origin, seq, outcome) = match rest {
-            Rest::Subscribe(request, subscriptions) => {
-                (request.origin, request.seq, self.subscribe(request, subscriptions, effects))
+    pub(crate) fn resume_deferred(&mut self, rest: Rest) {
+        let (requester, outcome) = match rest {
+            Rest::Subscribe(request, subscriptions) => (request.requester, self.subscribe(request, subscriptions)),
+            Rest::Unsubscribe(request, filters) => (request.requester, self.unsubscribe(request, filters)),
+            Rest::Change(requester, partition, change) => {
+                (requester, self.queue_command(requester, QueueCommand::Change(partition, change)))
             }
-            Rest::Unsubscribe(request, filters) => {
-                (request.origin, request.seq, self.unsubscribe(request, filters, effects))
+            Rest::Open(requester, reader, command) => {
+                let (queues, mut context) = self.message_queues_with();
+                (requester, queues.reader_command(requester, reader, command, &mut context))
             }
-            Rest::Change((origin, seq), partition, change) => {
-                (origin, seq, self.queue_command((origin, seq), QueueCommand::Change(partition, change), effects))
+            Rest::Commit(requester, commit) => {
+                let (queues, mut context) = self.message_queues_with();
+                (requester, queues.commit(requester, commit, &mut context))
             }
-            Rest::Open((origin, seq), reader, command) => {
-                let (queues, mut context) = self.message_queues_with(effects);
-                (origin, seq, queues.reader_command((origin, seq), reader, command, &mut context))
-            }
-            Rest::Commit((origin, seq), commit) => {
-                let (queues, mut context) = self.message_queues_with(effects);
-                (origin, seq, queues.commit((origin, seq), commit, &mut context))
-            }
-            Rest::PublishPresence((origin, seq), events) => {
-                (origin, seq, self.publish_presence((origin, seq), events, effects))
-            }
+            Rest::PublishPresence(requester, events) => (requester, self.publish_presence(requester, events)),
             Rest::Publish(message, publisher) if self.needs_relief(message.bytes().len()) => {
                 return self.begin_relief(Some(Rest::Publish(message, publisher)));
             }
             Rest::Publish(message, publisher) => {
                 let other =
                     if let Publisher::Copy(behalf, _) = &publisher { self.other_receiver_of(behalf) } else { None };
-                return self.publish(message, publisher, other.as_deref(), effects);
+                return self.publish(message, publisher, other.as_deref());
             }
-            Rest::Broadcast(broadcast) => return self.broadcast(broadcast, effects),
-            Rest::ContinueBroadcast(count) => return self.continue_broadcast(count, effects),
-            Rest::Purge(purge) => return self.purge_some(purge, effects),
-            Rest::Forget(left) => return self.forget(left, effects),
+            Rest::Broadcast(broadcast) => return self.broadcast(broadcast),
+            Rest::ContinueBroadcast(count) => return self.continue_broadcast(count),
+            Rest::Purge(purge) => return self.purge_some(purge),
+            Rest::Forget(left) => return self.forget(left),
             Rest::Classify(place) => return self.queues.classify_some(&mut self.sessions, place, &mut self.step),
             Rest::BeginExpiry(place) => return self.begin_expiry(place),
-            Rest::EndIncarnation(ended) => return self.resume_ending(ended, effects),
+            Rest::EndIncarnation(ended) => return self.resume_ending(ended),
             Rest::Sweep(items_left) => return self.queues.sweep_next(&mut self.sessions, items_left, &mut self.step),
             Rest::PlanSweeps(place, at_ms) => {
                 return self.queues.plan_all_sweeps(&mut self.sessions, place, at_ms, &mut self.step);
@@ -152,24 +163,16 @@ impl Shard {
             Rest::Reclaim(reclaim) => return self.reclaim(reclaim),
             Rest::Survey(survey) => return self.survey(survey),
             Rest::Relieve(relief) => return self.relieve(relief),
-            Rest::Shrink(shrink) => return self.shrink(shrink, effects),
-            Rest::Remove(removing) => {
-                return self.queues.remove_some(
-                    &mut self.sessions,
-                    removing,
-                    &mut self.streams,
-                    &mut self.step,
-                    effects,
-                );
-            }
-            Rest::Cancel(cancelling) => return self.cancel_some(cancelling, effects),
-            Rest::SortHead(sorting) => return self.sort_head(sorting, effects),
-            Rest::EndSuspensions(ending) => return ending.resume(self, effects),
-            Rest::PassTime(left) => return self.pass_time(left, effects),
-            Rest::Command(numbered) => return self.next_command(numbered, effects),
+            Rest::Shrink(shrink) => return self.shrink(shrink),
+            Rest::Remove(removing) => return removing.resume(self),
+            Rest::Cancel(cancelling) => return self.cancel_some(cancelling),
+            Rest::SortHead(sorting) => return self.sort_head(sorting),
+            Rest::EndSuspensions(ending) => return ending.resume(self),
+            Rest::PassTime(left) => return self.pass_time(left),
+            Rest::Command(numbered) => return self.next_command(numbered),
         };
         if let Some(outcome) = outcome {
-            self.reply(origin, seq, outcome, effects);
+            self.step.reply(requester, outcome);
         }
     }
 }

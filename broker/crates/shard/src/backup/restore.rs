@@ -81,7 +81,7 @@ impl Restore {
 }
 
 impl Shard {
-    pub(crate) fn restore_batch(&mut self, batch: RestoreBatch, effects: &mut Vec<Effect>) -> Restored {
+    pub(crate) fn restore_batch(&mut self, batch: RestoreBatch) -> Restored {
         if !self.step.version.has_restores() || self.catalog_revision() < batch.catalog_revision {
             return self.restore.answer(Some(Obstacle::Settings));
         }
@@ -99,7 +99,7 @@ impl Shard {
             }
             self.restore = Restore { records: self.restore.records + 1, is_open: record != Record::Complete };
             self.step.work += 1;
-            self.restore_record(record, &mut messages, effects);
+            self.restore_record(record, &mut messages);
         }
         self.restore.answer(None)
     }
@@ -127,11 +127,11 @@ impl Shard {
         }
     }
 
-    fn restore_record(&mut self, record: Record, messages: &mut Messages, effects: &mut Vec<Effect>) {
+    fn restore_record(&mut self, record: Record, messages: &mut Messages) {
         match record {
             Record::Session(session) => self.restore_session(session),
             Record::Subscription { client_id, subscription, awaits_retained } => {
-                self.restore_subscription(&client_id, subscription, awaits_retained, effects);
+                self.restore_subscription(&client_id, subscription, awaits_retained);
             }
             Record::Queued(queued) => {
                 let (message, receiver) = queued.split();
@@ -146,7 +146,7 @@ impl Shard {
             Record::Partition(partition) => self.message_queues.restore_partition(partition),
             Record::Stored(stored) => self.message_queues.restore_stored(stored, &mut self.step),
             Record::Progress(record) if self.step.version.has_pages() => {
-                self.message_queues.restore_progress(record, effects);
+                self.message_queues.restore_progress(record, &mut self.step.effects);
             }
             Record::Presence(event) if self.step.version.has_presence() => self.presence.add(event, self.step.now_ms),
             Record::Progress(_) | Record::Presence(_) => {}
@@ -154,12 +154,7 @@ impl Shard {
             Record::User(row) => self.users.restore(&row),
             // A restored session has had no connection, and so no epoch.
             Record::ReadRules { client_id, rules } => {
-                self.restrictions.set_read_rules(
-                    self.sessions.get(&client_id),
-                    0,
-                    Some(Arc::unwrap_or_clone(rules)),
-                    self.step.version,
-                );
+                self.set_read_rules(&client_id, 0, Some(Arc::unwrap_or_clone(rules)));
             }
             Record::Restriction(record) => self.restrictions.restore(&self.sessions, *record, self.step.version),
             Record::Will { client_id, will } => {
@@ -199,7 +194,6 @@ impl Shard {
         client_id: &str,
         Subscription { filter, options }: Subscription,
         awaits_retained: bool,
-        effects: &mut Vec<Effect>,
     ) {
         let is_new = |session: &&mut Session| session.durable.subscriptions.get(&filter).is_none();
         let Some(session) = self.sessions.get_mut(client_id).filter(is_new) else { return };
@@ -215,11 +209,12 @@ impl Shard {
         session.durable.pack_retained_backlog();
         let client_id: &ClientId = &session.client_id;
         if shared_filter(&filter).is_none() {
-            self.matching.subscribe(filter, client_id, options, effects);
+            self.matching.subscribe(filter, client_id, options, &mut self.step.effects);
             return;
         }
         self.sharing.insert(client_id.clone());
-        effects.extend((options.qos > QoS::AtMostOnce).then(|| Effect::RouteAdded(member(&filter, client_id))));
+        let route = (options.qos > QoS::AtMostOnce).then(|| member(&filter, client_id));
+        self.step.effects.extend(route.map(Effect::RouteAdded));
     }
 
     fn restore_exchange(&mut self, client_id: &str, packet_id: u16, digest: Option<u32>) {

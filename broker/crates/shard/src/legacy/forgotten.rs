@@ -111,13 +111,7 @@ impl Shard {
     }
 
     /// Drops as many of the oldest messages of a session as a new one of this size takes. False if it has too few that may go.
-    pub(crate) fn drop_for_message(
-        &mut self,
-        client_id: &str,
-        bytes: usize,
-        quota: Option<usize>,
-        effects: &mut Vec<Effect>,
-    ) -> bool {
+    pub(crate) fn drop_for_message(&mut self, client_id: &str, bytes: usize, quota: Option<usize>) -> bool {
         let Some(session) = self.sessions.get_mut(client_id) else { return false };
         let (queue, from) = (&session.durable.queue, droppable_from(session));
         let wanted_bytes = bytes - (bytes / SIZE_TOLERANCE_PARTS).min(limits::QUEUE_ENTRY_BYTES);
@@ -135,7 +129,7 @@ impl Shard {
         self.step.work += dropped as usize;
         self.queues.plan_refill(session);
         quota.into_iter().for_each(|number| self.space.quotas.count(number, Overflow::DropOldest, dropped));
-        effects.push(Effect::Overflowed(session.client_id.clone()));
+        self.step.effects.push(Effect::Overflowed(session.client_id.clone()));
 
         let (queue, client_id) = (&session.durable.queue, session.client_id.clone());
         let (has_room, untrimmed_bytes) = (queue.bytes() <= kept_bytes, queue.bytes() / UNTRIMMED_PARTS);

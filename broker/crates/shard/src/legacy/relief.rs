@@ -185,7 +185,7 @@ impl Shard {
     }
 
     /// Drops the oldest messages of a queue until it is small enough, or the shard has enough room.
-    pub(crate) fn shrink(&mut self, mut shrink: Shrink, effects: &mut Vec<Effect>) {
+    pub(crate) fn shrink(&mut self, mut shrink: Shrink) {
         while !self.has_reached(shrink.goal) {
             if self.step.is_over() {
                 return self.step.defer(Rest::Shrink(shrink));
@@ -231,7 +231,7 @@ impl Shard {
             }
         }
         if shrink.has_dropped {
-            effects.push(Effect::Overflowed(shrink.client_id));
+            self.step.effects.push(Effect::Overflowed(shrink.client_id));
         }
     }
 

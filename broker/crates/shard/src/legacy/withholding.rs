@@ -67,7 +67,7 @@ pub(crate) fn is_harmless(session: &Session, restricted: &Restricted, number: u6
 }
 
 /// Drops the unreadable messages from the number of a stop on that need not wait.
-pub(crate) fn stop_delivery(shard: &mut Shard, stop: Stop, effects: &mut Vec<Effect>) -> Outcome {
+pub(crate) fn stop_delivery(shard: &mut Shard, stop: Stop) -> Outcome {
     let Some((session, restricted)) = shard.restrictions.stopped(&stop, &shard.sessions) else { return Outcome::Stale };
     let Stop { client_id, number, blocking_below, .. } = stop;
     let blocking_below = if may_lose_withheld(shard, session) { blocking_below } else { 0 };
@@ -93,35 +93,31 @@ pub(crate) fn stop_delivery(shard: &mut Shard, stop: Stop, effects: &mut Vec<Eff
         }
     }
     queue.plan_refill();
-    effects.push(Effect::Deliverable(client_id));
-    effects.extend(queue.queue().has_shared().then_some(Effect::Unassigned));
+    let has_shared = queue.queue().has_shared();
+    shard.step.effects.push(Effect::Deliverable(client_id));
+    shard.step.effects.extend(has_shared.then_some(Effect::Unassigned));
     Outcome::Done
 }
 
 /// Ends the suspensions whose grace period is over, if the session's client is connected and its class does not refuse.
-pub(crate) fn end_overdue(shard: &mut Shard, client_id: &ClientId, effects: &mut Vec<Effect>) -> Outcome {
+pub(crate) fn end_overdue(shard: &mut Shard, client_id: &ClientId) -> Outcome {
     let found = shard.sessions.get(client_id).zip(shard.restrictions.of(client_id));
     let found =
         found.filter(|(session, restricted)| restricted.is_current(session) && may_lose_withheld(shard, session));
     let by_ms = found.and_then(|(_, restricted)| shard.step.now_ms.checked_sub(restricted.grace_ms));
-    by_ms.map_or(Outcome::NotFound, |by_ms| end_suspensions(shard, client_id, by_ms, effects))
+    by_ms.map_or(Outcome::NotFound, |by_ms| end_suspensions(shard, client_id, by_ms))
 }
 
 /// Ends the suspensions of a session that have begun by this time. A denied subscription is removed, and its client is disconnected.
-pub(crate) fn end_suspensions(
-    shard: &mut Shard,
-    client_id: &ClientId,
-    by_ms: u64,
-    effects: &mut Vec<Effect>,
-) -> Outcome {
+pub(crate) fn end_suspensions(shard: &mut Shard, client_id: &ClientId, by_ms: u64) -> Outcome {
     let Some(denied) = shard.restrictions.end_suspensions(client_id, by_ms) else { return Outcome::NotFound };
     for filter in &denied {
-        shard.remove_subscription(client_id, filter, effects);
+        shard.remove_subscription(client_id, filter);
     }
-    shard.revise_restrictions(client_id, effects);
+    shard.revise_restrictions(client_id);
     if !denied.is_empty() {
         let words = format!("{}: a suspended subscription has ended", ReasonCode::NOT_AUTHORIZED.words());
-        shard.evict_for(client_id, Evicted::Administrative, Reason::ServerDisconnect(words.into()), effects);
+        shard.evict_for(client_id, Evicted::Administrative, Reason::ServerDisconnect(words.into()));
     }
     Outcome::Done
 }

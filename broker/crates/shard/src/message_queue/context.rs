@@ -12,7 +12,6 @@ pub(crate) struct Context<'c> {
     pub outboxes: &'c mut Outboxes,
     /// How often the cluster was recovered.
     pub recoveries: u32,
-    pub effects: &'c mut Vec<Effect>,
 }
 
 impl Context<'_> {
@@ -23,8 +22,8 @@ impl Context<'_> {
 
     /// Puts a message into an outbox, and returns its number there.
     pub(super) fn send(&mut self, to: Destination, message: Outgoing) -> u64 {
-        if self.effects.last() != Some(&Effect::Relayable(to)) {
-            self.effects.push(Effect::Relayable(to));
+        if self.step.effects.last() != Some(&Effect::Relayable(to)) {
+            self.step.effects.push(Effect::Relayable(to));
         }
         self.outboxes.put(to, OutboxEntry { message, behalf: OnBehalfOf::Nobody }, self.recoveries)
     }

@@ -118,8 +118,7 @@ impl MessageQueues {
         let to = Destination::Shard(queue.shard(index, self.shards));
         let recipient = append_reason(reason, address.text());
         let recipient = Origin::append(context.step.version.has_message_metadata().then_some(origin), recipient);
-        let message =
-            Stored::new(&context.step.spill_buffer, &message.with_recipient(recipient), context.step.now_ms).into();
+        let message = context.step.store(&message.with_recipient(recipient)).into();
         context.send(to, message);
     }
 

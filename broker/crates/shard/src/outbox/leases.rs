@@ -15,11 +15,9 @@ use mqtt_model::identity::NodeIncarnation;
 use mqtt_model::message::{EncodedMessage, Message};
 use serde::{Deserialize, Serialize};
 
-use crate::command::Refusal;
-use crate::command::{Destination, Effect, Outcome};
+use crate::command::{Destination, Effect, Outcome, Refusal};
 use crate::limits;
-use crate::outbox::Requester;
-use crate::outbox::{OnBehalfOf, OutboxEntry};
+use crate::outbox::{OnBehalfOf, OutboxEntry, Requester};
 use crate::queue::stored::Stored;
 use crate::refusals::{Flow, Target};
 use crate::space::Assurance;
@@ -123,106 +121,81 @@ impl Shard {
         node: NodeIncarnation,
         message: Message,
         fallback: Arc<str>,
-        effects: &mut Vec<Effect>,
     ) -> Outcome {
         let is_lossless = self.step.version.has_lossless_space();
         let target = Target::Queues(message.recipient.as_deref());
-        if is_lossless
-            && self.refusals.precede(
-                self.step.version,
-                requester.0,
-                (&message.publisher, &message.topic, message.qos),
-                target,
-            )
-        {
+        let sent = (&*message.publisher, &*message.topic, message.qos);
+        if is_lossless && self.refusals.precede(self.step.version, requester.0, sent, target) {
             return Outcome::Refused(Refusal::Quota);
         }
         let has_room = self.has_room_for(message.size());
         let has_space = || has_room && self.has_room_for_lease(Some(&fallback), message.size());
         if is_lossless && !(has_space() && self.may_lease(node, &message)) {
             let encoded = EncodedMessage::from(message.clone().with_recipient(fallback.clone()));
-            let outcome = self.store_for(&fallback, &encoded, &encoded.view(), Assurance::None, effects);
+            let outcome = self.store_for(&fallback, &encoded, &encoded.view(), Assurance::None);
             self.refusals.note_outcome(requester, &outcome, &self.step, || Flow::of_copy(&message));
             return outcome;
         }
-        if has_room { self.lease_out(node, message, Some(fallback), effects) } else { Outcome::Refused(Refusal::Quota) }
+        if has_room { self.lease_out(node, message, Some(fallback)) } else { Outcome::Refused(Refusal::Quota) }
     }
 
     /// Leases a message to the member that it names, which is connected to `node`. If the member has too many leases or
     /// its node's incarnation has ended, the fallback gets the message at once; without a fallback, another member is
     /// found.
-    pub(crate) fn lease_out(
-        &mut self,
-        node: NodeIncarnation,
-        message: Message,
-        fallback: Option<Arc<str>>,
-        effects: &mut Vec<Effect>,
-    ) -> Outcome {
+    pub(crate) fn lease_out(&mut self, node: NodeIncarnation, message: Message, fallback: Option<Arc<str>>) -> Outcome {
         if !self.may_lease(node, &message) {
-            return self.return_to_fallback(message, fallback, effects);
+            return self.return_to_fallback(message, fallback);
         }
         let holder = message.recipient.clone().unwrap_or_default();
-        let (to, message) =
-            (Destination::LeaseHolder(node), Stored::new(&self.step.spill_buffer, &message, self.step.now_ms));
+        let (to, message) = (Destination::LeaseHolder(node), self.step.store(&message));
         let entry = OutboxEntry { message: message.clone().into(), behalf: OnBehalfOf::Nobody };
         let number = self.traffic.put(to, entry, self.recoveries());
         self.leases.put(node, number, MessageLease { message, holder, fallback });
-        effects.push(Effect::Relayable(to));
+        self.step.effects.push(Effect::Relayable(to));
         Outcome::Stored(1)
     }
 
     /// An incarnation reports the end of leases: the first were delivered, the others go to other members.
-    pub(crate) fn end_leases(
-        &mut self,
-        node: NodeIncarnation,
-        done: &[u64],
-        returned: &[u64],
-        effects: &mut Vec<Effect>,
-    ) {
+    pub(crate) fn end_leases(&mut self, node: NodeIncarnation, done: &[u64], returned: &[u64]) {
         let mut eased = false;
         for number in done {
             eased |= self.leases.take(node, *number).is_some_and(|(_, eased)| eased);
         }
         if eased {
-            effects.push(Effect::Unassigned);
+            self.step.effects.push(Effect::Unassigned);
         }
         let returned = returned.iter().filter_map(|number| Some(self.leases.take(node, *number)?.0)).collect();
-        self.reassign(returned, effects);
+        self.reassign(returned);
     }
 
     /// The incarnations of a node up to this one have ended: their leased messages go to other members.
-    pub(crate) fn end_leases_of(&mut self, gone: NodeIncarnation, effects: &mut Vec<Effect>) {
+    pub(crate) fn end_leases_of(&mut self, gone: NodeIncarnation) {
         self.message_queues.forget_node(gone);
         let returned = self.leases.forget(gone);
         if faults::has(Bug::ForgetLeases) {
             return;
         }
-        self.reassign(returned, effects);
+        self.reassign(returned);
     }
 
-    fn reassign(&mut self, returned: Vec<MessageLease>, effects: &mut Vec<Effect>) {
+    fn reassign(&mut self, returned: Vec<MessageLease>) {
         for MessageLease { message, fallback, .. } in returned {
             let message = message.message();
-            if let Outcome::Refused(_) = self.return_to_fallback(message.clone(), fallback, effects) {
+            if let Outcome::Refused(_) = self.return_to_fallback(message.clone(), fallback) {
                 // The fallback's queue is full.
                 self.unassigned.put(message);
             }
             // Another member may be connected while the fallback is not.
-            effects.push(Effect::Unassigned);
+            self.step.effects.push(Effect::Unassigned);
         }
     }
 
-    fn return_to_fallback(
-        &mut self,
-        message: Message,
-        fallback: Option<Arc<str>>,
-        effects: &mut Vec<Effect>,
-    ) -> Outcome {
+    fn return_to_fallback(&mut self, message: Message, fallback: Option<Arc<str>>) -> Outcome {
         match fallback {
-            Some(fallback) => self.dispatch(message.with_recipient(fallback), effects),
+            Some(fallback) => self.dispatch(message.with_recipient(fallback)),
             None => {
                 self.unassigned.put(message);
-                effects.push(Effect::Unassigned);
+                self.step.effects.push(Effect::Unassigned);
                 Outcome::Stored(1)
             }
         }

@@ -41,21 +41,16 @@ impl Shard {
         requester: Requester,
         publish: PublishOnce,
         other_receiver: Option<OtherReceiver>,
-        effects: &mut Vec<Effect>,
     ) -> Option<Outcome> {
         let PublishOnce { client_id, epoch, packet_id, message, fanout } = publish;
-        let follows_refusal = self.refusals.precede(
-            self.step.version,
-            requester.0,
-            (&message.publisher, &message.topic, QoS::ExactlyOnce),
-            Target::Exchanges,
-        );
+        let sent = (&*message.publisher, &*message.topic, QoS::ExactlyOnce);
+        let follows_refusal = self.refusals.precede(self.step.version, requester.0, sent, Target::Exchanges);
         let lacks_room_for_lease = self.step.version.has_lossless_space()
             && fanout.recipients.iter().any(|(to, _)| matches!(to, Some(Destination::LeaseHolder(_))))
             && !self.has_room_for_lease(None, message.size());
         let Some(session) = held(&mut self.sessions, &client_id, epoch) else { return Some(Outcome::Stale) };
         if session.durable.exchanges.get(&packet_id).is_some_and(|exchange| !exchange.is_repeated_by(&message)) {
-            abandon(&session.durable.exchanges.remove(&packet_id), effects);
+            abandon(&session.durable.exchanges.remove(&packet_id), &mut self.step.effects);
         }
         // Before MQTT 5 no PUBREC can refuse a message, so it comes again. Those who have it must not get it twice.
         let refused = session.durable.exchanges.get(&packet_id).filter(|exchange| exchange.is_refused());
@@ -69,8 +64,7 @@ impl Shard {
         if let Some(exchange) = session.durable.exchanges.get_mut(&packet_id).filter(|_| is_new) {
             // The client has sent it again, and the shard has the message already ([MQTT-4.3.3-10]).
             let Some(pending) = &mut exchange.pending else { return Some(Outcome::Stored(1)) };
-            let (origin, seq) = std::mem::replace(&mut pending.requester, requester);
-            effects.push(Effect::Reply { origin, seq, outcome: Outcome::Stale });
+            self.step.reply(std::mem::replace(&mut pending.requester, requester), Outcome::Stale);
             return None;
         }
         let bytes = message.size() * (fanout.destinations.len() + fanout.recipients.len());
@@ -86,7 +80,7 @@ impl Shard {
         let number = self.traffic.next_exchange();
         let behalf = OnBehalfOf::Exchange { client_id: client_id.clone(), packet_id, number };
         let digest = self.step.version.has_exchange_digests().then(|| Digest::of(&message));
-        let sent = self.fanout(message, fanout, &behalf, effects);
+        let sent = self.fanout(message, fanout, &behalf);
         let stored = sent.stored + u32::from(!is_new);
         let pending = Pending { requester, outstanding: sent.outstanding, stored, refused: None };
         let settled = (pending.outstanding == 0).then(|| pending.outcome());
@@ -101,13 +95,7 @@ impl Shard {
     }
 
     /// Publishes a will to its receivers.
-    pub(crate) fn fire_will(
-        &mut self,
-        client_id: &ClientId,
-        epoch: u64,
-        mut fanout: Fanout,
-        effects: &mut Vec<Effect>,
-    ) -> Outcome {
+    pub(crate) fn fire_will(&mut self, client_id: &ClientId, epoch: u64, mut fanout: Fanout) -> Outcome {
         let Some((mut message, user)) = self.wills.fire(client_id, epoch) else { return Outcome::NotFound };
         if self.step.version.has_pages()
             && fanout.recipients.iter().any(|(_, to)| PartitionAddress::parse(to).is_some())
@@ -123,32 +111,26 @@ impl Shard {
         self.queues.end(Cause::ReserveFull, fanout.recipients.len().saturating_sub(copies) as u64);
         fanout.recipients.truncate(copies);
         let behalf = OnBehalfOf::Over { client_id: client_id.clone(), epoch };
-        let sent = self.fanout(message, fanout, &behalf, effects);
+        let sent = self.fanout(message, fanout, &behalf);
         self.wills.leave(client_id, epoch, sent.outstanding);
-        self.admit_waiting(client_id, effects);
+        self.admit_waiting(client_id);
         Outcome::Done
     }
 
     /// Puts a message into the outboxes for all its receivers.
-    pub(crate) fn fanout(
-        &mut self,
-        message: Message,
-        fanout: Fanout,
-        behalf: &OnBehalfOf,
-        effects: &mut Vec<Effect>,
-    ) -> RelayResult {
+    pub(crate) fn fanout(&mut self, message: Message, fanout: Fanout, behalf: &OnBehalfOf) -> RelayResult {
         let Fanout { here, destinations, recipients } = fanout;
         self.step.work += recipients.len() * (1 + message.size() / COPIED_BYTES_PER_WORK);
         let mut local_copies = Vec::new();
         let mut copies: Vec<(Destination, Stored)> = Vec::new();
         if !destinations.is_empty() {
-            let stored = Stored::new(&self.step.spill_buffer, &message, self.step.now_ms);
+            let stored = self.step.store(&message);
             copies.extend(destinations.into_iter().map(|to| (to, stored.clone())));
         }
         for (to, recipient) in recipients {
             let copy = message.clone().with_recipient(recipient.clone());
             match to {
-                Some(to) => copies.push((to, Stored::new(&self.step.spill_buffer, &copy, self.step.now_ms))),
+                Some(to) => copies.push((to, self.step.store(&copy))),
                 None => local_copies.push((copy.into(), Some(recipient))),
             }
         }
@@ -156,7 +138,7 @@ impl Shard {
         for (to, message) in copies {
             if let Destination::LeaseHolder(node) = to {
                 // The lease is stored here until it ends, so it need not arrive before the message is acknowledged.
-                self.lease_out(node, message.message(), None, effects);
+                self.lease_out(node, message.message(), None);
                 sent.stored += 1;
                 continue;
             }
@@ -169,7 +151,7 @@ impl Shard {
             }
             sent.outstanding += 1;
             self.traffic.put(to, OutboxEntry { message: message.into(), behalf: behalf.clone() }, self.recoveries());
-            effects.push(Effect::Relayable(to));
+            self.step.effects.push(Effect::Relayable(to));
         }
         local_copies.extend(here.then(|| (EncodedMessage::from(&message), None)));
         // They arrive in the next steps, the first one first.
@@ -199,16 +181,10 @@ impl Shard {
     }
 
     /// Handles a PUBREL.
-    pub(crate) fn end_exchange(
-        &mut self,
-        client_id: &ClientId,
-        epoch: u64,
-        packet_id: u16,
-        effects: &mut Vec<Effect>,
-    ) -> Outcome {
+    pub(crate) fn end_exchange(&mut self, client_id: &ClientId, epoch: u64, packet_id: u16) -> Outcome {
         let Some(session) = held(&mut self.sessions, client_id, epoch) else { return Outcome::Stale };
         let Some(exchange) = session.durable.exchanges.remove(&packet_id) else { return Outcome::NotFound };
-        abandon([&exchange], effects);
+        abandon([&exchange], &mut self.step.effects);
         Outcome::Done
     }
 
@@ -219,7 +195,6 @@ impl Shard {
         (from, number): (ShardId, u64),
         message: Message,
         kind: Option<RelayKind>,
-        effects: &mut Vec<Effect>,
     ) -> Option<Outcome> {
         let early = || self.message_queues.is_early(&message).then_some(Outcome::Refused(Refusal::Unavailable));
         if let Some(answer) = self.out_of_order((from, false), number).or_else(early) {
@@ -227,7 +202,7 @@ impl Shard {
         }
         let relay = Publisher::Relay { requester, from, number, is_awaited: kind.is_some() };
         let outcome = match kind {
-            Some(RelayKind::Move) if self.has_room_for(message.size()) => self.dispatch(message, effects),
+            Some(RelayKind::Move) if self.has_room_for(message.size()) => self.dispatch(message),
             Some(RelayKind::Move) => Outcome::Refused(Refusal::Quota),
             Some(RelayKind::Exchange { unconfirmed_from, .. })
                 if self.refusals.get(Path::FromShard(from), || Flow::of_copy(&message)) >= Some(unconfirmed_from) =>
@@ -235,12 +210,12 @@ impl Shard {
                 Outcome::Refused(Refusal::Quota)
             }
             Some(RelayKind::Exchange { other_receiver, .. }) => {
-                self.publish(message.into(), relay, other_receiver.as_deref(), effects);
+                self.publish(message.into(), relay, other_receiver.as_deref());
                 return None;
             }
             None if *message.topic == *BATCH_TOPIC && self.step.version.has_receipts() => self.store_receipts(&message),
             None => {
-                self.publish(message.into(), relay, None, effects);
+                self.publish(message.into(), relay, None);
                 return None;
             }
         };
@@ -289,12 +264,8 @@ impl Shard {
         if let Some(&Pending { requester: (origin, seq), .. }) =
             self.exchange_for(behalf).and_then(|of| of.pending.as_ref())
         {
-            self.refusals.remember(
-                Path::FromNode(origin),
-                Flow::of_exchange(message.publisher, message.topic),
-                seq,
-                &self.step,
-            );
+            let flow = Flow::of_exchange(message.publisher, message.topic);
+            self.refusals.remember(Path::FromNode(origin), flow, seq, &self.step);
         }
     }
 
@@ -347,7 +318,7 @@ impl Shard {
     }
 
     /// A destination has received a message.
-    pub(crate) fn relayed(&mut self, Relayed { to, number, refused }: Relayed, effects: &mut Vec<Effect>) {
+    pub(crate) fn relayed(&mut self, Relayed { to, number, refused }: Relayed) {
         for (at, leaving) in self.traffic.take(to, number) {
             let refused = refused.filter(|_| at == number);
             let waited_for = matches!(leaving.behalf, OnBehalfOf::Exchange { .. });
@@ -366,38 +337,32 @@ impl Shard {
                 recipient: recipient_of(&leaving.message.stored()),
             });
             let stored = u32::from(refused.is_none() || !self.step.version.has_refused_copies());
-            self.arrived(leaving.behalf, stored, refused, effects);
+            self.arrived(leaving.behalf, stored, refused);
         }
         if self.traffic.outboxes.get(&to).is_some_and(|outbox| !outbox.leaving.is_empty()) {
-            effects.push(Effect::Relayable(to));
+            self.step.effects.push(Effect::Relayable(to));
         }
     }
 
     /// These incarnations of a node have ended, and with them their subscribers.
-    pub(crate) fn forget_destinations(&mut self, gone: NodeIncarnation, effects: &mut Vec<Effect>) {
+    pub(crate) fn forget_destinations(&mut self, gone: NodeIncarnation) {
         for leaving in self.traffic.forget(gone) {
             let shared = leaving.message.stored().is_for_one();
             if shared {
                 self.unassigned.put(leaving.message.message());
-                effects.push(Effect::Unassigned);
+                self.step.effects.push(Effect::Unassigned);
             }
-            self.arrived(leaving.behalf, u32::from(shared), None, effects);
+            self.arrived(leaving.behalf, u32::from(shared), None);
         }
     }
 
     /// One copy of a message has arrived; the last one answers the publisher.
-    pub(crate) fn arrived(
-        &mut self,
-        behalf: OnBehalfOf,
-        stored: u32,
-        refused: Option<RefusedCopy>,
-        effects: &mut Vec<Effect>,
-    ) {
+    pub(crate) fn arrived(&mut self, behalf: OnBehalfOf, stored: u32, refused: Option<RefusedCopy>) {
         let (client_id, packet_id, number) = match behalf {
             OnBehalfOf::Nobody => return,
             OnBehalfOf::Over { client_id, epoch } => {
                 self.wills.arrive(&client_id, epoch);
-                return self.admit_waiting(&client_id, effects);
+                return self.admit_waiting(&client_id);
             }
             OnBehalfOf::Exchange { client_id, packet_id, number } => (client_id, packet_id, number),
         };
@@ -407,7 +372,7 @@ impl Shard {
         pending.outstanding -= 1;
         pending.stored += stored;
         pending.refused = pending.refused.or(refused.as_ref().map(|copy| copy.why));
-        let Pending { requester: (origin, seq), outstanding, stored, .. } = *pending;
+        let Pending { requester, outstanding, stored, .. } = *pending;
         let outcome = pending.outcome();
         if let Some(copy) = refused.filter(|_| self.step.version.has_refused_copies()) {
             exchange.note_refused(copy);
@@ -420,7 +385,7 @@ impl Shard {
         if matches!(outcome, Outcome::Refused(_)) && (stored == 0 || exchange.refused.is_none()) {
             session.durable.exchanges.remove(&packet_id);
         }
-        effects.push(Effect::Reply { origin, seq, outcome });
+        self.step.reply(requester, outcome);
     }
 }
 

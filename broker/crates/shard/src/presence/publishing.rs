@@ -8,7 +8,7 @@ use mqtt_model::message::Message;
 use serde::{Deserialize, Serialize};
 
 use super::{Event, Reason, SEQUENCES_PER_MS};
-use crate::command::{Effect, Fanout, Outcome};
+use crate::command::{Fanout, Outcome};
 use crate::limits;
 use crate::outbox::{OnBehalfOf, Requester};
 use crate::queue::Cause;
@@ -62,7 +62,6 @@ impl Shard {
         &mut self,
         requester: Requester,
         mut events: vec::IntoIter<Routed>,
-        effects: &mut Vec<Effect>,
     ) -> Option<Outcome> {
         let Some(Routed { sequence, message, fanout }) = events.next() else { return Some(Outcome::Done) };
         self.step.defer(Rest::PublishPresence(requester, events));
@@ -80,9 +79,9 @@ impl Shard {
         let copies = fanout.destinations.len() + fanout.recipients.len();
         if copies > 0 && self.traffic.bytes() + copies * message.size() > limits::PRESENCE_OUTBOX_BYTES_MAX {
             self.queues.end(Cause::ReserveFull, copies as u64);
-            self.fanout(message, Fanout { here: fanout.here, ..Fanout::default() }, &OnBehalfOf::Nobody, effects);
+            self.fanout(message, Fanout { here: fanout.here, ..Fanout::default() }, &OnBehalfOf::Nobody);
         } else {
-            self.fanout(message, fanout, &OnBehalfOf::Nobody, effects);
+            self.fanout(message, fanout, &OnBehalfOf::Nobody);
         }
         None
     }

@@ -74,7 +74,6 @@ impl Editor<'_> {
         (queued, is_withheld): (Queued, bool),
         assurance: Assurance,
         (room, head_bytes_max): (Option<Room>, usize),
-        effects: &mut Vec<Effect>,
     ) -> Result<(), Overflow> {
         let (policy, bytes, version) =
             (self.queues.policy.limits(self.session.class), queued.size(), self.step.version);
@@ -96,7 +95,9 @@ impl Editor<'_> {
         {
             let has_dropped = self.make_room(policy, bytes, is_withheld);
             let fits = has_room(self.session, &self.queues.totals);
-            effects.extend((has_dropped || !fits).then(|| Effect::Overflowed(self.session.client_id.clone())));
+            if has_dropped || !fits {
+                self.step.effects.push(Effect::Overflowed(self.session.client_id.clone()));
+            }
             if !fits {
                 self.end(Cause::OwnLimit, u64::from(!keeps_published));
                 return Err(policy.overflow);

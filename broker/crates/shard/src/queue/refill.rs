@@ -185,12 +185,11 @@ impl SessionQueues {
         unassigned: &mut Strays,
         space: &Space,
         step: &mut Step,
-        effects: &mut Vec<Effect>,
     ) -> bool {
         if let Some(client_id) = self.refills.first().cloned() {
-            self.refill((sessions, restrictions), client_id, space, step, effects);
+            self.refill((sessions, restrictions), client_id, space, step);
         } else if !self.orphans.is_empty() && unassigned.bytes() < limits::RUN_BYTES_MAX {
-            self.adopt_orphans(unassigned, step, effects);
+            self.adopt_orphans(unassigned, step);
         } else if self.candidates.are_due() && self.is_worth_sealing(step.version) {
             self.seal_sessions(sessions, step);
         } else {
@@ -206,7 +205,6 @@ impl SessionQueues {
         client_id: ClientId,
         space: &Space,
         step: &mut Step,
-        effects: &mut Vec<Effect>,
     ) {
         let Some(session) = sessions.get_mut(&client_id) else {
             self.refills.remove(&client_id);
@@ -214,7 +212,7 @@ impl SessionQueues {
         };
         if session.durable.queue.aside().wants_movable() {
             self.edit(session, step).fetch_movable();
-            return effects.push(Effect::Unassigned);
+            return step.effects.push(Effect::Unassigned);
         }
         let Some(portion_bytes) = self.due_portion(session, space, step.version) else {
             self.refills.remove(&client_id);
@@ -235,9 +233,9 @@ impl SessionQueues {
             self.edit(session, step).refill(portion_bytes);
         }
         if session.holder.is_none() {
-            effects.push(Effect::Unassigned);
-        } else if !matches!(effects.last(), Some(Effect::Deliverable(last)) if *last == client_id) {
-            effects.push(Effect::Deliverable(client_id));
+            step.effects.push(Effect::Unassigned);
+        } else if !matches!(step.effects.last(), Some(Effect::Deliverable(last)) if *last == client_id) {
+            step.effects.push(Effect::Deliverable(client_id));
         }
     }
 

@@ -15,7 +15,7 @@ const HAND_ON_WORK: usize = 4;
 
 impl Editor<'_> {
     /// Ends the first message that is in no run and no tail, or else the backlogs. False if that was all.
-    pub(crate) fn end_next(&mut self, unassigned: &mut Strays, effects: &mut Vec<Effect>) -> bool {
+    pub(crate) fn end_next(&mut self, unassigned: &mut Strays) -> bool {
         let (queue, sent_to) = (self.queue(), self.session.durable.sent_to);
         let (number, cause) = (queue.first(), |is_moved| if is_moved { Cause::Moved } else { Cause::SessionEnded });
         let in_head = queue.get(number).map(|queued| may_leave(queued, number, sent_to));
@@ -39,7 +39,7 @@ impl Editor<'_> {
         if let Some(queued) = taken.filter(|_| is_moved) {
             self.step.work += HAND_ON_WORK;
             unassigned.put(queued.message.message());
-            effects.push(Effect::Unassigned);
+            self.step.effects.push(Effect::Unassigned);
         }
         true
     }
@@ -62,7 +62,7 @@ impl SessionQueues {
     }
 
     /// Makes the oldest messages of a deleted session unassigned.
-    pub(super) fn adopt_orphans(&mut self, unassigned: &mut Strays, step: &mut Step, effects: &mut Vec<Effect>) {
+    pub(super) fn adopt_orphans(&mut self, unassigned: &mut Strays, step: &mut Step) {
         let Some(backlog) = self.orphans.front_mut() else { return };
         if backlog.oldest_run().is_some_and(|run| !run.has_addressed()) {
             let dropped = backlog.drop_some(u64::MAX, &mut self.totals, Account::NOBODY);
@@ -76,7 +76,7 @@ impl SessionQueues {
                 unassigned.put(queued.message.message());
             }
         }
-        effects.push(Effect::Unassigned);
+        step.effects.push(Effect::Unassigned);
         if let Some(rest) = self.orphans.pop_front_if(|backlog| !backlog.has_addressed()) {
             self.forget_backlog(rest, Account::NOBODY, step);
         }

@@ -16,9 +16,9 @@ use crate::message_queue::Start;
 use crate::outbox::Requester;
 use crate::queue::peek::{QueuePlace, QueuedId};
 use crate::queue::stored::Stored;
-use crate::queue::{Cause, Editor, Lane, Queue, Queued, SessionQueues};
-use crate::session::{Session, Sessions};
-use crate::steps::{Rest, Step};
+use crate::queue::{Cause, Editor, Lane, Queue, Queued};
+use crate::state_machine::Shard;
+use crate::steps::Rest;
 use crate::streams::Streams;
 
 /// The messages that an administrator drops from a queue.
@@ -102,18 +102,13 @@ impl Queue {
 
 impl Removal {
     /// Begins the removal. `None`: it is answered later.
-    pub(crate) fn begin(
-        self,
-        requester: Requester,
-        session: Option<&Session>,
-        streams: &mut Streams,
-        step: &mut Step,
-    ) -> Option<Outcome> {
+    pub(crate) fn begin(self, shard: &mut Shard, requester: Requester, client_id: &str) -> Option<Outcome> {
+        let Shard { sessions, streams, step, .. } = shard;
         if !step.version.has_queue_removal() {
             streams.refuse(requester.0, requester.1);
             return Some(Outcome::Refused(Refusal::Unavailable));
         }
-        let Some(session) = session.filter(|session| session.expiry_seconds > 0) else {
+        let Some(session) = sessions.get(client_id).filter(|session| session.expiry_seconds > 0) else {
             streams.refuse(requester.0, requester.1);
             return Some(Outcome::NotFound);
         };
@@ -133,37 +128,31 @@ impl Removal {
     }
 }
 
-impl SessionQueues {
-    /// Continues a removal, and answers it at its end.
-    pub(crate) fn remove_some(
-        &mut self,
-        sessions: &mut Sessions,
-        mut removing: Removing,
-        streams: &mut Streams,
-        step: &mut Step,
-        effects: &mut Vec<Effect>,
-    ) {
+impl Removing {
+    /// Continues the removal, and answers it at its end.
+    pub(crate) fn resume(mut self, shard: &mut Shard) {
+        let Shard { sessions, queues, streams, step, .. } = shard;
         loop {
             if step.is_over() {
-                return step.defer(Rest::Remove(removing));
+                return step.defer(Rest::Remove(self));
             }
             step.work += 1;
-            let session = sessions.get_mut(&removing.client_id);
-            if !session.is_some_and(|session| self.edit(session, step).remove_next(&mut removing)) {
+            let session = sessions.get_mut(&self.client_id);
+            if !session.is_some_and(|session| queues.edit(session, step).remove_next(&mut self)) {
                 break;
             }
         }
-        let Removing { requester: (origin, seq), client_id, removal, dropped, has_sent, .. } = removing;
+        let Removing { requester: (origin, seq), client_id, removal, dropped, has_sent, .. } = self;
         if let Some(session) = sessions.get_mut(&client_id).filter(|_| dropped > 0) {
-            self.edit(session, step).free_empty_backlog();
-            self.plan_refill(session);
-            effects.extend(session.holder.map(|_| Effect::Deliverable(client_id)));
+            queues.edit(session, step).free_empty_backlog();
+            queues.plan_refill(session);
+            step.effects.extend(session.holder.map(|_| Effect::Deliverable(client_id)));
         } else if removal != Removal::All {
             streams.refuse(origin, seq);
         }
         let is_unsent = dropped > 0 && !has_sent && step.version.has_receipts();
         let outcome = if is_unsent { Outcome::DroppedUnsent(dropped) } else { Outcome::Dropped(dropped) };
-        effects.push(Effect::Reply { origin, seq, outcome });
+        step.reply((origin, seq), outcome);
     }
 }
 

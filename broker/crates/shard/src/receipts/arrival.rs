@@ -9,7 +9,7 @@ use mqtt_model::shared_subscription::shared_filter;
 use mqtt_model::trie::levels::matches;
 
 use super::{CommandAddress, CommandKind, Event, ID_PROPERTY, Receipt, Search, Ticket};
-use crate::command::{Effect, Outcome, Refusal};
+use crate::command::{Outcome, Refusal};
 use crate::limits;
 use crate::publish::Publisher;
 use crate::queue::stored::Stored;
@@ -64,17 +64,11 @@ impl Ticket {
 impl Shard {
     /// Handles a message with a [`CommandAddress`]. Sessions get it without that.
     #[cold]
-    pub(crate) fn publish_command(
-        &mut self,
-        message: &MessageView<'_>,
-        address: CommandAddress,
-        publisher: Publisher,
-        effects: &mut Vec<Effect>,
-    ) {
+    pub(crate) fn publish_command(&mut self, message: &MessageView<'_>, address: CommandAddress, publisher: Publisher) {
         let (ticket, qos) = (Ticket::of(message, address), message.qos);
         let message = encode_view(&MessageView { recipient: None, ..*message });
         if !self.step.version.has_receipts() {
-            return self.published(publisher, Outcome::Refused(Refusal::Unavailable), || message, effects);
+            return self.published(publisher, Outcome::Refused(Refusal::Unavailable), || message);
         }
         self.queues.receipts.await_catalog(ticket.address.revision);
         if ticket.address.kind == CommandKind::Cancel {
@@ -86,17 +80,17 @@ impl Shard {
             }
         } else if let Some((name, quota)) = self.full_receipts_queue(&ticket.address) {
             let refusal = Limit::of_scope(quota).refusal(name, self.step.version);
-            self.published(publisher, Outcome::Refused(refusal), || message, effects);
+            self.published(publisher, Outcome::Refused(refusal), || message);
         } else if qos == QoS::AtMostOnce {
             self.report_search(&ticket, Event::PublishedAtMostOnce, false);
-            self.published(publisher, Outcome::Stored(0), || message, effects);
+            self.published(publisher, Outcome::Stored(0), || message);
         } else {
-            self.publish_with(message, Some(Arc::new(ticket)), publisher, None, effects);
+            self.publish_with(message, Some(Arc::new(ticket)), publisher, None);
         }
     }
 
     /// Cancels a command in further sessions until the step is over, and answers after the last.
-    pub(crate) fn cancel_some(&mut self, mut cancelling: Box<Cancelling>, effects: &mut Vec<Effect>) {
+    pub(crate) fn cancel_some(&mut self, mut cancelling: Box<Cancelling>) {
         while let Some(client_id) = self.queues.totals().next_with_command(&cancelling.ticket, &cancelling.after) {
             if let Some(mut queue) = self.edit_queue(&client_id) {
                 cancelling.cancelled += queue.end_commands_for(&cancelling.ticket, Cause::Cancelled);
@@ -111,7 +105,7 @@ impl Shard {
         if self.full_receipts_queue(&ticket.address).is_none() {
             self.report_search(&ticket, Event::NotFound, cancelled > 0);
         }
-        self.published(publisher, Outcome::Stored(u32::try_from(cancelled).unwrap_or(u32::MAX)), || message, effects);
+        self.published(publisher, Outcome::Stored(u32::try_from(cancelled).unwrap_or(u32::MAX)), || message);
     }
 
     /// Says whether this shard has found what a command or a cancel is for. `event` is the receipt if no shard has.

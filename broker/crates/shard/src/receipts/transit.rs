@@ -17,7 +17,6 @@ use crate::command::{Destination, Effect, Outcome};
 use crate::limits;
 use crate::message_queue::{Catalog, PartitionAddress, PartitionId, QueueId};
 use crate::outbox::{OnBehalfOf, OutboxEntry};
-use crate::queue::stored::Stored;
 use crate::state_machine::Shard;
 
 /// The topic of a message whose payload is a list of [`Receipt`]s. No client may publish there.
@@ -130,12 +129,12 @@ impl Receipts {
 impl Shard {
     /// Takes one step of the work for receipts at the end of an entry. False if there is none.
     #[inline]
-    pub(crate) fn tend_receipts(&mut self, effects: &mut Vec<Effect>) -> bool {
+    pub(crate) fn tend_receipts(&mut self) -> bool {
         let Receipts { unsorted, due, withdrawn, .. } = &mut self.queues.receipts;
         if unsorted.is_empty() && due.is_empty() && withdrawn.is_empty() {
             return false;
         }
-        effects.append(withdrawn);
+        self.step.effects.append(withdrawn);
         // A partition takes nothing new until it is restored, and a backup has no outbox beyond its cut.
         if self.restore.is_open || self.is_closed_for_export() {
             return false;
@@ -146,12 +145,12 @@ impl Shard {
                 return true;
             }
         }
-        self.send_receipts(effects);
+        self.send_receipts();
         false
     }
 
     /// Sends the next batch to each partition that has received the last.
-    fn send_receipts(&mut self, effects: &mut Vec<Effect>) {
+    fn send_receipts(&mut self) {
         let recoveries = self.recoveries();
         let Shard { queues, message_queues, traffic, step, .. } = self;
         let Receipts { unsorted, due, bytes, .. } = &mut queues.receipts;
@@ -175,9 +174,9 @@ impl Shard {
             let recipient = Some(PartitionAddress { partition, group: None }.text());
             let (topic, payload, qos) = (BATCH_TOPIC.into(), encoded(&batch), QoS::AtLeastOnce);
             let message = Message::new(MessageFields { topic, payload, qos, recipient, ..Default::default() });
-            let message = Stored::new(&step.spill_buffer, &message, step.now_ms).into();
+            let message = step.store(&message).into();
             *sent = traffic.put(to, OutboxEntry { message, behalf: OnBehalfOf::Nobody }, recoveries);
-            effects.push(Effect::Relayable(to));
+            step.effects.push(Effect::Relayable(to));
             true
         });
     }

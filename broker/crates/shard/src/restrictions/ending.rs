@@ -31,7 +31,7 @@ impl Ending {
     }
 
     /// The subscriptions go last, since they tell which messages are unreadable.
-    pub(crate) fn resume(mut self, shard: &mut Shard, effects: &mut Vec<Effect>) {
+    pub(crate) fn resume(mut self, shard: &mut Shard) {
         let client_id = &self.client_id;
         while let Some((session, restricted)) =
             shard.sessions.get_mut(client_id).zip(shard.restrictions.restricting(client_id))
@@ -44,16 +44,16 @@ impl Ending {
         }
         let filters = shard.restrictions.end_suspensions(client_id, u64::MAX).unwrap_or_default();
         for filter in &filters {
-            shard.remove_subscription(client_id, filter, effects);
+            shard.remove_subscription(client_id, filter);
         }
-        shard.revise_restrictions(client_id, effects);
+        shard.revise_restrictions(client_id);
         if let Some(attached) =
             shard.sessions.get(client_id).and_then(|session| session.attached()).filter(|_| !filters.is_empty())
         {
-            effects.push(Effect::Unsubscribed { holder: attached.holder, epoch: attached.epoch, filters });
+            shard.step.effects.push(Effect::Unsubscribed { holder: attached.holder, epoch: attached.epoch, filters });
         }
         let removed = self.queued.saturating_sub(queued(shard, client_id)).try_into().unwrap_or(u32::MAX);
-        shard.reply(self.requester.0, self.requester.1, Outcome::Stored(removed), effects);
+        shard.step.reply(self.requester, Outcome::Stored(removed));
     }
 }
 

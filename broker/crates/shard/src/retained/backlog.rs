@@ -139,7 +139,6 @@ impl Shard {
         filter: &str,
         page: Option<StoredPage>,
         next: Option<RetainedPosition>,
-        effects: &mut Vec<Effect>,
     ) -> Outcome {
         let Some(session) = held(&mut self.sessions, client_id, epoch) else { return Outcome::Stale };
         let Some(place) = session.durable.retained_backlog.place(filter).cloned() else {
@@ -183,11 +182,11 @@ impl Shard {
                     *stored = copy;
                 }
                 // A message without room is counted, and no publisher waits for it.
-                None => _ = self.enqueue_for(client_id, (queued, is_withheld), Assurance::Promised, effects),
+                None => _ = self.enqueue_for(client_id, (queued, is_withheld), Assurance::Promised),
             }
         }
         self.recent_pages.mark_queued(page);
-        effects.push(Effect::Deliverable(client_id.clone()));
+        self.step.effects.push(Effect::Deliverable(client_id.clone()));
         let Some(session) = held(&mut self.sessions, client_id, epoch) else { return Outcome::Stale };
         self.queues.check_postponement(session);
         Outcome::Pending(session.durable.retained_backlog.place(filter).cloned())

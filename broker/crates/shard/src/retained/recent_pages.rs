@@ -111,7 +111,7 @@ impl RecentPages {
     /// The page of a [`Command::Enqueue`]. It is kept even if the queue has no room, since the session will ask again.
     pub(crate) fn store(&mut self, name: Requester, messages: &[Message], space: &Space, step: &Step) -> StoredPage {
         let (outline, at_ms) = (Outline::of(messages), step.now_ms);
-        let messages = messages.iter().map(|message| Stored::new(&step.spill_buffer, message, at_ms)).collect();
+        let messages = messages.iter().map(|message| step.store(message)).collect();
         let page = StoredPage { name, at_ms, outline, was_queued: false, messages };
         if outline.is_worth_keeping(step.version) {
             self.0.push_back(page.clone());

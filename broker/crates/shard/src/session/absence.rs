@@ -7,7 +7,7 @@ use mqtt_model::identity::ClientId;
 use mqtt_model::pattern::pattern_matches;
 use serde::{Deserialize, Serialize};
 
-use crate::command::{ClientEpoch, Effect, Outcome};
+use crate::command::{ClientEpoch, Outcome};
 use crate::legacy::Capabilities;
 use crate::limits;
 use crate::session::connections::NEVER;
@@ -89,11 +89,9 @@ impl Shard {
     }
 
     /// Deletes a session unless its client has connected since `epoch`.
-    pub(crate) fn delete_absent(&mut self, client_id: &ClientId, epoch: u64, effects: &mut Vec<Effect>) -> Outcome {
+    pub(crate) fn delete_absent(&mut self, client_id: &ClientId, epoch: u64) -> Outcome {
         match self.sessions.get(client_id) {
-            Some(session) if session.holder.is_none() && session.epoch == epoch => {
-                self.delete_session(client_id, effects)
-            }
+            Some(session) if session.holder.is_none() && session.epoch == epoch => self.delete_session(client_id),
             _ => Outcome::NotFound,
         }
     }

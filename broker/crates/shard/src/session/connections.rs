@@ -2,11 +2,12 @@
 
 use mqtt_model::cluster_version::ClusterVersion;
 use mqtt_model::faults::{self, Bug};
-use mqtt_model::identity::{ClientId, NodeIncarnation};
+use mqtt_model::identity::ClientId;
 use mqtt_model::message::Subscription;
 
 use crate::command::{Close, CloseCause, Effect, Evicted, Holder, Open, Outcome, Owner, Refusal};
 use crate::legacy::Capabilities;
+use crate::outbox::Requester;
 use crate::outbox::relay::abandon;
 use crate::presence::{Arrival, Reason};
 use crate::session::evictions::Successor;
@@ -19,14 +20,7 @@ use crate::steps::Rest;
 pub(crate) const NEVER: u32 = u32::MAX;
 
 impl Shard {
-    pub(crate) fn open(
-        &mut self,
-        origin: NodeIncarnation,
-        seq: u64,
-        open: Open,
-        arrival: Option<Arrival>,
-        effects: &mut Vec<Effect>,
-    ) -> Option<Outcome> {
+    pub(crate) fn open(&mut self, requester: Requester, open: Open, arrival: Option<Arrival>) -> Option<Outcome> {
         // The sender of a claim knows that the upgrade is finalized, which the leader may learn a moment later.
         if !self.step.version.has_owner_sources() && open.owner.as_ref().is_some_and(Owner::has_sources) {
             self.set_version(ClusterVersion::first_with(ClusterVersion::has_owner_sources));
@@ -64,41 +58,41 @@ impl Shard {
         if open.clean_start {
             self.presence.client_events.discard(&client_id);
         }
-        if let Some(Successor { requester: (origin, seq), .. }) = self.evictions.successors.remove(&client_id) {
-            effects.push(Effect::Reply { origin, seq, outcome: Outcome::Stale });
+        if let Some(earlier) = self.evictions.successors.remove(&client_id) {
+            self.step.reply(earlier.requester, Outcome::Stale);
         }
-        let successor = Successor { requester: (origin, seq), open, arrival };
+        let successor = Successor { requester, open, arrival };
         let waits = self.step.version.has_orderly_takeovers() && !faults::has(Bug::AdmitBeforeRelease);
         let older = known.filter(|_| waits).and_then(|session| Some((session.holder?, session.epoch)));
         // A connection whose own CONNECT still waits has sent nothing.
         let Some((holder, epoch)) = older.filter(|_| !self.evictions.is_waiting(&client_id)) else {
-            return self.give_session(successor, effects);
+            return self.give_session(successor);
         };
-        effects.push(self.evictions.put(client_id.clone(), holder, epoch, Evicted::TakenOver));
+        self.step.effects.push(self.evictions.put(client_id.clone(), holder, epoch, Evicted::TakenOver));
         self.evictions.successors.insert(client_id, successor);
         None
     }
 
     /// Carries out the CONNECT that has waited for the end of an older connection, if that has come.
-    pub(crate) fn admit_successor(&mut self, client_id: &ClientId, effects: &mut Vec<Effect>) {
+    pub(crate) fn admit_successor(&mut self, client_id: &ClientId) {
         let Some(successor) = self.evictions.take_successor(client_id) else { return };
-        let (origin, seq) = successor.requester;
-        self.catch_up(client_id, effects);
-        if let Some(outcome) = self.give_session(successor, effects) {
-            self.reply(origin, seq, outcome, effects);
+        let requester = successor.requester;
+        self.catch_up(client_id);
+        if let Some(outcome) = self.give_session(successor) {
+            self.step.reply(requester, outcome);
         }
     }
 
     /// Gives a new connection its session. `None`: it is answered later.
-    fn give_session(&mut self, successor: Successor, effects: &mut Vec<Effect>) -> Option<Outcome> {
+    fn give_session(&mut self, successor: Successor) -> Option<Outcome> {
         let Successor { requester: (origin, seq), open, arrival } = successor;
         let client_id = open.client_id.clone();
         let has_expired = self.sessions.get(&client_id).is_some_and(|session| session.has_expired(self.step.now_ms));
-        self.evict(&client_id, Evicted::TakenOver, effects);
+        self.evict(&client_id, Evicted::TakenOver);
         if open.clean_start || has_expired {
-            self.delete(&client_id, effects);
+            self.delete(&client_id);
         }
-        self.wills.fall_due(&client_id, self.step.now_ms, effects);
+        self.wills.fall_due(&client_id, self.step.now_ms, &mut self.step.effects);
         self.wills.cancel(&client_id);
         let has_read_rules = self.restrictions.read_rules.remove(&client_id).is_some();
         self.epochs += 1;
@@ -135,7 +129,7 @@ impl Shard {
         session.set_will(open.will.map(|will| *will));
         self.session_shares.add(session);
         self.queues.plan_refill(session);
-        session.tell_members(self.restrictions.of(&client_id), effects);
+        session.tell_members(self.restrictions.of(&client_id), &mut self.step.effects);
         self.step.work += session.memberships_work();
         if let Some(arrival) = arrival {
             self.presence.expect(&client_id, arrival);
@@ -144,7 +138,7 @@ impl Shard {
         if self.evictions.wait(&client_id, (origin, seq), has_will_in_flight, self.step.now_ms) {
             return None;
         }
-        Some(self.begun(&client_id, effects))
+        Some(self.begun(&client_id))
     }
 
     /// The answer to a CONNECT for the session of another user. It names an absent owner, for the log of the client's node.
@@ -168,29 +162,29 @@ impl Shard {
     }
 
     /// Reports that a connection now holds a client id, and lets the queued messages be sent.
-    fn begun(&mut self, client_id: &ClientId, effects: &mut Vec<Effect>) -> Outcome {
+    fn begun(&mut self, client_id: &ClientId) -> Outcome {
         let Some(session) = self.sessions.get(client_id) else { return Outcome::Stale };
         self.presence.connect(client_id, self.step.now_ms);
         if session.has_queue() {
-            effects.push(Effect::Opened(client_id.clone()));
+            self.step.effects.push(Effect::Opened(client_id.clone()));
         }
         if session.durable.queue.has_items() {
-            effects.push(Effect::Deliverable(client_id.clone()));
+            self.step.effects.push(Effect::Deliverable(client_id.clone()));
         }
         opened(session)
     }
 
     /// Evicts the current connection of a client id, for a newer one ([MQTT-3.1.4-3]) or for good.
-    pub(crate) fn evict(&mut self, client_id: &ClientId, why: Evicted, effects: &mut Vec<Effect>) {
+    pub(crate) fn evict(&mut self, client_id: &ClientId, why: Evicted) {
         let reason = match why {
             Evicted::TakenOver => Reason::TakenOver,
             Evicted::Administrative => Reason::SessionDeleted,
         };
-        self.evict_for(client_id, why, reason, effects);
+        self.evict_for(client_id, why, reason);
     }
 
     /// The same, with this reason in its presence.
-    pub(crate) fn evict_for(&mut self, client_id: &ClientId, why: Evicted, reason: Reason, effects: &mut Vec<Effect>) {
+    pub(crate) fn evict_for(&mut self, client_id: &ClientId, why: Evicted, reason: Reason) {
         let Some(session) = self.sessions.get(client_id) else { return };
         let Some(holder) = session.holder else { return };
         let (epoch, sent_to) = (session.epoch, presumed_sent(session));
@@ -200,81 +194,67 @@ impl Shard {
         let cause = if is_void { CloseCause::Normal } else { CloseCause::WithWill };
         match self.evictions.stop_waiting(client_id) {
             // Its CONNECT was still waiting, so it never held the client id.
-            Some((origin, seq)) => effects.push(Effect::Reply { origin, seq, outcome: Outcome::Stale }),
-            None => effects.push(self.evictions.put(client_id.clone(), holder, epoch, why)),
+            Some(requester) => self.step.reply(requester, Outcome::Stale),
+            None => self.step.effects.push(self.evictions.put(client_id.clone(), holder, epoch, why)),
         }
-        self.detach(client_id, cause, reason, sent_to, effects);
+        self.detach(client_id, cause, reason, sent_to);
     }
 
     /// An evicted connection has closed. Unless its node has reported how, it counts as broken.
-    pub(crate) fn released(&mut self, client_id: ClientId, epoch: u64, effects: &mut Vec<Effect>) {
+    pub(crate) fn released(&mut self, client_id: ClientId, epoch: u64) {
         let sent_to = held(&mut self.sessions, &client_id, epoch).map_or(0, |session| presumed_sent(session));
         let close = Close { client_id, epoch, cause: CloseCause::WithWill, session_expiry_seconds: None, sent_to };
-        self.release(close, Reason::TakenOver, effects);
+        self.release(close, Reason::TakenOver);
     }
 
     /// Answers the CONNECT that waits for a client id, if it no longer has to wait.
-    pub(crate) fn admit_waiting(&mut self, client_id: &ClientId, effects: &mut Vec<Effect>) {
+    pub(crate) fn admit_waiting(&mut self, client_id: &ClientId) {
         if !self.evictions.is_waiting(client_id) {
             return;
         }
         let has_will_in_flight = self.wills.is_in_flight(client_id);
-        if let Some((origin, seq)) = self.evictions.admit(client_id, has_will_in_flight, self.step.now_ms) {
-            let outcome = self.begun(client_id, effects);
-            self.reply(origin, seq, outcome, effects);
+        if let Some(requester) = self.evictions.admit(client_id, has_will_in_flight, self.step.now_ms) {
+            let outcome = self.begun(client_id);
+            self.step.reply(requester, outcome);
         }
     }
 
     /// A node reports the end of a connection, and what that has sent.
-    pub(crate) fn close(&mut self, close: Close, reason: Reason, effects: &mut Vec<Effect>) -> Outcome {
+    pub(crate) fn close(&mut self, close: Close, reason: Reason) -> Outcome {
         if let Some(session) = held(&mut self.sessions, &close.client_id, close.epoch) {
             self.queues.edit(session, &mut self.step).confirm_sent(close.sent_to);
         }
-        self.release(close, reason, effects)
+        self.release(close, reason)
     }
 
     /// The connection of this epoch has closed: a newer one that waited now holds the client id alone (K4).
-    fn release(&mut self, close: Close, reason: Reason, effects: &mut Vec<Effect>) -> Outcome {
+    fn release(&mut self, close: Close, reason: Reason) -> Outcome {
         self.evictions.release(&close.client_id, close.epoch);
-        self.admit_waiting(&close.client_id, effects);
-        let outcome = self.end_connection(&close, reason, effects);
-        self.admit_successor(&close.client_id, effects);
+        self.admit_waiting(&close.client_id);
+        let outcome = self.end_connection(&close, reason);
+        self.admit_successor(&close.client_id);
         outcome
     }
 
-    fn end_connection(&mut self, close: &Close, reason: Reason, effects: &mut Vec<Effect>) -> Outcome {
+    fn end_connection(&mut self, close: &Close, reason: Reason) -> Outcome {
         let Some(session) = held(&mut self.sessions, &close.client_id, close.epoch) else { return Outcome::Stale };
         if let Some(expiry) = close.session_expiry_seconds {
             self.session_shares.subtract(session);
             session.expiry_seconds = expiry;
             self.session_shares.add(session);
         }
-        self.detach(&close.client_id, close.cause, reason, close.sent_to, effects);
+        self.detach(&close.client_id, close.cause, reason, close.sent_to);
         Outcome::Done
     }
 
     /// A connection has ended, for any reason. The session waits for its expiry, the will for its delay.
-    fn detach(
-        &mut self,
-        client_id: &ClientId,
-        cause: CloseCause,
-        reason: Reason,
-        sent_to: u64,
-        effects: &mut Vec<Effect>,
-    ) {
-        self.let_go(client_id, cause, reason, sent_to, effects);
-        self.wills.fall_due(client_id, self.step.now_ms, effects);
+    fn detach(&mut self, client_id: &ClientId, cause: CloseCause, reason: Reason, sent_to: u64) {
+        self.let_go(client_id, cause, reason, sent_to);
+        self.wills.fall_due(client_id, self.step.now_ms, &mut self.step.effects);
     }
 
     /// Does the same, but a will without a delay waits for the next time that [`Shard::pass_time`] publishes some.
-    pub(crate) fn let_go(
-        &mut self,
-        client_id: &ClientId,
-        cause: CloseCause,
-        reason: Reason,
-        sent_to: u64,
-        effects: &mut Vec<Effect>,
-    ) {
+    pub(crate) fn let_go(&mut self, client_id: &ClientId, cause: CloseCause, reason: Reason, sent_to: u64) {
         let Some(session) = self.sessions.get_mut(client_id) else { return };
         let holder = session.holder.take();
         self.presence.disconnect(client_id, reason, self.step.now_ms);
@@ -287,7 +267,7 @@ impl Shard {
         }
         self.queues.edit(session, &mut self.step).disconnect();
         self.restrictions.leave(session, &self.step);
-        session.tell_members(self.restrictions.of(client_id), effects);
+        session.tell_members(self.restrictions.of(client_id), &mut self.step.effects);
         self.step.work += session.memberships_work();
         let will = session.set_will(None);
         if let Some(will) = will.as_ref().filter(|_| cause != CloseCause::WithWill) {
@@ -296,7 +276,7 @@ impl Shard {
             self.wills.put(client_id.clone(), session.epoch, holder, will, self.step.now_ms);
         }
         match session.expiry_seconds {
-            0 => self.delete(client_id, effects),
+            0 => self.delete(client_id),
             NEVER if self.step.version.has_absences() => session.durable.left_at_ms = self.step.now_ms,
             NEVER => {}
             seconds => {
@@ -313,14 +293,14 @@ impl Shard {
     }
 
     /// Deletes a session with its subscriptions and queue; a will that waits for its delay need not wait any more.
-    pub(crate) fn delete(&mut self, client_id: &ClientId, effects: &mut Vec<Effect>) {
+    pub(crate) fn delete(&mut self, client_id: &ClientId) {
         self.wills.hasten(client_id, self.step.now_ms);
         let Some(mut session) = self.sessions.remove(client_id) else { return };
         self.restrictions.read_rules.remove(client_id);
         let restricted = self.restrictions.take(client_id);
         self.space.reserves.cancel(client_id);
-        abandon(session.durable.exchanges.values(), effects);
-        self.end_memberships(&session, restricted.as_ref(), effects);
+        abandon(session.durable.exchanges.values(), &mut self.step.effects);
+        self.end_memberships(&session, restricted.as_ref());
         if let Some(at) = session.durable.expires_at_ms {
             self.expiries.remove(&(at, client_id.clone()));
         }

@@ -7,7 +7,7 @@ use std::vec;
 use mqtt_model::faults::{self, Bug};
 use mqtt_model::identity::{ClientId, NodeIncarnation};
 
-use crate::command::{CloseCause, Effect};
+use crate::command::CloseCause;
 use crate::limits;
 use crate::presence::Reason;
 use crate::session::connections::presumed_sent;
@@ -33,15 +33,15 @@ fn is_over(gone: NodeIncarnation, origin: NodeIncarnation) -> bool {
 
 impl Shard {
     /// Ends all connections of an incarnation of a node, and of those before it.
-    pub(crate) fn end_incarnation(&mut self, gone: NodeIncarnation, effects: &mut Vec<Effect>) {
-        self.forget_destinations(gone, effects);
+    pub(crate) fn end_incarnation(&mut self, gone: NodeIncarnation) {
+        self.forget_destinations(gone);
         let waiting = self.evictions.forget(|origin| is_over(gone, origin)).into_iter();
         let ended = EndedIncarnation { gone, place: Some(SessionPlace::default()), lost: BTreeMap::new(), waiting };
         self.step.defer(Rest::EndIncarnation(ended));
     }
 
     /// Takes the next step of that.
-    pub(crate) fn resume_ending(&mut self, mut ended: EndedIncarnation, effects: &mut Vec<Effect>) {
+    pub(crate) fn resume_ending(&mut self, mut ended: EndedIncarnation) {
         let cause = if faults::has(Bug::LoseWills) { CloseCause::Normal } else { CloseCause::WithWill };
         if let Some(place) = ended.place {
             let (some, next) = self.sessions.some(place);
@@ -54,16 +54,16 @@ impl Shard {
             self.step.defer(Rest::EndIncarnation(ended));
             let reason =
                 if self.evictions.successors.contains_key(&client_id) { Reason::TakenOver } else { Reason::NodeLost };
-            self.let_go(&client_id, cause, reason, sent_to, effects);
+            self.let_go(&client_id, cause, reason, sent_to);
         } else if let Some(client_id) = ended.waiting.next() {
             self.step.defer(Rest::EndIncarnation(ended));
-            self.admit_waiting(&client_id, effects);
-            self.admit_successor(&client_id, effects);
+            self.admit_waiting(&client_id);
+            self.admit_successor(&client_id);
         } else {
             // This comes last: messages that another member on the same node now gets do not count as sent.
-            self.end_leases_of(ended.gone, effects);
+            self.end_leases_of(ended.gone);
             // The first of the wills.
-            self.pass_time(limits::TICK_DUE_MAX, effects);
+            self.pass_time(limits::TICK_DUE_MAX);
         }
     }
 }

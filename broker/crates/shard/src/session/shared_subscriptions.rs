@@ -21,7 +21,6 @@ use crate::command::{Ack, Destination, Effect, NewOwner, Outcome, Redistribute};
 use crate::limits;
 use crate::outbox::{OnBehalfOf, OutboxEntry};
 use crate::queue::overflow::may_drop;
-use crate::queue::stored::Stored;
 use crate::queue::{Cause, Queued};
 use crate::queue_policy::Overflow;
 use crate::refusal_cause::Limit;
@@ -182,7 +181,7 @@ pub(crate) fn set_member(client_id: &ClientId, subscription: &str, wanted: bool,
 
 impl Shard {
     /// Adds a message to the queue of the member's session. If there is no such member any more, finds another.
-    pub(crate) fn dispatch(&mut self, message: Message, effects: &mut Vec<Effect>) -> Outcome {
+    pub(crate) fn dispatch(&mut self, message: Message) -> Outcome {
         let recipient = message.recipient.clone().unwrap_or_default();
         let member = Member::parse(&recipient).and_then(|member| {
             let session = self.sessions.get(member.client_id)?;
@@ -190,17 +189,17 @@ impl Shard {
         });
         let Some((session, options)) = member.filter(|(_, options)| options.qos > QoS::AtMostOnce) else {
             self.unassigned.put(message);
-            effects.push(Effect::Unassigned);
+            self.step.effects.push(Effect::Unassigned);
             return Outcome::Stored(1);
         };
         let qos = options.qos.min(message.qos);
         let retain = options.retain_as_published && message.retain;
         let labels = Vec::from_iter(options.identifier).into();
-        let message = Stored::new(&self.step.spill_buffer, &message, self.step.now_ms);
+        let message = self.step.store(&message);
         let (client_id, is_held) = (session.client_id.clone(), session.holder.is_some());
         let queued = Queued { message, qos, retain, received: false, labels };
         let is_withheld = self.is_withheld(&client_id, &queued);
-        if let Err(overflow) = self.enqueue_for(&client_id, (queued, is_withheld), Assurance::None, effects) {
+        if let Err(overflow) = self.enqueue_for(&client_id, (queued, is_withheld), Assurance::None) {
             return match overflow {
                 Overflow::Refuse => Outcome::Refused(Limit::Own.refusal(&client_id, self.step.version)),
                 Overflow::DropOldest | Overflow::DropNewest => Outcome::Stored(0),
@@ -208,27 +207,20 @@ impl Shard {
         }
         // The sender knew no connected member, so the leader does not search again at once.
         if is_held {
-            effects.push(Effect::Deliverable(client_id));
+            self.step.effects.push(Effect::Deliverable(client_id));
         }
         Outcome::Stored(1)
     }
 
     /// A session has ended: it is no longer a member of any shared subscription.
-    pub(crate) fn end_memberships(
-        &mut self,
-        session: &Session,
-        restricted: Option<&Restricted>,
-        effects: &mut Vec<Effect>,
-    ) {
+    pub(crate) fn end_memberships(&mut self, session: &Session, restricted: Option<&Restricted>) {
         self.step.work += session.memberships_work();
         self.sharing.remove(&session.client_id);
-        for text in session.members(restricted) {
-            effects.push(Effect::RouteRemoved(text));
-        }
+        self.step.effects.extend(session.members(restricted).map(Effect::RouteRemoved));
     }
 
     /// Moves messages to other members; those that cannot move now stay. Answers with the number of moved messages.
-    pub(crate) fn redistribute(&mut self, moves: Vec<Redistribute>, effects: &mut Vec<Effect>) -> Outcome {
+    pub(crate) fn redistribute(&mut self, moves: Vec<Redistribute>) -> Outcome {
         let mut moved = 0;
         for Redistribute { from, number, to } in moves {
             if !self.takes(&to) {
@@ -236,7 +228,7 @@ impl Shard {
             }
             let message = match from {
                 None => self.unassigned.take(number),
-                Some(client_id) => self.take_shared(&client_id, number, effects),
+                Some(client_id) => self.take_shared(&client_id, number),
             };
             let Some(message) = message else { continue };
             moved += 1;
@@ -244,21 +236,20 @@ impl Shard {
                 NewOwner::Nowhere => self.queues.end(Cause::NoMember, 1),
                 NewOwner::Here(recipient) => {
                     let message = message.with_recipient(recipient);
-                    if let Outcome::Refused(_) = self.dispatch(message.clone(), effects) {
+                    if let Outcome::Refused(_) = self.dispatch(message.clone()) {
                         // The new member's queue is full: do not try again at once.
                         self.unassigned.put(message);
                         moved -= 1;
                     }
                 }
                 NewOwner::To(Destination::LeaseHolder(node), recipient) => {
-                    self.lease_out(node, message.with_recipient(recipient), None, effects);
+                    self.lease_out(node, message.with_recipient(recipient), None);
                 }
                 NewOwner::To(destination, recipient) => {
-                    let message =
-                        Stored::new(&self.step.spill_buffer, &message.with_recipient(recipient), self.step.now_ms);
+                    let message = self.step.store(&message.with_recipient(recipient));
                     let entry = OutboxEntry { message: message.into(), behalf: OnBehalfOf::Nobody };
                     self.traffic.put(destination, entry, self.recoveries());
-                    effects.push(Effect::Relayable(destination));
+                    self.step.effects.push(Effect::Relayable(destination));
                 }
             }
         }
@@ -280,7 +271,7 @@ impl Shard {
             && (session.holder.is_none() || self.restrictions.is_withheld_from_member(session, number, queued))
     }
 
-    fn take_shared(&mut self, client_id: &ClientId, number: u64, effects: &mut Vec<Effect>) -> Option<Message> {
+    fn take_shared(&mut self, client_id: &ClientId, number: u64) -> Option<Message> {
         let session = self.sessions.get(client_id)?;
         if session.durable.queue.aside().is_movable(number) && session.hands_on_aside() {
             let mut queue = self.edit_queue(client_id)?;
@@ -290,7 +281,7 @@ impl Shard {
         }
         session.durable.queue.get(number).filter(|queued| self.may_move(session, number, queued))?;
         let session = self.sessions.get_mut(client_id)?;
-        effects.extend(session.holder.map(|_| Effect::Deliverable(client_id.clone())));
+        self.step.effects.extend(session.holder.map(|_| Effect::Deliverable(client_id.clone())));
         let queued = self.queues.edit(session, &mut self.step).settle(Ack::Done(number), Cause::Moved)?;
         self.queues.plan_refill(session);
         Some(queued.message.message())

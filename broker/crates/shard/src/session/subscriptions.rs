@@ -5,13 +5,14 @@ use std::collections::btree_map;
 use std::sync::Arc;
 use std::vec;
 
-use mqtt_model::identity::{ClientId, NodeIncarnation};
+use mqtt_model::identity::ClientId;
 use mqtt_model::message::{QoS, Subscription, SubscriptionOptions};
 use mqtt_model::shared_subscription::shared_filter;
 
-use crate::command::{Effect, Outcome};
+use crate::command::Outcome;
 use crate::legacy::Capabilities;
 use crate::limits;
+use crate::outbox::Requester;
 use crate::session::Session;
 use crate::session::connections::held;
 use crate::session::session_shares::filter_amount;
@@ -26,8 +27,7 @@ pub(crate) const QUOTA_EXCEEDED: u8 = 0x97;
 
 /// A SUBSCRIBE or UNSUBSCRIBE, and the reason codes of the filters that are done.
 pub(crate) struct Request {
-    pub origin: NodeIncarnation,
-    pub seq: u64,
+    pub requester: Requester,
     pub client_id: ClientId,
     pub epoch: u64,
     pub codes: Vec<u8>,
@@ -53,7 +53,6 @@ impl Shard {
         &mut self,
         mut request: Request,
         mut subscriptions: vec::IntoIter<Subscription>,
-        effects: &mut Vec<Effect>,
     ) -> Option<Outcome> {
         let Some(session) = held(&mut self.sessions, &request.client_id, request.epoch) else {
             return Some(Outcome::Stale);
@@ -62,7 +61,7 @@ impl Shard {
         let client_id = &session.client_id.clone();
         while self.step.work < limits::APPLY_WORK_MAX {
             let Some(subscription) = subscriptions.next() else {
-                self.revise_restrictions(client_id, effects);
+                self.revise_restrictions(client_id);
                 return Some(Outcome::Codes(request.codes));
             };
             self.step.work += filter_work(&subscription.filter);
@@ -98,9 +97,9 @@ impl Shard {
             let Subscription { mut filter, options } = subscription;
             if shared {
                 self.sharing.insert(client_id.clone());
-                set_member(client_id, &filter, queued, effects);
+                set_member(client_id, &filter, queued, &mut self.step.effects);
             } else {
-                filter = self.matching.subscribe(filter, client_id, options, effects);
+                filter = self.matching.subscribe(filter, client_id, options, &mut self.step.effects);
             }
             session.durable.subscriptions.insert(filter, options);
             if !known {
@@ -116,7 +115,6 @@ impl Shard {
         &mut self,
         mut request: Request,
         mut filters: vec::IntoIter<Arc<str>>,
-        effects: &mut Vec<Effect>,
     ) -> Option<Outcome> {
         let client_id = &request.client_id;
         if held(&mut self.sessions, client_id, request.epoch).is_none() {
@@ -124,10 +122,10 @@ impl Shard {
         }
         while self.step.work < limits::APPLY_WORK_MAX {
             let Some(filter) = filters.next() else {
-                self.revise_restrictions(client_id, effects);
+                self.revise_restrictions(client_id);
                 return Some(Outcome::Codes(request.codes));
             };
-            let existed = self.remove_subscription(client_id, &filter, effects);
+            let existed = self.remove_subscription(client_id, &filter);
             request.codes.push(if existed { SUCCESS } else { NO_SUBSCRIPTION_EXISTED });
         }
         self.step.defer(Rest::Unsubscribe(request, filters));
@@ -135,12 +133,7 @@ impl Shard {
     }
 
     /// Removes one subscription of a session. False if there was none.
-    pub(crate) fn remove_subscription(
-        &mut self,
-        client_id: &ClientId,
-        filter: &str,
-        effects: &mut Vec<Effect>,
-    ) -> bool {
+    pub(crate) fn remove_subscription(&mut self, client_id: &ClientId, filter: &str) -> bool {
         let Some(session) = self.sessions.get_mut(client_id) else { return false };
         self.step.work += filter_work(filter);
         if let Some(retained_backlog) = session.retained_backlog_if_any() {
@@ -157,21 +150,21 @@ impl Shard {
         }
         self.restrictions.unsubscribe(client_id, filter);
         match shared_filter(filter) {
-            Some(_) => set_member(client_id, filter, false, effects),
-            None => self.matching.unsubscribe(filter, client_id, effects),
+            Some(_) => set_member(client_id, filter, false, &mut self.step.effects),
+            None => self.matching.unsubscribe(filter, client_id, &mut self.step.effects),
         }
         existed
     }
 
     /// Removes what a deleted session has left behind.
-    pub(crate) fn forget(&mut self, mut left: LeftBehind, effects: &mut Vec<Effect>) {
+    pub(crate) fn forget(&mut self, mut left: LeftBehind) {
         while !self.step.is_over() {
             if let Some(filter) = left.filters.next() {
                 self.step.work += filter_work(&filter);
                 if shared_filter(&filter).is_none() {
-                    self.matching.unsubscribe(&filter, &left.session.client_id, effects);
+                    self.matching.unsubscribe(&filter, &left.session.client_id, &mut self.step.effects);
                 }
-            } else if !self.queues.edit(&mut left.session, &mut self.step).end_next(&mut self.unassigned, effects) {
+            } else if !self.queues.edit(&mut left.session, &mut self.step).end_next(&mut self.unassigned) {
                 return;
             }
         }

@@ -8,7 +8,6 @@ use serde::{Deserialize, Serialize};
 use super::Limits;
 use super::quota::QuotaCommand;
 use crate::backlog::compaction::Compaction;
-use crate::command::Command;
 use crate::legacy::Capabilities;
 use crate::legacy::levelling::Levelling;
 use crate::legacy::payers::Collection;
@@ -98,17 +97,6 @@ impl Shard {
             SpaceCommand::ShrinkSessions { level_bytes, live_bytes } => {
                 Levelling::begin(None, level_bytes, live_bytes, &self.queues, &mut self.step)
             }
-        }
-    }
-
-    /// Applies a command of the rule that cluster version 7 has added.
-    pub(crate) fn payer_command(&mut self, command: Command) {
-        match command {
-            _ if !self.step.version.has_forgotten_sessions() => {}
-            Command::SetDropSettings(settings) => self.space.absences.set(settings),
-            Command::SetReserves(scope, reserves) => self.space.reserves.set(scope, *reserves),
-            Command::Collect(order) => self.begin_collection(*order),
-            _ => debug_assert!(false, "{command:?} is none of them"),
         }
     }
 

@@ -7,7 +7,7 @@ use mqtt_model::identity::{ClientId, source};
 
 use super::Deletion;
 use super::Users;
-use crate::command::{Effect, Owner};
+use crate::command::Owner;
 use crate::session::{Session, SessionPlace};
 use crate::state_machine::Shard;
 use crate::steps::{Rest, Step};
@@ -47,7 +47,7 @@ impl Users {
 }
 
 impl Shard {
-    pub(crate) fn purge_some(&mut self, mut purge: Purge, effects: &mut Vec<Effect>) {
+    pub(crate) fn purge_some(&mut self, mut purge: Purge) {
         if let Some(place) = purge.search {
             let (some, next) = self.sessions.some(place);
             let owned = some.filter(|session| purge.ends(session));
@@ -58,7 +58,7 @@ impl Shard {
         } else if let Some(client_id) = purge.found.pop_first() {
             self.step.defer(Rest::Purge(purge));
             self.discard_wills(&client_id);
-            self.delete_session(&client_id, effects);
+            self.delete_session(&client_id);
         }
     }
 

@@ -74,7 +74,7 @@ impl MessageQueues {
         group.seek(position, totals);
         group.reader = Some(key);
         partition.keep_from(position);
-        partition.set_progress(&reader.group, progress, context.effects)
+        partition.set_progress(&reader.group, progress, &mut context.step.effects)
     }
 
     pub(super) fn group_of(&self, reader: &Reader) -> Option<(&Partition, &Group)> {

@@ -70,7 +70,7 @@ impl Session {
 
 impl Editor<'_> {
     /// Sets the unreadable messages of the head aside, until the step is over.
-    pub(crate) fn sort_head(&mut self, mut sorting: HeadSorting, restricted: &Restricted, effects: &mut Vec<Effect>) {
+    pub(crate) fn sort_head(&mut self, mut sorting: HeadSorting, restricted: &Restricted) {
         while let Some(number) = sorting.numbers.next_back() {
             let reader = restricted.reader(&self.session.durable.subscriptions);
             self.step.work += reader.work();
@@ -86,8 +86,9 @@ impl Editor<'_> {
             }
         }
         self.plan_refill();
-        effects.push(Effect::Deliverable(sorting.client_id));
-        effects.extend(self.queue().aside().has_shared().then_some(Effect::Unassigned));
+        let has_shared = self.queue().aside().has_shared();
+        self.step.effects.push(Effect::Deliverable(sorting.client_id));
+        self.step.effects.extend(has_shared.then_some(Effect::Unassigned));
     }
 
     /// Appends a new message that the client may not read. It must not pass an older one that is not sorted yet.
