@@ -31,7 +31,7 @@ pub(crate) mod listeners;
 pub(crate) mod names;
 pub(crate) mod peer_pki;
 mod pod_ids;
-mod pod_life;
+pub(crate) mod pod_life;
 mod resize;
 
 // Resources that need care: those that are too old, those of another operator, and those that are being restored.

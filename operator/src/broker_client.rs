@@ -12,7 +12,7 @@ mod survives;
 
 use std::{
     collections::{BTreeMap, BTreeSet},
-    fmt, io,
+    io,
     net::{IpAddr, SocketAddr},
     time::Duration,
 };
@@ -21,7 +21,7 @@ use futures_util::{StreamExt, stream::FuturesUnordered};
 use http::StatusCode;
 use mqtt_admin_api::{
     Client, Dial, Error, Paging, Refusal, Request, cluster,
-    message_queues::{self, Discard, MessageQueue, OfGroup},
+    message_queues::{self, Discard, OfGroup},
     settings::{self, QueuesWanted},
     subscriptions,
 };
@@ -56,6 +56,8 @@ pub struct UserConnections {
     /// Members that did not say how many they have.
     pub missing: BTreeSet<String>,
 }
+
+type Result<T> = std::result::Result<T, BrokerError>;
 
 /// Why a request to the brokers has failed.
 #[derive(Debug, thiserror::Error)]
@@ -108,18 +110,13 @@ impl From<Error> for BrokerError {
 }
 
 /// The client of the admin API.
-#[derive(Clone)]
+#[derive(Clone, derive_more::Debug)]
 pub struct BrokerClient {
     port: u16,
     /// TCP or TLS, if there is none.
+    #[debug(skip)]
     dial: Option<Dial>,
     timeout: Duration,
-}
-
-impl fmt::Debug for BrokerClient {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("BrokerClient").field("port", &self.port).finish_non_exhaustive()
-    }
 }
 
 impl BrokerClient {
@@ -135,11 +132,7 @@ impl BrokerClient {
     }
 
     /// Asks all of them. The first that knows decides, then one that belongs to a founded cluster.
-    pub(crate) async fn get_cluster(
-        &self,
-        brokers: &[IpAddr],
-        access: &AdminAccess,
-    ) -> Result<cluster::Cluster, BrokerError> {
+    pub(crate) async fn get_cluster(&self, brokers: &[IpAddr], access: &AdminAccess) -> Result<cluster::Cluster> {
         let ask = |broker: IpAddr| async move { (broker, self.ask(broker, access, &cluster::get_cluster()).await) };
         let mut answers: FuturesUnordered<_> = brokers.iter().map(|broker| ask(*broker)).collect();
         let mut second_best: Option<cluster::Cluster> = None;
@@ -157,51 +150,19 @@ impl BrokerClient {
         second_best.ok_or(failure)
     }
 
-    /// Makes a member leave the cluster. Can be repeated, even after the member has gone.
-    pub async fn leave(&self, brokers: &[IpAddr], access: &AdminAccess, member: &str) -> Result<(), BrokerError> {
-        self.first_to_accept(brokers, access, &cluster::leave_cluster(member)).await
-    }
-
-    /// Cancels a leave that is not complete.
-    pub async fn cancel_leave(
-        &self,
-        brokers: &[IpAddr],
-        access: &AdminAccess,
-        member: &str,
-    ) -> Result<(), BrokerError> {
-        self.first_to_accept(brokers, access, &cluster::stay_in_cluster(member)).await
-    }
-
     /// Has one broker found a cluster; asking again changes nothing, nor does a broker that belongs to one.
-    pub async fn found(&self, broker: IpAddr, access: &AdminAccess) -> Result<(), BrokerError> {
+    pub async fn found(&self, broker: IpAddr, access: &AdminAccess) -> Result<()> {
         tolerate(StatusCode::CONFLICT, self.send(broker, access, &cluster::bootstrap_cluster()).await)
     }
 
     /// Raises the cluster version to the newest that all members support, and returns it. Can be repeated.
-    pub async fn finalize(&self, brokers: &[IpAddr], access: &AdminAccess) -> Result<u32, BrokerError> {
+    pub async fn finalize(&self, brokers: &[IpAddr], access: &AdminAccess) -> Result<u32> {
         let request = cluster::finalize_cluster();
         Ok(in_turn(brokers, |broker| self.ask(broker, access, &request)).await?.cluster_version)
     }
 
-    /// Has the brokers keep so many copies of each shard.
-    pub async fn set_factor(
-        &self,
-        brokers: &[IpAddr],
-        access: &AdminAccess,
-        factor: Option<i32>,
-    ) -> Result<(), BrokerError> {
-        // The brokers refuse a factor that is out of range.
-        let factor = factor.map(|factor| u8::try_from(factor).unwrap_or(u8::MAX));
-        self.first_to_accept(brokers, access, &cluster::set_replication(&cluster::Replication { factor })).await
-    }
-
     /// Has the queues of the cluster hold this, and returns whether that is news.
-    pub async fn keep_queues(
-        &self,
-        brokers: &[IpAddr],
-        access: &AdminAccess,
-        wanted: &QueueLimits,
-    ) -> Result<bool, BrokerError> {
+    pub async fn keep_queues(&self, brokers: &[IpAddr], access: &AdminAccess, wanted: &QueueLimits) -> Result<bool> {
         let read = &settings::get_queue_limits().answered_by::<QueueLimits>();
         if in_turn(brokers, |broker| self.ask(broker, access, read)).await? == *wanted {
             return Ok(false);
@@ -212,15 +173,11 @@ impl BrokerClient {
     }
 
     /// How many connections each user has. The first broker that can tell decides.
-    pub async fn connections_by_user(
-        &self,
-        brokers: &[IpAddr],
-        access: &AdminAccess,
-    ) -> Result<UserConnections, BrokerError> {
+    pub async fn connections_by_user(&self, brokers: &[IpAddr], access: &AdminAccess) -> Result<UserConnections> {
         in_turn(brokers, |broker| self.read_users(broker, access)).await
     }
 
-    async fn read_users(&self, broker: IpAddr, access: &AdminAccess) -> Result<UserConnections, BrokerError> {
+    async fn read_users(&self, broker: IpAddr, access: &AdminAccess) -> Result<UserConnections> {
         let (mut users, mut paging) = (UserConnections::default(), Paging::default());
         for _ in 0..USER_PAGES_MAX {
             let page = self.ask(broker, access, &subscriptions::list_users(&paging)).await?;
@@ -256,45 +213,17 @@ impl BrokerClient {
     }
 
     /// The result of a broker's last reload.
-    pub async fn last_reload(&self, broker: IpAddr, access: &AdminAccess) -> Result<settings::Report, BrokerError> {
+    pub async fn last_reload(&self, broker: IpAddr, access: &AdminAccess) -> Result<settings::Report> {
         self.ask(broker, access, &settings::get_last_reload()).await
     }
 
     /// The state of a single broker.
-    pub async fn node(&self, broker: IpAddr, access: &AdminAccess) -> Result<Node, BrokerError> {
+    pub async fn node(&self, broker: IpAddr, access: &AdminAccess) -> Result<Node> {
         self.ask(broker, access, &mqtt_admin_api::node::get_node()).await.map(Node::from)
     }
 
-    /// All message queues of the cluster.
-    pub(crate) async fn list_queues(
-        &self,
-        broker: IpAddr,
-        access: &AdminAccess,
-    ) -> Result<Vec<MessageQueue>, BrokerError> {
-        Ok(self.patient().ask(broker, access, &message_queues::list_message_queues()).await?.queues)
-    }
-
-    /// Creates or changes a queue. With `discard`, a group may be removed although it has a backlog.
-    pub(crate) async fn declare(
-        &self,
-        broker: IpAddr,
-        access: &AdminAccess,
-        name: &str,
-        declaration: &message_queues::Declaration,
-        discard: bool,
-    ) -> Result<MessageQueue, BrokerError> {
-        let request = message_queues::declare_message_queue(name, &Discard { discard }, declaration);
-        self.patient().ask(broker, access, &request).await
-    }
-
     /// Deletes a queue; without `discard`, only an empty one. Can be repeated.
-    pub async fn delete_queue(
-        &self,
-        broker: IpAddr,
-        access: &AdminAccess,
-        name: &str,
-        discard: bool,
-    ) -> Result<(), BrokerError> {
+    pub async fn delete_queue(&self, broker: IpAddr, access: &AdminAccess, name: &str, discard: bool) -> Result<()> {
         let request = message_queues::delete_message_queue(name, &Discard { discard });
         tolerate(StatusCode::NOT_FOUND, self.patient().send(broker, access, &request).await)
     }
@@ -310,31 +239,27 @@ impl BrokerClient {
         broker: IpAddr,
         access: &AdminAccess,
         request: &Request<A>,
-    ) -> Result<A, BrokerError> {
+    ) -> Result<A> {
         Ok(self.client(broker, access)?.ask(request).await?)
     }
 
     /// The same for a request whose answer does not matter.
-    pub(crate) async fn send<A>(
-        &self,
-        broker: IpAddr,
-        access: &AdminAccess,
-        request: &Request<A>,
-    ) -> Result<(), BrokerError> {
+    pub(crate) async fn send<A>(&self, broker: IpAddr, access: &AdminAccess, request: &Request<A>) -> Result<()> {
         Ok(self.client(broker, access)?.send(request).await.map(drop)?)
     }
 
-    async fn first_to_accept<A>(
+    /// Sends a request that can be repeated to one broker after the other. What is not found has gone already.
+    pub(crate) async fn first_to_accept<A>(
         &self,
         brokers: &[IpAddr],
         access: &AdminAccess,
         request: &Request<A>,
-    ) -> Result<(), BrokerError> {
+    ) -> Result<()> {
         let send = |broker| async move { tolerate(StatusCode::NOT_FOUND, self.send(broker, access, request).await) };
         in_turn(brokers, send).await
     }
 
-    fn client(&self, broker: IpAddr, access: &AdminAccess) -> Result<Client, BrokerError> {
+    fn client(&self, broker: IpAddr, access: &AdminAccess) -> Result<Client> {
         let client = Client::new(SocketAddr::new(broker, self.port), Some(access.token.clone()));
         let tls = access.dial_tls(broker).map_err(|error| BrokerError::Http(client.address, error.into()))?;
         let dial = self.dial.clone().or(tls).unwrap_or(client.dial);
@@ -348,9 +273,9 @@ pub(crate) fn backlog_path(queue: &str) -> String {
 }
 
 /// Asks one broker after the other until one answers. Otherwise the error is that of the last.
-async fn in_turn<T, F>(brokers: &[IpAddr], ask: impl Fn(IpAddr) -> F) -> Result<T, BrokerError>
+async fn in_turn<T, F>(brokers: &[IpAddr], ask: impl Fn(IpAddr) -> F) -> Result<T>
 where
-    F: Future<Output = Result<T, BrokerError>>,
+    F: Future<Output = Result<T>>,
 {
     let mut failure = BrokerError::NobodyToAsk;
     for broker in brokers {
@@ -363,7 +288,7 @@ where
 }
 
 /// Counts a refusal with this status as a success.
-fn tolerate(status: StatusCode, result: Result<(), BrokerError>) -> Result<(), BrokerError> {
+fn tolerate(status: StatusCode, result: Result<()>) -> Result<()> {
     match result {
         Err(BrokerError::Refused(_, refused, _)) if refused == status => Ok(()),
         result => result,

@@ -19,7 +19,7 @@ use std::{collections::BTreeMap, net::IpAddr, sync::Arc, time::Duration};
 
 use futures_util::{Stream, StreamExt, stream};
 use kube::ResourceExt;
-use mqtt_admin_api::message_queues::MessageQueue;
+use mqtt_admin_api::message_queues::{MessageQueue, list_message_queues};
 use tokio::time::sleep;
 
 pub(crate) use self::orphans::condition;
@@ -193,8 +193,8 @@ fn hanging_deletion(QueueState { queue, verdict, .. }: &QueueState) -> Option<Ev
 async fn list(observed: &Observed, context: &Context) -> Result<(IpAddr, AdminAccess, Held), Verdict> {
     observed.known_cluster().map_err(Verdict::unasked)?;
     let (address, access) = observed.serving_broker().ok_or_else(|| Verdict::unasked("no broker is ready"))?;
-    let held = context.brokers.list_queues(address, &access).await;
-    let held = held.map_err(|error| Verdict::unasked(&error.words()))?;
+    let list = context.brokers.patient().ask(address, &access, &list_message_queues()).await;
+    let held = list.map_err(|error| Verdict::unasked(&error.words()))?.queues;
     let declared = held.into_iter().filter(|queue| !judge::is_default_dead_letters(&queue.name));
     Ok((address, access, declared.map(|queue| (queue.name.clone(), judge::as_written(queue))).collect()))
 }

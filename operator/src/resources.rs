@@ -47,6 +47,8 @@ use mqtt_settings_macro::api_fields;
 use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use serde::{Deserialize, Serialize};
 
+use crate::kubernetes::quantity;
+
 /// Longest name of a resource: the StatefulSet's revision label adds eleven characters and is limited to 63.
 pub(crate) const NAME_LENGTH_MAX: usize = 52;
 
@@ -310,17 +312,6 @@ pub(crate) enum ImagePullPolicy {
     Never,
 }
 
-impl ImagePullPolicy {
-    /// The value in Kubernetes' API.
-    pub(crate) fn as_str(self) -> &'static str {
-        match self {
-            Self::Always => "Always",
-            Self::IfNotPresent => "IfNotPresent",
-            Self::Never => "Never",
-        }
-    }
-}
-
 /// Replication of sessions, queues and retained messages.
 #[api_fields]
 #[derive(Serialize, Deserialize, KubeSchema, Clone, Debug, PartialEq)]
@@ -374,6 +365,23 @@ impl Resources {
     /// Whether there are neither requests nor limits.
     pub(crate) fn is_empty(&self) -> bool {
         self.requests.is_empty() && self.limits.is_empty()
+    }
+
+    /// What is written, over defaults, as a container has it. Where a request would exceed its limit, the default gives way.
+    pub(crate) fn over(&self, default_requests: &[(&str, &str)], default_limits: &[(&str, &str)]) -> serde_json::Value {
+        let texts = |amounts: &BTreeMap<String, Amount>| -> BTreeMap<String, String> {
+            amounts.iter().map(|(name, amount)| (name.clone(), amount.to_string())).collect()
+        };
+        let (mut requests, mut limits) = (texts(&self.requests), texts(&self.limits));
+        for &(name, limit) in default_limits {
+            let larger = requests.get(name).filter(|request| quantity::milli(request) > quantity::milli(limit));
+            limits.entry(name.to_owned()).or_insert_with(|| larger.map_or(limit, String::as_str).to_owned());
+        }
+        for &(name, request) in default_requests {
+            let smaller = limits.get(name).filter(|limit| quantity::milli(limit) < quantity::milli(request));
+            requests.entry(name.to_owned()).or_insert_with(|| smaller.map_or(request, String::as_str).to_owned());
+        }
+        serde_json::json!({ "requests": requests, "limits": limits })
     }
 }
 

@@ -14,7 +14,10 @@ use kube::{
 };
 
 use super::{count_write, pod::CONTAINER};
-use crate::{broker::observe::last_warning, controller::Context};
+use crate::{
+    broker::{observe::last_warning, pod_life::unscheduled},
+    controller::Context,
+};
 
 /// A pod that does not start for so long is hindered, although nobody says by what.
 const START_TIMEOUT: SignedDuration = SignedDuration::from_mins(2);
@@ -88,9 +91,7 @@ fn progress(job: &str, pod: &Pod) -> Option<State> {
     if running.is_some() || terminated.is_some() {
         return Some(State::Running(format!("Job {job} runs")));
     }
-    let mut conditions = pod.status.as_ref()?.conditions.iter().flatten();
-    let unscheduled = conditions.find(|one| one.type_ == "PodScheduled" && one.status == "False");
-    let why = waiting.and_then(|waiting| waiting.message).or_else(|| unscheduled?.message.clone())?;
+    let why = waiting.and_then(|waiting| waiting.message).or_else(|| unscheduled(pod)?.message.clone())?;
     Some(State::Hindered(format!("Job {job} waits: {why}")))
 }
 

@@ -11,9 +11,8 @@ use crate::{
         admin_tls,
         names::{ADMIN_PORT, Names},
     },
-    kubernetes::quantity,
     resources::{
-        Amount, BackupStorage, CA_KEY, IDENTITY_KEY, JobSettings, PodTemplate, S3Storage, SecretKey, TOKEN_KEY,
+        BackupStorage, CA_KEY, IDENTITY_KEY, JobSettings, PodTemplate, S3Storage, SecretKey, TOKEN_KEY,
         literal_variable,
     },
 };
@@ -131,25 +130,12 @@ pub(super) fn template(task: Task<'_>, pod: &PodSpec, container: &Container, clu
     })
 }
 
-/// What the task sets, over default requests and the limits of a broker, which a quota may demand. Where a request would exceed its
-/// limit, the default gives way.
+/// What the task sets, over default requests and the limits of a broker, which a quota may demand.
 fn resources(task: Task<'_>, container: &Container) -> Value {
     let written = task.job.map(|job| job.resources.clone()).unwrap_or_default();
-    let (mut requests, mut limits) = (written.requests, written.limits);
-    let milli = |amount: &Amount| quantity::milli(&amount.to_string());
-    for (name, limit) in container.resources.iter().flat_map(|resources| resources.limits.iter().flatten()) {
-        let limit = Amount::Text(limit.0.clone());
-        let larger = requests.get(name).filter(|request| milli(request) > milli(&limit)).cloned();
-        limits.entry(name.clone()).or_insert(larger.unwrap_or(limit));
-    }
-    for (name, request) in if task.verb.needs_brokers() { REQUESTS } else { SMALL_REQUESTS } {
-        let request = Amount::Text(request.to_owned());
-        let smaller = limits.get(name).filter(|limit| milli(limit) < milli(&request)).cloned();
-        requests.entry(name.to_owned()).or_insert(smaller.unwrap_or(request));
-    }
-    let [requests, limits] = [requests, limits]
-        .map(|all| all.into_iter().map(|(name, amount)| (name, amount.to_string())).collect::<BTreeMap<_, _>>());
-    json!({ "requests": requests, "limits": limits })
+    let limits = container.resources.iter().flat_map(|resources| resources.limits.iter().flatten());
+    let limits: Vec<_> = limits.map(|(name, limit)| (name.as_str(), limit.0.as_str())).collect();
+    written.over(if task.verb.needs_brokers() { &REQUESTS } else { &SMALL_REQUESTS }, &limits)
 }
 
 fn arguments(task: Task<'_>, has_tls: bool, cluster_domain: &str) -> Vec<String> {

@@ -1,7 +1,5 @@
 //! The objects of a bridge as they should be, without their names, labels and owner. Pure.
 
-use std::collections::BTreeMap;
-
 use serde_json::{Value, json};
 
 use super::{
@@ -12,10 +10,9 @@ use super::{
 };
 use crate::{
     broker::names::RESTART_HASH_ANNOTATION,
-    kubernetes::{content_hash, quantity},
+    kubernetes::content_hash,
     resources::{
-        Access, Amount, BRIDGE_CONTAINER, MqttBridgeSpec, MqttUser, Permission, Resources, Side, literal_variable,
-        loads_code,
+        Access, BRIDGE_CONTAINER, MqttBridgeSpec, MqttUser, Permission, Resources, Side, literal_variable, loads_code,
     },
     users::is_filter,
 };
@@ -161,19 +158,8 @@ impl Program<'_> {
     }
 }
 
-/// What is written, over the defaults. Where a request would exceed its limit, the default gives way.
 fn resources(written: &Resources, memory_limit: &str) -> Value {
-    let texts = |amounts: &BTreeMap<String, Amount>| -> BTreeMap<String, String> {
-        amounts.iter().map(|(name, amount)| (name.clone(), amount.to_string())).collect()
-    };
-    let (mut requests, mut limits) = (texts(&written.requests), texts(&written.limits));
-    let larger = requests.get("memory").filter(|request| quantity::milli(request) > quantity::milli(memory_limit));
-    limits.entry("memory".to_owned()).or_insert_with(|| larger.map_or(memory_limit, String::as_str).to_owned());
-    for (name, request) in REQUESTS {
-        let smaller = limits.get(name).filter(|limit| quantity::milli(limit) < quantity::milli(request));
-        requests.entry(name.to_owned()).or_insert_with(|| smaller.map_or(request, String::as_str).to_owned());
-    }
-    json!({ "requests": requests, "limits": limits })
+    written.over(&REQUESTS, &[("memory", memory_limit)])
 }
 
 #[cfg(test)]

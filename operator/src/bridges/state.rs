@@ -13,7 +13,10 @@ use mqtt_admin_api::{
 
 use super::connection::Connection;
 use crate::{
-    broker::status::{last_lines, one_line},
+    broker::{
+        pod_life::unscheduled,
+        status::{last_lines, one_line},
+    },
     confinement::NARROWED,
     kubernetes::{
         readiness::{self, CONSUMER_REASONS},
@@ -155,8 +158,7 @@ pub(super) fn of_pods(
 fn hindrance(pod: &Pod) -> Option<String> {
     let status = pod.status.as_ref()?;
     let Some(container) = status.container_statuses.iter().flatten().find(|one| one.name == BRIDGE_CONTAINER) else {
-        let mut conditions = status.conditions.iter().flatten();
-        return conditions.find(|one| one.type_ == "PodScheduled" && one.status == "False")?.message.clone();
+        return unscheduled(pod)?.message.clone();
     };
     let state = container.state.as_ref().filter(|state| state.running.is_none())?;
     match state.terminated.as_ref().or_else(|| container.last_state.as_ref()?.terminated.as_ref()) {

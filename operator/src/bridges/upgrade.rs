@@ -11,7 +11,7 @@ use super::{
     config::Config,
 };
 use crate::{
-    broker::{cluster_record::ClusterRecord, image, observe::Observed},
+    broker::{image, observe::Observed},
     kubernetes::verdict::Verdict,
 };
 
@@ -31,7 +31,7 @@ pub(super) async fn reconcile(
     observed: &Observed,
     children: &Children<'_>,
 ) -> Result<Option<Verdict>, Verdict> {
-    let record = observed.cluster_record.as_deref().and_then(ClusterRecord::read).unwrap_or_default();
+    let record = observed.record().unwrap_or_default();
     let is_previous = |image: &str| image::is_previous_release(image, &record, observed);
     if is_previous(image) {
         // That release refuses the key, and does what it allows. So it can be written before the upgrade.

@@ -31,9 +31,10 @@ use k8s_openapi::{
         networking::v1::NetworkPolicy,
         policy::v1::PodDisruptionBudget,
     },
-    apimachinery::pkg::apis::meta::v1::{ObjectMeta, OwnerReference},
+    apimachinery::pkg::apis::meta::v1::{LabelSelector, ObjectMeta, OwnerReference},
 };
 use kube::Resource;
+use serde::Serialize;
 
 pub(crate) use self::{
     config_map::{CONFIG_DIR, CONFIG_FILE, SIZE_FILE, USERS_DIR, names_in_database},
@@ -225,6 +226,16 @@ fn metadata(broker: &ValidBroker, name: String) -> ObjectMeta {
         }]),
         ..ObjectMeta::default()
     }
+}
+
+/// Selects the pods of the brokers.
+fn selector(broker: &ValidBroker) -> LabelSelector {
+    LabelSelector { match_labels: Some(broker.names.selector_labels()), ..LabelSelector::default() }
+}
+
+/// The resource has the same words as Kubernetes' API.
+fn word(value: &impl Serialize) -> Option<String> {
+    serde_json::to_value(value).ok()?.as_str().map(str::to_owned)
 }
 
 /// A map with one annotation.

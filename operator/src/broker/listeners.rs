@@ -15,7 +15,7 @@ use serde::{Deserialize, Serialize};
 
 pub(crate) use self::pod_ports::PodPorts;
 use crate::{
-    broker::{cluster_record::ClusterRecord, names::Names, observe::Observed},
+    broker::{names::Names, observe::Observed},
     resources::{Listener, MqttBrokerSpec},
 };
 
@@ -44,8 +44,7 @@ pub(crate) struct Served {
 impl Listeners {
     /// The listeners of a resource, from those in the stored cluster record.
     pub(crate) fn find(names: &Names, spec: &MqttBrokerSpec, observed: &Observed) -> Self {
-        let record = observed.cluster_record.as_deref().and_then(ClusterRecord::read);
-        record.unwrap_or_default().listeners.follow(names, spec, observed)
+        observed.record().unwrap_or_default().listeners.follow(names, spec, observed)
     }
 
     /// What becomes of these listeners with the present resource and pods.
@@ -53,7 +52,7 @@ impl Listeners {
         let all = PodPorts::all(observed);
         let known = identity::with_unrecorded(&self.0, &all, names, observed);
         let serving: Vec<&PodPorts> = all.iter().filter(|pod| pod.is_serving).collect();
-        let trial = observed.cluster_record.as_deref().and_then(ClusterRecord::read).and_then(|record| record.trial);
+        let trial = observed.record().and_then(|record| record.trial);
         let fallback = trial.as_ref().map(|trial| PodPorts::of_fallback(&trial.fallback));
 
         let mut wanted = identity::assign(spec, &known, &all, names, observed);

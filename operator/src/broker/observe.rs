@@ -33,8 +33,10 @@ use crate::{
     backups::advice::Newest,
     broker::{
         admin_tls,
+        cluster_record::ClusterRecord,
         names::{BROKER_LABEL, Names, USER_FILES_MAX, broker_of},
         peer_pki::{Kept, admin_token, authorities, certified_names, not_after},
+        pod_life::condition,
         resize::Resize,
         validate::{Invalid, ValidBroker, check_acl},
     },
@@ -172,6 +174,11 @@ pub(crate) struct Observed {
 }
 
 impl Observed {
+    /// The record of the cluster, if its Secret has one.
+    pub(crate) fn record(&self) -> Option<ClusterRecord> {
+        self.cluster_record.as_deref().and_then(ClusterRecord::read)
+    }
+
     /// The credentials in the Secrets, as far as they can still be used.
     pub(crate) fn credentials(&self, names: &Names) -> Kept {
         let Observed { peer_ca, peer_keys, peer_tls, admin_token, user, .. } = self;
@@ -252,13 +259,8 @@ impl Observed {
 
     /// The addresses of the brokers, ready ones first.
     pub(crate) fn brokers(&self) -> Vec<IpAddr> {
-        let (ready, unready): (Vec<_>, Vec<_>) = self
-            .pods
-            .iter()
-            .map(|(_, pod)| pod)
-            .filter_map(|pod| Some((is_ready(pod), address(pod)?)))
-            .partition(|(ready, _)| *ready);
-        ready.into_iter().chain(unready).map(|(_, address)| address).collect()
+        let (ready, unready): (Vec<_>, Vec<_>) = self.pods.iter().partition(|(_, pod)| is_ready(pod));
+        ready.into_iter().chain(unready).filter_map(|(_, pod)| address(pod)).collect()
     }
 }
 
@@ -560,12 +562,7 @@ where
 
 /// Whether a pod is ready and not being deleted.
 pub(crate) fn is_ready(pod: &Pod) -> bool {
-    pod.metadata.deletion_timestamp.is_none()
-        && pod
-            .status
-            .as_ref()
-            .and_then(|status| status.conditions.as_ref())
-            .is_some_and(|conditions| conditions.iter().any(|one| one.type_ == "Ready" && one.status == "True"))
+    pod.metadata.deletion_timestamp.is_none() && condition(pod, "Ready").is_some_and(|ready| ready.status == "True")
 }
 
 fn address(pod: &Pod) -> Option<IpAddr> {

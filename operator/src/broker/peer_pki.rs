@@ -7,7 +7,7 @@
 //! All pods of a StatefulSet mount the same Secrets. So a broker's container mounts only the file with its own key, and Kubernetes
 //! never updates a single file. Therefore the keys of all ordinals are made at once, and a renewed certificate is for the same key.
 //!
-//! What has to be made is a pure decision ([`Credentials::missing`]); making it ([`Credentials::complete`]) is the only
+//! What has to be made is a pure decision ([`Kept::needs_certificates`]); making it ([`Credentials::complete`]) is the only
 //! place with randomness in the operator. Deliberately absent: certificates that clients see.
 
 use std::{
@@ -127,19 +127,6 @@ pub(crate) struct Kept {
     pub user_password: Option<String>,
 }
 
-/// The credentials to create.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Missing {
-    /// A new authority.
-    pub ca: bool,
-    /// New certificates of the brokers.
-    pub peers: bool,
-    /// A new token.
-    pub admin_token: bool,
-    /// A new password.
-    pub user_password: bool,
-}
-
 /// Why credentials could not be created.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum PkiError {
@@ -155,6 +142,25 @@ pub(crate) enum PkiError {
 }
 
 impl Kept {
+    /// Whether the authority is good for a while.
+    fn has_good_ca(&self, now: Timestamp) -> bool {
+        self.ca.as_ref().is_some_and(|ca| !ends_soon(ca.not_after, now))
+    }
+
+    /// Whether the brokers are to get new certificates.
+    fn needs_certificates(&self, names: &Names, domains: &BTreeSet<String>, now: Timestamp) -> bool {
+        // By an authority that nobody trusts yet, none is made while the old certificates are good.
+        let ca_is_trusted = self.has_good_ca(now) && self.ca.as_ref().is_some_and(|ca| is_trusted(ca, now));
+        self.peers.as_ref().zip(self.peer_keys.as_ref()).is_none_or(|(peers, keys)| {
+            let is_of_ca = self.ca.as_ref().is_some_and(|ca| signer(peers.first()) == key_id(&ca.certificate));
+            peers.not_after <= now
+                || !peers.are_for(keys)
+                || !peers.have_names(names, domains)
+                || !is_certified(peers.first(), &self.trusted_cas)
+                || (ends_soon(peers.not_after, now) || !is_of_ca) && ca_is_trusted
+        })
+    }
+
     /// Reads the Secrets; damaged ones count as missing.
     pub(crate) fn read(
         names: &Names,
@@ -176,22 +182,6 @@ impl Kept {
 }
 
 impl Credentials {
-    /// Decides which credentials to create.
-    pub(crate) fn missing(kept: &Kept, names: &Names, domains: &BTreeSet<String>, now: Timestamp) -> Missing {
-        let ca = kept.ca.as_ref().is_none_or(|ca| ends_soon(ca.not_after, now));
-        // By an authority that nobody trusts yet, none is made while the old certificates are good.
-        let ca_is_trusted = !ca && kept.ca.as_ref().is_some_and(|ca| is_trusted(ca, now));
-        let peers = kept.peers.as_ref().zip(kept.peer_keys.as_ref()).is_none_or(|(peers, keys)| {
-            let is_of_ca = kept.ca.as_ref().is_some_and(|ca| signer(peers.first()) == key_id(&ca.certificate));
-            peers.not_after <= now
-                || !peers.are_for(keys)
-                || !peers.have_names(names, domains)
-                || !is_certified(peers.first(), &kept.trusted_cas)
-                || (ends_soon(peers.not_after, now) || !is_of_ca) && ca_is_trusted
-        });
-        Missing { ca, peers, admin_token: kept.admin_token.is_none(), user_password: kept.user_password.is_none() }
-    }
-
     /// Keeps the valid credentials and creates the others. The brokers get a name in each of the cluster `domains`.
     pub(crate) fn complete(
         kept: Kept,
@@ -199,27 +189,18 @@ impl Credentials {
         domains: &BTreeSet<String>,
         now: Timestamp,
     ) -> Result<Self, PkiError> {
-        let missing = Self::missing(&kept, names, domains, now);
+        let (has_good_ca, needs_certificates) = (kept.has_good_ca(now), kept.needs_certificates(names, domains, now));
         let ca = match kept.ca {
-            Some(ca) if !missing.ca => ca,
+            Some(ca) if has_good_ca => ca,
             _ => new_ca(names, now)?,
         };
-        let peer_keys = match kept.peer_keys {
-            Some(keys) => keys,
-            None => new_peer_keys(names)?,
-        };
+        let peer_keys = kept.peer_keys.map_or_else(|| new_peer_keys(names), Ok)?;
         let peers = match kept.peers {
-            Some(peers) if !missing.peers => peers,
+            Some(peers) if !needs_certificates => peers,
             _ => certify(&peer_keys, &ca, names, domains, now)?,
         };
-        let admin_token = match kept.admin_token {
-            Some(token) => token,
-            None => new_token()?,
-        };
-        let user_password = match kept.user_password {
-            Some(password) => password,
-            None => new_token()?,
-        };
+        let admin_token = kept.admin_token.map_or_else(new_token, Ok)?;
+        let user_password = kept.user_password.map_or_else(new_token, Ok)?;
         let previous_cas = previous(&kept.trusted_cas, &ca, now);
         Ok(Self { ca, previous_cas, peer_keys, peers, admin_token, user_password })
     }

@@ -7,7 +7,7 @@ use k8s_openapi::api::core::v1::Namespace;
 use kube::{Api, Client, ResourceExt};
 use serde::{Deserialize, Serialize};
 
-use crate::broker::{cluster_record::ClusterRecord, observe::Observed, validate::ValidBroker};
+use crate::broker::{observe::Observed, validate::ValidBroker};
 
 const UID_RANGE_ANNOTATION: &str = "openshift.io/sa.scc.uid-range";
 const GROUP_RANGE_ANNOTATION: &str = "openshift.io/sa.scc.supplemental-groups";
@@ -31,7 +31,7 @@ pub(crate) enum PodIds {
 
 /// The ids for the next pods. The API server is asked only while there is no pod, or one is refused for its ids.
 pub(crate) async fn find(broker: &ValidBroker, observed: &Observed, client: &Client) -> Result<PodIds, kube::Error> {
-    let record = observed.cluster_record.as_deref().and_then(ClusterRecord::read).unwrap_or_default();
+    let record = observed.record().unwrap_or_default();
     let is_refused = observed.warnings.values().any(|said| REFUSAL_WORDS.iter().any(|words| said.contains(words)));
     // An administrator may have allowed the image's ids, and not every kind of volume follows a new `fsGroup`.
     let owns_data = record.pod_ids == PodIds::Image && record.cluster_id.is_some();
@@ -73,7 +73,10 @@ mod tests {
     use serde_json::{Value, json};
 
     use super::*;
-    use crate::fixtures::{ApiServer, Fault, nothing, pod, record, valid};
+    use crate::{
+        broker::cluster_record::ClusterRecord,
+        fixtures::{ApiServer, Fault, nothing, pod, record, valid},
+    };
 
     const NAMESPACE: &str = "/api/v1/namespaces/ns";
     const RANGE: PodIds = PodIds::Range { user: 1000620000, group: 1000620000 };

@@ -2,7 +2,7 @@
 //! before. Deliberately absent: what follows from it (`plan::unready`), and its words (`status::diagnosis`).
 
 use jiff::{SignedDuration, Timestamp};
-use k8s_openapi::api::core::v1::{ContainerStatus, Pod};
+use k8s_openapi::api::core::v1::{ContainerStatus, Pod, PodCondition};
 use kube::ResourceExt;
 
 use crate::broker::{
@@ -67,10 +67,19 @@ pub(crate) fn has_been_ready(pod: &Pod, now: Timestamp) -> bool {
     is_ready(pod) || Life::of(pod, now) != Life::NeverStarted && has_changed()
 }
 
+/// The condition of this type.
+pub(crate) fn condition<'a>(pod: &'a Pod, type_: &str) -> Option<&'a PodCondition> {
+    pod.status.as_ref()?.conditions.iter().flatten().find(|condition| condition.type_ == type_)
+}
+
+/// What the scheduler says of a pod for which it finds no node.
+pub(crate) fn unscheduled(pod: &Pod) -> Option<&PodCondition> {
+    condition(pod, "PodScheduled").filter(|condition| condition.status == "False")
+}
+
 /// When the readiness of a pod has last changed.
 pub(crate) fn ready_since(pod: &Pod) -> Option<Timestamp> {
-    let mut conditions = pod.status.iter().flat_map(|status| status.conditions.iter().flatten());
-    Some(conditions.find(|one| one.type_ == "Ready")?.last_transition_time.as_ref()?.0)
+    Some(condition(pod, "Ready")?.last_transition_time.as_ref()?.0)
 }
 
 /// Whether a pod is ready, and has been for this time.
@@ -82,9 +91,7 @@ pub(crate) fn is_ready_for(pod: &Pod, time: SignedDuration, now: Timestamp) -> b
 pub(crate) fn cannot_start(pod: &Pod, now: Timestamp) -> bool {
     let Some(status) = &pod.status else { return false };
     let mut containers = status.container_statuses.iter().chain(&status.init_container_statuses).flatten();
-    let unscheduled =
-        status.conditions.iter().flatten().find(|one| one.type_ == "PodScheduled" && one.status == "False");
-    let since = unscheduled.and_then(|one| one.last_transition_time.as_ref());
+    let since = unscheduled(pod).and_then(|one| one.last_transition_time.as_ref());
     containers.any(is_in_crash_loop) || since.is_some_and(|since| now.duration_since(since.0) >= NODE_PATIENCE)
 }
 

@@ -20,7 +20,7 @@ const LAST_APPLIED: &str = "kubectl.kubernetes.io/last-applied-configuration";
 /// Such a resource has all three limits, or at least that of a shard. One without a record may be a saved copy or a new one, so it needs
 /// all three defaults. A field is chosen for good once it has had another value, or a manifest is known to have it.
 pub(crate) fn stored_defaults(broker: &MqttBroker, observed: &Observed) -> Vec<String> {
-    let (queues, record) = (&broker.spec.queues, observed.cluster_record.as_deref().and_then(ClusterRecord::read));
+    let (queues, record) = (&broker.spec.queues, observed.record());
     let mut fields = QueueLimits::from(queues).former_defaults();
     let limits = [queues.messages_max, queues.bytes_max, queues.per_shard.queue_bytes_max];
     match record.map(|record| record.stored_defaults) {

@@ -29,7 +29,6 @@ use crate::{
     broker::{
         apply::ApplyError,
         build::{Applied, Resources},
-        cluster_record::ClusterRecord,
         listeners::{Listeners, Served},
         names::Names,
         observe::{Observed, is_ready},
@@ -178,7 +177,7 @@ fn referred_to(broker: &MqttBroker, names: &Names, observed: &Observed) -> Vec<S
     let before = broker.status.iter().flat_map(|status| &status.references);
     let earlier: Vec<&String> = before.filter(|one| !listed.contains(one)).collect();
     if !earlier.is_empty() {
-        let trial = observed.cluster_record.as_deref().and_then(ClusterRecord::read).and_then(|record| record.trial);
+        let trial = observed.record().and_then(|record| record.trial);
         let of_pods = observed.pods.iter().map(|(_, pod)| PodTemplateSpec { metadata: None, spec: pod.spec.clone() });
         let templates = of_pods.chain(trial.map(|trial| trial.fallback));
         let needed: Vec<String> = templates.flat_map(|template| references::of_pod(&template)).collect();
@@ -226,7 +225,7 @@ fn versions(observed: &Observed) -> Option<String> {
 /// condition `Degraded`.
 fn storage_words(broker: &MqttBroker, observed: &Observed) -> Option<String> {
     let Some((_, engine)) = broker.spec.database() else {
-        let record = observed.cluster_record.as_deref().and_then(ClusterRecord::read)?;
+        let record = observed.record()?;
         let (database, engine) = record.database.as_ref()?.database()?;
         if !record.in_database.is_empty() {
             return Some(format!("{engine}, from which the brokers move to volumes"));

@@ -63,27 +63,18 @@ fn read(text: &str) -> Result<MqttBroker, String> {
 impl Unreadable {
     fn read(text: &str, why: String) -> Self {
         let parts: Parts<'_> = serde_json::from_str(text).unwrap_or_default();
-        let Identity {
-            name,
-            namespace,
-            uid,
-            resource_version,
-            generation,
-            creation_timestamp,
-            deletion_timestamp,
-            annotations,
-        } = parts.metadata;
+        let identity = parts.metadata;
         let conditions = parts.status.and_then(|status| serde_json::from_str::<StatusConditions>(status.get()).ok());
         Self {
             metadata: ObjectMeta {
-                name: Some(name),
-                namespace,
-                uid,
-                resource_version,
-                generation,
-                creation_timestamp,
-                deletion_timestamp,
-                annotations,
+                name: Some(identity.name),
+                namespace: identity.namespace,
+                uid: identity.uid,
+                resource_version: identity.resource_version,
+                generation: identity.generation,
+                creation_timestamp: identity.creation_timestamp,
+                deletion_timestamp: identity.deletion_timestamp,
+                annotations: identity.annotations,
                 ..ObjectMeta::default()
             },
             conditions: conditions.unwrap_or_default().conditions,

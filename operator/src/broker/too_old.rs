@@ -29,7 +29,7 @@ pub(crate) enum TooOld {
 impl TooOld {
     /// Judges by what the brokers say, or else by what was last known of them.
     pub(crate) fn find(broker: &MqttBroker, observed: &Observed) -> Option<Self> {
-        let record = record(observed);
+        let record = observed.record().unwrap_or_default();
         if observed.stateful_set.is_none() && observed.claims.is_empty() && record.in_database.is_empty() {
             return None;
         }
@@ -47,7 +47,7 @@ impl TooOld {
 
     /// Whether all its brokers have ended, and the resource names an image that they have not run.
     pub(crate) fn can_be_raised(self, broker: &MqttBroker, observed: &Observed, settings: &Settings) -> bool {
-        let record = record(observed);
+        let record = observed.record().unwrap_or_default();
         let (wanted, _) = version::decide(&broker.spec, observed, &record, &settings.broker_image);
         let has_run = match record.history.latest_image() {
             Some(_) => record.history.cluster_version_max(&wanted).is_some_and(|max| max <= CLUSTER_VERSION_MIN),
@@ -104,8 +104,4 @@ fn last_known(record: &ClusterRecord, status: Option<&MqttBrokerStatus>) -> Opti
 
 fn is_stopped(observed: &Observed) -> bool {
     observed.pods.is_empty() && observed.missing_pods().is_empty()
-}
-
-fn record(observed: &Observed) -> ClusterRecord {
-    observed.cluster_record.as_deref().and_then(ClusterRecord::read).unwrap_or_default()
 }

@@ -7,7 +7,7 @@ use jiff::{SignedDuration, Timestamp};
 use kube::{Resource, ResourceExt};
 
 use crate::{
-    broker::{cluster_record::ClusterRecord, observe::Observed, validate::ValidBroker},
+    broker::{observe::Observed, validate::ValidBroker},
     resources::MqttBroker,
 };
 
@@ -28,7 +28,7 @@ pub(crate) fn awaited(broker: &MqttBroker, valid: &ValidBroker, observed: &Obser
         return None;
     }
     let names = &valid.names;
-    let Some(record) = observed.cluster_record.as_deref().and_then(ClusterRecord::read) else {
+    let Some(record) = observed.record() else {
         return Some(format!("Secret {}", names.cluster_secret()));
     };
     if record.resource == valid.uid {

@@ -4,7 +4,7 @@ use std::{collections::BTreeSet, net::IpAddr, sync::Arc, time::Duration};
 
 use http::StatusCode;
 use kube::ResourceExt;
-use mqtt_admin_api::message_queues::{Declaration, MessageQueue};
+use mqtt_admin_api::message_queues::{Declaration, Discard, MessageQueue, declare_message_queue};
 use tokio::time::Instant;
 
 use super::{
@@ -206,7 +206,8 @@ impl<'a> Round<'a> {
 
     async fn declare(&mut self, name: &str, wanted: &Declaration, discard: bool) -> Result<&MessageQueue, Verdict> {
         self.may_change()?;
-        match self.context.brokers.declare(self.address, &self.access, name, wanted, discard).await {
+        let request = declare_message_queue(name, &Discard { discard }, wanted);
+        match self.context.brokers.patient().ask(self.address, &self.access, &request).await {
             Ok(held) => {
                 self.held.remove(name);
                 Ok(self.held.entry(name.to_owned()).or_insert(as_written(held)))

@@ -48,13 +48,7 @@ pub(crate) const CONSENT_LABEL: &str = "mqttbroker.dev/backups";
     printcolumn(name = "Size", type_ = "string", json_path = ".status.size"),
     printcolumn(name = "Verified", type_ = "boolean", json_path = ".status.verified"),
     printcolumn(name = "Age", type_ = "date", json_path = ".metadata.creationTimestamp"),
-    printcolumn(name = "Location", type_ = "string", priority = 1, json_path = ".status.location"),
-    printcolumn(
-        name = "Message",
-        type_ = "string",
-        priority = 1,
-        json_path = ".status.conditions[?(@.type==\"Ready\")].message"
-    )
+    printcolumn(name = "Location", type_ = "string", priority = 1, json_path = ".status.location")
 )]
 pub(crate) struct MqttBackupSpec {
     /// The broker to back up.
@@ -104,13 +98,7 @@ pub(crate) struct MqttBackupSpec {
         description = "age of the last verified backup",
         json_path = ".status.lastBackupTime"
     ),
-    printcolumn(name = "Age", type_ = "date", json_path = ".metadata.creationTimestamp"),
-    printcolumn(
-        name = "Message",
-        type_ = "string",
-        priority = 1,
-        json_path = ".status.conditions[?(@.type==\"Ready\")].message"
-    )
+    printcolumn(name = "Age", type_ = "date", json_path = ".metadata.creationTimestamp")
 )]
 pub(crate) struct MqttBackupScheduleSpec {
     /// The broker to back up.

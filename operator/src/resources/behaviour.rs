@@ -336,16 +336,3 @@ pub(crate) enum Strategy {
     /// By the topic.
     HashTopic,
 }
-
-impl Strategy {
-    /// Its name in the brokers' configuration.
-    pub(crate) fn of_broker(self) -> &'static str {
-        match self {
-            Self::RoundRobin => "round_robin",
-            Self::Random => "random",
-            Self::Sticky => "sticky",
-            Self::HashClient => "hash_client",
-            Self::HashTopic => "hash_topic",
-        }
-    }
-}

@@ -30,7 +30,7 @@ const _: () = assert!(POD_PORTS_MAX as usize >= 4 * LISTENERS_MAX);
 
 /// An address at which clients connect.
 #[api_fields]
-#[derive(Serialize, Deserialize, KubeSchema, Clone, Debug, PartialEq)]
+#[derive(Serialize, Deserialize, KubeSchema, Clone, Debug, Default, PartialEq)]
 #[x_kube(
     validation = Rule::new("(self.type in ['mqtts', 'wss']) == has(self.tls)")
         .message("listeners: those of type mqtts and wss need tls.secretName, a Secret of type kubernetes.io/tls, and others take no tls"),
@@ -109,10 +109,11 @@ pub(crate) struct Listener {
 }
 
 /// Protocol of a listener.
-#[derive(Serialize, Deserialize, JsonSchema, Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Serialize, Deserialize, JsonSchema, Clone, Copy, Debug, Default, PartialEq, Eq)]
 #[serde(rename_all = "lowercase")]
 pub(crate) enum ListenerType {
     /// MQTT over TCP.
+    #[default]
     Mqtt,
     /// MQTT over TLS.
     Mqtts,
@@ -406,23 +407,7 @@ pub(crate) enum TrafficDistribution {
 impl Listener {
     /// A listener without further settings.
     pub(crate) fn new(name: &str, type_: ListenerType) -> Self {
-        Self {
-            name: name.to_owned(),
-            type_,
-            port: None,
-            node_port: None,
-            tls: None,
-            allow_anonymous: None,
-            from: None,
-            proxy_protocol: None,
-            origins: None,
-            trusted_proxies: None,
-            connections_max: None,
-            connections_per_second: None,
-            messages_per_second: None,
-            bytes_per_second: None,
-            service: None,
-        }
+        Self { name: name.to_owned(), type_, ..Self::default() }
     }
 
     /// Its port at the Service.

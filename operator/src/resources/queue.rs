@@ -42,13 +42,7 @@ pub(crate) const OWNER_ANNOTATION: &str = "mqttbroker.dev/owner";
         json_path = ".status.oldestMessageTime"
     ),
     printcolumn(name = "Members", type_ = "string", json_path = ".status.columns.members"),
-    printcolumn(name = "Age", type_ = "date", json_path = ".metadata.creationTimestamp"),
-    printcolumn(
-        name = "Message",
-        type_ = "string",
-        priority = 1,
-        json_path = ".status.conditions[?(@.type==\"Ready\")].message"
-    )
+    printcolumn(name = "Age", type_ = "date", json_path = ".metadata.creationTimestamp")
 )]
 #[x_kube(
     validation = Rule::new("self.deadLetters || has(self.receipts) || has(self.filters) && size(self.filters) > 0")
@@ -118,7 +112,7 @@ pub(crate) struct MqttQueueSpec {
     pub groups: Vec<Group>,
 
     /// What deleting this resource does. `WhenEmpty` waits until the queue holds no messages, not even for replay or as default dead letters, and has no
-    /// `receipts`. `Discard` deletes it with its messages, and also allows removing a group that has a backlog. `Retain` leaves the queue in the
+    /// `receipts`. `Discard` deletes it with its messages, and also allows removing `receipts` or a group with a backlog. `Retain` leaves the queue in the
     /// broker, where it goes on storing. If the namespace is deleted, the resource goes at once, and a queue that remains stores nothing new.
     #[serde(default)]
     pub deletion_policy: QueueDeletionPolicy,

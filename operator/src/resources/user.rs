@@ -35,13 +35,7 @@ use super::{
     printcolumn(name = "Broker", type_ = "string", json_path = ".spec.brokerRef.name"),
     printcolumn(name = "Ready", type_ = "string", json_path = ".status.conditions[?(@.type==\"Ready\")].status"),
     printcolumn(name = "Connections", type_ = "integer", json_path = ".status.connections"),
-    printcolumn(name = "Age", type_ = "date", json_path = ".metadata.creationTimestamp"),
-    printcolumn(
-        name = "Message",
-        type_ = "string",
-        priority = 1,
-        json_path = ".status.conditions[?(@.type==\"Ready\")].message"
-    )
+    printcolumn(name = "Age", type_ = "date", json_path = ".metadata.creationTimestamp")
 )]
 pub(crate) struct MqttUserSpec {
     /// The broker that knows this user.

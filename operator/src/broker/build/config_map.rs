@@ -7,25 +7,25 @@
 use std::collections::BTreeMap;
 
 use k8s_openapi::api::core::v1::ConfigMap;
+use mqtt_settings::render::variant;
 use serde_json::{Map, Value, json};
 
 use super::{
     BuildInput, auth_section,
-    auth_section::{path, set},
+    auth_section::{path, set, value},
     devices, metadata,
 };
 use crate::backups::restore::Stage;
 use crate::broker::cluster_record::ClusterRecord;
 use crate::broker::config_files;
-use crate::broker::listeners::{Listeners, Served};
+use crate::broker::listeners::Served;
 use crate::broker::names::{ADMIN_PORT, ADMIN_TLS_PORT, Names, PEER_PORT, PROBE_PORT, READ_TOKEN_KEY};
 use crate::broker::peer_pki::CERTIFICATE_SUFFIX;
 use crate::broker::plan::storage;
 use crate::confinement::Confinement;
 use crate::kubernetes::quantity;
 use crate::resources::{
-    CA_KEY, ClientCertificates, Database, ListenerTls, LogFormat, MqttBrokerSpec, Presence, Sessions, TlsVersion,
-    UserFrom, move_into_sections,
+    CA_KEY, Database, Listener, MqttBrokerSpec, Presence, TlsVersion, UserFrom, move_into_sections,
 };
 use crate::settings::ListenOn;
 
@@ -118,20 +118,13 @@ fn content(input: &BuildInput<'_>) -> BTreeMap<String, Value> {
             "key_file": PEER_KEY_FILE,
         },
     });
-    let mut replication = json!({ "shards": spec.replication.shards });
-    if let Some(factor) = spec.replication.factor {
-        replication["factor"] = json!(factor);
-    }
-
-    if let Some(seconds) = spec.replication.repair_after_seconds {
-        replication["repair_after_seconds"] = json!(seconds);
-    }
-    if let Some(pause) = spec.replication.pause_max_ms {
-        replication["pause_max_ms"] = json!(pause);
-    }
-    if let Some(delay) = spec.replication.commit_delay_ms {
-        replication["commit_delay_ms"] = json!(delay);
-    }
+    let replication = set([
+        ("shards", value(&spec.replication.shards)),
+        ("factor", value(&spec.replication.factor)),
+        ("repair_after_seconds", value(&spec.replication.repair_after_seconds)),
+        ("pause_max_ms", value(&spec.replication.pause_max_ms)),
+        ("commit_delay_ms", value(&spec.replication.commit_delay_ms)),
+    ]);
 
     let mut content: BTreeMap<String, Value> = spec.config.clone().into_iter().collect();
     move_into_sections(&mut content);
@@ -141,7 +134,8 @@ fn content(input: &BuildInput<'_>) -> BTreeMap<String, Value> {
     if !input.broker.wants_database() || input.plan.moving {
         content.insert("data_dir".to_owned(), json!(DATA_DIR));
     }
-    content.insert("listeners".to_owned(), listeners(spec, input.listeners(), listen_on));
+    let listeners = input.listeners().wanted().map(|served| listener(spec, served, listen_on));
+    content.insert("listeners".to_owned(), listeners.collect());
     if let Some(auth) = auth_section::build(input) {
         content.insert("auth".to_owned(), auth);
     }
@@ -176,7 +170,7 @@ fn content(input: &BuildInput<'_>) -> BTreeMap<String, Value> {
     }
     content.insert("admin".to_owned(), admin);
     content.insert("cluster".to_owned(), cluster);
-    content.insert("replication".to_owned(), replication);
+    content.insert("replication".to_owned(), Value::Object(replication));
     for (section, settings) in behaviour(spec) {
         if !settings.is_empty() {
             let mut merged = content.get(section).and_then(Value::as_object).cloned().unwrap_or_default();
@@ -208,11 +202,6 @@ fn storage(database: &Database, schema: &str) -> Value {
 
 /// The sections that say how brokers treat clients, without what nobody has set.
 fn behaviour(spec: &MqttBrokerSpec) -> [(&'static str, Map<String, Value>); 7] {
-    let format = spec.log.format.map(|format| match format {
-        LogFormat::Text => json!("text"),
-        LogFormat::Json => json!("json"),
-    });
-    let strategy = spec.shared_subscriptions.strategy.map(|strategy| json!(strategy.of_broker()));
     // Brokers are told the limits of queues. They would also apply them from a file, which reaches each pod late.
     let queues = [("consumer_stall_seconds", spec.queues.consumer_stall_seconds.map(Value::from))];
     let mut limits = set([("wait_for_slow_subscribers", spec.limits.wait_for_slow_subscribers.map(Value::from))]);
@@ -221,15 +210,11 @@ fn behaviour(spec: &MqttBrokerSpec) -> [(&'static str, Map<String, Value>); 7] {
         ("node", set([("queue_memory_bytes", queue_memory(spec).map(|bytes| json!(bytes)))])),
         ("limits", limits),
         ("queues", set(queues)),
-        ("sessions", sessions(&spec.sessions)),
+        ("sessions", set([("absence_seconds_max", value(&spec.sessions.absence_seconds_max))])),
         ("presence", presence(&spec.presence)),
-        ("log", set([("format", format), ("filter", spec.log.filter.as_ref().map(|filter| json!(filter)))])),
-        ("shared_subscriptions", set([("strategy", strategy)])),
+        ("log", set([("format", variant(&spec.log.format)), ("filter", value(&spec.log.filter))])),
+        ("shared_subscriptions", set([("strategy", variant(&spec.shared_subscriptions.strategy))])),
     ]
-}
-
-fn sessions(sessions: &Sessions) -> Map<String, Value> {
-    set([("absence_seconds_max", sessions.absence_seconds_max.map(Value::from))])
 }
 
 fn presence(presence: &Presence) -> Map<String, Value> {
@@ -250,80 +235,44 @@ fn queue_memory(spec: &MqttBrokerSpec) -> Option<i128> {
     spec.queues.memory_bytes.map(i128::from).or_else(share)
 }
 
-fn listeners(spec: &MqttBrokerSpec, listeners: &Listeners, listen_on: ListenOn) -> Value {
-    let listener = |served: &Served| {
-        let Served { listener, pod_port, .. } = served;
-        let (scheme, path) = (listener.type_.scheme(), listener.type_.path());
-        let proxy = listener.proxy_protocol.as_ref();
-        let optional = [
-            ("tls", listener.tls.as_ref().map(tls)),
-            ("proxy_protocol", proxy.map(|_| json!(true))),
-            ("proxy_protocol_from", proxy.map(|proxy| json!(proxy.from))),
-            ("origins", listener.origins.as_ref().map(|origins| json!(origins))),
-            ("trusted_proxies", listener.trusted_proxies.as_ref().map(|proxies| json!(proxies))),
-            ("connections_max", listener.connections_max.map(|max| json!(max))),
-            ("connections_per_second", listener.connections_per_second.map(|max| json!(max))),
-            ("messages_per_second", listener.messages_per_second.map(|max| json!(max))),
-            ("bytes_per_second", listener.bytes_per_second.map(|max| json!(max))),
-        ];
-        let mut written = json!({
-            "url": format!("{scheme}://{}{path}", listen_on.at(*pod_port)),
-            "allow_anonymous": spec.is_anonymous(listener),
-        });
-        for (key, value) in optional {
-            if let Some(value) = value {
-                written[key] = value;
-            }
-        }
-        if let Some(folder) = listener.revocation_folder() {
-            written["tls"]["crl_file"] = json!(devices::path(&folder));
-        }
-        written
-    };
-    listeners.wanted().map(listener).collect()
+fn listener(spec: &MqttBrokerSpec, Served { listener, pod_port, .. }: &Served, listen_on: ListenOn) -> Value {
+    let (scheme, path) = (listener.type_.scheme(), listener.type_.path());
+    let proxy = listener.proxy_protocol.as_ref();
+    Value::Object(set([
+        ("url", Some(json!(format!("{scheme}://{}{path}", listen_on.at(*pod_port))))),
+        ("allow_anonymous", value(&spec.is_anonymous(listener))),
+        ("tls", tls(listener)),
+        ("proxy_protocol", proxy.map(|_| json!(true))),
+        ("proxy_protocol_from", proxy.map(|proxy| json!(proxy.from))),
+        ("origins", value(&listener.origins)),
+        ("trusted_proxies", value(&listener.trusted_proxies)),
+        ("connections_max", value(&listener.connections_max)),
+        ("connections_per_second", value(&listener.connections_per_second)),
+        ("messages_per_second", value(&listener.messages_per_second)),
+        ("bytes_per_second", value(&listener.bytes_per_second)),
+    ]))
 }
 
-fn tls(tls: &ListenerTls) -> Value {
-    let certificate = |secret: &String| json!({ "cert_file": format!("{TLS_DIR}/{secret}/tls.crt"), "key_file": format!("{TLS_DIR}/{secret}/tls.key") });
-    let mut written = json!({ "certificates": tls.secret_names().map(certificate).collect::<Vec<_>>() });
-    let optional = [
-        ("client_ca_file", tls.client_ca.as_ref().map(|ca| format!("{TLS_DIR}/{}/{}", ca.secret_name, ca.key))),
-        (
-            "client_certificates",
-            tls.client_certificates.map(|wanted| {
-                match wanted {
-                    ClientCertificates::Required => "required",
-                    ClientCertificates::Optional => "optional",
-                }
-                .to_owned()
-            }),
-        ),
-        (
-            "user_from",
-            tls.user_from.map(|part| {
-                match part {
-                    UserFrom::CommonName => "cn",
-                    UserFrom::SubjectAltName => "san",
-                    UserFrom::None => "none",
-                }
-                .to_owned()
-            }),
-        ),
-        (
-            "min_version",
-            tls.min_version.map(|version| {
-                match version {
-                    TlsVersion::V1_2 => "1.2",
-                    TlsVersion::V1_3 => "1.3",
-                }
-                .to_owned()
-            }),
-        ),
-    ];
-    for (key, value) in optional {
-        if let Some(value) = value {
-            written[key] = json!(value);
-        }
-    }
-    written
+fn tls(listener: &Listener) -> Option<Value> {
+    let tls = listener.tls.as_ref()?;
+    let file = |secret: &str, key: &str| format!("{TLS_DIR}/{secret}/{key}");
+    let certificate =
+        |secret: &String| json!({ "cert_file": file(secret, "tls.crt"), "key_file": file(secret, "tls.key") });
+    let user_from = tls.user_from.map(|part| match part {
+        UserFrom::CommonName => "cn",
+        UserFrom::SubjectAltName => "san",
+        UserFrom::None => "none",
+    });
+    let min_version = tls.min_version.map(|version| match version {
+        TlsVersion::V1_2 => "1.2",
+        TlsVersion::V1_3 => "1.3",
+    });
+    Some(Value::Object(set([
+        ("certificates", Some(tls.secret_names().map(certificate).collect())),
+        ("client_ca_file", tls.client_ca.as_ref().map(|ca| json!(file(&ca.secret_name, &ca.key)))),
+        ("client_certificates", variant(&tls.client_certificates)),
+        ("user_from", value(&user_from)),
+        ("min_version", value(&min_version)),
+        ("crl_file", listener.revocation_folder().map(|folder| json!(devices::path(&folder)))),
+    ])))
 }

@@ -22,7 +22,6 @@ use kube::ResourceExt;
 use super::{BuildInput, metadata};
 use crate::{
     broker::{
-        cluster_record::ClusterRecord,
         names::Names,
         observe::{Observed, is_ready},
         plan::{Step, gate::secrets::refused_secrets, rollout::unfit_to_lose_one, surplus},
@@ -71,7 +70,7 @@ pub(crate) fn without_plan(broker: &MqttBroker, observed: &Observed) -> Option<B
         owner_references: Some(vec![owner.clone()]),
         ..ObjectMeta::default()
     };
-    let record = observed.cluster_record.as_deref().and_then(ClusterRecord::read);
+    let record = observed.record();
     let view = BudgetView {
         names: &Names::of(broker),
         spec: &broker.spec,

@@ -21,7 +21,7 @@ use kube::ResourceExt;
 use serde_json::json;
 
 use self::sources::{Sources, intersection};
-use super::{BuildInput, annotation, metadata};
+use super::{BuildInput, annotation, metadata, selector};
 use crate::{
     broker::{
         listeners::PodPorts,
@@ -43,7 +43,7 @@ pub(super) fn build(input: &BuildInput<'_>) -> Option<NetworkPolicy> {
     if !wanted.enabled && !protects_old_pods {
         return None;
     }
-    let own_pods = LabelSelector { match_labels: Some(names.selector_labels()), ..LabelSelector::default() };
+    let own_pods = selector(input.broker);
     let brokers = NetworkPolicyPeer { pod_selector: Some(own_pods.clone()), ..NetworkPolicyPeer::default() };
     let egress = wanted.extra_egress.as_ref().map(|extra| [&egress(&brokers)[..], extra].concat());
     let types = std::iter::once("Ingress").chain(egress.as_ref().map(|_| "Egress"));

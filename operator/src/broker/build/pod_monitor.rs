@@ -1,9 +1,8 @@
 //! The PodMonitor, if its CRD is installed.
 
-use k8s_openapi::apimachinery::pkg::apis::meta::v1::LabelSelector;
 use kube::core::ObjectMeta;
 
-use super::{BuildInput, metadata};
+use super::{BuildInput, metadata, selector};
 use crate::{
     broker::names::BROKER_LABEL,
     kubernetes::pod_monitor::{PodMetricsEndpoint, PodMonitor, PodMonitorSpec},
@@ -15,23 +14,19 @@ pub(super) fn build(input: &BuildInput<'_>) -> Option<PodMonitor> {
     if !monitoring.enabled || !input.observed.knows_pod_monitors {
         return None;
     }
-    let ObjectMeta { labels, .. } = metadata(input.broker, broker.names.pod_monitor());
-    let mut monitor = PodMonitor::new(
-        &broker.names.pod_monitor(),
-        PodMonitorSpec {
-            selector: LabelSelector { match_labels: Some(broker.names.selector_labels()), ..LabelSelector::default() },
-            // Tells the brokers of one namespace apart.
-            pod_target_labels: vec![BROKER_LABEL.to_owned()],
-            pod_metrics_endpoints: vec![PodMetricsEndpoint {
-                port: Some("admin".to_owned()),
-                path: Some("/metrics".to_owned()),
-                interval: monitoring.interval.clone(),
-                ..PodMetricsEndpoint::default()
-            }],
-        },
-    );
-    monitor.metadata = metadata(input.broker, broker.names.pod_monitor());
+    let endpoint = PodMetricsEndpoint {
+        port: Some("admin".to_owned()),
+        path: Some("/metrics".to_owned()),
+        interval: monitoring.interval.clone(),
+        ..PodMetricsEndpoint::default()
+    };
+    let spec = PodMonitorSpec {
+        selector: selector(broker),
+        // Tells the brokers of one namespace apart.
+        pod_target_labels: vec![BROKER_LABEL.to_owned()],
+        pod_metrics_endpoints: vec![endpoint],
+    };
     // The operator's labels take precedence, since it finds the object by them.
-    monitor.metadata.labels = Some(monitoring.labels.clone().into_iter().chain(labels.into_iter().flatten()).collect());
-    Some(monitor)
+    let labels = Some(monitoring.labels.clone().into_iter().chain(broker.names.labels()).collect());
+    Some(PodMonitor { metadata: ObjectMeta { labels, ..metadata(broker, broker.names.pod_monitor()) }, spec })
 }

@@ -68,11 +68,11 @@ pub(super) fn with_the_volumes(broker: &ValidBroker, name: String) -> ObjectMeta
 }
 
 fn secret(input: &BuildInput<'_>, name: String, files: impl IntoIterator<Item = (String, String)>) -> Secret {
-    let data = files.into_iter().map(|(name, text)| (name, ByteString(text.into_bytes()))).collect();
-    Secret {
-        metadata: metadata(input.broker, name),
-        type_: Some("Opaque".to_owned()),
-        data: Some(data),
-        ..Secret::default()
-    }
+    opaque(metadata(input.broker, name), files)
+}
+
+/// A Secret with these texts.
+pub(super) fn opaque(metadata: ObjectMeta, files: impl IntoIterator<Item = (impl Into<String>, String)>) -> Secret {
+    let data = files.into_iter().map(|(name, text)| (name.into(), ByteString(text.into_bytes()))).collect();
+    Secret { metadata, type_: Some("Opaque".to_owned()), data: Some(data), ..Secret::default() }
 }

@@ -7,9 +7,7 @@ use k8s_openapi::{
     apimachinery::pkg::util::intstr::IntOrString,
 };
 
-use serde::Serialize;
-
-use super::{BuildInput, metadata};
+use super::{BuildInput, metadata, word};
 use crate::{
     broker::{
         listeners::{PodPorts, Served},
@@ -108,11 +106,6 @@ fn node_port(input: &BuildInput<'_>, served: &Served) -> Option<i32> {
         before.node_port.filter(|_| before.port != served.listener.service_port())
     };
     served.listener.node_port.or_else(chosen)
-}
-
-/// The resource has the same words as Kubernetes' API.
-fn word(value: &impl Serialize) -> Option<String> {
-    serde_json::to_value(value).ok()?.as_str().map(str::to_owned)
 }
 
 /// What Kubernetes and the IANA call the protocol; gateways and meshes go by it.

@@ -2,16 +2,17 @@
 
 use std::collections::BTreeSet;
 
-use k8s_openapi::{
-    api::core::v1::{
-        Affinity, Pod, PodAffinityTerm, PodAntiAffinity, TopologySpreadConstraint, WeightedPodAffinityTerm,
-    },
-    apimachinery::pkg::apis::meta::v1::LabelSelector,
+use k8s_openapi::api::core::v1::{
+    Affinity, Pod, PodAffinityTerm, PodAntiAffinity, TopologySpreadConstraint, WeightedPodAffinityTerm,
 };
 
-use super::BuildInput;
+use super::{BuildInput, selector};
 use crate::{
-    broker::{names::ZONE_LABEL, plan::storage, pod_life::Life},
+    broker::{
+        names::ZONE_LABEL,
+        plan::storage,
+        pod_life::{Life, unscheduled},
+    },
     resources::{NodeSpreading, Spreading},
 };
 
@@ -24,7 +25,7 @@ pub(crate) const ZONES_MIN: i32 = 3;
 pub(super) fn affinity(input: &BuildInput<'_>) -> Affinity {
     let term = PodAffinityTerm {
         topology_key: NODE_LABEL.to_owned(),
-        label_selector: Some(brokers(input)),
+        label_selector: Some(selector(input.broker)),
         ..PodAffinityTerm::default()
     };
     let apart = match input.broker.spec.spread.nodes {
@@ -48,7 +49,7 @@ pub(super) fn constraints(input: &BuildInput<'_>) -> Vec<TopologySpreadConstrain
         topology_key: topology_key.to_owned(),
         max_skew: 1,
         when_unsatisfiable: "ScheduleAnyway".to_owned(),
-        label_selector: Some(brokers(input)),
+        label_selector: Some(selector(input.broker)),
         ..TopologySpreadConstraint::default()
     };
     let zones = match input.broker.spec.spread.zones {
@@ -95,13 +96,7 @@ fn may_require_evenness(input: &BuildInput<'_>) -> bool {
 
 /// Whether the scheduler blames such a rule for finding no node.
 fn is_kept_out(pod: &Pod) -> bool {
-    let conditions = pod.status.iter().flat_map(|status| status.conditions.iter().flatten());
-    let unscheduled = conditions.filter(|one| one.type_ == "PodScheduled" && one.status == "False");
-    unscheduled.filter_map(|one| one.message.as_ref()).any(|why| why.contains("topology spread"))
-}
-
-fn brokers(input: &BuildInput<'_>) -> LabelSelector {
-    LabelSelector { match_labels: Some(input.broker.names.selector_labels()), ..LabelSelector::default() }
+    unscheduled(pod).and_then(|one| one.message.as_ref()).is_some_and(|why| why.contains("topology spread"))
 }
 
 #[cfg(test)]

@@ -12,16 +12,13 @@ use k8s_openapi::{
             SecretKeySelector, SecurityContext, SleepAction,
         },
     },
-    apimachinery::pkg::{
-        apis::meta::v1::{LabelSelector, ObjectMeta},
-        util::intstr::IntOrString,
-    },
+    apimachinery::pkg::{apis::meta::v1::ObjectMeta, util::intstr::IntOrString},
 };
 
 use super::{
     BuildInput, annotation,
     config_map::{CONFIG_DIR, CONFIG_FILE, NODES_FILE},
-    metadata, pod_patch, resources, spread, volumes,
+    metadata, pod_patch, resources, selector, spread, volumes, word,
 };
 use crate::{
     broker::{
@@ -50,7 +47,7 @@ pub(super) fn build(input: &BuildInput<'_>) -> StatefulSet {
     let names = &broker.names;
     let release = input.observed.other_release.as_ref().unwrap_or(&input.settings.release);
     // A selector can't be changed. That of release 0.1 has other labels, which pods still get.
-    let selector = input.observed.stateful_set.as_ref().and_then(|set| Some(set.spec.as_ref()?.selector.clone()));
+    let present = input.observed.stateful_set.as_ref().and_then(|set| Some(set.spec.as_ref()?.selector.clone()));
     let claim_size = input.plan.volumes.then_some((CLAIM_SIZE_ANNOTATION, &input.plan.claim_size));
     let claim_class = claim_size.and(input.plan.claim_class.as_ref()).map(|class| (CLAIM_CLASS_ANNOTATION, class));
     let annotations = [(OPERATOR_ANNOTATION, release)].into_iter().chain(claim_size).chain(claim_class);
@@ -63,10 +60,7 @@ pub(super) fn build(input: &BuildInput<'_>) -> StatefulSet {
             replicas: Some(input.plan.replicas),
             min_ready_seconds: Some(broker.spec.seconds_until_available()).filter(|seconds| *seconds > 0),
             service_name: Some(names.peers_service()),
-            selector: selector.unwrap_or_else(|| LabelSelector {
-                match_labels: Some(names.selector_labels()),
-                ..LabelSelector::default()
-            }),
+            selector: present.unwrap_or_else(|| selector(broker)),
             // The brokers need a majority to become ready, so they must start at the same time.
             pod_management_policy: Some("Parallel".to_owned()),
             update_strategy: Some(StatefulSetUpdateStrategy {
@@ -159,20 +153,15 @@ fn pod(input: &BuildInput<'_>) -> PodSpec {
 
 fn container(input: &BuildInput<'_>) -> Container {
     let spec = &input.broker.spec;
+    let of_listeners = input.listeners().wanted().map(|one| port(&one.listener.name, one.pod_port));
+    let own = [port("peers", PEER_PORT), port("admin", ADMIN_PORT), port("probes", PROBE_PORT)];
     Container {
         name: BROKER_CONTAINER.to_owned(),
         image: Some(input.plan.image.clone()),
-        image_pull_policy: Some(spec.image_pull_policy.as_str().to_owned()),
+        image_pull_policy: word(&spec.image_pull_policy),
         args: Some(vec!["--config".to_owned(), format!("{CONFIG_DIR}/{CONFIG_FILE}")]),
         env: Some(environment(input)),
-        ports: Some(
-            input
-                .listeners()
-                .wanted()
-                .map(|one| port(&one.listener.name, one.pod_port))
-                .chain([port("peers", PEER_PORT), port("admin", ADMIN_PORT), port("probes", PROBE_PORT)])
-                .collect(),
-        ),
+        ports: Some(of_listeners.chain(own).collect()),
         // The status shows the last log lines of a failed broker.
         termination_message_policy: Some("FallbackToLogsOnError".to_owned()),
         resources: resources::requirements(input),
@@ -198,24 +187,13 @@ fn environment(input: &BuildInput<'_>) -> Vec<EnvVar> {
         // Kubernetes copies this label from the node to its pods since 1.35. Without it, the variable is empty, and the broker
         // waits for the operator to put the zone into the file.
         from_pod("MQTT_BROKER_ZONE", &format!("metadata.labels['{ZONE_LABEL}']")),
-        EnvVar {
-            name: "MQTT_BROKER_ZONE_FILE".to_owned(),
-            value: Some(format!("{}/{}", volumes::ZONE_DIR, volumes::ZONE_FILE)),
-            ..EnvVar::default()
-        },
-        EnvVar {
-            name: "MQTT_BROKER_ADVERTISE".to_owned(),
-            value: Some(pod_address(input, "$(MQTT_BROKER_NODE_NAME)")),
-            ..EnvVar::default()
-        },
+        variable("MQTT_BROKER_ZONE_FILE", format!("{}/{}", volumes::ZONE_DIR, volumes::ZONE_FILE)),
+        variable("MQTT_BROKER_ADVERTISE", pod_address(input, "$(MQTT_BROKER_NODE_NAME)")),
     ];
     if !image::is_previous_release(&input.plan.image, &input.plan.record, input.observed) {
         variables.push(admin_tls::variable());
     }
-    if let Some(workers) = resources::workers(input) {
-        let value = Some(workers.to_string());
-        variables.push(EnvVar { name: "MQTT_BROKER_WORKERS".to_owned(), value, ..EnvVar::default() });
-    }
+    variables.extend(resources::workers(input).map(|workers| variable("MQTT_BROKER_WORKERS", workers.to_string())));
     // The URL has a password, which does not belong into the configuration file.
     if let Some((database, _)) = input.broker.spec.database() {
         let (name, key) = database.url_secret.or(URL_KEY);
@@ -229,13 +207,13 @@ fn environment(input: &BuildInput<'_>) -> Vec<EnvVar> {
         });
     }
     if input.plan.moving {
-        variables.push(EnvVar {
-            name: STORAGE_NODES_VARIABLE.to_owned(),
-            value: Some(format!("{CONFIG_DIR}/{NODES_FILE}")),
-            ..EnvVar::default()
-        });
+        variables.push(variable(STORAGE_NODES_VARIABLE, format!("{CONFIG_DIR}/{NODES_FILE}")));
     }
     variables
+}
+
+fn variable(name: &str, value: String) -> EnvVar {
+    EnvVar { name: name.to_owned(), value: Some(value), value_from: None }
 }
 
 /// An environment variable with what Kubernetes knows of the pod.

@@ -10,9 +10,9 @@ use std::{
 };
 
 use aws_lc_rs::digest::{SHA256, digest};
-use k8s_openapi::{ByteString, api::core::v1::Secret};
+use k8s_openapi::api::core::v1::Secret;
 
-use super::secrets::with_the_volumes;
+use super::secrets::{opaque, with_the_volumes};
 use crate::{
     broker::{
         auth_needs::AuthNeeds, listeners::Listeners, names::USER_FILES_MAX, observe::Observed, validate::ValidBroker,
@@ -98,12 +98,7 @@ fn part(input: &UsersInput<'_>, index: usize, accounts: &[&Account]) -> Secret {
         let stored = [ISSUER_KEY, KEYS_KEY].map(|key| (key, file(first_stored(input), key).to_owned()));
         data.extend(stored.into_iter().filter(|(_, text)| !text.is_empty()));
     }
-    Secret {
-        metadata: with_the_volumes(input.broker, input.broker.names.users_secret(index)),
-        type_: Some("Opaque".to_owned()),
-        data: Some(data.into_iter().map(|(key, text)| (key.to_owned(), ByteString(text.into_bytes()))).collect()),
-        ..Secret::default()
-    }
+    opaque(with_the_volumes(input.broker, input.broker.names.users_secret(index)), data)
 }
 
 /// The rules and the password of the user that every broker has. What everybody may do comes before any user.

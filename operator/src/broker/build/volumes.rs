@@ -96,13 +96,10 @@ fn secrets(input: &BuildInput<'_>) -> Vec<(String, String, String)> {
         spec.auth.acls.as_ref().map(|given| secret("acls", given.secret_name.clone(), ACLS_DIR)),
     ];
     // Names of Secrets may be longer than those of volumes.
-    let numbered = |volume: &'static str, folder: &'static str, names: BTreeSet<&str>| {
-        let names: Vec<String> = names.into_iter().map(str::to_owned).collect();
-        let named = move |(index, name): (usize, String)| {
-            let path = format!("{folder}/{name}");
-            (format!("{volume}-{index}"), name, path)
-        };
-        names.into_iter().enumerate().map(named)
+    let numbered = |volume: &str, folder: &str, names: BTreeSet<&str>| -> Vec<_> {
+        let named =
+            |(index, name): (usize, &str)| (format!("{volume}-{index}"), name.to_owned(), format!("{folder}/{name}"));
+        names.into_iter().enumerate().map(named).collect()
     };
     [secret("admin", names.admin_token_secret(), ADMIN_DIR), secret("peer-tls", names.peer_tls_secret(), PEER_TLS_DIR)]
         .into_iter()
@@ -170,8 +167,8 @@ fn mount(name: &str, path: &str, read_only: bool) -> VolumeMount {
 /// The volume claim template. It cannot be changed after creation, so the existing one is kept. For another size, class or metadata, `apply`
 /// replaces the StatefulSet.
 pub(super) fn claim(input: &BuildInput<'_>) -> PersistentVolumeClaim {
-    let stateful_set = input.observed.stateful_set.as_ref();
-    let present = stateful_set.and_then(|set| set.spec.as_ref()?.volume_claim_templates.as_ref()?.first());
+    let stateful_set = input.observed.stateful_set.as_deref();
+    let present = stateful_set.and_then(storage::template);
     let size = input.plan.claim_size.as_str();
     let is_for_size = stateful_set.is_some_and(|set| storage::template_size(set) == Some(size));
     let size = present.filter(|_| is_for_size).and_then(storage::asked).unwrap_or(size);

@@ -41,7 +41,7 @@ impl Brokers {
 
     fn reconcile(&mut self) {
         let Draft { broker, observed, settings, .. } = &self.draft;
-        let stored = observed.cluster_record.as_deref().and_then(ClusterRecord::read).unwrap_or_else(record);
+        let stored = observed.record().unwrap_or_else(record);
         self.draft.plan = plan(broker, observed, None, (stored, FoundingStep::None), "keys", settings);
         let (built, observed) = (self.draft.build(), &mut self.draft.observed);
         observed.cluster_record = Some(Arc::new(built.cluster_record));

@@ -6,7 +6,7 @@ use k8s_openapi::api::core::v1::{PodSpec, Secret, SecretKeySelector};
 use kube::Api;
 
 use super::{Observed, lacks_key};
-use crate::broker::{cluster_record::ClusterRecord, config_files};
+use crate::broker::config_files;
 
 const STORAGE_URL_VARIABLE: &str = "MQTT_BROKER_STORAGE_URL";
 
@@ -20,7 +20,7 @@ pub(crate) struct Fallback {
 }
 
 pub(super) async fn look_for(observed: &mut Observed, api: &Api<Secret>) -> Result<(), kube::Error> {
-    let trial = observed.cluster_record.as_deref().and_then(ClusterRecord::read).and_then(|record| record.trial);
+    let trial = observed.record().and_then(|record| record.trial);
     let Some(trial) = trial.filter(|trial| trial.failing_since.is_some()) else { return Ok(()) };
     let Some(pod) = &trial.fallback.spec else { return Ok(()) };
     let config = observed.config_map.as_deref().and_then(|map| config_files::of_template(map, trial.restart_hash()));

@@ -10,7 +10,7 @@ use mqtt_admin_api::{
 
 use super::Observed;
 use crate::{
-    broker::{cluster_record::ClusterRecord, names::RESTART_HASH_ANNOTATION, plan::gate::trial::restart_hash_of},
+    broker::{names::RESTART_HASH_ANNOTATION, plan::gate::trial::restart_hash_of},
     broker_client::BrokerClient,
 };
 
@@ -25,7 +25,7 @@ pub(crate) struct Traffic {
 
 /// The brokers are asked only while there is more than one template.
 pub(super) async fn during_a_roll(observed: &Observed, client: &BrokerClient) -> Result<Traffic, String> {
-    let trial = observed.cluster_record.as_deref().and_then(ClusterRecord::read).and_then(|record| record.trial);
+    let trial = observed.record().and_then(|record| record.trial);
     let next = observed.stateful_set.as_ref().and_then(|set| Some(&set.spec.as_ref()?.template));
     let templates = next.into_iter().chain(trial.as_ref().map(|trial| &trial.fallback)).map(restart_hash_of);
     let of_pods = observed.pods.iter().filter_map(|(_, pod)| pod.annotations().get(RESTART_HASH_ANNOTATION));

@@ -4,14 +4,14 @@
 use std::collections::BTreeMap;
 
 use jiff::Timestamp;
-use k8s_openapi::api::core::v1::{Event, Pod};
+use k8s_openapi::api::core::v1::{ContainerStatus, Event, Pod};
 use kube::{
     Api, Client, ResourceExt,
     api::{ListParams, ObjectMeta},
 };
 
 use super::Observed;
-use crate::broker::names::Names;
+use crate::broker::{names::Names, pod_life::HARMLESS_WAITS};
 
 /// Events of one object that are read at most. Kubernetes counts repeated ones in one Event.
 const EVENTS_MAX: u32 = 100;
@@ -69,10 +69,8 @@ pub(crate) fn pull_error(said: &str) -> Option<&str> {
 
 /// Between two pulls, older kubelets have the error only in an Event.
 fn hides_pull_error(pod: &Pod) -> bool {
-    let containers = pod.status.iter().flat_map(|status| {
-        status.init_container_statuses.iter().flatten().chain(status.container_statuses.iter().flatten())
-    });
-    let mut said = containers.filter_map(|container| container.state.as_ref()?.waiting.as_ref()?.message.as_deref());
+    let mut said =
+        containers(pod).filter_map(|container| container.state.as_ref()?.waiting.as_ref()?.message.as_deref());
     said.any(|said| pull_error(said).is_none())
 }
 
@@ -93,17 +91,18 @@ async fn events_of(uid: Option<String>, api: &Api<Event>) -> Result<Vec<Event>, 
 
 /// Whether a node has taken the pod, but has not created its containers.
 pub(crate) fn waits_for_containers(pod: &Pod) -> bool {
-    let status = pod.status.as_ref();
-    let mut containers = status.iter().flat_map(|status| {
-        status.init_container_statuses.iter().flatten().chain(status.container_statuses.iter().flatten())
-    });
-    let reason = |reason: &str| reason == "ContainerCreating" || reason == "PodInitializing";
-    status.is_some_and(|status| status.start_time.is_some())
-        && containers.clone().next().is_some()
-        && containers.all(|container| {
-            let waiting = container.state.as_ref().and_then(|state| state.waiting.as_ref());
-            waiting.and_then(|waiting| waiting.reason.as_deref()).is_some_and(reason)
-        })
+    let is_created = |container: &ContainerStatus| {
+        let reason = container.state.as_ref().and_then(|state| state.waiting.as_ref()?.reason.as_deref());
+        reason.is_none_or(|reason| !HARMLESS_WAITS.contains(&reason))
+    };
+    let is_taken = pod.status.as_ref().is_some_and(|status| status.start_time.is_some());
+    is_taken && containers(pod).next().is_some() && !containers(pod).any(is_created)
+}
+
+fn containers(pod: &Pod) -> impl Iterator<Item = &ContainerStatus> {
+    pod.status
+        .iter()
+        .flat_map(|status| status.init_container_statuses.iter().chain(&status.container_statuses).flatten())
 }
 
 fn is_warning(event: &Event) -> bool {

@@ -9,7 +9,10 @@ use kube::ResourceExt;
 use mqtt_admin_api::cluster::MemberState;
 
 use super::Step;
-use crate::broker::observe::{Observed, is_ready};
+use crate::broker::{
+    observe::{Observed, is_ready},
+    pod_life::unscheduled,
+};
 
 /// The scheduler's words for a node that other pods occupy.
 const OCCUPIED: [&str; 5] = ["anti-affinity", "topology spread", "Insufficient ", "Too many pods", "free ports"];
@@ -49,8 +52,7 @@ pub(crate) fn has_node(pod: &Pod) -> bool {
 
 /// Since when the scheduler finds no node for a pod, if it blames other pods.
 fn displaced_since(pod: &Pod) -> Option<Timestamp> {
-    let conditions = pod.status.as_ref()?.conditions.as_ref()?;
-    let unscheduled = conditions.iter().find(|one| one.type_ == "PodScheduled" && one.status == "False")?;
+    let unscheduled = unscheduled(pod)?;
     let (why, since) = (unscheduled.message.as_ref()?, unscheduled.last_transition_time.as_ref()?);
     OCCUPIED.iter().any(|words| why.contains(words)).then_some(since.0)
 }

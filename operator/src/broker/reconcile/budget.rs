@@ -17,7 +17,6 @@ use crate::{
     broker::{
         apply::ApplyError,
         build::{Budgets, budgets_without_plan},
-        cluster_record::ClusterRecord,
         names::{APPLIED_HASH_ANNOTATION, Names, OPERATOR},
         observe::{Observed, observe},
         rival::Rival,
@@ -70,8 +69,7 @@ pub(super) async fn follow_health_of_unreadable(unreadable: &Unreadable, context
     let mut observed = observe(&broker, &context.caches, &context.brokers).await;
     observed.at = (context.now)();
     observed.since = context.memory.compare(&broker.uid().unwrap_or_default(), &observed, observed.at);
-    let record = observed.cluster_record.as_deref().and_then(ClusterRecord::read);
-    broker.spec.pod_disruption_budget = record.unwrap_or_default().disruption_budget;
+    broker.spec.pod_disruption_budget = observed.record().unwrap_or_default().disruption_budget;
     follow_health(&broker, &observed, context).await;
     Box::pin(renewal::follow_time(&broker, &observed, context)).await;
     Box::pin(revocations::follow_users(&broker, None, &mut observed, context)).await;

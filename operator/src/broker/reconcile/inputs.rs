@@ -58,7 +58,7 @@ pub(super) async fn gather(
     }
     read_uncached(&valid, observed, context).await?;
 
-    let stored = observed.cluster_record.as_deref().and_then(ClusterRecord::read);
+    let stored = observed.record();
     let valid = places::with_the_one_they_leave(&valid, observed, stored.as_ref())?.into_owned();
     look_for_named_secrets(observed, &valid, &context.client).await.map_err(Error::observe)??;
     let (credentials, renews_certificates) = complete_credentials(&valid, observed, context)?;
@@ -122,7 +122,7 @@ async fn decide_founding(
     observed: &mut Observed,
     context: &Context,
 ) -> Result<(ClusterRecord, FoundingStep), Error> {
-    let record = observed.cluster_record.as_deref().and_then(ClusterRecord::read);
+    let record = observed.record();
     let may_begin_anew = !valid.wants_database() && record.as_ref().is_none_or(|record| record.resource != valid.uid);
     let is_stopped = observed.stateful_set.as_ref().and_then(|set| set.spec.as_ref()?.replicas) == Some(0);
     if may_begin_anew || (is_stopped && valid.spec.replicas > 0) {

@@ -6,7 +6,6 @@ use std::sync::Arc;
 use super::{Abort, Steps, carry_out};
 use crate::{
     broker::{
-        cluster_record::ClusterRecord,
         observe::Observed,
         status::{self, Outcome},
         validate::{permit, validate},
@@ -49,7 +48,7 @@ pub(super) async fn follow_trial(
 
 /// The resource with the spec that is on trial.
 fn on_trial(broker: &MqttBroker, observed: &Observed) -> Option<MqttBroker> {
-    let record = observed.cluster_record.as_deref().and_then(ClusterRecord::read)?;
+    let record = observed.record()?;
     let trial = record.trial.filter(|_| broker.metadata.uid.as_ref() == Some(&record.resource))?;
     Some(MqttBroker { spec: serde_json::from_value(trial.spec?).ok()?, ..broker.clone() })
 }

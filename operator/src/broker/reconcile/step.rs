@@ -8,10 +8,10 @@ use k8s_openapi::api::{
     core::v1::{ConfigMap, PersistentVolumeClaim, Pod, Secret},
 };
 use kube::{
-    Api, Resource, ResourceExt,
+    Api, ResourceExt,
     api::{DeleteParams, Preconditions},
 };
-use mqtt_admin_api::auth::probe_auth_sources;
+use mqtt_admin_api::{auth::probe_auth_sources, cluster};
 
 use crate::{
     broker::{
@@ -25,7 +25,7 @@ use crate::{
         validate::ValidBroker,
     },
     broker_client::{AdminAccess, BrokerError, Engine, Node},
-    controller::Context,
+    controller::{Child, Context},
     kubernetes::{api_error, event::Event},
     resources::MqttBroker,
 };
@@ -40,15 +40,15 @@ pub(super) async fn advance_cluster(
     credentials: &Credentials,
     context: &Context,
 ) -> Option<String> {
-    let step_failure = take_step(plan, valid, broker, observed, credentials, context).await.err();
     let access = observed.access_with(&credentials.admin_token);
+    let step_failure = take_step(plan, valid, broker, observed, &access, context).await.err();
     let queues_failure = queue_limits::keep(broker, &plan.record, observed, &access, context).await.err();
     let step_failure = step_failure.or(queues_failure);
     if let Some(failure) = &step_failure {
         tracing::warn!(name = valid.names.broker, namespace = valid.names.namespace, failure, "a step failed");
     }
     if finalization::is_due(&valid.spec.upgrade, plan, observed, (context.now)()) {
-        finalize(broker, observed, credentials, context).await;
+        finalize(broker, observed, &access, context).await;
     }
     step_failure
 }
@@ -59,11 +59,10 @@ async fn take_step(
     valid: &ValidBroker,
     broker: &MqttBroker,
     observed: &Observed,
-    credentials: &Credentials,
+    access: &AdminAccess,
     context: &Context,
 ) -> Result<(), String> {
     let addresses = observed.brokers();
-    let access = &observed.access_with(&credentials.admin_token);
     let event = match &plan.step {
         Step::None => return Ok(()),
         Step::Found { pod, claim } => {
@@ -75,26 +74,22 @@ async fn take_step(
             return answer.map_err(|error| format!("{pod} can't be told to found the cluster: {error}"));
         }
         Step::SetFactor { factor } => {
-            let answer = context.brokers.set_factor(&addresses, access, *factor).await;
+            // The brokers refuse a factor that is out of range.
+            let wanted = cluster::Replication { factor: factor.map(|factor| u8::try_from(factor).unwrap_or(u8::MAX)) };
+            let answer = context.brokers.first_to_accept(&addresses, access, &cluster::set_replication(&wanted)).await;
             answer.map_err(|error| format!("the brokers can't be told how many copies to keep: {error}"))?;
             let copies =
                 factor.map_or("as many as there are brokers for, up to three".to_owned(), |one| one.to_string());
             Event::normal("CopiesChanged", format!("copies of each shard from now on: {copies}"))
         }
         Step::Leave { member } => {
-            context
-                .brokers
-                .leave(&addresses, access, member)
-                .await
-                .map_err(|error| format!("{member} can't be asked to leave: {error}"))?;
+            let answer = context.brokers.first_to_accept(&addresses, access, &cluster::leave_cluster(member)).await;
+            answer.map_err(|error| format!("{member} can't be asked to leave: {error}"))?;
             Event::normal("MemberLeaving", format!("{member} hands over its shards and leaves the cluster"))
         }
         Step::CancelLeave { member } => {
-            context
-                .brokers
-                .cancel_leave(&addresses, access, member)
-                .await
-                .map_err(|error| format!("{member} can't be kept in the cluster: {error}"))?;
+            let answer = context.brokers.first_to_accept(&addresses, access, &cluster::stay_in_cluster(member)).await;
+            answer.map_err(|error| format!("{member} can't be kept in the cluster: {error}"))?;
             Event::normal("MemberKept", format!("{member} stays in the cluster"))
         }
         Step::ReplacePod { pod, version, moves } => {
@@ -146,9 +141,8 @@ async fn take_step(
 }
 
 /// Raises the cluster version. A refusal leaves a healthy cluster at its version, and the next reconcile asks again.
-async fn finalize(broker: &MqttBroker, observed: &Observed, credentials: &Credentials, context: &Context) {
-    let access = observed.access_with(&credentials.admin_token);
-    let event = match context.brokers.finalize(&observed.brokers(), &access).await {
+async fn finalize(broker: &MqttBroker, observed: &Observed, access: &AdminAccess, context: &Context) {
+    let event = match context.brokers.finalize(&observed.brokers(), access).await {
         Ok(version) => Event::normal(
             "Finalized",
             format!("the cluster version is {version}: brokers that support only older ones can't run any more"),
@@ -165,8 +159,7 @@ async fn is_bootstrap_confirmed(
     claim: Option<&ClaimId>,
     context: &Context,
 ) -> Result<bool, kube::Error> {
-    let secrets: Api<Secret> = Api::namespaced(context.client.clone(), &valid.names.namespace);
-    let stored = secrets.get_opt(&valid.names.cluster_secret()).await?;
+    let stored = context.api::<Secret>(&valid.names.namespace).get_opt(&valid.names.cluster_secret()).await?;
     let is_stored = stored.and_then(|secret| ClusterRecord::read(&secret)).as_ref() == Some(&plan.record);
     let Some(claim) = claim else { return Ok(is_stored) };
     let claims = present_claims(&valid.names, &context.client).await?;
@@ -196,8 +189,7 @@ async fn unnoticed_outage(observed: &Observed, access: &AdminAccess, context: &C
 /// Reads past the caches: all pods are there, and the list of those with their state in the database is the one that was decided on.
 async fn is_move_confirmed(plan: &Plan, valid: &ValidBroker, context: &Context) -> Result<bool, kube::Error> {
     let pods = present_pods(&valid.names, &context.client).await?;
-    let lists: Api<ConfigMap> = Api::namespaced(context.client.clone(), &valid.names.namespace);
-    let list = lists.get_opt(&valid.names.config_map()).await?;
+    let list = context.api::<ConfigMap>(&valid.names.namespace).get_opt(&valid.names.config_map()).await?;
     let is_published =
         list.as_ref().and_then(nodes_in_database) == Some(&names_in_database(&plan.record, &valid.names));
     let are_there = i32::try_from(pods.len()) == Ok(plan.replicas) && pods.iter().all(|(_, pod)| is_ready(pod));
@@ -211,8 +203,7 @@ async fn is_claim_unused(
     observed: &Observed,
     context: &Context,
 ) -> Result<bool, kube::Error> {
-    let sets: Api<StatefulSet> = Api::namespaced(context.client.clone(), &valid.names.namespace);
-    let set = sets.get_opt(&valid.names.stateful_set()).await?;
+    let set = context.api::<StatefulSet>(&valid.names.namespace).get_opt(&valid.names.stateful_set()).await?;
     let gives_volumes = set.as_ref().is_none_or(places::gives_volumes);
     let pods = set.and_then(|set| set.spec?.replicas).unwrap_or(0);
     let is_used = |ordinal| {
@@ -225,13 +216,12 @@ async fn is_claim_unused(
 
 /// Deletes an object if it has not changed since it was read: a pod that has become ready, or a new one with the same
 /// name, needs another decision. Returns whether it was deleted.
-pub(super) async fn delete<K>(context: &Context, names: &Names, name: &str, version: &str) -> Result<bool, String>
-where
-    K: Resource<DynamicType = (), Scope = k8s_openapi::NamespaceResourceScope>
-        + Clone
-        + std::fmt::Debug
-        + serde::de::DeserializeOwned,
-{
+pub(super) async fn delete<K: Child>(
+    context: &Context,
+    names: &Names,
+    name: &str,
+    version: &str,
+) -> Result<bool, String> {
     let api: Api<K> = Api::namespaced(context.client.clone(), &names.namespace);
     let same = Preconditions { uid: None, resource_version: Some(version.to_owned()) };
     match api.delete(name, &DeleteParams::default().preconditions(same)).await {

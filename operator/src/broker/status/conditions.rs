@@ -16,7 +16,6 @@ use super::{
 use crate::{
     backups::restore::{self, Stage},
     broker::{
-        cluster_record::ClusterRecord,
         names::Names,
         observe::{Observed, is_ready},
         plan::{
@@ -341,7 +340,7 @@ fn failed_edit(outcome: &Outcome) -> Option<Diagnosis> {
 
 /// Why the edit that is on trial while the resource is invalid is rolled back, or what is wrong with its pods.
 fn earlier_edit(broker: &MqttBroker, observed: &Observed, now: Timestamp) -> Option<String> {
-    let trial = observed.cluster_record.as_deref().and_then(ClusterRecord::read)?.trial?;
+    let trial = observed.record()?.trial?;
     let first = || diagnoses(broker, observed, now).into_iter().next();
     trial.failure.or_else(|| first().map(|Diagnosis { reason, message }| format!("{reason}: {message}")))
 }

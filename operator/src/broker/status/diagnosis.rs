@@ -15,7 +15,7 @@ use crate::{
     broker::{
         names::{ADMIN_PORT, BROKER_CONTAINER},
         observe::{Observed, is_ready, pull_error, waits_for_containers},
-        pod_life::HARMLESS_WAITS,
+        pod_life::{HARMLESS_WAITS, condition, unscheduled},
     },
     broker_client::{Engine, Node},
     resources::MqttBroker,
@@ -60,7 +60,7 @@ pub(super) fn of(pod: &Pod, claim: &str, warning: Option<&str>, now: Timestamp) 
             false => is_cut_off(pod).then(|| of_silent_node(pod, claim)),
         };
     }
-    if let Some(condition) = condition(pod, "PodScheduled").filter(|condition| condition.status == "False") {
+    if let Some(condition) = unscheduled(pod) {
         let since = condition.last_transition_time.as_ref();
         let lasts = since.is_none_or(|since| now.duration_since(since.0) >= SCHEDULER_PATIENCE);
         return lasts.then(|| of_unscheduled(pod, claim, condition));
@@ -130,8 +130,7 @@ fn of_unscheduled(pod: &Pod, claim: &str, condition: &PodCondition) -> Diagnosis
 
 /// Whether the scheduler finds no node for a pod, and does not blame its volume.
 pub(super) fn fits_no_node(pod: &Pod) -> bool {
-    let unscheduled = condition(pod, "PodScheduled").filter(|condition| condition.status == "False");
-    let why = unscheduled.and_then(|condition| condition.message.as_deref()).map(str::to_lowercase);
+    let why = unscheduled(pod).and_then(|condition| condition.message.as_deref()).map(str::to_lowercase);
     why.is_some_and(|why| !why.contains("volume") && !why.contains("storage"))
 }
 
@@ -268,10 +267,6 @@ pub(super) fn is_on_its_way(pod: &Pod, now: Timestamp) -> bool {
     let changed = condition(pod, "Ready").and_then(|ready| ready.last_transition_time.clone());
     let since = containers.filter_map(began).chain(changed).map(|time| time.0).max();
     !runs || since.is_some_and(|since| now.duration_since(since) < READY_PATIENCE)
-}
-
-fn condition<'a>(pod: &'a Pod, type_: &str) -> Option<&'a PodCondition> {
-    pod.status.as_ref()?.conditions.iter().flatten().find(|condition| condition.type_ == type_)
 }
 
 /// Why a volume does not exist.
