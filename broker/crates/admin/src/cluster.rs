@@ -116,7 +116,7 @@ pub(super) async fn drain(State(shared): State<Arc<Shared>>) -> Result<StatusCod
 }
 
 /// Why the cluster may not lose a node now, as far as this node knows; empty when it may. One that is not ready knows nothing of now.
-pub(super) fn why_not_failover_ready(status: &Status, not_ready: Option<&str>) -> String {
+fn why_not_failover_ready(status: &Status, not_ready: Option<&str>) -> String {
     // Such a reason is made of what the majority has said last.
     let is_stale = status.cluster != 0 && !status.awaits_migration() && !has_contact(status);
     match not_ready {
@@ -139,7 +139,7 @@ pub(super) fn leads_first_shard(status: &Status) -> bool {
 }
 
 /// The shards as far as this node knows: without contact, it knows of no leader and of no replica in sync.
-pub(super) fn shard_counts(status: &Status) -> ShardCounts {
+fn shard_counts(status: &Status) -> ShardCounts {
     let total = status.shards.into();
     let known = |count: usize| if has_contact(status) { count as u32 } else { total };
     ShardCounts {
@@ -149,7 +149,7 @@ pub(super) fn shard_counts(status: &Status) -> ShardCounts {
     }
 }
 
-fn cluster_of(status: &Status, not_ready: Option<&str>) -> Cluster {
+pub(super) fn cluster_of(status: &Status, not_ready: Option<&str>) -> Cluster {
     let failover_reason = why_not_failover_ready(status, not_ready);
     let is_current = has_contact(status);
     let members = status.members.iter().map(|member| Member {

@@ -1,18 +1,15 @@
 //! `GET /metrics`: the text format of Prometheus. Names are stable; each is prefixed `mqtt_broker_`, but for those that every process
 //! has and those of threads and message queues.
 
-mod auth_sources;
-mod consumers;
-mod faults;
+mod families;
+mod findings;
 mod message_queues;
-mod network;
 mod outlook;
 mod process;
-mod quotas;
 mod suspensions;
-mod threads;
 
 use std::collections::BTreeMap;
+use std::fmt;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
@@ -20,258 +17,147 @@ use axum::Extension;
 use axum::extract::State;
 use axum::http::{StatusCode, header};
 use axum::response::{IntoResponse as _, Response};
+use mqtt_auth::sources::SourceStatus;
 use mqtt_cluster::control::status::{Lag, Status};
-use mqtt_frontend::listener::Certificates;
+use mqtt_cluster::node::network::NetworkStatus;
+use mqtt_frontend::listener::ListenerState;
 use mqtt_model::identity::NodeId;
 use mqtt_runtime::latency::Latencies;
-use mqtt_shard::Totals;
+use mqtt_runtime::steps;
+use mqtt_shard::space::quota::QuotaOutlook;
 use mqtt_storage::Health;
-use prometheus_client::collector::Collector;
-use prometheus_client::encoding::{DescriptorEncoder, EncodeMetric as _, NoLabelSet, text};
-use prometheus_client::metrics::MetricType;
-use prometheus_client::metrics::counter::ConstCounter;
-use prometheus_client::metrics::gauge::ConstGauge;
-use prometheus_client::registry::Registry;
+use prometheus_client::encoding::text;
 
+use self::families::Families;
 use super::authorization::Caller;
-use super::cluster::{has_contact, shard_counts, why_not_failover_ready};
-use super::probe::Findings;
-use super::{Shared, health};
+use super::cluster::{cluster_of, has_contact};
+use super::{AdminState, Shared, health};
 
-/// Gauges that are left out while this node has no contact with a majority, which tells it their values.
-const OF_MAJORITY: [&str; 2] = ["cluster_connections", "cluster_sessions"];
+const CONTENT_TYPE: &str = "application/openmetrics-text; version=1.0.0; charset=utf-8";
 
 /// Worker counters that can also decrease.
 const GAUGES: [&str; 2] = ["connections", "sessions"];
 
 pub(super) async fn scrape(State(shared): State<Arc<Shared>>, caller: Option<Extension<Caller>>) -> Response {
-    let names_clients = caller.is_some();
-    let of_queues = message_queues::registry(&shared).await;
-    let mut registry = Registry::with_prefix("mqtt_broker");
-    registry.register_collector(Box::new(Snapshot::of(&shared)));
-    registry.register_collector(Box::new(outlook::Metrics::of(&shared, names_clients)));
-    registry.register_collector(Box::new(quotas::Metrics::of(&shared)));
-    registry.register_collector(Box::new(faults::Metrics::of(&shared)));
-    registry.register_collector(Box::new(auth_sources::Metrics::of(&shared)));
-    registry.register_collector(Box::new(consumers::Metrics::of(&shared)));
-    registry.register_collector(Box::new(suspensions::Metrics::of(&shared, names_clients)));
-    registry.register_collector(Box::new(network::Metrics::of(&shared)));
-    let mut out = String::new();
-    let encoded = text::encode_registry(&mut out, &registry)
-        .and_then(|()| text::encode_registry(&mut out, &of_queues))
-        .and_then(|()| text::encode_registry(&mut out, &threads::registry()))
-        .and_then(|()| text::encode_registry(&mut out, &process::registry()))
-        .and_then(|()| text::encode_eof(&mut out));
-    match encoded {
-        Ok(()) => ([(header::CONTENT_TYPE, "application/openmetrics-text; version=1.0.0; charset=utf-8")], out)
-            .into_response(),
-        Err(_) => StatusCode::INTERNAL_SERVER_ERROR.into_response(),
+    match write(&shared, caller.is_some()).await {
+        Ok(out) => ([(header::CONTENT_TYPE, CONTENT_TYPE)], out).into_response(),
+        Err(fmt::Error) => StatusCode::INTERNAL_SERVER_ERROR.into_response(),
     }
 }
 
-/// The figures at the time of a request.
-#[derive(Debug)]
-struct Snapshot {
-    workers: BTreeMap<&'static str, (&'static str, u64)>,
-    forwards_dropped: u64,
-    rebuilt: u64,
-    overflowed: u64,
-    totals: Totals,
-    latencies: [(&'static str, &'static str, Latencies); 4],
-    probe: Findings,
-    password_hashes: u64,
-    previous_password_logins: u64,
-    spans_sent: u64,
-    /// Dropped spans, by reason.
-    spans_dropped: [(&'static str, u64); 2],
-    /// Of the shards that this node leads: how far each member is behind.
-    lags: BTreeMap<String, Lag>,
-    /// The shards that this node leads, and their terms.
-    terms: Vec<(u16, u64)>,
-    gauges: Vec<(&'static str, &'static str, i64)>,
-    listeners: Vec<Listener>,
+async fn write(shared: &Shared, names_clients: bool) -> Result<String, fmt::Error> {
+    let (of_queues, mut out) = (message_queues::metrics(shared).await, String::new());
+    of_broker(shared, names_clients).write("mqtt_broker", &mut out)?;
+    of_queues.write("mqtt_message_queue", &mut out)?;
+    of_threads().write("mqtt_thread", &mut out)?;
+    process::metrics().write("process", &mut out)?;
+    text::encode_eof(&mut out)?;
+    Ok(out)
 }
 
-/// The figures of one listener.
-#[derive(Debug)]
-struct Listener {
-    url: String,
-    connections: u64,
-    accepted: u64,
-    refused_full: u64,
-    handshakes_failed: u64,
-    /// In seconds since 1970, where there are certificates.
-    certificate_expires_at: Option<i64>,
+fn of_broker(shared: &Shared, names_clients: bool) -> Families {
+    let (node, mut metrics) = (&shared.node, Families::default());
+    let status = node.cluster.status.borrow().clone();
+    add_counters(&mut metrics, node, &status);
+    add_listeners(&mut metrics, node);
+    add_latencies(&mut metrics, node, &status);
+    add_replication(&mut metrics, &status);
+    add_levels(&mut metrics, shared, &status);
+    outlook::add(&mut metrics, node, &status, names_clients);
+    add_quotas(&mut metrics, &status);
+    findings::add_faults(&mut metrics, shared);
+    add_auth_sources(&mut metrics, node);
+    findings::add_consumers(&mut metrics, node);
+    suspensions::add(&mut metrics, node, names_clients);
+    add_network(&mut metrics, &node.cluster.network.borrow());
+    metrics
 }
 
-impl Snapshot {
-    fn of(shared: &Shared) -> Snapshot {
-        let not_ready = health::why_not_ready(shared);
-        let node = &shared.node;
-        let mut workers: BTreeMap<&'static str, (&'static str, u64)> = BTreeMap::new();
-        for worker in &node.workers {
-            for (name, help, value) in worker.counters.named() {
-                // The encoder appends a full stop to each help text.
-                workers.entry(name).or_insert((help.trim().trim_end_matches('.'), 0)).1 += value;
-            }
-        }
-        let status = node.cluster.status.borrow();
-        let connections: i64 = status.members.iter().map(|member| i64::from(member.connections)).sum();
-        let sessions: u64 = status.members.iter().map(|member| member.sessions).sum();
-        let shards = shard_counts(&status);
-        let mut gauges = vec![
-            ("members", "Nodes of the cluster", status.members.len() as i64),
-            ("cluster_connections", "Client connections of all nodes; absent without a majority", connections),
-            ("cluster_sessions", "Persistent sessions of the cluster; absent without a majority", sessions as i64),
-            ("clients_waiting", "Clients that wait to connect to this node", shared.clients_waiting() as i64),
-            ("peers_linked", "Other nodes that this node has a link to", status.linked as i64),
-            ("shards", "Shards of the cluster", i64::from(status.shards)),
-            ("shards_under_replicated", "Shards with a replica missing or behind", shards.under_replicated.into()),
-            (
-                "shards_without_leader",
-                "Shards without a leader; all while this node has no contact with a majority",
-                shards.without_leader.into(),
-            ),
-            (
-                "replicas_damaged",
-                "Replicas of this node whose log or snapshot is damaged and that are not rebuilt yet",
-                status.damaged.len() as i64,
-            ),
-            ("replication_factor", "Replicas of each shard", status.factor as i64),
-            (
-                "storage_refuses",
-                "1 while this node cannot write to its data directory or database, because it is full, away or has failed",
-                i64::from(status.storage != Health::Healthy),
-            ),
-            (
-                "storage_size_bytes",
-                "Size of this node's store: its file system, maxmemory of Redis or the configured size; 0 if unknown",
-                status.fill.size_bytes as i64,
-            ),
-            ("storage_used_bytes", "Bytes of the store that are in use", status.fill.used_bytes as i64),
-            ("storage_free_bytes", "Bytes of the store that are free", status.fill.free_bytes as i64),
-            (
-                "storage_live_bytes",
-                "Sessions, queued messages and retained messages in the store",
-                status.fill.live_bytes as i64,
-            ),
-            (
-                "storage_fill_percent",
-                "How full the store is; at 100, the publishers of the largest holder wait",
-                status.fill.percent as i64,
-            ),
-            (
-                "serving",
-                "1 while this node has contact to a majority and accepts CONNECT and PUBLISH",
-                i64::from(status.serving),
-            ),
-            (
-                "failover_ready",
-                "1 while the loss of any one node would lose nothing and stop no shard",
-                i64::from(why_not_failover_ready(&status, not_ready.as_deref()).is_empty()),
-            ),
-            (
-                "queued_messages",
-                "Messages in the session queues of the shards that this node leads",
-                status.totals.queued_items as i64,
-            ),
-            ("queued_bytes", "Size of those messages in bytes", status.totals.queued_bytes as i64),
-            (
-                "retained_messages",
-                "Retained messages of the shards that this node leads, without those whose topics begin with $",
-                status.totals.retained_items as i64,
-            ),
-            (
-                "system_retained_messages",
-                "Retained messages there whose topics begin with $, such as the states of presence, without those of the probe",
-                status.totals.system_retained_items as i64,
-            ),
-            ("retained_bytes", "Size of both kinds of retained messages in bytes", status.totals.retained_bytes as i64),
-            (
-                "memory_bytes",
-                "Memory of the process that no file backs, and its socket buffers",
-                node.memory.used_bytes() as i64,
-            ),
-            (
-                "memory_limit_bytes",
-                "What limits.memory_bytes or the control group allows, or else what the machine has",
-                node.memory.limit_bytes() as i64,
-            ),
-            (
-                "memory_pressure",
-                "1 while memory is scarce and what would be stored is refused, 2 while every CONNECT and PUBLISH is",
-                node.memory.pressure() as i64,
-            ),
-            (
-                "password_proofs",
-                "Users whose verified password this node recognizes without its slow hash",
-                node.auth.checker().verified().count() as i64,
-            ),
-            ("subscribes_unsettled", "SUBSCRIBE packets whose answer waits for other nodes", status.unsettled as i64),
-        ];
-        gauges.retain(|(name, ..)| has_contact(&status) || !OF_MAJORITY.contains(name));
-        let read = |counter: &AtomicU64| counter.load(Ordering::Relaxed);
-        let listeners = node.listener_states.iter().map(|listener_state| Listener {
-            url: listener_state.url.clone(),
-            connections: read(&listener_state.connections),
-            accepted: read(&listener_state.accepted),
-            refused_full: read(&listener_state.refused_full),
-            handshakes_failed: read(&listener_state.handshakes_failed),
-            certificate_expires_at: listener_state.tls.as_ref().map(Certificates::expires_at),
-        });
-        let (forwards_dropped, rebuilt, totals) = (status.forwards_dropped, status.rebuilt, status.totals);
-        let probe = node.probe.findings();
-        let mut acknowledged = Latencies::default();
-        node.workers.iter().for_each(|worker| acknowledged.add(&worker.counters.acknowledged.read()));
-        let latencies = [
-            (
-                "publish_acknowledge_seconds",
-                "Time from reading a PUBLISH of QoS 1 or 2 to its PUBACK or PUBREC",
-                acknowledged,
-            ),
-            ("log_sync_seconds", "Time that writes of the log took until they were synced", status.syncs),
-            (
-                "commit_seconds",
-                "Time that entries took until a majority had stored them, in the shards that this node leads",
-                status.commits,
-            ),
-            (
-                "probe_seconds",
-                "Time that messages of the probe took, one through each shard in turn, until they were acknowledged",
-                probe.acknowledged,
-            ),
-        ];
-        let spans_sent = read(&node.spans.sent);
-        let spans_dropped =
-            [("queue_full", read(&node.spans.dropped_queue_full)), ("not_sent", read(&node.spans.dropped_not_sent))];
-        let (lags, terms) = led_shards(&status);
-        let listeners = listeners.collect();
-        Snapshot {
-            workers,
-            forwards_dropped,
-            rebuilt,
-            overflowed: status.overflows.messages,
-            totals,
-            latencies,
-            probe,
-            password_hashes: node.auth.checker().slow_hashes(),
-            previous_password_logins: node.auth.checker().previous_logins(),
-            spans_sent,
-            spans_dropped,
-            lags,
-            terms,
-            gauges,
-            listeners,
+fn of_threads() -> Families {
+    let mut metrics = Families::default();
+    let longest = steps::longest().into_iter().map(|(thread, step)| (thread, step.as_secs_f64()));
+    let help = "The longest time for which an event loop was held up within about the last minute, by thread";
+    metrics.gauge("step_max_seconds", help).set_by("thread", longest);
+    metrics
+}
+
+fn add_counters(metrics: &mut Families, node: &AdminState, status: &Status) {
+    let mut of_workers = BTreeMap::<&'static str, (&'static str, u64)>::new();
+    for (name, help, value) in node.workers.iter().flat_map(|worker| worker.counters.named()) {
+        of_workers.entry(name).or_insert((help.trim().trim_end_matches('.'), 0)).1 += value;
+    }
+    let mut dropped = BTreeMap::from([
+        ("node_not_reached", status.forwards_dropped),
+        ("queue_full", status.totals.dropped_queue_full),
+        ("queue_expired", status.totals.dropped_queue_expired),
+        ("retained_full", status.totals.refused_retained_full),
+        ("retained_share", status.totals.refused_retained_share),
+        ("without_member", status.totals.dropped_without_member),
+    ]);
+    let mut refused = Vec::new();
+    for (name, (help, value)) in of_workers {
+        match name.split_once('_') {
+            Some(("dropped", reason)) => *dropped.entry(reason).or_default() += value,
+            Some(("refused", reason)) => refused.push((reason, value)),
+            _ if GAUGES.contains(&name) => metrics.gauge(name, help).set(value),
+            _ => metrics.counter(name, help).set(value),
         }
     }
+    let (probe, checker, spans) = (node.probe.findings(), node.auth.checker(), &node.spans);
+    metrics.counter("replicas_rebuilt", "Damaged replicas of this node that were rebuilt").set(status.rebuilt);
+    let help = "Messages that sessions lost to their full queues while this node led their shards";
+    metrics.counter("queue_overflows", help).set(status.overflows.messages);
+    let help = "Messages of the probe that were acknowledged and not there later: this must stay 0";
+    metrics.counter("probe_lost", help).set(probe.lost);
+    let help = "Messages of the probe that were not acknowledged within 5 seconds";
+    metrics.counter("probe_unanswered", help).set(probe.unanswered);
+    let help = "Passwords that this node has checked with a slow hash";
+    metrics.counter("password_hashes", help).set(checker.slow_hashes());
+    let help = "Logins with the password that a user had before a rotation";
+    metrics.counter("previous_password_logins", help).set(checker.previous_logins());
+    let help = "Spans that the collector of telemetry.otlp_endpoint has accepted";
+    metrics.counter("spans_sent", help).set(read(&spans.sent));
+    metrics.counter("messages_dropped", "Messages that were not delivered, by reason").set_by("reason", dropped);
+    metrics.counter("refused", "Requests of clients that a limit refused, by reason").set_by("reason", refused);
+    let unsent = [("queue_full", read(&spans.dropped_queue_full)), ("not_sent", read(&spans.dropped_not_sent))];
+    let help = "Spans that were dropped because too many waited (queue_full), or because the collector did not accept them \
+                (not_sent)";
+    metrics.counter("spans_dropped", help).set_by("reason", unsent);
+}
+
+fn add_listeners(metrics: &mut Families, node: &AdminState) {
+    let listeners = &node.listener_states;
+    let each = |count: fn(&ListenerState) -> &AtomicU64| listeners.iter().map(move |one| (&one.url, read(count(one))));
+    let help = "Open connections, by listener";
+    metrics.gauge("listener_connections", help).set_by("listener", each(|one| &one.connections));
+    let expiries = listeners.iter().filter_map(|one| Some((&one.url, one.tls.as_ref()?.expires_at().max(0) as u64)));
+    let help = "When the first certificate of the listener expires, in seconds since 1970";
+    metrics.gauge("certificate_expiry_timestamp_seconds", help).set_by("listener", expiries);
+    let help = "1, with the version of the broker";
+    metrics.gauge("build_info", help).set_for(&[("version", env!("CARGO_PKG_VERSION"))], 1_u64);
+    let help = "Connections accepted, by listener";
+    metrics.counter("listener_accepted", help).set_by("listener", each(|one| &one.accepted));
+    let help = "Connections closed because the listener had connections_max, by listener";
+    metrics.counter("listener_refused_full", help).set_by("listener", each(|one| &one.refused_full));
+    let help = "Connections that ended before MQTT began, by listener";
+    metrics.counter("listener_handshakes_failed", help).set_by("listener", each(|one| &one.handshakes_failed));
+}
+
+fn add_latencies(metrics: &mut Families, node: &AdminState, status: &Status) {
+    let mut acknowledged = Latencies::default();
+    node.workers.iter().for_each(|worker| acknowledged.add(&worker.counters.acknowledged.read()));
+    let help = "Time from reading a PUBLISH of QoS 1 or 2 to its PUBACK or PUBREC";
+    metrics.histogram("publish_acknowledge_seconds", help, acknowledged);
+    metrics.histogram("log_sync_seconds", "Time that writes of the log took until they were synced", status.syncs);
+    let help = "Time that entries took until a majority had stored them, in the shards that this node leads";
+    metrics.histogram("commit_seconds", help, status.commits);
+    let help = "Time that messages of the probe took, one through each shard in turn, until they were acknowledged";
+    metrics.histogram("probe_seconds", help, node.probe.findings().acknowledged);
 }
 
 /// How far each other member is behind in the shards that this node leads, and the terms of those.
-fn led_shards(status: &Status) -> (BTreeMap<String, Lag>, Vec<(u16, u64)>) {
-    let mut names = BTreeMap::new();
-    for member in &status.members {
-        names.insert(member.origin.node, member.name.as_str());
-    }
+fn add_replication(metrics: &mut Families, status: &Status) {
+    let names = BTreeMap::from_iter(status.members.iter().map(|member| (member.origin.node, member.name.as_str())));
     let own = |leader: &NodeId| names.get(leader) == Some(&status.name.as_str());
     let led = status.leaders.iter().filter(|(_, (leader, _))| own(leader));
     let (mut lags, mut terms) = (BTreeMap::<String, Lag>::new(), Vec::new());
@@ -285,162 +171,122 @@ fn led_shards(status: &Status) -> (BTreeMap<String, Lag>, Vec<(u16, u64)>) {
             known.bytes += lag.bytes;
         }
     }
-    (lags, terms)
+    let each = |figure: fn(&Lag) -> u64| lags.iter().map(move |(member, lag)| (member, figure(lag)));
+    let help = "Log entries that a member lacks of the shards that this node leads";
+    metrics.gauge("replication_lag_entries", help).set_by("member", each(|lag| lag.entries));
+    let help = "Size of those log entries in bytes, about";
+    metrics.gauge("replication_lag_bytes", help).set_by("member", each(|lag| lag.bytes));
+    metrics.gauge("shard_leader_term", "Raft terms of the shards that this node leads").set_by("shard", terms);
 }
 
-/// Reads one counter of a listener.
-type CountOf = fn(&Listener) -> u64;
-
-impl Collector for Snapshot {
-    fn encode(&self, mut encoder: DescriptorEncoder<'_>) -> Result<(), std::fmt::Error> {
-        for (name, (help, value)) in &self.workers {
-            if name.starts_with("dropped_") || name.starts_with("refused_") {
-                // These two have their own metrics, below.
-                continue;
-            }
-            if GAUGES.contains(name) {
-                let gauge = ConstGauge::new(*value as i64);
-                gauge.encode(encoder.encode_descriptor(name, help, None, gauge.metric_type())?)?;
-            } else {
-                let counter = ConstCounter::new(*value);
-                counter.encode(encoder.encode_descriptor(name, help, None, counter.metric_type())?)?;
-            }
-        }
-        let counter = ConstCounter::new(self.rebuilt);
-        let help = "Damaged replicas of this node that were rebuilt";
-        counter.encode(encoder.encode_descriptor("replicas_rebuilt", help, None, counter.metric_type())?)?;
-        for (name, help, value) in [
-            (
-                "queue_overflows",
-                "Messages that sessions lost to their full queues while this node led their shards",
-                self.overflowed,
-            ),
-            (
-                "probe_lost",
-                "Messages of the probe that were acknowledged and not there later: this must stay 0",
-                self.probe.lost,
-            ),
-            (
-                "probe_unanswered",
-                "Messages of the probe that were not acknowledged within 5 seconds",
-                self.probe.unanswered,
-            ),
-            ("password_hashes", "Passwords that this node has checked with a slow hash", self.password_hashes),
-            (
-                "previous_password_logins",
-                "Logins with the password that a user had before a rotation",
-                self.previous_password_logins,
-            ),
-            ("spans_sent", "Spans that the collector of telemetry.otlp_endpoint has accepted", self.spans_sent),
-        ] {
-            let counter = ConstCounter::new(value);
-            counter.encode(encoder.encode_descriptor(name, help, None, counter.metric_type())?)?;
-        }
-        let counter = ConstCounter::new(0_u64);
-        let mut dropped = encoder.encode_descriptor(
-            "messages_dropped",
-            "Messages that were not delivered, by reason",
-            None,
-            counter.metric_type(),
-        )?;
-        let mut reasons: BTreeMap<&str, u64> = BTreeMap::from([
-            ("node_not_reached", self.forwards_dropped),
-            ("queue_full", self.totals.dropped_queue_full),
-            ("queue_expired", self.totals.dropped_queue_expired),
-            ("retained_full", self.totals.refused_retained_full),
-            ("retained_share", self.totals.refused_retained_share),
-            ("without_member", self.totals.dropped_without_member),
-        ]);
-        for (name, (_, value)) in &self.workers {
-            if let Some(reason) = name.strip_prefix("dropped_") {
-                *reasons.entry(reason).or_default() += value;
-            }
-        }
-        for (reason, value) in reasons {
-            ConstCounter::new(value).encode(dropped.encode_family(&[("reason", reason)])?)?;
-        }
-        let help = "Requests of clients that a limit refused, by reason";
-        let mut refused = encoder.encode_descriptor("refused", help, None, counter.metric_type())?;
-        for (name, (_, value)) in &self.workers {
-            if let Some(reason) = name.strip_prefix("refused_") {
-                ConstCounter::new(*value).encode(refused.encode_family(&[("reason", reason)])?)?;
-            }
-        }
-        let help = "Spans that were dropped because too many waited (queue_full), or because the collector did not accept them \
-                    (not_sent)";
-        let mut spans = encoder.encode_descriptor("spans_dropped", help, None, counter.metric_type())?;
-        for (reason, value) in self.spans_dropped {
-            ConstCounter::new(value).encode(spans.encode_family(&[("reason", reason)])?)?;
-        }
-        let gauge = ConstGauge::new(0_i64);
-        let mut open = encoder.encode_descriptor(
-            "listener_connections",
-            "Open connections, by listener",
-            None,
-            gauge.metric_type(),
-        )?;
-        for listener in &self.listeners {
-            let labels = [("listener", listener.url.as_str())];
-            ConstGauge::new(listener.connections as i64).encode(open.encode_family(&labels)?)?;
-        }
-        let help = "When the first certificate of the listener expires, in seconds since 1970";
-        let mut expiries =
-            encoder.encode_descriptor("certificate_expiry_timestamp_seconds", help, None, gauge.metric_type())?;
-        for listener in &self.listeners {
-            let labels = [("listener", listener.url.as_str())];
-            if let Some(expires_at) = listener.certificate_expires_at {
-                ConstGauge::new(expires_at).encode(expiries.encode_family(&labels)?)?;
-            }
-        }
-        let help = "1, with the version of the broker";
-        let mut build = encoder.encode_descriptor("build_info", help, None, gauge.metric_type())?;
-        ConstGauge::new(1_i64).encode(build.encode_family(&[("version", env!("CARGO_PKG_VERSION"))])?)?;
-        let counted: [(&str, &str, CountOf); 3] = [
-            ("listener_accepted", "Connections accepted, by listener", |listener| listener.accepted),
-            (
-                "listener_refused_full",
-                "Connections closed because the listener had connections_max, by listener",
-                |listener| listener.refused_full,
-            ),
-            ("listener_handshakes_failed", "Connections that ended before MQTT began, by listener", |listener| {
-                listener.handshakes_failed
-            }),
-        ];
-        for (name, help, value) in counted {
-            let mut family = encoder.encode_descriptor(name, help, None, counter.metric_type())?;
-            for listener in &self.listeners {
-                let labels = [("listener", listener.url.as_str())];
-                ConstCounter::new(value(listener)).encode(family.encode_family(&labels)?)?;
-            }
-        }
-        for (name, help, latencies) in &self.latencies {
-            let mut histogram = encoder.encode_descriptor(name, help, None, MetricType::Histogram)?;
-            let (sum, buckets) = (latencies.sum_seconds(), latencies.buckets());
-            histogram.encode_histogram::<NoLabelSet>(sum, latencies.count(), &buckets, None)?;
-        }
-        let entries = "Log entries that a member lacks of the shards that this node leads";
-        let bytes = "Size of those log entries in bytes, about";
-        for (name, help, in_bytes) in
-            [("replication_lag_entries", entries, false), ("replication_lag_bytes", bytes, true)]
-        {
-            let mut family = encoder.encode_descriptor(name, help, None, gauge.metric_type())?;
-            for (member, lag) in &self.lags {
-                let (labels, value) = ([("member", member.as_str())], if in_bytes { lag.bytes } else { lag.entries });
-                ConstGauge::new(value as i64).encode(family.encode_family(&labels)?)?;
-            }
-        }
-        let help = "Raft terms of the shards that this node leads";
-        let mut family = encoder.encode_descriptor("shard_leader_term", help, None, gauge.metric_type())?;
-        for (shard, term) in &self.terms {
-            let labels = [("shard", u64::from(*shard))];
-            ConstGauge::new(*term as i64).encode(family.encode_family(&labels)?)?;
-        }
-        for (name, help, value) in &self.gauges {
-            let gauge = ConstGauge::new(*value);
-            gauge.encode(encoder.encode_descriptor(name, help, None, gauge.metric_type())?)?;
-        }
-        Ok(())
+fn add_levels(metrics: &mut Families, shared: &Shared, status: &Status) {
+    let (node, Status { fill, totals, .. }) = (&shared.node, status);
+    let cluster = cluster_of(status, health::why_not_ready(shared).as_deref());
+    metrics.gauge("members", "Nodes of the cluster").set(status.members.len());
+    if has_contact(status) {
+        let help = "Client connections of all nodes; absent without a majority";
+        metrics.gauge("cluster_connections", help).set(cluster.connections);
+        let help = "Persistent sessions of the cluster; absent without a majority";
+        metrics.gauge("cluster_sessions", help).set(cluster.sessions);
     }
+    metrics.gauge("clients_waiting", "Clients that wait to connect to this node").set(shared.clients_waiting());
+    metrics.gauge("peers_linked", "Other nodes that this node has a link to").set(status.linked);
+    metrics.gauge("shards", "Shards of the cluster").set(u64::from(status.shards));
+    let help = "Shards with a replica missing or behind";
+    metrics.gauge("shards_under_replicated", help).set(u64::from(cluster.shards.under_replicated));
+    let help = "Shards without a leader; all while this node has no contact with a majority";
+    metrics.gauge("shards_without_leader", help).set(u64::from(cluster.shards.without_leader));
+    let help = "Replicas of this node whose log or snapshot is damaged and that are not rebuilt yet";
+    metrics.gauge("replicas_damaged", help).set(status.damaged.len());
+    metrics.gauge("replication_factor", "Replicas of each shard").set(status.factor);
+    let help =
+        "1 while this node cannot write to its data directory or database, because it is full, away or has failed";
+    metrics.gauge("storage_refuses", help).set(status.storage != Health::Healthy);
+    let help = "Size of this node's store: its file system, maxmemory of Redis or the configured size; 0 if unknown";
+    metrics.gauge("storage_size_bytes", help).set(fill.size_bytes);
+    metrics.gauge("storage_used_bytes", "Bytes of the store that are in use").set(fill.used_bytes);
+    metrics.gauge("storage_free_bytes", "Bytes of the store that are free").set(fill.free_bytes);
+    let help = "Sessions, queued messages and retained messages in the store";
+    metrics.gauge("storage_live_bytes", help).set(fill.live_bytes);
+    let help = "How full the store is; at 100, the publishers of the largest holder wait";
+    metrics.gauge("storage_fill_percent", help).set(fill.percent);
+    let help = "1 while this node has contact to a majority and accepts CONNECT and PUBLISH";
+    metrics.gauge("serving", help).set(status.serving);
+    let help = "1 while the loss of any one node would lose nothing and stop no shard";
+    metrics.gauge("failover_ready", help).set(cluster.failover_ready);
+    let help = "Messages in the session queues of the shards that this node leads";
+    metrics.gauge("queued_messages", help).set(totals.queued_items);
+    metrics.gauge("queued_bytes", "Size of those messages in bytes").set(totals.queued_bytes);
+    let help = "Retained messages of the shards that this node leads, without those whose topics begin with $";
+    metrics.gauge("retained_messages", help).set(totals.retained_items);
+    let help =
+        "Retained messages there whose topics begin with $, such as the states of presence, without those of the probe";
+    metrics.gauge("system_retained_messages", help).set(totals.system_retained_items);
+    metrics.gauge("retained_bytes", "Size of both kinds of retained messages in bytes").set(totals.retained_bytes);
+    let help = "Memory of the process that no file backs, and its socket buffers";
+    metrics.gauge("memory_bytes", help).set(node.memory.used_bytes());
+    let help = "What limits.memory_bytes or the control group allows, or else what the machine has";
+    metrics.gauge("memory_limit_bytes", help).set(node.memory.limit_bytes());
+    let help = "1 while memory is scarce and what would be stored is refused, 2 while every CONNECT and PUBLISH is";
+    metrics.gauge("memory_pressure", help).set(node.memory.pressure() as u64);
+    let help = "Users whose verified password this node recognizes without its slow hash";
+    metrics.gauge("password_proofs", help).set(node.auth.checker().verified().count());
+    metrics.gauge("subscribes_unsettled", "SUBSCRIBE packets whose answer waits for other nodes").set(status.unsettled);
+}
+
+/// The values are those of the whole cluster, and the same on every node that has a majority.
+fn add_quotas(metrics: &mut Families, status: &Status) {
+    let quotas: &[QuotaOutlook] = if has_contact(status) { &status.quotas } else { &[] };
+    let each = |figure: fn(&QuotaOutlook) -> u64| quotas.iter().map(move |quota| (&quota.name, figure(quota)));
+    let help = "What a quota stores in the whole cluster, for one replica, by quota";
+    metrics.gauge("quota_used_bytes", help).set_by("quota", each(|quota| quota.used_bytes));
+    let help = "The bytes_max that is in force, by quota";
+    metrics.gauge("quota_limit_bytes", help).set_by("quota", each(|quota| quota.bytes_max));
+    let help =
+        "How far a quota is used up, by quota; at 100, publishers of MQTT 5.0 are refused, and those of 3.1.1 wait";
+    metrics.gauge("quota_fill_percent", help).set_by("quota", each(|quota| quota.percent));
+    let help = "Messages that queues have lost to their quota under releases before 0.8, by quota";
+    metrics.counter("quota_messages_dropped", help).set_by("quota", each(|quota| quota.dropped_messages));
+    let help =
+        "Messages that a quota has refused in the whole cluster, once for each queue or retained topic, by quota";
+    metrics.counter("quota_messages_refused", help).set_by("quota", each(|quota| quota.refused_messages));
+}
+
+/// Only the sources of logins and rights that ask a server.
+fn add_auth_sources(metrics: &mut Families, node: &AdminState) {
+    let entries = node.auth.sources().entries;
+    let remote = entries.iter().filter(|entry| entry.role().is_remote);
+    let all = Vec::from_iter(remote.map(|entry| (entry.settings.name.replace(['"', '\\', '\n'], "_"), entry.status())));
+    let each = |figure: fn(&SourceStatus) -> u64| all.iter().map(move |(name, status)| (name, figure(status)));
+    let help = "Requests to a source of logins or rights that have ended";
+    metrics.counter("auth_source_requests", help).set_by("source", each(|one| one.requests));
+    let help = "Requests to a source that have ended without an answer";
+    metrics.counter("auth_source_failures", help).set_by("source", each(|one| one.failures));
+    let help = "Requests to a source that wait because of its requests_max";
+    metrics.gauge("auth_source_waiting", help).set_by("source", each(|one| one.waiting as u64));
+    let help = "1 while a source answers";
+    metrics.gauge("auth_source_up", help).set_by("source", each(|one| one.outage.is_none().into()));
+}
+
+/// This node's links to the other members, and the members that are unfit.
+fn add_network(metrics: &mut Families, NetworkStatus { links, probations, .. }: &NetworkStatus) {
+    let help = "1 while this node hears the other member";
+    metrics.gauge("peer_up", help).set_by("peer", links.iter().map(|link| (&link.peer, link.is_up)));
+    let round_trips = links.iter().filter_map(|link| Some((&link.peer, link.round_trip?.as_secs_f64())));
+    let help = "The shortest round trip to the other member within the last three seconds";
+    metrics.gauge("peer_round_trip_seconds", help).set_by("peer", round_trips);
+    let help = "Bytes sent to the other member on the present link, without TLS and TCP";
+    metrics.counter("peer_sent_bytes", help).set_by("peer", links.iter().map(|link| (&link.peer, link.sent_bytes)));
+    let received = links.iter().map(|link| (&link.peer, link.received_bytes));
+    let help = "Bytes received from the other member on the present link, without TLS and TCP";
+    metrics.counter("peer_received_bytes", help).set_by("peer", received);
+    let left = probations.iter().map(|(member, left)| (member, left.as_secs_f64()));
+    let help = "For how long a member that has failed must still be well before it gets shards to lead";
+    metrics.gauge("member_probation_seconds", help).set_by("member", left);
+}
+
+fn read(counter: &AtomicU64) -> u64 {
+    counter.load(Ordering::Relaxed)
 }
 
 /// Clients choose their names, and a series that is malformed or repeated would fail the whole scrape.

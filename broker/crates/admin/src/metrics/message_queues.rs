@@ -1,18 +1,12 @@
 //! The metrics of the partitions of message queues, prefixed `mqtt_message_queue_`. Only the leader of a partition's shard has them.
 
-use std::fmt;
-
 use mqtt_admin_api::bridges::{Bridge, State};
 use mqtt_cluster::node::api::{ClusterRequest, QueueRequest};
 use mqtt_shard::message_queue::{GroupStatus, PartitionStatus};
-use prometheus_client::collector::Collector;
-use prometheus_client::encoding::{DescriptorEncoder, EncodeMetric as _, MetricEncoder};
 use prometheus_client::metrics::MetricType::{self, Counter, Gauge};
-use prometheus_client::metrics::counter::ConstCounter;
-use prometheus_client::metrics::gauge::ConstGauge;
-use prometheus_client::registry::Registry;
 use tokio::time::timeout;
 
+use super::families::Families;
 use crate::Shared;
 use crate::cluster::leads_first_shard;
 use crate::limits::QUEUE_METRICS_WAIT;
@@ -58,16 +52,8 @@ const OF_GROUP: [Metric<GroupStatus>; 8] = [
     ("group_discarded", Counter, "Rejected messages that the group has discarded", |of, _| Some(of.discarded)),
 ];
 
-#[derive(Debug)]
-struct Led {
-    partitions: Vec<PartitionStatus>,
-    /// Those that read a queue whose first partition is among these, and the inbound ones if this node leads the first shard.
-    bridges: Vec<Bridge>,
-    now_ms: u64,
-}
-
 /// Without samples if the cluster thread does not answer: the other metrics are needed most then.
-pub(super) async fn registry(shared: &Shared) -> Registry {
+pub(super) async fn metrics(shared: &Shared) -> Families {
     let shows_inbound = leads_first_shard(&shared.node.cluster.status.borrow());
     let led = ask_cluster(shared, |answer| ClusterRequest::MessageQueues(QueueRequest::Led(answer)));
     let mut partitions = timeout(QUEUE_METRICS_WAIT, led).await.ok().and_then(Result::ok).unwrap_or_default();
@@ -76,6 +62,7 @@ pub(super) async fn registry(shared: &Shared) -> Registry {
         (partition.room_bytes, partition.seconds_until_full) =
             within_store(partition.room_bytes, partition.seconds_until_full, store.as_ref());
     }
+    // A bridge is shown by the leader of its queue's first partition, or else by that of the first shard.
     let leads = |queue: &str| partitions.iter().any(|led| led.partition.index == 0 && *led.queue == *queue);
     let mut bridges = Vec::new();
     if shows_inbound || !partitions.is_empty() {
@@ -83,56 +70,33 @@ pub(super) async fn registry(shared: &Shared) -> Registry {
             timeout(QUEUE_METRICS_WAIT, reported(shared)).await.ok().and_then(Result::ok).unwrap_or_default().bridges;
         bridges.retain(|Bridge { status, .. }| if status.is_inbound() { shows_inbound } else { leads(&status.queue) });
     }
-    let mut registry = Registry::with_prefix("mqtt_message_queue");
-    registry.register_collector(Box::new(Led { partitions, bridges, now_ms: shared.node.clock.cluster_ms() }));
-    registry
+    show(&partitions, &bridges, shared.node.clock.cluster_ms())
 }
 
-impl Collector for Led {
-    fn encode(&self, mut encoder: DescriptorEncoder<'_>) -> fmt::Result {
-        let labels =
-            |of: &PartitionStatus| vec![("queue", of.queue.to_string()), ("partition", of.partition.index.to_string())];
-        for (name, kind, help, value) in OF_PARTITION {
-            let mut family = encoder.encode_descriptor(name, help, None, kind)?;
-            for partition in &self.partitions {
-                sample(&mut family, kind, labels(partition), value(partition, self.now_ms))?;
-            }
-        }
-        for (name, kind, help, value) in OF_GROUP {
-            let mut family = encoder.encode_descriptor(name, help, None, kind)?;
-            for partition in &self.partitions {
-                for group in &partition.groups {
-                    let mut labels = labels(partition);
-                    labels.push(("group", group.name.to_string()));
-                    sample(&mut family, kind, labels, value(group, self.now_ms))?;
-                }
-            }
-        }
-        let help = "1 while messages flow through a bridge, otherwise 0; an inbound one has no queue and no group";
-        let mut family = encoder.encode_descriptor("bridge_running", help, None, Gauge)?;
-        for Bridge { name, status, .. } in &self.bridges {
-            let labels =
-                [("bridge", name), ("queue", &status.queue), ("group", &status.group), ("target", &status.target)];
-            let labels = labels.into_iter().map(|(key, text)| (key, text.clone())).collect();
-            sample(&mut family, Gauge, labels, Some(u64::from(status.state == State::Running)))?;
-        }
-        Ok(())
-    }
-}
-
-fn sample(
-    family: &mut MetricEncoder<'_>,
-    kind: MetricType,
-    labels: Vec<(&str, String)>,
-    value: Option<u64>,
-) -> fmt::Result {
-    match (value, kind) {
-        (None, _) => Ok(()),
-        (Some(value), Counter) => ConstCounter::new(value).encode(family.encode_family(&labels)?),
-        (Some(value), _) => {
-            ConstGauge::new(i64::try_from(value).unwrap_or(i64::MAX)).encode(family.encode_family(&labels)?)
+fn show(partitions: &[PartitionStatus], bridges: &[Bridge], now_ms: u64) -> Families {
+    let mut metrics = Families::default();
+    for (name, kind, help, value) in OF_PARTITION {
+        let family = metrics.add(name, kind, help);
+        for (of, value) in partitions.iter().filter_map(|of| Some((of, value(of, now_ms)?))) {
+            family.set_for(&[("queue", &*of.queue), ("partition", &*of.partition.index.to_string())], value);
         }
     }
+    for (name, kind, help, value) in OF_GROUP {
+        let family = metrics.add(name, kind, help);
+        for of in partitions {
+            let index = of.partition.index.to_string();
+            for (group, value) in of.groups.iter().filter_map(|group| Some((group, value(group, now_ms)?))) {
+                family.set_for(&[("queue", &*of.queue), ("partition", &*index), ("group", &*group.name)], value);
+            }
+        }
+    }
+    let help = "1 while messages flow through a bridge, otherwise 0; an inbound one has no queue and no group";
+    let family = metrics.gauge("bridge_running", help);
+    for Bridge { name, status, .. } in bridges {
+        let labels = [("bridge", name), ("queue", &status.queue), ("group", &status.group), ("target", &status.target)];
+        family.set_for(&labels.map(|(key, text)| (key, text.as_str())), status.state == State::Running);
+    }
+    metrics
 }
 
 fn age(at_ms: Option<u64>, now_ms: u64) -> Option<u64> {

@@ -3,20 +3,28 @@
 use std::fs;
 use std::mem::MaybeUninit;
 
-use prometheus_client::collector::Collector;
-use prometheus_client::encoding::{DescriptorEncoder, EncodeMetric as _};
-use prometheus_client::metrics::counter::ConstCounter;
-use prometheus_client::metrics::gauge::ConstGauge;
-use prometheus_client::registry::Registry;
+use super::families::Families;
 
 /// Position of the start time in `/proc/self/stat`, behind the name of the program, which may contain anything.
 const STARTED_TICKS: usize = 19;
 
 /// The figures of this process now.
-pub(super) fn registry() -> Registry {
-    let mut registry = Registry::with_prefix("process");
-    registry.register_collector(Box::new(Process::read()));
-    registry
+pub(super) fn metrics() -> Families {
+    let (process, mut metrics) = (Process::read(), Families::default());
+    if let Some(seconds) = process.cpu_seconds {
+        metrics.counter("cpu_seconds", "Seconds of processor time that the process has used").set(seconds);
+    }
+    let whole = |value: Option<i64>| value.map(|value| value as f64);
+    let gauges = [
+        ("start_time_seconds", "When the process has started, in seconds since 1970", process.started_at),
+        ("resident_memory_bytes", "Memory of the process, with files that are mapped", whole(process.resident_bytes)),
+        ("open_fds", "Open file descriptors", whole(process.open_fds)),
+        ("max_fds", "The most file descriptors that may be open", whole(process.max_fds)),
+    ];
+    for (name, help, value) in gauges.into_iter().filter(|(.., value)| value.is_some()) {
+        metrics.gauge(name, help).set_known(value);
+    }
+    metrics
 }
 
 /// What could be read. Sandboxes and emulators leave files of `/proc` out, or fill them with zeros, so system calls go first.
@@ -75,30 +83,6 @@ fn ticks_per_second() -> Option<f64> {
 fn booted_at() -> Option<f64> {
     let stat = fs::read_to_string("/proc/stat").ok()?;
     stat.lines().find_map(|line| line.strip_prefix("btime ")?.trim().parse().ok()).filter(|seconds| *seconds > 0.0)
-}
-
-impl Collector for Process {
-    fn encode(&self, mut encoder: DescriptorEncoder<'_>) -> Result<(), std::fmt::Error> {
-        if let Some(seconds) = self.cpu_seconds {
-            let counter = ConstCounter::new(seconds);
-            let help = "Seconds of processor time that the process has used";
-            counter.encode(encoder.encode_descriptor("cpu_seconds", help, None, counter.metric_type())?)?;
-        }
-        let whole = |value: Option<i64>| value.map(|value| value as f64);
-        let gauges = [
-            ("start_time_seconds", "When the process has started, in seconds since 1970", self.started_at),
-            ("resident_memory_bytes", "Memory of the process, with files that are mapped", whole(self.resident_bytes)),
-            ("open_fds", "Open file descriptors", whole(self.open_fds)),
-            ("max_fds", "The most file descriptors that may be open", whole(self.max_fds)),
-        ];
-        for (name, help, value) in gauges {
-            if let Some(value) = value {
-                let gauge = ConstGauge::new(value);
-                gauge.encode(encoder.encode_descriptor(name, help, None, gauge.metric_type())?)?;
-            }
-        }
-        Ok(())
-    }
 }
 
 #[cfg(test)]
