@@ -14,12 +14,10 @@ use std::io;
 use std::sync::Arc;
 
 use mqtt_model::cluster_version::ClusterVersion;
-use mqtt_model::encoding::Chunks;
 use mqtt_model::identity::{ClientId, ConnectionId, NodeIncarnation};
 use serde::{Deserialize, Serialize};
 
-use self::client_events::ClientEvents;
-pub(crate) use self::client_events::ClientEventsDraft;
+pub(crate) use self::client_events::ClientEvents;
 pub use self::client_events::{ClientEvent, Details, WithEvents};
 pub use self::listing::{Listing, Wanted};
 pub use self::payload::{Payload, State};
@@ -30,7 +28,7 @@ use crate::legacy::Capabilities;
 use crate::limits;
 use crate::outbox::Requester;
 use crate::snapshot::Reader;
-use crate::snapshot::cow_map::{CowMap, MapDraft};
+use crate::snapshot::cow_map::{CowMap, PartDraft};
 use crate::state_machine::Shard;
 
 /// The commands of presence. From cluster version 5 on.
@@ -104,7 +102,7 @@ pub struct Event {
     pub reason: Reason,
 }
 
-/// The presence of a shard's clients. Encoded by way of a [`PresenceDraft`].
+/// The presence of a shard's clients.
 #[derive(Debug, Default)]
 pub(crate) struct Presence {
     online: CowMap<ClientId, Online>,
@@ -127,24 +125,6 @@ struct Online {
     since_ms: u64,
     /// When and why the client has left, during its delay.
     left: Option<Box<(u64, Reason)>>,
-}
-
-/// The part of [`Presence`] that is written to a snapshot so far.
-pub(crate) struct PresenceDraft {
-    online: MapDraft<ClientId, Online>,
-    connecting: MapDraft<ClientId, Peer>,
-    due: MapDraft<u64, Event>,
-    sequence: u64,
-}
-
-impl PresenceDraft {
-    /// Appends the presence to a snapshot, once all entries are written.
-    pub(crate) fn append_to(self, snapshot: &mut Chunks) {
-        self.online.append_to(snapshot);
-        self.connecting.append_to(snapshot);
-        self.due.append_to(snapshot);
-        snapshot.push(&self.sequence);
-    }
 }
 
 impl From<PresenceCommand> for Command {
@@ -283,16 +263,12 @@ impl Presence {
     }
 
     /// Begins a snapshot of the presence as it is now.
-    pub(crate) fn draft(&self) -> PresenceDraft {
-        let (online, connecting, due) = (self.online.draft(), self.connecting.draft(), self.due.draft());
-        PresenceDraft { online, connecting, due, sequence: self.sequence }
-    }
-
-    /// Writes some entries, and returns the work; `None` if none was left.
-    pub(crate) fn write_some(&self, draft: &mut PresenceDraft) -> Option<usize> {
-        (self.online.write_some(&mut draft.online))
-            .or_else(|| self.connecting.write_some(&mut draft.connecting))
-            .or_else(|| self.due.write_some(&mut draft.due))
+    pub(crate) fn draft(shard: &Shard) -> PartDraft {
+        PartDraft::default()
+            .with_map(shard, |shard| &shard.presence.online)
+            .with_map(shard, |shard| &shard.presence.connecting)
+            .with_map(shard, |shard| &shard.presence.due)
+            .with_value(shard.presence.sequence)
     }
 
     /// Restores the presence of a snapshot.

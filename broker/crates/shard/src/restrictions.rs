@@ -23,7 +23,6 @@ pub use self::listing::{
     SuspendedSubscription, dropped_withheld_messages, missed_messages, sessions_with_suspensions,
     suspended_subscriptions, suspended_subscriptions_of,
 };
-pub(crate) use self::records::RestrictionsDraft;
 use self::withholding::{Intake, Stop, outdated_members};
 use crate::command::{Command, Effect, Outcome, Owner};
 use crate::legacy::read_rules::SessionReadRules;

@@ -12,7 +12,6 @@ use std::collections::VecDeque;
 use std::io;
 use std::sync::Arc;
 
-use mqtt_model::encoding::Chunks;
 pub use mqtt_model::users::{
     Key, Kind, NAME_BYTES_MAX, PasswordHash, PreviousPassword, Record, Role, RoleBinding, Rule, RuleAction, State, User,
 };
@@ -26,8 +25,10 @@ pub use self::commands::{Applied, BatchId, Deletion, UserCommand};
 pub use self::queries::{ANSWER_BYTES_MAX, Page, Search, UserAnswer, UserQuery};
 pub(crate) use self::sessions::Purge;
 pub use self::table::DELETED_NAMES_MAX;
-use self::table::{Table, TableDraft};
+use self::table::Table;
 use crate::snapshot::Reader;
+use crate::snapshot::cow_map::PartDraft;
+use crate::state_machine::Shard;
 
 /// A record, for administrators.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -78,9 +79,6 @@ struct Header {
     purged: VecDeque<Deletion>,
 }
 
-/// The part of a snapshot that is written so far.
-pub(crate) struct UsersDraft(Header, TableDraft);
-
 impl Entry {
     /// The record, if it is a user.
     pub fn user(&self) -> Option<&User> {
@@ -115,23 +113,12 @@ impl Users {
         self.feed.clear();
     }
 
-    pub(crate) fn draft(&self) -> UsersDraft {
-        UsersDraft(self.header.clone(), self.table.draft())
-    }
-
-    /// Returns the work; `None` if nothing was left.
-    pub(crate) fn write_some(&self, draft: &mut UsersDraft) -> Option<usize> {
-        self.table.write_some(&mut draft.1)
+    /// Begins a snapshot of the users and roles as they are now.
+    pub(crate) fn draft(shard: &Shard) -> PartDraft {
+        PartDraft::default().with_value(shard.users.header.clone()).with_map(shard, |shard| &shard.users.table.rows)
     }
 
     pub(crate) async fn read(reader: &mut Reader<'_>) -> io::Result<Users> {
         Ok(Users { header: reader.value().await?, table: Table::read(reader).await?, ..Users::default() })
-    }
-}
-
-impl UsersDraft {
-    pub(crate) fn append_to(self, snapshot: &mut Chunks) {
-        snapshot.push(&self.0);
-        self.1.append_to(snapshot);
     }
 }

@@ -6,13 +6,13 @@ use std::collections::BTreeMap;
 use std::io;
 use std::sync::Arc;
 
-use mqtt_model::encoding::Chunks;
 use mqtt_model::identity::ClientId;
 use serde::{Deserialize, Serialize};
 
 use super::{Event, Peer, PresenceCommand, Reason};
 use crate::snapshot::Reader;
-use crate::snapshot::cow_map::{CowMap, MapDraft};
+use crate::snapshot::cow_map::{CowMap, PartDraft};
+use crate::state_machine::Shard;
 
 /// [`PresenceCommand::Open`] or [`PresenceCommand::Track`] for a connection that has client events.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -57,7 +57,7 @@ pub struct ClientEvent {
     pub is_discarded: bool,
 }
 
-/// The connections of a shard that have client events. Encoded by way of a [`ClientEventsDraft`].
+/// The connections of a shard that have client events.
 #[derive(Debug, Default)]
 pub(crate) struct ClientEvents {
     connections: CowMap<ClientId, Connection>,
@@ -72,20 +72,6 @@ struct Connection {
     /// `None` until its CONNECT is answered.
     since_ms: Option<u64>,
     is_discarded: bool,
-}
-
-/// The part of [`ClientEvents`] that is written to a snapshot so far.
-pub(crate) struct ClientEventsDraft {
-    connections: MapDraft<ClientId, Connection>,
-    due: MapDraft<u64, ClientEvent>,
-}
-
-impl ClientEventsDraft {
-    /// Appends them to a snapshot, once all entries are written.
-    pub(crate) fn append_to(self, snapshot: &mut Chunks) {
-        self.connections.append_to(snapshot);
-        self.due.append_to(snapshot);
-    }
 }
 
 impl Connection {
@@ -132,13 +118,10 @@ impl ClientEvents {
     }
 
     /// Begins a snapshot of them as they are now.
-    pub(crate) fn draft(&self) -> ClientEventsDraft {
-        ClientEventsDraft { connections: self.connections.draft(), due: self.due.draft() }
-    }
-
-    /// Writes some entries, and returns the work; `None` if none was left.
-    pub(crate) fn write_some(&self, draft: &mut ClientEventsDraft) -> Option<usize> {
-        self.connections.write_some(&mut draft.connections).or_else(|| self.due.write_some(&mut draft.due))
+    pub(crate) fn draft(shard: &Shard) -> PartDraft {
+        PartDraft::default()
+            .with_map(shard, |shard| &shard.presence.client_events.connections)
+            .with_map(shard, |shard| &shard.presence.client_events.due)
     }
 
     pub(super) async fn read(reader: &mut Reader<'_>) -> io::Result<ClientEvents> {

@@ -3,7 +3,6 @@
 use std::io;
 
 use mqtt_model::cluster_version::ClusterVersion;
-use mqtt_model::encoding::Chunks;
 use mqtt_model::identity::ClientId;
 use mqtt_model::shared_subscription::shared_filter;
 
@@ -12,39 +11,16 @@ use super::{Restricted, RestrictedSubscription, Restrictions};
 use crate::backup::{Record, RestrictionRecord};
 use crate::session::Sessions;
 use crate::snapshot::Reader;
-use crate::snapshot::cow_map::MapDraft;
-
-/// The part of [`Restrictions`] that is written to a snapshot so far.
-pub(crate) struct RestrictionsDraft {
-    inherited_below: u64,
-    is_half_full: bool,
-    by_client: MapDraft<ClientId, Restricted>,
-}
-
-impl RestrictionsDraft {
-    /// Appends the restrictions to a snapshot, once all are written.
-    pub(crate) fn append_to(self, snapshot: &mut Chunks, version: ClusterVersion) {
-        snapshot.push(&self.inherited_below);
-        self.by_client.append_to(snapshot);
-        if version.has_set_aside_messages() {
-            snapshot.push(&self.is_half_full);
-        }
-    }
-}
+use crate::snapshot::cow_map::PartDraft;
+use crate::state_machine::Shard;
 
 impl Restrictions {
     /// Begins a snapshot of the restrictions as they are now.
-    pub(crate) fn draft(&self) -> RestrictionsDraft {
-        RestrictionsDraft {
-            inherited_below: self.inherited_below,
-            is_half_full: self.is_half_full,
-            by_client: self.by_client.draft(),
-        }
-    }
-
-    /// Writes some of them, and returns the work; `None` if none was left.
-    pub(crate) fn write_some(&self, draft: &mut RestrictionsDraft) -> Option<usize> {
-        self.by_client.write_some(&mut draft.by_client)
+    pub(crate) fn draft(shard: &Shard) -> PartDraft {
+        let Restrictions { inherited_below, is_half_full, .. } = shard.restrictions;
+        let draft =
+            PartDraft::default().with_value(inherited_below).with_map(shard, |shard| &shard.restrictions.by_client);
+        if shard.step.version.has_set_aside_messages() { draft.with_value(is_half_full) } else { draft }
     }
 
     /// Restores those of a snapshot.

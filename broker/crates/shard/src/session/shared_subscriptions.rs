@@ -11,7 +11,6 @@ use std::io;
 use std::ops::Bound;
 use std::sync::Arc;
 
-use mqtt_model::encoding::Chunks;
 use mqtt_model::flow::Amount;
 use mqtt_model::identity::ClientId;
 use mqtt_model::message::{Message, QoS};
@@ -28,32 +27,16 @@ use crate::restrictions::Restricted;
 use crate::session::Session;
 use crate::session::subscriptions::filter_work;
 use crate::snapshot::Reader;
-use crate::snapshot::cow_map::{CowMap, MapDraft};
+use crate::snapshot::cow_map::{CowMap, PartDraft};
 use crate::space::Assurance;
 use crate::state_machine::Shard;
 
-/// Messages without a member, numbered from 1. Encoded by way of a [`StraysDraft`].
+/// Messages without a member, numbered from 1.
 #[derive(Debug, Default, PartialEq)]
 pub(crate) struct Strays {
     last: u64,
     messages: CowMap<u64, Message>,
     bytes: usize,
-}
-
-/// The part of [`Strays`] that is written to a snapshot so far.
-pub(crate) struct StraysDraft {
-    last: u64,
-    messages: MapDraft<u64, Message>,
-    bytes: usize,
-}
-
-impl StraysDraft {
-    /// Appends the messages to a snapshot, once all are written.
-    pub(crate) fn append_to(self, snapshot: &mut Chunks) {
-        snapshot.push(&self.last);
-        self.messages.append_to(snapshot);
-        snapshot.push(&self.bytes);
-    }
 }
 
 impl Strays {
@@ -66,13 +49,9 @@ impl Strays {
     }
 
     /// Begins a snapshot of the messages as they are now.
-    pub(crate) fn draft(&self) -> StraysDraft {
-        StraysDraft { last: self.last, messages: self.messages.draft(), bytes: self.bytes }
-    }
-
-    /// Writes some of them, and returns the work; `None` if none was left.
-    pub(crate) fn write_some(&self, draft: &mut StraysDraft) -> Option<usize> {
-        self.messages.write_some(&mut draft.messages)
+    pub(crate) fn draft(shard: &Shard) -> PartDraft {
+        let Strays { last, bytes, .. } = shard.unassigned;
+        PartDraft::default().with_value(last).with_map(shard, |shard| &shard.unassigned.messages).with_value(bytes)
     }
 
     /// Restores the messages of a snapshot.

@@ -5,7 +5,6 @@ use std::io;
 use std::ops::Bound;
 use std::sync::Arc;
 
-use mqtt_model::encoding::Chunks;
 use mqtt_model::faults::{self, Bug};
 use mqtt_model::flow::Amount;
 use mqtt_model::identity::{ClientId, NodeIncarnation, Principal};
@@ -18,9 +17,9 @@ use crate::limits;
 use crate::session::will_index::WillIndex;
 use crate::shares::Shares;
 use crate::snapshot::Reader;
-use crate::snapshot::cow_map::{CowMap, MapDraft};
+use crate::snapshot::cow_map::{CowMap, PartDraft};
+use crate::state_machine::Shard;
 
-/// Encoded by way of a [`WillsDraft`].
 #[derive(Debug, Default, PartialEq)]
 pub(crate) struct Wills {
     waiting: CowMap<ClientEpoch, Waiting>,
@@ -33,13 +32,6 @@ pub(crate) struct Wills {
     /// The usage of each user: these wills, and those of connected clients.
     shares: Shares,
     pub index: WillIndex,
-}
-
-/// The wills that are written to a snapshot so far.
-pub(crate) struct WillsDraft {
-    waiting: MapDraft<ClientEpoch, Waiting>,
-    due: MapDraft<ClientEpoch, Due>,
-    leaving: BTreeMap<ClientId, u32>,
 }
 
 /// The limit of all wills of a shard.
@@ -93,13 +85,11 @@ impl Wills {
     }
 
     /// Begins a snapshot of the wills as they are now.
-    pub(crate) fn draft(&self) -> WillsDraft {
-        WillsDraft { waiting: self.waiting.draft(), due: self.due.draft(), leaving: self.leaving.clone() }
-    }
-
-    /// Writes some of them, and returns the work; `None` if none was left.
-    pub(crate) fn write_some(&self, draft: &mut WillsDraft) -> Option<usize> {
-        self.waiting.write_some(&mut draft.waiting).or_else(|| self.due.write_some(&mut draft.due))
+    pub(crate) fn draft(shard: &Shard) -> PartDraft {
+        PartDraft::default()
+            .with_map(shard, |shard| &shard.wills.waiting)
+            .with_map(shard, |shard| &shard.wills.due)
+            .with_value(shard.wills.leaving.clone())
     }
 
     /// Restores the wills of a snapshot. Those of connected clients are [held](Wills::hold) again afterwards.
@@ -268,15 +258,6 @@ impl Wills {
     fn waiting_of(&self, client_id: &ClientId) -> Vec<ClientEpoch> {
         let range = (client_id.clone(), 0)..=(client_id.clone(), u64::MAX);
         self.waiting.range(range).map(|(key, _)| key.clone()).collect()
-    }
-}
-
-impl WillsDraft {
-    /// Appends the wills to a snapshot, once all are written.
-    pub(crate) fn append_to(self, snapshot: &mut Chunks) {
-        self.waiting.append_to(snapshot);
-        self.due.append_to(snapshot);
-        snapshot.push(&self.leaving);
     }
 }
 

@@ -49,11 +49,8 @@ impl Shard {
             reader.value().await?;
         self.restore = restore;
         (self.space.budget_bytes, self.step.segment_io.sealed) = (budget_bytes, sealed);
-        self.queues.restore_segments(
-            segments,
-            candidates,
-            orphans.into_iter().map(backlog).collect::<io::Result<_>>()?,
-        );
+        let orphans = orphans.into_iter().map(backlog).collect::<io::Result<_>>()?;
+        self.queues.restore_segments(segments, candidates, orphans);
         for _ in 0..reader.value::<usize>().await? {
             let (client_id, record): (ClientId, _) = reader.value().await?;
             self.queues.restore_backlog(self.sessions.get_mut(&client_id).ok_or_else(missing)?, backlog(record)?);

@@ -1,16 +1,16 @@
-//! An ordered map that a snapshot writes in steps while it changes.
+//! An ordered map that a snapshot writes in steps while it changes, and the parts of a snapshot that consist of such maps.
 
 use std::borrow::Borrow;
-use std::cell::RefCell;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, VecDeque};
+use std::mem;
 use std::ops::{Bound, Deref};
-use std::rc::Rc;
 
 use mqtt_model::encoding::Chunks;
 use serde::Serialize;
 
 use super::originals::{OpenSnapshots, Originals};
 use super::sequence::Sequence;
+use crate::state_machine::Shard;
 
 /// A map whose changes save their [`Originals`].
 #[derive(Debug)]
@@ -19,11 +19,15 @@ pub(crate) struct CowMap<K, V> {
     snapshots: OpenSnapshots<K, V>,
 }
 
-/// The part of a [`CowMap`] that is written so far.
-pub(crate) struct MapDraft<K, V> {
-    originals: Rc<RefCell<Originals<K, V>>>,
-    written: Sequence,
+/// A part of a snapshot while it is written: values and [`CowMap`]s in their order, as they were when they were added.
+#[derive(Default)]
+pub(crate) struct PartDraft {
+    unwritten: VecDeque<Piece>,
+    written: Chunks,
 }
+
+/// Writes some of a value or a map, and returns the work; `None` once it has appended all.
+type Piece = Box<dyn FnMut(&Shard, &mut Chunks) -> Option<usize>>;
 
 impl<K: Clone + Ord + Serialize, V: Clone + Serialize> CowMap<K, V> {
     pub(crate) fn insert(&mut self, key: K, value: V) {
@@ -57,24 +61,54 @@ impl<K: Clone + Ord + Serialize, V: Clone + Serialize> CowMap<K, V> {
         self.entries.into_keys()
     }
 
-    /// Begins a snapshot of the map as it is now.
-    pub(crate) fn draft(&self) -> MapDraft<K, V> {
-        MapDraft { originals: self.snapshots.begin(), written: Sequence::default() }
-    }
-
     /// Writes as many entries as a step may take, and returns the work; `None` if none was left.
-    pub(crate) fn write_some(&self, draft: &mut MapDraft<K, V>) -> Option<usize> {
-        let mut originals = draft.originals.borrow_mut();
+    fn write_some(&self, originals: &mut Originals<K, V>, written: &mut Sequence) -> Option<usize> {
         let from = originals.last_written().map_or(Bound::Unbounded, Bound::Excluded);
         let present = self.entries.range::<K, _>((from, Bound::Unbounded)).map(|(key, value)| (key.clone(), value));
-        originals.write_some(present, |key, value| draft.written.push(&(key, value)))
+        originals.write_some(present, |key, value| written.push(&(key, value)))
     }
 }
 
-impl<K, V> MapDraft<K, V> {
-    /// Appends the map to a snapshot, once all entries are written.
-    pub(crate) fn append_to(self, snapshot: &mut Chunks) {
-        self.written.append_to(snapshot);
+impl PartDraft {
+    pub(crate) fn with_value(mut self, value: impl Serialize + 'static) -> PartDraft {
+        self.unwritten.push_back(Box::new(move |_: &Shard, written: &mut Chunks| {
+            written.push(&value);
+            None
+        }));
+        self
+    }
+
+    /// Adds the map that `select` finds in a shard.
+    pub(crate) fn with_map<K, V>(mut self, shard: &Shard, select: fn(&Shard) -> &CowMap<K, V>) -> PartDraft
+    where
+        K: Clone + Ord + Serialize + 'static,
+        V: Clone + Serialize + 'static,
+    {
+        let (originals, mut entries) = (select(shard).snapshots.begin(), Sequence::default());
+        self.unwritten.push_back(Box::new(move |shard: &Shard, written: &mut Chunks| {
+            let work = select(shard).write_some(&mut originals.borrow_mut(), &mut entries);
+            if work.is_none() {
+                mem::take(&mut entries).append_to(written);
+            }
+            work
+        }));
+        self
+    }
+
+    /// Writes some entries, and returns the work; `None` if none was left.
+    pub(super) fn write_some(&mut self, shard: &Shard) -> Option<usize> {
+        loop {
+            let piece = self.unwritten.front_mut()?;
+            if let Some(work) = piece(shard, &mut self.written) {
+                return Some(work);
+            }
+            self.unwritten.pop_front();
+        }
+    }
+
+    /// Appends the part to a snapshot, once all is written.
+    pub(super) fn append_to(self, snapshot: &mut Chunks) {
+        snapshot.extend(self.written);
     }
 }
 

@@ -105,38 +105,22 @@ impl Shard {
         if self.step.version.has_presence() {
             self.presence = Presence::read(reader).await?;
         }
+        // Cluster version 6 has added all of these.
         if self.step.version.has_pending_broadcasts() {
             self.broadcasts = reader.value::<Broadcasts<usize>>().await?.restore(&messages).ok_or_else(missing)?;
-        }
-        if self.step.version.has_planned_sweeps() {
             self.load_sweeps(reader, &client_ids).await?;
-        }
-        if self.step.version.has_scarce_sessions_bound() {
             self.session_shares.scarce_bytes_max = reader.value().await?;
-        }
-        if self.step.version.has_holder_rule() {
             self.space.restore_holder_limits(reader.value().await?);
-        }
-        if self.step.version.has_refused_copies() {
             self.load_exchange_parts(reader, |exchange, to| exchange.refused = Some(to)).await?;
-        }
-        if self.step.version.has_read_rules() {
             self.restrictions.read_rules = reader.collect().await?;
-        }
-        if self.step.version.has_rejection_marks() {
             self.message_queues.restore_rejections(reader.collect().await?);
-        }
-        if self.step.version.has_postponements() {
             self.queues.restore_postponements(Postponements::restored(reader.collect().await?));
         }
+        // Cluster version 7 has added all of these.
         if self.step.version.has_fixed_reserves() {
             (self.space.reserves, self.space.absences, self.refusals) = reader.value().await?;
             self.load_exchange_parts(reader, |exchange, other| exchange.other_receiver = Some(other)).await?;
-        }
-        if self.step.version.has_client_events() {
             self.presence.read_client_events(reader).await?;
-        }
-        if self.step.version.has_stored_users() {
             self.users = Users::read(reader).await?;
         }
         if self.step.version.has_suspended_subscriptions() {

@@ -1,6 +1,6 @@
 //! The records of a snapshot for the shard's own fields, its sessions and its outboxes.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use mqtt_model::faults::{self, Bug};
@@ -172,10 +172,7 @@ impl OutboxesRecord {
         };
         let mut outboxes = BTreeMap::new();
         for (to, first, records) in self.outboxes {
-            outboxes.insert(
-                to,
-                Outbox { first, leaving: records.into_iter().map(leaving).collect::<Option<VecDeque<_>>>()? },
-            );
+            outboxes.insert(to, Outbox { first, leaving: records.into_iter().map(leaving).collect::<Option<_>>()? });
         }
         Some(Outboxes::restored(self.exchanges, outboxes, self.taken))
     }

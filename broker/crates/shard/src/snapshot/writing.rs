@@ -11,23 +11,24 @@ use mqtt_model::spill_buffer::BlobIndex;
 use mqtt_model::state_machine::Image;
 use mqtt_model::trie::Topic;
 
+use super::cow_map::PartDraft;
 use super::frozen::{Freezing, Frozen};
 use super::originals::Originals;
 use super::records::SessionRecord;
 use super::sequence::Sequence;
 use super::{STEP_WORK_MAX, WORK_BYTES};
 use crate::legacy::Capabilities;
-use crate::presence::{ClientEventsDraft, PresenceDraft};
+use crate::presence::{ClientEvents, Presence};
 use crate::queue::stored::Stored;
-use crate::restrictions::RestrictionsDraft;
+use crate::restrictions::Restrictions;
 use crate::retained::Retained;
 use crate::retained::entry::RetainedEntry;
-use crate::session::shared_subscriptions::StraysDraft;
+use crate::session::shared_subscriptions::Strays;
 use crate::session::subscriptions::SESSION_WORK;
-use crate::session::wills::WillsDraft;
+use crate::session::wills::Wills;
 use crate::session::{Session, SessionPlace, Sessions};
 use crate::state_machine::Shard;
-use crate::users::UsersDraft;
+use crate::users::Users;
 
 /// A snapshot that is being written.
 #[derive(Default)]
@@ -40,12 +41,8 @@ struct Writer {
     frozen: Frozen,
     sessions: Rc<RefCell<Originals<ClientId, Session>>>,
     retained: Rc<RefCell<Originals<Topic, RetainedEntry>>>,
-    wills: WillsDraft,
-    unassigned: StraysDraft,
-    presence: PresenceDraft,
-    client_events: ClientEventsDraft,
-    users: UsersDraft,
-    restrictions: RestrictionsDraft,
+    /// The wills, the unassigned messages, presence, client events, users and restrictions.
+    parts: [PartDraft; 6],
     /// Where the search for client ids resumes; `None` once it has found all.
     search: Option<SessionPlace>,
     /// The sessions that are not written to their end.
@@ -106,16 +103,13 @@ impl Draft {
 
 impl Writer {
     fn new(shard: &Shard, frozen: Frozen) -> Writer {
+        let drafts: [fn(&Shard) -> PartDraft; 6] =
+            [Wills::draft, Strays::draft, Presence::draft, ClientEvents::draft, Users::draft, Restrictions::draft];
         Writer {
             frozen,
             sessions: shard.sessions.snapshots.begin(),
             retained: shard.retained.snapshots.begin(),
-            wills: shard.wills.draft(),
-            unassigned: shard.unassigned.draft(),
-            presence: shard.presence.draft(),
-            client_events: shard.presence.client_events.draft(),
-            users: shard.users.draft(),
-            restrictions: shard.restrictions.draft(),
+            parts: drafts.map(|draft| draft(shard)),
             search: Some(SessionPlace::default()),
             client_ids: BTreeSet::new(),
             next_item: None,
@@ -129,12 +123,7 @@ impl Writer {
             .or_else(|| self.write_session(&shard.sessions))
             .or_else(|| self.write_partition())
             .or_else(|| self.write_retained(&shard.retained))
-            .or_else(|| shard.wills.write_some(&mut self.wills))
-            .or_else(|| shard.unassigned.write_some(&mut self.unassigned))
-            .or_else(|| shard.presence.write_some(&mut self.presence))
-            .or_else(|| shard.presence.client_events.write_some(&mut self.client_events))
-            .or_else(|| shard.users.write_some(&mut self.users))
-            .or_else(|| shard.restrictions.write_some(&mut self.restrictions))
+            .or_else(|| self.parts.iter_mut().find_map(|part| part.write_some(shard)))
     }
 
     fn find_client_ids(&mut self, sessions: &Sessions) -> Option<usize> {
@@ -179,7 +168,8 @@ impl Writer {
 
     /// Joins all parts in the order of the format.
     fn into_image(self) -> Image {
-        let Writer { mut frozen, wills, unassigned, presence, client_events, users, restrictions, mut out, .. } = self;
+        let Writer { mut frozen, parts, mut out, .. } = self;
+        let [wills, unassigned, presence, client_events, users, restrictions] = parts;
         frozen.renumber(|message| out.messages.place(message));
         let (version, mut head) = (frozen.version, frozen.header);
         wills.append_to(&mut head);
@@ -207,42 +197,26 @@ impl Writer {
         if version.has_presence() {
             presence.append_to(&mut head);
         }
-        if frozen.version.has_pending_broadcasts() {
+        // Cluster version 6 has added all of these.
+        if version.has_pending_broadcasts() {
             head.push(&frozen.broadcasts);
-        }
-        if frozen.version.has_planned_sweeps() {
             out.sweeps_seconds.append_to(&mut head);
-        }
-        if frozen.version.has_scarce_sessions_bound() {
             head.push(&frozen.scarce_bytes_max);
-        }
-        if frozen.version.has_holder_rule() {
             head.push(&frozen.holder_limits);
-        }
-        if frozen.version.has_refused_copies() {
             out.refused_copies.append_to(&mut head);
-        }
-        if frozen.version.has_read_rules() {
             head.push(&frozen.read_rules);
-        }
-        if frozen.version.has_rejection_marks() {
             head.push(&frozen.rejections);
-        }
-        if frozen.version.has_postponements() {
             head.push(&frozen.postponements);
         }
-        if frozen.version.has_fixed_reserves() {
+        // Cluster version 7 has added all of these.
+        if version.has_fixed_reserves() {
             head.extend(frozen.shortage);
             out.other_receivers.append_to(&mut head);
-        }
-        if version.has_client_events() {
             client_events.append_to(&mut head);
-        }
-        if frozen.version.has_stored_users() {
             users.append_to(&mut head);
         }
         if version.has_suspended_subscriptions() {
-            restrictions.append_to(&mut head, version);
+            restrictions.append_to(&mut head);
         }
         if version.has_set_aside_messages() {
             out.queue_extras.append_to(&mut head);

@@ -12,7 +12,7 @@ use serde::{Serialize, Serializer};
 
 use super::{Key, Kind, PasswordHash, Row, State};
 use crate::snapshot::Reader;
-use crate::snapshot::cow_map::{CowMap, MapDraft};
+use crate::snapshot::cow_map::CowMap;
 
 /// The rows of [`State::Deleted`] in a shard. This decides what replicas store, so it changes only with the cluster version.
 pub const DELETED_NAMES_MAX: usize = 16_384;
@@ -23,7 +23,7 @@ const SAMPLES_MAX: usize = 4;
 
 #[derive(Default)]
 pub(crate) struct Table {
-    rows: CowMap<Packed, ()>,
+    pub(super) rows: CowMap<Packed, ()>,
     bytes: usize,
     /// The records of each [`Kind`].
     counts: [u64; 2],
@@ -34,8 +34,6 @@ pub(crate) struct Table {
     /// The rows of [`State::Deleted`], the oldest first.
     deleted: BTreeSet<(u64, Arc<str>)>,
 }
-
-pub(super) type TableDraft = MapDraft<Packed, ()>;
 
 /// The length of the key in two bytes, the kind, the name, and the rest of a [`Row`] in postcard. It compares by its key.
 #[derive(Clone)]
@@ -98,14 +96,6 @@ impl Table {
         let mut costs = Vec::from_iter(self.costs.values());
         costs.sort_by_key(|(count, _)| Reverse(*count));
         costs.into_iter().take(SAMPLES_MAX).map(|(_, hash)| hash.clone()).collect()
-    }
-
-    pub(super) fn draft(&self) -> TableDraft {
-        self.rows.draft()
-    }
-
-    pub(super) fn write_some(&self, draft: &mut TableDraft) -> Option<usize> {
-        self.rows.write_some(draft)
     }
 
     pub(super) async fn read(reader: &mut Reader<'_>) -> io::Result<Table> {
