@@ -8,12 +8,11 @@
 
 mod capabilities;
 
-use std::fmt;
-
 use serde::{Deserialize, Serialize};
 
 /// A version that this release supports. New ones go to the end: an older release then fails to decode them.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, derive_more::Display)]
+#[display("{}", self.number())]
 pub enum ClusterVersion {
     /// The version of every log that has no entry which sets another.
     #[default]
@@ -70,11 +69,5 @@ impl ClusterVersion {
     /// The newest version that a node with this link protocol supports.
     pub fn from_link_protocol(protocol: u16) -> ClusterVersion {
         Self::ALL.into_iter().rfind(|version| version.link_protocol() <= protocol).unwrap_or(Self::OLDEST)
-    }
-}
-
-impl fmt::Display for ClusterVersion {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        self.number().fmt(f)
     }
 }

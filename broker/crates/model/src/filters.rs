@@ -2,43 +2,39 @@
 
 /// Whether a filter matches every topic that `asked` matches.
 pub fn covers(filter: &str, asked: &str) -> bool {
-    let (mut rule, mut levels) = (filter.split('/'), asked.split('/'));
-    let mut is_first = true;
+    // [MQTT-4.7.2-1]
+    if filter.starts_with('$') != asked.starts_with('$') {
+        return false;
+    }
+    let (mut own, mut asked) = (levels(filter), levels(asked));
     loop {
-        let (own, asked) = (rule.next(), levels.next());
-        // [MQTT-4.7.2-1]
-        let reserved = is_first && asked.is_some_and(|level| level.starts_with('$'));
-        is_first = false;
-        match (own, asked) {
-            (Some("#"), _) => return !reserved,
-            (None, None) => return true,
-            (None, _) | (_, None) | (_, Some("#")) => return false,
-            (Some("+"), Some(_)) if !reserved => {}
-            (Some(own), Some(asked)) if own == asked && own != "+" => {}
+        match (own.next(), asked.next()) {
+            (Some(b"#"), _) | (None, None) => return true,
+            (Some(own), Some(asked)) if asked != b"#" && (own == asked || own == b"+") => {}
             _ => return false,
         }
     }
 }
 
 /// Whether there is a topic that both filters match.
-pub fn overlaps(filter: &str, asked: &str) -> bool {
-    let (mut rule, mut levels) = (filter.split('/'), asked.split('/'));
-    let mut is_first = true;
+pub fn overlaps(left: &str, right: &str) -> bool {
+    // [MQTT-4.7.2-1]
+    if left.starts_with('$') != right.starts_with('$') {
+        return false;
+    }
+    let (mut left, mut right) = (levels(left), levels(right));
     loop {
-        let (own, asked) = (rule.next(), levels.next());
-        let is_reserved = |level: Option<&str>| is_first && level.is_some_and(|level| level.starts_with('$'));
-        match (own, asked) {
-            (Some("#"), asked) => return !is_reserved(asked),
-            (own, Some("#")) => return !is_reserved(own),
-            (None, None) => return true,
-            (None, _) | (_, None) => return false,
-            (Some("+"), asked) if !is_reserved(asked) => {}
-            (own, Some("+")) if !is_reserved(own) => {}
-            (own, asked) if own == asked => {}
+        match (left.next(), right.next()) {
+            (Some(b"#"), _) | (_, Some(b"#")) | (None, None) => return true,
+            (Some(left), Some(right)) if left == right || left == b"+" || right == b"+" => {}
             _ => return false,
         }
-        is_first = false;
     }
+}
+
+/// Levels are too short for the search that `str::split` prepares.
+fn levels(filter: &str) -> impl Iterator<Item = &[u8]> {
+    filter.as_bytes().split(|byte| *byte == b'/')
 }
 
 /// The filter for the topics that both filters match; `None` if there is no such topic.

@@ -4,7 +4,7 @@
 
 use std::borrow::Borrow;
 use std::collections::{BTreeMap, VecDeque};
-use std::ops::{Add, AddAssign, SubAssign};
+use std::ops::{Add, SubAssign};
 
 /// Bounds what is in flight on one hop to about `LIMIT`, and keeps what waits for room in order.
 ///
@@ -175,7 +175,7 @@ impl<T> Queue for VecDeque<T> {
 }
 
 /// A number of items, and their bytes.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, derive_more::Add, derive_more::AddAssign, derive_more::Sum)]
 pub struct Amount {
     /// The number of items.
     pub items: usize,
@@ -187,13 +187,6 @@ impl Amount {
     /// One item of this size.
     pub const fn item(bytes: usize) -> Amount {
         Amount { items: 1, bytes }
-    }
-}
-
-impl AddAssign for Amount {
-    fn add_assign(&mut self, other: Amount) {
-        self.items += other.items;
-        self.bytes += other.bytes;
     }
 }
 
@@ -239,9 +232,7 @@ impl<K: Ord> FairShare<K> {
 
     /// Whether a key may have `more`. It must leave as much of `limit` free as it has, so there is always room for one more key.
     pub fn has_room(&self, key: &K, more: Amount, limit: Amount) -> bool {
-        let mut needed = self.total;
-        needed += self.of(key);
-        needed += more;
+        let needed = self.total + self.of(key) + more;
         needed.items <= limit.items && needed.bytes <= limit.bytes
     }
 

@@ -38,14 +38,11 @@ pub mod source {
 
 /// A member of the cluster. The id is drawn at random when a data directory is first used, and stored there: a node
 /// that has lost its disk is a new member, never an old voter that has forgotten its votes.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[derive(
+    Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize, derive_more::Display,
+)]
+#[display("{_0:016x}")]
 pub struct NodeId(pub u64);
-
-impl fmt::Display for NodeId {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{:016x}", self.0)
-    }
-}
 
 /// The number of a node's incarnation. It grows with every start, and whenever the cluster has declared the node unreachable.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]

@@ -2,7 +2,6 @@
 //!
 //! A message here is independent of any connection: it has no packet id, no topic alias and no DUP flag.
 
-use std::ops::Deref;
 use std::sync::Arc;
 
 use bytes::Bytes;
@@ -37,7 +36,8 @@ impl QoS {
 
 /// An application message: one pointer to shared [`MessageFields`], since it is moved and cloned many times on its way through
 /// threads, queues and commands.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, derive_more::Deref)]
+#[deref(forward)]
 pub struct Message(Arc<MessageFields>);
 
 /// The fields of a [`Message`].
@@ -120,14 +120,6 @@ fn size(content_bytes: usize, names: [Option<&str>; 3]) -> usize {
     content_bytes + names.into_iter().flatten().map(str::len).sum::<usize>().saturating_sub(FREE_NAME_BYTES)
 }
 
-impl Deref for Message {
-    type Target = MessageFields;
-
-    fn deref(&self) -> &MessageFields {
-        &self.0
-    }
-}
-
 impl<'de> Deserialize<'de> for Message {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Message, D::Error> {
         MessageView::deserialize(deserializer).map(|view| view.to_message(Bytes::copy_from_slice))
@@ -140,13 +132,15 @@ impl<'de> Deserialize<'de> for Message {
 pub struct EncodedMessage(Bytes);
 
 /// The [`MessageFields`] of an [`EncodedMessage`], read in place.
-#[derive(Clone, Copy, Debug, Default, Deserialize)]
+#[derive(Clone, Copy, Debug, Default, Serialize, Deserialize)]
 #[expect(missing_docs, reason = "the fields of `MessageFields`")]
 pub struct MessageView<'m> {
     pub topic: &'m str,
+    #[serde(serialize_with = "serialize_whole")]
     pub payload: &'m [u8],
     pub qos: QoS,
     pub retain: bool,
+    #[serde(serialize_with = "serialize_whole")]
     pub properties: &'m [u8],
     pub expires_at_ms: Option<u64>,
     pub publisher: &'m str,
@@ -205,10 +199,8 @@ impl<'de> Deserialize<'de> for EncodedMessage {
 impl MessageView<'_> {
     /// As [`Message::size`].
     pub fn size(&self) -> usize {
-        size(
-            self.topic.len() + self.properties.len() + self.payload.len(),
-            [Some(self.publisher), self.author, self.recipient],
-        )
+        let names = [Some(self.publisher), self.author, self.recipient];
+        size(self.topic.len() + self.properties.len() + self.payload.len(), names)
     }
 
     /// The message; `keep` copies its payload and its properties, or shares them with the buffer that they are in.
@@ -240,28 +232,12 @@ pub fn view_of(encoded: &[u8]) -> MessageView<'_> {
 
 /// Encodes a message like a [`Message`] with the same fields, without making one.
 pub fn encode_view(message: &MessageView<'_>) -> EncodedMessage {
-    /// Serde would write a slice byte by byte.
-    struct Whole<'b>(&'b [u8]);
-    impl Serialize for Whole<'_> {
-        fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-            serializer.serialize_bytes(self.0)
-        }
-    }
-    let MessageView { topic, payload, qos, retain, properties, expires_at_ms, publisher, author, recipient, serial } =
-        *message;
-    let (payload, properties) = (Whole(payload), Whole(properties));
-    EncodedMessage(encoded(&(
-        topic,
-        payload,
-        qos,
-        retain,
-        properties,
-        expires_at_ms,
-        publisher,
-        author,
-        recipient,
-        serial,
-    )))
+    EncodedMessage(encoded(message))
+}
+
+/// Serde would write a slice byte by byte.
+fn serialize_whole<S: Serializer>(bytes: &[u8], serializer: S) -> Result<S::Ok, S::Error> {
+    serializer.serialize_bytes(bytes)
 }
 
 /// One subscription of a session.

@@ -4,7 +4,6 @@
 //! in memory until its replica has stored it. Deliberately absent: files, and the meaning of the bytes.
 
 use std::cell::RefCell;
-use std::fmt;
 use std::ops::Range;
 use std::rc::Rc;
 
@@ -23,6 +22,8 @@ pub struct SegmentId {
 }
 
 /// A sealed segment.
+#[derive(derive_more::Debug)]
+#[debug("{id:?}")]
 pub struct Segment {
     id: SegmentId,
     content: RefCell<Option<Bytes>>,
@@ -83,11 +84,5 @@ impl SegmentRead {
 impl PartialEq for Segment {
     fn eq(&self, other: &Segment) -> bool {
         self.id == other.id
-    }
-}
-
-impl fmt::Debug for Segment {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        self.id.fmt(f)
     }
 }

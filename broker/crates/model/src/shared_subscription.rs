@@ -4,7 +4,6 @@
 //! and it marks a message that is for this member only. Deliberately absent: the table of members (`router`), and the
 //! handling of messages whose member has gone (`worker`, `shard`).
 
-use std::fmt;
 use std::sync::Arc;
 
 use crate::identity::{Incarnation, ShardId};
@@ -15,7 +14,8 @@ const PREFIX: &str = "$share/";
 const SEPARATOR: char = '\0';
 
 /// How to choose among the connected members.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, derive_more::Display)]
+#[display(rename_all = "snake_case")]
 pub enum Strategy {
     /// The members in rotation.
     #[default]
@@ -34,18 +34,6 @@ impl Strategy {
     /// All strategies.
     pub const ALL: [Strategy; 5] =
         [Strategy::RoundRobin, Strategy::Random, Strategy::Sticky, Strategy::HashClient, Strategy::HashTopic];
-}
-
-impl fmt::Display for Strategy {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(match self {
-            Strategy::RoundRobin => "round_robin",
-            Strategy::Random => "random",
-            Strategy::Sticky => "sticky",
-            Strategy::HashClient => "hash_client",
-            Strategy::HashTopic => "hash_topic",
-        })
-    }
 }
 
 /// Where a member's session is, and which QoS levels it gets there.

@@ -6,7 +6,6 @@
 
 use std::cell::{Cell, RefCell};
 use std::collections::VecDeque;
-use std::fmt;
 use std::rc::{Rc, Weak};
 
 use bytes::Bytes;
@@ -16,6 +15,8 @@ use tokio::sync::Notify;
 use crate::identity::Map;
 
 /// Bytes in a [`SpillBuffer`]. They never change, but may move between memory and a file.
+#[derive(derive_more::Debug)]
+#[debug("{} bytes", self.len())]
 pub struct Blob {
     bytes: RefCell<Bytes>,
     in_memory: Cell<bool>,
@@ -100,12 +101,6 @@ impl Drop for Blob {
 impl PartialEq for Blob {
     fn eq(&self, other: &Blob) -> bool {
         *self.bytes.borrow() == *other.bytes.borrow()
-    }
-}
-
-impl fmt::Debug for Blob {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{} bytes", self.len())
     }
 }
 

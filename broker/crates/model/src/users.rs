@@ -4,7 +4,6 @@
 
 pub mod cache;
 
-use std::fmt;
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
@@ -78,7 +77,8 @@ pub struct User {
 }
 
 /// A hash as a password file has it.
-#[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, PartialEq, Eq, Serialize, Deserialize, derive_more::Debug)]
+#[debug("PasswordHash")]
 pub struct PasswordHash(pub Arc<str>);
 
 /// A password that stays valid during a rotation.
@@ -184,12 +184,6 @@ impl User {
     /// The hashes of its password and of the previous one.
     pub fn hashes(&self) -> impl Iterator<Item = &PasswordHash> {
         self.password.iter().chain(self.previous.as_ref().map(|previous| &previous.hash))
-    }
-}
-
-impl fmt::Debug for PasswordHash {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("PasswordHash")
     }
 }
 

@@ -12,14 +12,12 @@ pub(crate) mod restore;
 mod sharing;
 
 pub use cut::{InTransit, OutboxPositions, ShardPosition, in_transit, is_consistent};
-pub use export::Piece;
+pub use export::{Export, Piece};
 pub use protocol::{
     BackupAnswer, BackupRequest, CaptureAnswer, CaptureRequest, Cut, Failure, RestoreAnswer, RestoreRequest,
 };
-pub use record::{PartitionRecord, QueuedRecord, Record, RestrictionRecord, SessionRecord, StoredRecord};
-pub use restore::{Obstacle, RestoreBatch, Restored};
-pub use {
-    export::Export,
-    record::{BroadcastRecord, ProgressRecord, Receiver},
-    restore::GROUPED_FIRST,
+pub use record::{
+    BroadcastRecord, PartitionRecord, ProgressRecord, QueuedRecord, Receiver, Record, RestrictionRecord, SessionRecord,
+    StoredRecord,
 };
+pub use restore::{GROUPED_FIRST, Obstacle, RestoreBatch, Restored};

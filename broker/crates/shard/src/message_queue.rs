@@ -67,7 +67,6 @@ pub use address::{LeaseAddress, MessageId, PartitionAddress, PartitionId, QueueI
 pub use catalog::{Catalog, CatalogError, DeclaredQueue};
 pub use command::{Change, MemberCommand, Membership, QueueCommand, Start, Verdict};
 pub use declaration::{DEAD_LETTER_PREFIX, Declaration, GroupDeclaration, Order, ReceiptsDeclaration, is_for_bridge};
-pub use group::intersects;
 pub use metadata::Origin;
 pub(crate) use metadata::{append_reason, reason_in};
 pub use queries::PageRead;

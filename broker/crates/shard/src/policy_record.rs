@@ -7,27 +7,22 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 use crate::queue_policy::{Overflow, QueueClass, QueuePolicy, ShardLimits};
 
+/// The fields of a [`QueuePolicy`], in their order.
+type PolicyRecord = (OverflowRecord, u64, u64, Vec<ClassRecord>, ShardRecord);
+/// The same of a [`QueueClass`].
+type ClassRecord = (String, Option<String>, Option<String>, Option<OverflowRecord>, Option<u64>, Option<u64>);
+
 #[derive(Serialize, Deserialize)]
-pub(crate) struct PolicyRecord {
-    overflow: OverflowRecord,
-    messages_max: u64,
-    bytes_max: u64,
-    classes: Vec<ClassRecord>,
+struct ShardRecord(#[serde(with = "ShardFields")] ShardLimits);
+
+#[derive(Serialize, Deserialize)]
+#[serde(remote = "ShardLimits")]
+struct ShardFields {
     sessions_max: u64,
     sessions_bytes_max: u64,
     retained_messages_max: u64,
     retained_bytes_max: u64,
     queue_bytes_max: u64,
-}
-
-#[derive(Serialize, Deserialize)]
-struct ClassRecord {
-    name: String,
-    user: Option<String>,
-    client_id: Option<String>,
-    overflow: Option<OverflowRecord>,
-    messages_max: Option<u64>,
-    bytes_max: Option<u64>,
 }
 
 #[derive(Serialize, Deserialize)]
@@ -39,70 +34,24 @@ enum OverflowRecord {
 
 /// Writes a policy in its stored form, for `#[serde(with)]`.
 pub fn serialize<S: Serializer>(policy: &QueuePolicy, serializer: S) -> Result<S::Ok, S::Error> {
-    PolicyRecord::from(policy).serialize(serializer)
+    let QueuePolicy { overflow, messages_max, bytes_max, classes, per_shard } = policy.clone();
+    let class = |QueueClass { name, user, client_id, overflow, messages_max, bytes_max }| -> ClassRecord {
+        (name, user, client_id, overflow.map(OverflowRecord::from), messages_max, bytes_max)
+    };
+    let classes = classes.iter().cloned().map(class).collect();
+    let record: PolicyRecord = (overflow.into(), messages_max, bytes_max, classes, ShardRecord(per_shard));
+    record.serialize(serializer)
 }
 
 /// Reads the stored form.
 pub fn deserialize<'de, D: Deserializer<'de>>(deserializer: D) -> Result<QueuePolicy, D::Error> {
-    PolicyRecord::deserialize(deserializer).map(QueuePolicy::from)
-}
-
-impl From<&QueuePolicy> for PolicyRecord {
-    fn from(policy: &QueuePolicy) -> PolicyRecord {
-        let QueuePolicy { overflow, messages_max, bytes_max, classes, per_shard } = policy.clone();
-        let ShardLimits {
-            sessions_max,
-            sessions_bytes_max,
-            retained_messages_max,
-            retained_bytes_max,
-            queue_bytes_max,
-        } = per_shard;
-        let class = |QueueClass { name, user, client_id, overflow, messages_max, bytes_max }| ClassRecord {
-            name,
-            user,
-            client_id,
-            overflow: overflow.map(OverflowRecord::from),
-            messages_max,
-            bytes_max,
-        };
-        PolicyRecord {
-            overflow: overflow.into(),
-            messages_max,
-            bytes_max,
-            classes: classes.iter().cloned().map(class).collect(),
-            sessions_max,
-            sessions_bytes_max,
-            retained_messages_max,
-            retained_bytes_max,
-            queue_bytes_max,
-        }
-    }
-}
-
-impl From<PolicyRecord> for QueuePolicy {
-    fn from(record: PolicyRecord) -> QueuePolicy {
-        let class = |ClassRecord { name, user, client_id, overflow, messages_max, bytes_max }| QueueClass {
-            name,
-            user,
-            client_id,
-            overflow: overflow.map(Overflow::from),
-            messages_max,
-            bytes_max,
-        };
-        QueuePolicy {
-            overflow: record.overflow.into(),
-            messages_max: record.messages_max,
-            bytes_max: record.bytes_max,
-            classes: record.classes.into_iter().map(class).collect(),
-            per_shard: ShardLimits {
-                sessions_max: record.sessions_max,
-                sessions_bytes_max: record.sessions_bytes_max,
-                retained_messages_max: record.retained_messages_max,
-                retained_bytes_max: record.retained_bytes_max,
-                queue_bytes_max: record.queue_bytes_max,
-            },
-        }
-    }
+    let (overflow, messages_max, bytes_max, classes, ShardRecord(per_shard)) = PolicyRecord::deserialize(deserializer)?;
+    let class = |(name, user, client_id, overflow, messages_max, bytes_max): ClassRecord| {
+        let overflow = overflow.map(Overflow::from);
+        QueueClass { name, user, client_id, overflow, messages_max, bytes_max }
+    };
+    let classes = classes.into_iter().map(class).collect();
+    Ok(QueuePolicy { overflow: overflow.into(), messages_max, bytes_max, classes, per_shard })
 }
 
 impl From<Overflow> for OverflowRecord {

@@ -341,16 +341,13 @@ impl Queue {
 
     #[inline]
     pub(crate) fn amount(&self) -> Amount {
-        let mut amount = self.in_line();
-        amount += self.aside().amount();
-        amount
+        self.in_line() + self.aside().amount()
     }
 
     /// The messages that are not set aside.
     #[inline]
     pub(crate) fn in_line(&self) -> Amount {
-        let backlog = self.backlog.amount();
-        Amount { items: self.count as usize + backlog.items, bytes: self.bytes + backlog.bytes }
+        self.head() + self.backlog.amount()
     }
 
     /// The messages that have numbers.

@@ -86,7 +86,7 @@ pub struct Shard {
 }
 
 /// Figures of a shard.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, derive_more::AddAssign)]
 pub struct Totals {
     /// Sessions that outlive their connection.
     pub persistent_sessions: usize,
@@ -110,22 +110,6 @@ pub struct Totals {
     pub refused_retained_share: u64,
     /// Messages of shared subscriptions without any members left, since this replica started.
     pub dropped_without_member: u64,
-}
-
-impl std::ops::AddAssign for Totals {
-    fn add_assign(&mut self, other: Totals) {
-        self.persistent_sessions += other.persistent_sessions;
-        self.queued_items += other.queued_items;
-        self.queued_bytes += other.queued_bytes;
-        self.dropped_queue_full += other.dropped_queue_full;
-        self.dropped_queue_expired += other.dropped_queue_expired;
-        self.retained_items += other.retained_items;
-        self.system_retained_items += other.system_retained_items;
-        self.retained_bytes += other.retained_bytes;
-        self.refused_retained_full += other.refused_retained_full;
-        self.refused_retained_share += other.refused_retained_share;
-        self.dropped_without_member += other.dropped_without_member;
-    }
 }
 
 impl Shard {

@@ -4,8 +4,9 @@ use std::collections::BTreeSet;
 
 use futures_util::future::join_all;
 use mqtt_admin_api::subscriptions::Group;
+use mqtt_model::filters::overlaps;
 use mqtt_model::protocol::parse_filter;
-use mqtt_shard::message_queue::{DEAD_LETTER_PREFIX, Declaration, DeclaredQueue, intersects};
+use mqtt_shard::message_queue::{DEAD_LETTER_PREFIX, Declaration, DeclaredQueue};
 
 use super::access::Access;
 use super::description::group_backlog;
@@ -37,7 +38,7 @@ pub(crate) async fn add_backlogs(shared: &Shared, groups: &mut [Group]) {
 fn is_read(declaration: &Declaration, group: &str, filter: &str) -> bool {
     let is_stored = match declaration.dead_letters {
         true => filter.starts_with(DEAD_LETTER_PREFIX),
-        false => declaration.stored_filters().iter().any(|stored| intersects(filter, stored)),
+        false => declaration.stored_filters().iter().any(|stored| overlaps(filter, stored)),
     };
     is_stored && declaration.group(group).is_some()
 }

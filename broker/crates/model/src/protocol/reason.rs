@@ -1,9 +1,9 @@
 //! Reason codes (MQTT 5.0, section 2.4), and errors that have one.
 
-use std::fmt;
-
 /// A reason code. A plain byte with names: the decoder checks which codes a packet may contain.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, derive_more::Debug, derive_more::Display)]
+#[debug("0x{_0:02X} {}", self.words())]
+#[display("0x{_0:02X} {}", self.words())]
 pub struct ReasonCode(pub u8);
 
 macro_rules! reason_codes {
@@ -72,18 +72,6 @@ impl ReasonCode {
     /// Codes from 0x80 on report an error.
     pub fn is_error(self) -> bool {
         self.0 >= 0x80
-    }
-}
-
-impl fmt::Debug for ReasonCode {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{self}")
-    }
-}
-
-impl fmt::Display for ReasonCode {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "0x{:02X} {}", self.0, self.words())
     }
 }
 

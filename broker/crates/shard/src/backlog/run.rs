@@ -16,7 +16,7 @@ use crate::limits;
 use crate::queue::stored::{Outline, Stored};
 use crate::queue::{Labels, Queued};
 
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub(crate) struct Run {
     /// Number of its segment.
     pub segment: u64,
@@ -38,8 +38,9 @@ pub(crate) struct Run {
 }
 
 /// What is known about the messages of a run. Cluster version 4 has only the first two variants.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub(super) enum Contents {
+    #[default]
     Unaddressed,
     /// One of the messages has a recipient.
     Addressed,

@@ -102,6 +102,7 @@ impl Backlog {
 }
 
 /// A segment that is being filled.
+#[derive(Default)]
 pub(crate) struct Sealing {
     number: u64,
     content: Vec<u8>,
@@ -118,15 +119,7 @@ pub(crate) struct Sealing {
 impl Sealing {
     pub(crate) fn begin(io: &SegmentIo, version: ClusterVersion) -> Sealing {
         let room = Amount { items: limits::SEGMENT_ITEMS_MAX, bytes: 2 * limits::SEGMENT_BYTES };
-        Sealing {
-            number: io.next_number(),
-            content: Vec::new(),
-            places: Map::default(),
-            version,
-            items: 0,
-            room,
-            shared_bytes: 0,
-        }
+        Sealing { number: io.next_number(), version, room, ..Sealing::default() }
     }
 
     /// Turns the tail of a backlog into runs, as far as the segment has room.
@@ -190,16 +183,10 @@ impl Sealing {
         let first_at_ms = backlog.tail.front()?.1;
         let mut run = Run {
             segment: self.number,
-            messages: 0..0,
-            slots: 0..0,
             first: backlog.tail_first,
-            dropped: 0,
-            count: 0,
-            bytes: 0,
             first_at_ms,
             last_at_ms: first_at_ms,
-            expires_at_ms: 0,
-            contents: Contents::Unaddressed,
+            ..Run::default()
         };
         let (mut slots, mut previous_end) = (Vec::new(), 0);
         let (mut places, mut expiries, mut is_shared, own_from) = (Vec::new(), Vec::new(), false, self.content.len());

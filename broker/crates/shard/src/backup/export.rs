@@ -10,7 +10,7 @@ use mqtt_model::presence;
 use mqtt_model::queue_segment::SegmentRead;
 use mqtt_model::shared_subscription::Member;
 
-use super::record::{QueuedRecord, Record, SessionRecord};
+use super::record::{Receiver, Record, SessionRecord};
 use super::sharing::sharing;
 use crate::backlog::run::Item;
 use crate::backlog::segments::SegmentTable;
@@ -249,17 +249,8 @@ fn queued_record(
     (number.is_some() || ticket.is_some() || message.expires_at_ms.is_none_or(|at_ms| at_ms > now_ms)).then(|| {
         let (client_id, shared) = (client_id.clone(), take_shared(&mut message));
         message.fields_mut().recipient = ticket.map(|ticket| ticket.address.text());
-        Record::Queued(QueuedRecord {
-            client_id,
-            message,
-            qos,
-            retain,
-            identifiers,
-            stored_at_ms,
-            shared,
-            number,
-            received,
-        })
+        let receiver = Receiver { client_id, qos, retain, identifiers, stored_at_ms, shared, number, received };
+        Record::Queued(receiver.with(message))
     })
 }
 

@@ -2,17 +2,16 @@
 //!
 //! Each of these texts begins with a null character, which no topic filter has ([MQTT-4.7.3-2]), and a letter for its kind.
 
-use std::fmt;
 use std::str::FromStr;
 use std::sync::Arc;
 
+use mqtt_model::filters::overlaps;
 use mqtt_model::identity::stable_hash;
 use mqtt_model::presence::order_key;
 use serde::{Deserialize, Serialize};
 
 use super::command::Membership;
 use super::declaration::DEAD_LETTER_PREFIX;
-use super::group::intersects;
 
 /// The id of a queue: the revision of the catalog that added it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -28,7 +27,8 @@ pub struct PartitionId {
 }
 
 /// The id of a message in a queue. No other message ever gets it.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, derive_more::Display)]
+#[display("{history:016x}-{partition}-{offset}")]
 pub struct MessageId {
     /// Differs between queues, and changes whenever offsets may have gone back.
     pub history: u64,
@@ -112,7 +112,7 @@ impl<'r> QueueRoute<'r> {
 
     /// Whether a subscription with this filter may match messages of the route's partition.
     pub fn concerns(&self, filter: &str) -> bool {
-        self.filter.map_or(filter.starts_with(DEAD_LETTER_PREFIX), |stored| intersects(filter, stored))
+        self.filter.map_or(filter.starts_with(DEAD_LETTER_PREFIX), |stored| overlaps(filter, stored))
     }
 
     /// The text that is announced.
@@ -178,12 +178,6 @@ impl LeaseKind {
             LeaseKind::Paced => "/p",
             LeaseKind::PacedRetry => "/r",
         }
-    }
-}
-
-impl fmt::Display for MessageId {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{:016x}-{}-{}", self.history, self.partition, self.offset)
     }
 }
 

@@ -3,7 +3,7 @@
 mod encoding;
 mod receipts;
 
-use std::ops::RangeInclusive;
+use std::ops::{Not, RangeInclusive};
 use std::sync::Arc;
 
 use mqtt_model::cluster_version::ClusterVersion;
@@ -55,7 +55,8 @@ pub struct Declaration {
 }
 
 /// A group of a message queue.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(remote = "Self")]
 pub struct GroupDeclaration {
     /// Its members subscribe to `$share/NAME/FILTER`.
     pub name: Arc<str>,
@@ -70,10 +71,13 @@ pub struct GroupDeclaration {
     /// Name of a queue with [`Declaration::dead_letters`]. From cluster version 9 on, the catalog has one unless the group discards.
     pub dead_letter_queue: Option<Arc<str>>,
     /// Members get the id, time, publisher and attempt of each message as user properties. From cluster version 5 on.
+    #[serde(default, skip_serializing_if = "Not::not")]
     pub metadata: bool,
     /// The author has not set `prefetch`, so it follows the pace of each member. From cluster version 5 on.
+    #[serde(default, skip_serializing_if = "Not::not")]
     pub adaptive_prefetch: bool,
     /// It has no dead-letter queue: rejected messages are discarded, and failed ones are retried forever. From cluster version 9 on.
+    #[serde(default, skip_serializing_if = "Not::not")]
     pub discard_rejected: bool,
 }
 
@@ -206,11 +210,8 @@ impl Declaration {
                 return wrong(&key("name"), &group.name, "give each group a name of its own");
             }
             if let Some(name) = group.dead_letter_queue.as_ref().filter(|name| self.dead_letters && **name != default) {
-                return wrong(
-                    &key("dead_letter_queue"),
-                    name,
-                    "a dead-letter queue has only its default one; remove it",
-                );
+                let remedy = "a dead-letter queue has only its default one; remove it";
+                return wrong(&key("dead_letter_queue"), name, remedy);
             }
         }
         Ok(())
@@ -277,11 +278,8 @@ impl GroupDeclaration {
             return wrong(&key("name"), &self.name, remedy);
         }
         if let Some(name) = self.dead_letter_queue.as_ref().filter(|_| self.discard_rejected) {
-            return wrong(
-                &key("dead_letter_queue"),
-                name,
-                "a group with discard_rejected has none; remove one of them",
-            );
+            let remedy = "a group with discard_rejected has none; remove one of them";
+            return wrong(&key("dead_letter_queue"), name, remedy);
         }
         within(
             &key("ack_timeout_seconds"),

@@ -39,9 +39,7 @@ impl Partition {
 
     /// The messages that some group has not finished; without groups, all.
     pub(super) fn unfinished(&self) -> Amount {
-        let mut amount = self.held_from(self.read_to());
-        amount += self.begun().amount();
-        amount
+        self.held_from(self.read_to()) + self.begun().amount()
     }
 
     /// Whether a message of the backlog is one of those.

@@ -8,6 +8,7 @@ mod look_ahead;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 
+use mqtt_model::filters::overlaps;
 use mqtt_model::flow::Amount;
 use mqtt_model::presence::{is_client_event, order_key};
 use serde::{Deserialize, Serialize};
@@ -150,8 +151,7 @@ impl Group {
 
     /// The messages that it has read and not finished.
     pub(super) fn begun(&self) -> Amount {
-        let parked = self.parked.offsets().amount();
-        Amount { items: self.window.len() + parked.items, bytes: self.window_bytes + parked.bytes }
+        Amount { items: self.window.len(), bytes: self.window_bytes } + self.parked.offsets().amount()
     }
 
     /// Whether it has yet to finish the message at an offset.
@@ -301,7 +301,7 @@ impl Group {
             let takes = |member: &MemberKey| match pinned {
                 Some(pinned) if *member != pinned => false,
                 Some(_) if !spans_topics => true,
-                _ => self.seats.get(member).is_some_and(|seat| intersects(&seat.filter, &job.topic)),
+                _ => self.seats.get(member).is_some_and(|seat| overlaps(&seat.filter, &job.topic)),
             };
             let must_wait = draining.contains(&*order_key)
                 || pinned.is_some_and(|pinned| !self.seats.get(&pinned).is_some_and(has_room));
@@ -331,7 +331,7 @@ impl Group {
     /// backlog its leases of the topic would never all end, and added members would get nothing.
     fn passes_on(&self, member: MemberKey, topic: &str, free: &VecDeque<MemberKey>) -> bool {
         let of_topic = self.topics.count(&order_key(topic));
-        let is_idle = |seat: &Seat| seat.in_flight == 0 && intersects(&seat.filter, topic);
+        let is_idle = |seat: &Seat| seat.in_flight == 0 && overlaps(&seat.filter, topic);
         self.seats.get(&member).is_some_and(|seat| usize::from(seat.in_flight) > of_topic)
             && free.iter().filter_map(|other| self.seats.get(other)).any(is_idle)
     }
@@ -348,25 +348,4 @@ impl Group {
 /// The [`order_key`], without a copy where it is the topic.
 fn shared_order_key(topic: &Arc<str>) -> Arc<str> {
     if is_client_event(topic) { order_key(topic).into() } else { topic.clone() }
-}
-
-/// Whether some topic matches both topic filters. A topic name is a filter that matches only itself.
-pub fn intersects(left: &str, right: &str) -> bool {
-    // [MQTT-4.7.2-1]
-    if left.starts_with('$') != right.starts_with('$') {
-        return false;
-    }
-    let (mut left, mut right) = (levels(left), levels(right));
-    loop {
-        match (left.next(), right.next()) {
-            (Some(b"#"), _) | (_, Some(b"#")) | (None, None) => return true,
-            (Some(left), Some(right)) if left == right || left == b"+" || right == b"+" => {}
-            _ => return false,
-        }
-    }
-}
-
-/// Levels are too short for the search that `str::split` prepares.
-fn levels(filter: &str) -> impl Iterator<Item = &[u8]> {
-    filter.as_bytes().split(|byte| *byte == b'/')
 }

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use mqtt_model::faults::{self, Bug};
+use mqtt_model::filters::overlaps;
 use mqtt_model::identity::NodeIncarnation;
 use serde::{Deserialize, Serialize};
 
@@ -10,7 +11,6 @@ use super::MessageQueues;
 use super::command::{MemberCommand, Membership, Verdict};
 use super::context::Context;
 use super::declaration::DEAD_LETTER_PREFIX;
-use super::group::intersects;
 use super::leases::{Lease, LeaseKey};
 use super::partition::Partition;
 use crate::legacy::Capabilities;
@@ -35,7 +35,7 @@ impl Partition {
         let Some(group) = self.groups.get_mut(group).filter(|group| !group.progress.is_paged) else { return false };
         let is_reader = match self.queue.declaration.dead_letters {
             true => filter.starts_with(DEAD_LETTER_PREFIX),
-            false => self.state.filters.iter().any(|stored| intersects(filter, stored)),
+            false => self.state.filters.iter().any(|stored| overlaps(filter, stored)),
         };
         if is_reader {
             group.reader = None;

@@ -58,9 +58,7 @@ impl Offsets {
     }
 
     pub(super) fn within(&self, range: Range<u64>) -> Amount {
-        let mut amount = Amount::default();
-        self.parts(range).for_each(|(_, part)| amount += Amount { items: part.items(), bytes: part.bytes });
-        amount
+        self.parts(range).map(|(_, part)| Amount { items: part.items(), bytes: part.bytes }).sum()
     }
 
     /// The number of its messages from an offset on that another set lacks.

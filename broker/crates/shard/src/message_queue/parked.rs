@@ -6,9 +6,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use mqtt_model::filters::overlaps;
 use serde::{Deserialize, Serialize};
 
-use super::group::intersects;
 use super::number_map::NumberMap;
 use super::offsets::Offsets;
 use crate::limits;
@@ -121,7 +121,7 @@ impl Parked {
     }
 
     fn matches(&self, name: &str) -> bool {
-        self.filters.iter().any(|filter| intersects(filter, name))
+        self.filters.iter().any(|filter| overlaps(filter, name))
     }
 
     /// Changes the offsets of a topic, and what is derived from them.

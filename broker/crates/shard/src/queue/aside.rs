@@ -96,9 +96,7 @@ impl Aside {
 
     #[inline]
     pub(crate) fn amount(&self) -> Amount {
-        let mut amount = self.front_amount;
-        amount += self.backlog.amount();
-        amount
+        self.front_amount + self.backlog.amount()
     }
 
     /// The same without stubs.

@@ -1,6 +1,5 @@
 //! An administrator's look into the queue of a session, and the ids of the messages there. It changes nothing.
 
-use std::fmt;
 use std::ops::RangeInclusive;
 
 use bytes::Bytes;
@@ -22,11 +21,13 @@ use crate::steps::Step;
 const FINGERPRINT_PAYLOAD_BYTES: usize = 256;
 
 /// Where a message is in a session's queue.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, derive_more::Display)]
 pub enum QueuePlace {
     /// In the head, under this queue number.
+    #[display("h{_0}")]
     Head(u64),
     /// In the backlog at this offset, or set aside at this place.
+    #[display("b{_0}")]
     Backlog(u64),
 }
 
@@ -44,7 +45,8 @@ impl QueuePlace {
 }
 
 /// The id of a message in a session's queue. A place alone is none: a new session or backlog uses the same places again.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, derive_more::Display)]
+#[display("{place}-{fingerprint:016x}")]
 pub struct QueuedId {
     /// Where the message was seen.
     pub place: QueuePlace,
@@ -81,15 +83,6 @@ impl QueuedId {
     pub(crate) fn names(self, place: QueuePlace, message: &EncodedMessage) -> bool {
         let may_have_moved = matches!((self.place, place), (QueuePlace::Backlog(_), QueuePlace::Head(_)));
         (self.place == place || may_have_moved) && self.fingerprint == QueuedId::of(place, message).fingerprint
-    }
-}
-
-impl fmt::Display for QueuedId {
-    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self.place {
-            QueuePlace::Head(number) => write!(formatter, "h{number}-{:016x}", self.fingerprint),
-            QueuePlace::Backlog(offset) => write!(formatter, "b{offset}-{:016x}", self.fingerprint),
-        }
     }
 }
 

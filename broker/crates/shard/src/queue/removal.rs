@@ -79,8 +79,7 @@ impl Queue {
                 .filter(|(number, queued)| self.is_over(*number, queued))
                 .for_each(|(_, one)| waiting -= one.amount());
         }
-        waiting += self.aside().waiting();
-        waiting
+        waiting + self.aside().waiting()
     }
 
     /// Whether a message of the head only keeps its number: it is a stub, or had expired at the last sweep and will not be sent.

@@ -3,7 +3,7 @@
 use std::borrow::Borrow;
 use std::collections::{BTreeMap, VecDeque};
 use std::mem;
-use std::ops::{Bound, Deref};
+use std::ops::Bound;
 
 use mqtt_model::encoding::Chunks;
 use serde::Serialize;
@@ -13,8 +13,9 @@ use super::sequence::Sequence;
 use crate::state_machine::Shard;
 
 /// A map whose changes save their [`Originals`].
-#[derive(Debug)]
+#[derive(Debug, derive_more::Deref)]
 pub(crate) struct CowMap<K, V> {
+    #[deref]
     entries: BTreeMap<K, V>,
     snapshots: OpenSnapshots<K, V>,
 }
@@ -109,14 +110,6 @@ impl PartDraft {
     /// Appends the part to a snapshot, once all is written.
     pub(super) fn append_to(self, snapshot: &mut Chunks) {
         snapshot.extend(self.written);
-    }
-}
-
-impl<K, V> Deref for CowMap<K, V> {
-    type Target = BTreeMap<K, V>;
-
-    fn deref(&self) -> &BTreeMap<K, V> {
-        &self.entries
     }
 }
 

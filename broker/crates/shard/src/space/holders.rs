@@ -183,12 +183,7 @@ pub fn holder_usage(shard: &Shard, quota: Option<usize>, Surveyed { users, overd
     }
 }
 
-/// Whether a shard follows the rule of cluster version 6.
-pub fn has_holder_rule(shard: &Shard) -> bool {
-    shard.step.version.has_holder_rule()
-}
-
 /// Whether a quota is full enough for its users to be worth a survey.
 pub fn is_quota_filling(shard: &Shard) -> bool {
-    has_holder_rule(shard) && shard.space.quotas.is_any_filling()
+    shard.step.version.has_holder_rule() && shard.space.quotas.is_any_filling()
 }

@@ -2,13 +2,13 @@
 
 use std::sync::Arc;
 
+use mqtt_model::filters::overlaps;
 use mqtt_model::presence::topic_level;
 use serde::{Deserialize, Serialize};
 
 use super::{Declaration, check_filter, wrong};
 use crate::limits;
 use crate::message_queue::catalog::DeclaredQueue;
-use crate::message_queue::group::intersects;
 use crate::queue_policy::PolicyError;
 use crate::receipts::{CommandRoute, TOPIC_PREFIX};
 
@@ -46,7 +46,7 @@ impl ReceiptsDeclaration {
                     return wrong(&key, filter, "no command has a topic that begins with $; choose another filter");
                 }
                 check_filter(&key, filter)?;
-                if !self.of.iter().any(|of| intersects(filter, of)) {
+                if !self.of.iter().any(|of| overlaps(filter, of)) {
                     return wrong(&key, filter, "it matches no command; add it to receipts.of too");
                 }
             }

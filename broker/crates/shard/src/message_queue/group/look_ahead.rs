@@ -5,9 +5,10 @@ use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use mqtt_model::filters::overlaps;
 use mqtt_model::presence::{is_client_event, order_key};
 
-use super::{Group, Job, intersects};
+use super::{Group, Job};
 use crate::limits;
 use crate::message_queue::parked::Deliveries;
 use crate::queue::QueueTotals;
@@ -65,7 +66,7 @@ impl Group {
     }
 
     pub(super) fn matches(&self, topic: &str) -> bool {
-        self.seats.values().any(|seat| intersects(&seat.filter, topic))
+        self.seats.values().any(|seat| overlaps(&seat.filter, topic))
     }
 
     /// A topic without a member has no lease either, so all its messages leave the window.

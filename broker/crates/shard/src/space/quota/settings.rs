@@ -1,6 +1,5 @@
 //! The setting `quotas`, and the search for the quota of a name. The doc comments of [`Quota`] are text of the configuration reference.
 
-use std::ops::Deref;
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
@@ -39,7 +38,8 @@ pub struct Quota {
 }
 
 /// All quotas. Cheap to clone.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, derive_more::Deref)]
+#[deref(forward)]
 pub struct Quotas(Arc<[Quota]>);
 
 /// The prefixes of one kind with the numbers of their quotas, in order. None begins with another.
@@ -54,14 +54,6 @@ const KINDS: [(&str, Kind); 3] = [
     ("queue_prefixes", |quota| &quota.queue_prefixes),
     ("topic_prefixes", |quota| &quota.topic_prefixes),
 ];
-
-impl Deref for Quotas {
-    type Target = [Quota];
-
-    fn deref(&self) -> &[Quota] {
-        &self.0
-    }
-}
 
 impl Quotas {
     /// Checks all values.
