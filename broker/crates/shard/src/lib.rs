@@ -55,7 +55,6 @@ pub use inspection::{
     SharedGroup, SharedGroups, StoredSession, Subscribed, Subscribers, Subscriptions, SubscriptionsOf,
     find_absent_subscribers, find_shared_groups,
 };
-pub use legacy::disk_budget::QueueUsage;
 pub use legacy::forgotten::DropSettings;
 pub use outbox::member_of;
 pub use outbox::relay::encoded_leaving;

@@ -119,7 +119,7 @@ impl Shard {
     }
 
     /// Bytes of queued, unassigned and leased messages, which count for `queues.per_shard.queue_bytes_max`.
-    pub(crate) fn stored_bytes(&self) -> usize {
+    pub fn stored_bytes(&self) -> usize {
         self.queues.totals().distinct_bytes + self.bytes_beside_queues()
     }
 

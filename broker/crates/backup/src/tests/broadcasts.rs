@@ -159,7 +159,7 @@ fn k16_a_restore_resumes_at_any_version_and_from_version_5_on_a_shard_has_one_co
             });
             let queued = records.filter_map(|record| if let Record::Queued(one) = record { Some(one) } else { None });
             assert!(by_session(queued) == by_session(fleet()), "from {before} to {after}");
-            let bytes: u64 = shards.iter().map(|shard| shard.queue_usage().bytes).sum();
+            let bytes: u64 = shards.iter().map(|shard| shard.stored_bytes() as u64).sum();
             let of_one_copy = 3 * MESSAGES * MESSAGE_BYTES + SESSIONS * MESSAGES * 80;
             assert!(before == V4 || bytes < of_one_copy as u64, "{bytes} bytes");
         }

@@ -110,7 +110,7 @@ impl Shard {
         room.unprotected.unwrap_or_else(|| room.bytes_max.saturating_sub(self.protected_bytes()))
     }
 
-    pub(crate) fn protected_bytes(&self) -> usize {
+    fn protected_bytes(&self) -> usize {
         self.bytes_beside_queues() + self.queues.totals().protected_share()
     }
 
@@ -125,7 +125,7 @@ impl Shard {
     }
 
     /// The disk budget, unless a setting is the limit.
-    pub fn queue_budget(&self) -> Option<u64> {
+    fn queue_budget(&self) -> Option<u64> {
         let applies =
             self.step.version.has_long_queues() && self.queues.policy().per_shard.queue_bytes_max == limits::UNLIMITED;
         applies.then(|| self.space.budget_bytes.unwrap_or(limits::SHARD_QUEUE_BYTES_MAX as u64))

@@ -80,7 +80,7 @@ fn a_long_queue_is_in_segments_and_comes_back_whole() {
     assert_eq!(replicas.reads, 0);
     assert_eq!(replicas.drain("c"), Vec::from_iter(0..3_000));
     assert!(replicas.reads > 0);
-    assert_eq!((replicas.leader.queue_usage().bytes, replicas.leader.segments().len()), (0, 0));
+    assert_eq!((replicas.leader.stored_bytes(), replicas.leader.segments().len()), (0, 0));
     replicas.restart();
 }
 
@@ -163,7 +163,7 @@ fn the_backlog_of_a_member_goes_to_others_also_after_its_session_has_ended() {
             replicas.say(NODE_A, Command::Redistribute(moves.collect()));
         }
         assert_eq!(numbers, Vec::from_iter(0..1_200));
-        assert_eq!(replicas.leader.queue_usage().bytes, 0);
+        assert_eq!(replicas.leader.stored_bytes(), 0);
     }
 }
 
@@ -190,5 +190,5 @@ fn deleting_a_session_frees_its_segments() {
     replicas.leave_subscribed("c", "t");
     replicas.publish("t", 0..1_200);
     replicas.say(NODE_A, Command::DeleteSession { client_id: "c".into() });
-    assert_eq!((replicas.leader.totals().queued_items, replicas.leader.queue_usage().bytes), (0, 0));
+    assert_eq!((replicas.leader.totals().queued_items, replicas.leader.stored_bytes()), (0, 0));
 }

@@ -12,9 +12,9 @@ fn at_the_budget_the_largest_queue_gives_way() {
     replicas.leave_subscribed("forgotten", "f");
     replicas.leave_subscribed("other", "o");
     assert_eq!(replicas.publish("f", 0..5_000) + replicas.publish("o", 0..500), 0);
-    assert!((10 * MIB..=16 * MIB).contains(&replicas.leader.queue_usage().bytes));
+    assert!((10 * MIB..=16 * MIB).contains(&(replicas.leader.stored_bytes() as u64)));
     replicas.say(NODE_A, Command::SetQueueBudget(12 * MIB));
-    assert!(replicas.leader.queue_usage().bytes <= 12 * MIB);
+    assert!(replicas.leader.stored_bytes() as u64 <= 12 * MIB);
     assert_eq!(replicas.drain("other"), Vec::from_iter(0..500));
     let dropped = replicas.leader.totals().dropped_queue_full as usize;
     assert_eq!(replicas.drain("forgotten"), Vec::from_iter(dropped..5_000));
@@ -74,8 +74,8 @@ fn a_client_that_returns_to_a_small_disk_gets_a_small_head() {
     replicas.leave_subscribed("c", "t");
     replicas.publish("t", 0..2_700);
     let epoch = replicas.connect("c");
-    let usage = replicas.leader.queue_usage();
-    assert!(usage.resident_bytes < 3 * MIB, "{usage:?}");
+    let resident_bytes = (replicas.leader.stored_bytes() - replicas.leader.sealed_bytes()) as u64;
+    assert!(resident_bytes < 3 * MIB, "{resident_bytes}");
     replicas.say(NODE_A, close("c", epoch, CloseCause::Normal));
     assert_eq!(replicas.drain("c"), Vec::from_iter(0..2_700));
 }
@@ -103,5 +103,5 @@ fn expired_runs_leave_a_filling_shard_while_their_client_is_away() {
     assert_eq!(replicas.queued("c"), 1_500);
     replicas.now_ms = 60_000;
     replicas.say(NODE_A, Command::Tick);
-    assert_eq!((replicas.queued("c"), replicas.leader.queue_usage().bytes), (0, 0));
+    assert_eq!((replicas.queued("c"), replicas.leader.stored_bytes()), (0, 0));
 }

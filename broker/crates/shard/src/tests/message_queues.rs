@@ -169,7 +169,7 @@ fn every_group_gets_everything_and_then_it_is_gone() {
         assert_eq!(queues.status("jobs").backlog, left);
     }
     assert!(queues.replicas.reads > 0);
-    assert_eq!(queues.replicas.leader.queue_usage().bytes, 0);
+    assert_eq!(queues.replicas.leader.stored_bytes(), 0);
     queues.replicas.restart();
 }
 
@@ -435,7 +435,7 @@ fn history_stays_for_its_time_and_a_group_can_be_set_back_into_it() {
     assert_eq!(numbers(&queues.work()), Vec::from_iter(100..700));
     queues.pass(1_000);
     queues.pass(65_000);
-    assert_eq!((queues.status("jobs").first, queues.replicas.leader.queue_usage().bytes), (700, 0));
+    assert_eq!((queues.status("jobs").first, queues.replicas.leader.stored_bytes()), (700, 0));
 }
 
 #[test]
@@ -494,7 +494,7 @@ fn purging_and_deleting_leave_nothing_and_an_older_catalog_changes_nothing() {
     for catalog in [queues.catalog.clone(), older] {
         queues.command(QueueCommand::Declare { catalog, shard: ShardId(0), shards: 1 });
     }
-    assert_eq!((queues.replicas.leader.routes(None).0, queues.replicas.leader.queue_usage().bytes), (Vec::new(), 0));
+    assert_eq!((queues.replicas.leader.routes(None).0, queues.replicas.leader.stored_bytes()), (Vec::new(), 0));
     queues.replicas.restart();
 }
 

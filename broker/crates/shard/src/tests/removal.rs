@@ -77,7 +77,7 @@ fn a_purge_reads_nothing_frees_the_segments_and_passes_nothing_to_other_members(
     replicas.publish("t", 0..1_200);
     assert!(!replicas.leader.segments().is_empty());
     assert_eq!(replicas.remove(Removal::All), Outcome::Dropped(1_203));
-    assert_eq!((replicas.reads, replicas.leader.segments().len(), replicas.leader.queue_usage().bytes), (0, 0, 0));
+    assert_eq!((replicas.reads, replicas.leader.segments().len(), replicas.leader.stored_bytes()), (0, 0, 0));
     assert_eq!(replicas.leader.unassigned_messages(None, 9).0, []);
     assert_eq!(replicas.remove(Removal::All), Outcome::Dropped(0));
     replicas.restart();
@@ -103,7 +103,7 @@ fn a_message_in_flight_keeps_its_number_until_it_is_acknowledged_or_its_connecti
     assert_eq!(replicas.head(), [(3, false)]);
     assert_eq!(replicas.remove(Removal::All), Outcome::Dropped(1));
     assert!(!replicas.leader.sessions.get("c").unwrap().durable.queue.has_shared());
-    assert_eq!(replicas.leader.queue_usage().bytes, 0);
+    assert_eq!(replicas.leader.stored_bytes(), 0);
 }
 
 #[test]

@@ -98,7 +98,7 @@ fn thousands_of_unmatched_messages_hold_up_no_others_and_wait_for_their_member()
     assert_eq!((queues.status("jobs").backlog, &queues.browse(None)), (3_600, &unmatched));
     queues.join(2, "$share/a/jobs/#", 100);
     assert_eq!(BTreeSet::from_iter(queues.drain()), BTreeSet::from_iter(unmatched));
-    assert_eq!(queues.replicas.leader.queue_usage().bytes, 0);
+    assert_eq!(queues.replicas.leader.stored_bytes(), 0);
 }
 
 #[test]
@@ -121,10 +121,11 @@ fn an_idle_member_gets_the_quiet_topics_behind_a_hot_one_from_version_5_on() {
     queues.publish(4_000..4_100, 100);
     assert!(queues.drain().is_empty());
     let mut queues = queues.upgraded();
-    let resident_bytes = queues.replicas.leader.queue_usage().resident_bytes;
+    let resident_bytes = |shard: &Shard| shard.stored_bytes() - shard.sealed_bytes();
+    let before = resident_bytes(&queues.replicas.leader);
     assert!(queues.wait(0) > 5, "it reads a few runs at a time");
     assert_eq!(queues.drain(), Vec::from_iter(4_000..4_100));
-    assert_eq!(queues.replicas.leader.queue_usage().resident_bytes, resident_bytes);
+    assert_eq!(resident_bytes(&queues.replicas.leader), before);
     queues.settle(&held, Verdict::Done);
     assert_eq!(queues.drain(), Vec::from_iter(held.len()..4_000));
 }

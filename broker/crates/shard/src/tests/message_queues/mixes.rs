@@ -120,6 +120,6 @@ fn each_group_gets_each_topic_once_and_in_order_and_nothing_stays() {
             mix.queues.wait(100);
         }
         assert!(mix.unfinished.iter().all(BTreeMap::is_empty), "seed {random}");
-        assert_eq!(mix.queues.replicas.leader.queue_usage().bytes, 0, "seed {random}");
+        assert_eq!(mix.queues.replicas.leader.stored_bytes(), 0, "seed {random}");
     }
 }

@@ -116,7 +116,7 @@ fn a_reader_gets_everything_in_order_and_its_commits_free_the_space() {
     queues.send((1_500..6_000).map(|number| message("jobs/a", &number.to_string())));
     assert_eq!(queues.open(1, Some(Resume::Empty)), at(0));
     assert_eq!(queues.read_all(1, 0), Vec::from_iter(0..6_000));
-    assert_eq!((queues.counts(), queues.replicas.leader.queue_usage().bytes), ([0, 6_000, 0, 0], 0));
+    assert_eq!((queues.counts(), queues.replicas.leader.stored_bytes()), ([0, 6_000, 0, 0], 0));
 }
 
 #[test]
