@@ -1,7 +1,5 @@
 //! The log of the requests that change something, or are not allowed.
 
-use std::sync::Arc;
-
 use axum::extract::{Request, State};
 use axum::http::{Method, StatusCode};
 use axum::middleware::Next;
@@ -11,11 +9,11 @@ use tokio::time::Instant;
 
 use super::audit_notes::{Audited, Unproven};
 use super::server::RequestAddress;
-use super::{Shared, backup, console, monitoring, restore};
+use super::{SharedState, backup, console, monitoring, restore};
 
 /// Logs each request that was to change something, and each that was not allowed, with the address that sent it. Anybody can send
 /// the latter, and those that end [`Unproven`], so they are limited.
-pub(super) async fn audit(State(shared): State<Arc<Shared>>, request: Request, next: Next) -> Response {
+pub(super) async fn audit(State(shared): SharedState, request: Request, next: Next) -> Response {
     let reads = matches!(*request.method(), Method::GET | Method::HEAD) || request.uri().path() == backup::PARTS;
     let address = request.extensions().get::<RequestAddress>().map(|from| from.0);
     // The router has removed the beginning.

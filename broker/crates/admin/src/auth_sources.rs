@@ -3,9 +3,7 @@
 use std::sync::Arc;
 
 use axum::Json;
-use axum::extract::rejection::QueryRejection;
 use axum::extract::{Query, State};
-use axum::http::StatusCode;
 use axum::response::Response;
 use mqtt_admin_api::auth::{
     AuthDecision, AuthDecisions, AuthProbe, AuthSource, AuthSources, CacheQuery, ClearedCache, DecisionQuery,
@@ -16,7 +14,7 @@ use mqtt_model::protocol::valid_topic_name;
 use serde::{Deserialize, Serialize};
 
 use super::members::{Answered, List, Part, Question, ask_workers, gather};
-use super::{Shared, refuse};
+use super::{Answer, Parameters, Shared, SharedState, bad_request, unavailable};
 use crate::limits::AUTH_DECISIONS_MAX;
 
 /// What each node is asked.
@@ -28,44 +26,34 @@ pub(super) enum MemberQuestion {
     Decisions(DecisionQuery),
 }
 
-pub(super) async fn list(State(shared): State<Arc<Shared>>) -> Result<Json<AuthSources>, Response> {
+pub(super) async fn list(State(shared): SharedState) -> Answer<AuthSources> {
     let order = List::by(|source: &AuthSource| format!("{:04} {}", source.position, source.node));
     let found = gather(&shared, MemberQuestion::Sources, usize::MAX, order).await?;
     Ok(Json(AuthSources { sources: found.items, missing: found.missing }))
 }
 
-pub(super) async fn probe(State(shared): State<Arc<Shared>>) -> Json<AuthProbe> {
+pub(super) async fn probe(State(shared): SharedState) -> Json<AuthProbe> {
     let sources = shared.node.auth.sources();
     Json(AuthProbe { unavailable: sources.repeat_logins().await })
 }
 
-pub(super) async fn clear_cache(
-    State(shared): State<Arc<Shared>>,
-    query: Result<Query<CacheQuery>, QueryRejection>,
-) -> Result<Json<ClearedCache>, Response> {
-    let Query(query) =
-        query.map_err(|_| refuse(StatusCode::BAD_REQUEST, "write ?user=NAME, or nothing for all users"))?;
+pub(super) async fn clear_cache(State(shared): SharedState, query: Parameters<CacheQuery>) -> Answer<ClearedCache> {
+    let Query(query) = query.map_err(|_| bad_request("write ?user=NAME, or nothing for all users"))?;
     let question = MemberQuestion::ClearCache(query);
     let cleared = gather::<Answered<usize>>(&shared, question, usize::MAX, List::unordered()).await?;
     if !cleared.missing.is_empty() {
         let what =
             format!("the cache is cleared except on {}, which did not answer; try again", cleared.missing.join(", "));
-        return Err(refuse(StatusCode::SERVICE_UNAVAILABLE, &what));
+        return Err(unavailable(&what));
     }
     Ok(Json(ClearedCache { answers: cleared.items.iter().map(|node| node.answer).sum(), nodes: cleared.items.len() }))
 }
 
-pub(super) async fn decisions(
-    State(shared): State<Arc<Shared>>,
-    query: Result<Query<DecisionQuery>, QueryRejection>,
-) -> Result<Json<AuthDecisions>, Response> {
+pub(super) async fn decisions(State(shared): SharedState, query: Parameters<DecisionQuery>) -> Answer<AuthDecisions> {
     let is_valid =
         |query: &Query<DecisionQuery>| query.topic.as_deref().map_or(query.client_id.is_some(), valid_topic_name);
     let Some(Query(query)) = query.ok().filter(is_valid) else {
-        return Err(refuse(
-            StatusCode::BAD_REQUEST,
-            "write ?client_id=ID, ?topic=TOPIC or both, with a topic without + and #",
-        ));
+        return Err(bad_request("write ?client_id=ID, ?topic=TOPIC or both, with a topic without + and #"));
     };
     if !shared.node.auth.sources().access.checks_topics {
         return Ok(Json(AuthDecisions::default()));

@@ -13,7 +13,7 @@ use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
 
 use super::server::RequestAddress;
-use super::{Provisioner, Shared, console, publish, refuse, stored_users};
+use super::{Provisioner, Shared, SharedState, console, publish, refuse, stored_users};
 
 /// Asks for the name and password of an MQTT user.
 pub(super) const BASIC_CHALLENGE: HeaderValue =
@@ -37,7 +37,7 @@ pub(super) enum Caller {
 /// Checks whether a request may use `/api`. With a token file, every request needs a token. Without one, only this machine
 /// may, and not by a host name that could belong to another site, unless `admin.allow_anonymous` is set. Requests of other web
 /// pages are always refused.
-pub(super) async fn authorize(State(shared): State<Arc<Shared>>, mut request: Request, next: Next) -> Response {
+pub(super) async fn authorize(State(shared): SharedState, mut request: Request, next: Next) -> Response {
     if let Some(refusal) = refuse_page(&request) {
         return refusal;
     }
@@ -114,7 +114,7 @@ fn no_publisher() -> Response {
 }
 
 /// Checks whether a request may read `/metrics`. It has a [`Caller`] if it may also read the API, and so the names of clients.
-pub(super) async fn authorize_metrics(State(shared): State<Arc<Shared>>, mut request: Request, next: Next) -> Response {
+pub(super) async fn authorize_metrics(State(shared): SharedState, mut request: Request, next: Next) -> Response {
     let may_read = caller(&shared, &request).is_ok();
     if may_read {
         request.extensions_mut().insert(Caller::Reader);
@@ -142,13 +142,13 @@ pub(super) async fn only_monitoring(mut request: Request, next: Next) -> Respons
 }
 
 /// Lets `ctl` on this machine find a generated token. Only the broker's own user can read that file.
-pub(super) async fn token_file(State(shared): State<Arc<Shared>>) -> Result<String, Response> {
+pub(super) async fn token_file(State(shared): SharedState) -> Result<String, Response> {
     let file = (shared.node.tokens)().generated_file.map(|file| file.display().to_string());
     file.ok_or_else(|| refuse(StatusCode::NOT_FOUND, "this broker has generated no token"))
 }
 
 /// Serves the console only where its requests can succeed.
-pub(super) async fn authorize_console(State(shared): State<Arc<Shared>>, request: Request, next: Next) -> Response {
+pub(super) async fn authorize_console(State(shared): SharedState, request: Request, next: Next) -> Response {
     let tokens = (shared.node.tokens)();
     let has_token = !tokens.write.is_empty() || tokens.read.is_some();
     if is_local(&request) || has_token || shared.node.allow_anonymous {

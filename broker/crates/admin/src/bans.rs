@@ -5,7 +5,6 @@ pub(super) mod count;
 use std::sync::Arc;
 
 use axum::body::Bytes;
-use axum::extract::rejection::QueryRejection;
 use axum::extract::{Query, State};
 use axum::http::StatusCode;
 use axum::response::{IntoResponse as _, Response};
@@ -24,7 +23,7 @@ use tokio::sync::{Mutex, oneshot};
 use super::members::ask_cluster;
 use super::message_queues::position::Times;
 use super::pages::{PagingQuery, bounded};
-use super::{Shared, pitfalls, refuse};
+use super::{Answer, Parameters, Shared, SharedState, bad_request, pitfalls, refuse};
 use crate::audit_notes::Audited;
 use crate::limits::ADMIN_PAGE_MAX;
 use crate::walks::{IN_STEPS, Stretch, Wanted};
@@ -36,10 +35,10 @@ pub(super) fn routes() -> Router<Arc<Shared>> {
     Router::new().route("/bans", get(list).post(add).delete(remove)).route("/ban-count", get(count::of_cluster))
 }
 
-async fn list(State(shared): State<Arc<Shared>>, paging: PagingQuery) -> Result<Json<BanPage>, Response> {
+async fn list(State(shared): SharedState, paging: PagingQuery) -> Answer<BanPage> {
     let Ok((after, limit)) = bounded(paging) else {
         let what = format!("write ?after=NEXT&limit=N, with a limit from 1 to {ADMIN_PAGE_MAX}");
-        return Err(refuse(StatusCode::BAD_REQUEST, &what));
+        return Err(bad_request(&what));
     };
     let place = |ban: &Ban| format!("{}:{}", ban.kind.name(), ban.value);
     let (shared, after) = (&shared, &after);
@@ -56,7 +55,7 @@ async fn list(State(shared): State<Arc<Shared>>, paging: PagingQuery) -> Result<
     Ok(Json(BanPage { bans, next, missing: Vec::new() }))
 }
 
-async fn add(State(shared): State<Arc<Shared>>, body: Bytes) -> Result<Response, Response> {
+async fn add(State(shared): SharedState, body: Bytes) -> Result<Response, Response> {
     let (ban, NewBan { seconds, shorten, .. }) = read(&body).map_err(|error| refusal(error.into()))?;
     let _turn = shared.bans[keyed_hash(ban.value.as_bytes()) as usize % shared.bans.len()].lock().await;
     if let Some(seconds) = seconds.filter(|_| !shorten) {
@@ -81,7 +80,7 @@ async fn keep_longer(shared: &Shared, new: &Ban, seconds: u32) -> Result<(), Res
     ))
 }
 
-async fn remove(State(shared): State<Arc<Shared>>, banned: BannedQuery) -> Response {
+async fn remove(State(shared): SharedState, banned: BannedQuery) -> Response {
     let Some((kind, Banned { value, .. })) = read_query(banned) else { return unnamed() };
     // What cannot be banned is not banned.
     let Ok(value) = kind.canonical(&value) else { return refusal(BanError::Unknown.into()) };
@@ -89,7 +88,7 @@ async fn remove(State(shared): State<Arc<Shared>>, banned: BannedQuery) -> Respo
     removed.map(|()| StatusCode::NO_CONTENT).into_response()
 }
 
-type BannedQuery = Result<Query<Banned>, QueryRejection>;
+type BannedQuery = Parameters<Banned>;
 
 /// The query, if this release has its kind.
 fn read_query(query: BannedQuery) -> Option<(BanKind, Banned)> {
@@ -97,7 +96,7 @@ fn read_query(query: BannedQuery) -> Option<(BanKind, Banned)> {
 }
 
 fn unnamed() -> Response {
-    refuse(StatusCode::BAD_REQUEST, "write ?kind=KIND&value=VALUE, with the kind client_id, user or address")
+    bad_request("write ?kind=KIND&value=VALUE, with the kind client_id, user or address")
 }
 
 /// The ban that a body asks for, without its times, and the body.

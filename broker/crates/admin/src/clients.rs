@@ -4,7 +4,6 @@ mod listing;
 
 use std::sync::Arc;
 
-use axum::extract::rejection::{PathRejection, QueryRejection};
 use axum::extract::{Path, Query, State};
 use axum::http::StatusCode;
 use axum::response::{IntoResponse as _, Response};
@@ -18,7 +17,7 @@ use tokio::time::timeout;
 
 use super::members::{Gathered, List, Part, Question, ask_workers, gather, gather_within};
 use super::sessions::StoredSessionOf;
-use super::{Shared, not_utf8, refusals, refuse};
+use super::{Answer, Name, Parameters, Shared, SharedState, bad_request, not_utf8, refusals, refuse, unavailable};
 use crate::limits::WILL_CHECK_WAIT;
 
 pub(super) fn routes() -> Router<Arc<Shared>> {
@@ -29,34 +28,34 @@ pub(super) fn routes() -> Router<Arc<Shared>> {
         .route("/refusals", get(refusals::list))
 }
 
-pub(super) type ClientId = Result<Path<String>, PathRejection>;
+pub(super) type ScopeQuery = Parameters<Scoped>;
 
-pub(super) type ScopeQuery = Result<Query<Scoped>, QueryRejection>;
+pub(super) fn read_scope(query: ScopeQuery) -> Result<Scope, Response> {
+    query.map(|Query(Scoped { scope })| scope.unwrap_or_default()).map_err(|_| unknown_scope())
+}
 
-pub(super) fn unknown_scope() -> Response {
-    refuse(StatusCode::BAD_REQUEST, "write ?scope=node for this node's clients, or ?scope=cluster for all")
+fn unknown_scope() -> Response {
+    bad_request("write ?scope=node for this node's clients, or ?scope=cluster for all")
 }
 
 pub(super) const BY_CLIENT: List<ConnectedClient> = List::by(|client| client.client_id.clone());
 
-type NamedQuery = Result<Query<OfClient>, QueryRejection>;
+type NamedQuery = Parameters<OfClient>;
 
 fn unnamed() -> Response {
-    refuse(StatusCode::BAD_REQUEST, "write ?client_id=ID; GET /api/v1/clients lists the clients")
+    bad_request("write ?client_id=ID; GET /api/v1/clients lists the clients")
 }
 
-async fn describe_by_path(State(shared): State<Arc<Shared>>, client_id: ClientId) -> Response {
-    let Ok(Path(client_id)) = client_id else { return not_utf8() };
-    describe(&shared, client_id).await.into_response()
+async fn describe_by_path(State(shared): SharedState, client_id: Name) -> Answer<KnownClient> {
+    describe(&shared, client_id.map_err(|_| not_utf8())?.0).await
 }
 
-async fn describe_by_query(State(shared): State<Arc<Shared>>, named: NamedQuery) -> Response {
-    let Ok(Query(OfClient { client_id })) = named else { return unnamed() };
-    describe(&shared, client_id).await.into_response()
+async fn describe_by_query(State(shared): SharedState, named: NamedQuery) -> Answer<KnownClient> {
+    describe(&shared, named.map_err(|_| unnamed())?.0.client_id).await
 }
 
 /// Everything that is known of one client id: where it is connected, its stored session, its last disconnect and its refusals.
-async fn describe(shared: &Arc<Shared>, client_id: String) -> Result<Json<KnownClient>, Response> {
+async fn describe(shared: &Arc<Shared>, client_id: String) -> Answer<KnownClient> {
     let wanted = ClientsWanted { client_id: Some(client_id.clone()), limit: 1, ..ClientsWanted::default() };
     let refused = refusals::Wanted { client_id: Some(client_id.clone()), ..Default::default() };
     let ended = MemberQuestion::LastDisconnect(client_id.clone());
@@ -89,16 +88,16 @@ fn silent_shard(shared: &Shared, client_id: &str, missing: &[String]) -> Option<
 /// Refusals of one client, each for another reason or at another address.
 const REFUSALS_SHOWN: usize = 50;
 
-async fn disconnect_by_path(State(shared): State<Arc<Shared>>, client_id: ClientId, scope: ScopeQuery) -> Response {
+async fn disconnect_by_path(State(shared): SharedState, client_id: Name, scope: ScopeQuery) -> Response {
     let Ok(Path(client_id)) = client_id else { return not_utf8() };
     let Ok(Query(Scoped { scope })) = scope else { return unknown_scope() };
     disconnect(&shared, ScopedClient { client_id, scope }).await
 }
 
 async fn disconnect_by_query(
-    State(shared): State<Arc<Shared>>,
+    State(shared): SharedState,
     named: NamedQuery,
-    query: Result<Query<ScopedClient>, QueryRejection>,
+    query: Parameters<ScopedClient>,
 ) -> Response {
     match query {
         Ok(Query(client)) => disconnect(&shared, client).await,
@@ -116,7 +115,7 @@ async fn disconnect(shared: &Arc<Shared>, ScopedClient { client_id, scope }: Sco
                 "no such client is connected to the nodes that answer; it may be connected to {}, which did not: try again",
                 missing.join(", ")
             );
-            refuse(StatusCode::SERVICE_UNAVAILABLE, &what)
+            unavailable(&what)
         }
         Ok(_) => not_connected(scope, &[]),
         Err(refusal) => refusal,

@@ -1,12 +1,10 @@
 //! `/api/v1/cluster` and `/api/v1/shards`: what this node knows of all; and the changes of members, replicas and version.
 
-use std::sync::Arc;
-
 use axum::Json;
 use axum::body::Bytes;
 use axum::extract::{Path, State};
 use axum::http::StatusCode;
-use axum::response::{IntoResponse as _, Response};
+use axum::response::Response;
 use mqtt_admin_api::cluster::{
     Cluster, DamagedReplica, Finalized, Member, MemberState, Recovery, Replica, Replication, Shard, ShardCounts,
     ShardList, Survives,
@@ -20,10 +18,10 @@ use tokio::sync::oneshot;
 use tokio::time::timeout;
 
 use super::members::ask_cluster;
-use super::{Name, Shared, ask, command, health, no_answer, refuse};
+use super::{Answer, Name, SharedState, bad_request, command, ending, health, no_answer, refuse, unavailable};
 use crate::limits::{ADMIN_REQUEST_WAIT, DRAIN_RATE, DRAIN_TIMEOUT};
 
-pub(super) async fn shards(State(shared): State<Arc<Shared>>) -> Json<ShardList> {
+pub(super) async fn shards(State(shared): SharedState) -> Json<ShardList> {
     let status = shared.node.cluster.status.borrow().clone();
     let name = |node: &NodeId| {
         let member = status.members.iter().find(|member| member.origin.node == *node);
@@ -49,50 +47,46 @@ pub(super) async fn shards(State(shared): State<Arc<Shared>>) -> Json<ShardList>
     Json(ShardList { shards: shards.collect() })
 }
 
-pub(super) async fn describe(State(shared): State<Arc<Shared>>) -> Json<Cluster> {
+pub(super) async fn describe(State(shared): SharedState) -> Json<Cluster> {
     let not_ready = health::why_not_ready(&shared);
     let status = shared.node.cluster.status.borrow().clone();
     Json(cluster_of(&status, not_ready.as_deref()))
 }
 
-pub(super) async fn finalize(State(shared): State<Arc<Shared>>) -> Response {
-    match ask_cluster(&shared, ClusterRequest::Finalize).await {
-        Ok(Ok(version)) => Json(Finalized { cluster_version: version.number().into() }).into_response(),
-        Ok(Err(error @ (FinalizeError::Unavailable | FinalizeError::Outdated))) => {
-            refuse(StatusCode::SERVICE_UNAVAILABLE, &error.to_string())
-        }
-        Ok(Err(error)) => refuse(StatusCode::CONFLICT, &error.to_string()),
-        Err(refusal) => refusal,
+pub(super) async fn finalize(State(shared): SharedState) -> Answer<Finalized> {
+    match ask_cluster(&shared, ClusterRequest::Finalize).await? {
+        Ok(version) => Ok(Json(Finalized { cluster_version: version.number().into() })),
+        Err(error @ (FinalizeError::Unavailable | FinalizeError::Outdated)) => Err(unavailable(&error.to_string())),
+        Err(error) => Err(refuse(StatusCode::CONFLICT, &error.to_string())),
     }
 }
 
-pub(super) async fn leave(shared: State<Arc<Shared>>, name: Name) -> Result<StatusCode, Response> {
+pub(super) async fn leave(shared: SharedState, name: Name) -> Result<StatusCode, Response> {
     set_leaving(shared, name, true).await
 }
 
-pub(super) async fn stay(shared: State<Arc<Shared>>, name: Name) -> Result<StatusCode, Response> {
+pub(super) async fn stay(shared: SharedState, name: Name) -> Result<StatusCode, Response> {
     set_leaving(shared, name, false).await
 }
 
-async fn set_leaving(State(shared): State<Arc<Shared>>, name: Name, leaving: bool) -> Result<StatusCode, Response> {
+async fn set_leaving(State(shared): SharedState, name: Name, leaving: bool) -> Result<StatusCode, Response> {
     let remedy = "GET /api/v1/cluster lists the members";
-    let Path(name) =
-        name.map_err(|_| refuse(StatusCode::BAD_REQUEST, &format!("the member's name is not UTF-8; {remedy}")))?;
+    let Path(name) = name.map_err(|_| bad_request(&format!("the member's name is not UTF-8; {remedy}")))?;
     match command(&shared, |answer| ClusterRequest::Leave { name, leaving, answer }).await? {
         Ok(()) => Ok(StatusCode::ACCEPTED),
         Err(error @ LeaveError::Unknown) => Err(refuse(StatusCode::NOT_FOUND, &format!("{error}; {remedy}"))),
-        Err(error @ LeaveError::Unavailable) => Err(refuse(StatusCode::SERVICE_UNAVAILABLE, &error.to_string())),
+        Err(error @ LeaveError::Unavailable) => Err(unavailable(&error.to_string())),
     }
 }
 
 /// Has this node bootstrap a cluster. The caller must know that the cluster has never existed.
-pub(super) async fn bootstrap(State(shared): State<Arc<Shared>>) -> Result<StatusCode, Response> {
+pub(super) async fn bootstrap(State(shared): SharedState) -> Result<StatusCode, Response> {
     let begun = command(&shared, |answer| ClusterRequest::Bootstrap { answer }).await?;
     begun.map(|()| StatusCode::ACCEPTED).map_err(|error| refuse(StatusCode::CONFLICT, &error.to_string()))
 }
 
 /// Sets the number of replicas of each shard. The change takes a while; `GET /api/v1/cluster` reports its progress.
-pub(super) async fn set_factor(State(shared): State<Arc<Shared>>, body: Bytes) -> Result<StatusCode, Response> {
+pub(super) async fn set_factor(State(shared): SharedState, body: Bytes) -> Result<StatusCode, Response> {
     let factor = match serde_json::from_slice(&body) {
         Ok(Replication { factor: factor @ (None | Some(1 | 3 | 5)) }) => Ok(factor),
         Ok(Replication { factor: Some(factor) }) => {
@@ -100,18 +94,19 @@ pub(super) async fn set_factor(State(shared): State<Arc<Shared>>, body: Bytes) -
         }
         Err(error) => Err(format!("the body must be {{\"factor\": 1, 3, 5 or null}}: {error}")),
     };
-    let factor = factor.map_err(|what| refuse(StatusCode::BAD_REQUEST, &what))?;
+    let factor = factor.map_err(|what| bad_request(&what))?;
     match command(&shared, |answer| ClusterRequest::SetFactor { factor, answer }).await? {
         Ok(()) => Ok(StatusCode::ACCEPTED),
         Err(error @ FactorError::TooFewMembers { .. }) => Err(refuse(StatusCode::CONFLICT, &error.to_string())),
-        Err(error @ FactorError::Unavailable) => Err(refuse(StatusCode::SERVICE_UNAVAILABLE, &error.to_string())),
+        Err(error @ FactorError::Unavailable) => Err(unavailable(&error.to_string())),
     }
 }
 
-pub(super) async fn drain(State(shared): State<Arc<Shared>>) -> Result<StatusCode, Response> {
+pub(super) async fn drain(State(shared): SharedState) -> Result<StatusCode, Response> {
     let (done, _) = oneshot::channel();
     let request = ClusterRequest::Drain { rate: DRAIN_RATE, patience: DRAIN_TIMEOUT, done };
-    timeout(ADMIN_REQUEST_WAIT, ask(&shared, request)).await.map_err(|_| no_answer())??;
+    let sent = timeout(ADMIN_REQUEST_WAIT, shared.node.cluster.requests.send(request));
+    sent.await.map_err(|_| no_answer())?.map_err(|_| ending())?;
     Ok(StatusCode::ACCEPTED)
 }
 

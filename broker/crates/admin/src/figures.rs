@@ -3,7 +3,6 @@
 use std::convert::identity;
 use std::sync::Arc;
 
-use axum::Json;
 use axum::extract::State;
 use axum::response::Response;
 use mqtt_admin_api::node::{Figures, FiguresPage, Overflow, Shortages, Space, Storage, StorageState};
@@ -12,7 +11,7 @@ use mqtt_storage::{Fill, Health};
 use serde::{Deserialize, Serialize};
 
 use super::members::{List, Part, Question, gather};
-use super::{Shared, health};
+use super::{Answer, Shared, SharedState, health};
 use crate::limits::ADMIN_PAGE_MAX;
 
 /// For how long a session is named that has lost a message.
@@ -53,7 +52,9 @@ fn figures(shared: &Shared) -> Figures {
     let not_ready = health::why_not_ready(shared);
     let status = node.cluster.status.borrow();
     let totals = &status.totals;
-    let mut figures = Figures {
+    let of_workers = node.workers.iter().flat_map(|worker| worker.counters.named());
+    let dropped: u64 = of_workers.filter(|(name, ..)| name.starts_with("dropped_")).map(|(.., count)| count).sum();
+    Figures {
         node: status.name.clone(),
         at_ms: node.clock.wall_ms(),
         version: env!("CARGO_PKG_VERSION").to_owned(),
@@ -63,33 +64,22 @@ fn figures(shared: &Shared) -> Figures {
         storage: storage(&status.storage),
         shortages: shortages(shared, &status),
         listeners: node.listener_states.iter().map(|listener| listener.url.clone()).collect(),
-        clients: 0,
-        messages_received: 0,
-        messages_sent: 0,
-        messages_dropped: status.forwards_dropped
+        clients: shared.of_workers(|counted| counted.sessions),
+        messages_received: shared.of_workers(|counted| counted.messages_received),
+        messages_sent: shared.of_workers(|counted| counted.messages_sent),
+        messages_dropped: dropped
+            + status.forwards_dropped
             + totals.dropped_queue_full
             + totals.dropped_queue_expired
             + totals.dropped_without_member,
-        bytes_received: 0,
-        bytes_sent: 0,
-        connects_refused: 0,
+        bytes_received: shared.of_workers(|counted| counted.bytes_received),
+        bytes_sent: shared.of_workers(|counted| counted.bytes_sent),
+        connects_refused: shared.of_workers(|counted| counted.connects_refused),
         queued_messages: totals.queued_items as u64,
         retained_messages: totals.retained_items as u64,
         memory_bytes: node.memory.used_bytes(),
         memory_limit_bytes: node.memory.limit_bytes(),
-    };
-    for worker in &node.workers {
-        let counted = worker.counters.read();
-        let dropped = worker.counters.named().into_iter().filter(|(name, ..)| name.starts_with("dropped_"));
-        figures.messages_dropped += dropped.map(|(.., count)| count).sum::<u64>();
-        figures.clients += counted.sessions;
-        figures.messages_received += counted.messages_received;
-        figures.messages_sent += counted.messages_sent;
-        figures.bytes_received += counted.bytes_received;
-        figures.bytes_sent += counted.bytes_sent;
-        figures.connects_refused += counted.connects_refused;
     }
-    figures
 }
 
 /// Asks for the state and the figures of a node.
@@ -105,7 +95,7 @@ impl Question for OwnFigures {
 }
 
 /// The figures of all nodes.
-pub(super) async fn all(State(shared): State<Arc<Shared>>) -> Result<Json<FiguresPage>, Response> {
+pub(super) async fn all(State(shared): SharedState) -> Answer<FiguresPage> {
     let by_name = List::by(|figures: &Figures| figures.node.clone());
     Ok(gather(&shared, OwnFigures, ADMIN_PAGE_MAX, by_name).await?.page(identity))
 }

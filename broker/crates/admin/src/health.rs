@@ -14,10 +14,10 @@ use mqtt_runtime::mutex::lock;
 use mqtt_storage::Health;
 use tokio::time::Instant;
 
-use super::Shared;
+use super::{Shared, SharedState};
 use crate::limits::HEARTBEAT_SILENCE_MAX;
 
-pub(super) async fn alive(State(shared): State<Arc<Shared>>) -> Response {
+pub(super) async fn alive(State(shared): SharedState) -> Response {
     if let Some(silence) = shared.pulse.stopped(Instant::now()) {
         return unavailable(&format!("not healthy: {}", stands_still(silence)));
     }
@@ -30,7 +30,7 @@ pub(super) async fn alive(State(shared): State<Arc<Shared>>) -> Response {
     }
 }
 
-pub(super) async fn ready(State(shared): State<Arc<Shared>>) -> Response {
+pub(super) async fn ready(State(shared): SharedState) -> Response {
     match why_not_ready(&shared) {
         Some(why) => unavailable(&format!("not ready: {why}")),
         // Other nodes' replicas serve the clients.

@@ -5,7 +5,6 @@ use std::time::Duration;
 
 use axum::body::{Body, HttpBody as _};
 use axum::extract::{DefaultBodyLimit, Request, State};
-use axum::http::StatusCode;
 use axum::middleware::{self, Next};
 use axum::response::Response;
 use axum::routing::MethodRouter;
@@ -15,7 +14,7 @@ use serde::Deserialize;
 use tokio::sync::Semaphore;
 use tokio::time::timeout;
 
-use super::{Shared, refuse};
+use super::{Shared, unavailable};
 use crate::limits::ADMIN_BODY_BYTES_MAX;
 
 /// Requests with a large body that one route serves at a time. Others wait unread, and are then refused (503).
@@ -60,7 +59,7 @@ async fn take_turn(State(turns): State<Arc<Semaphore>>, request: Request, next: 
     let Ok(Ok(_turn)) = timeout(TURN_WAIT, turns.acquire()).await else {
         discard(request.into_body()).await;
         let what = format!("this node is busy with {IN_FLIGHT_MAX} other large requests; send fewer at a time");
-        return refuse(StatusCode::SERVICE_UNAVAILABLE, &what);
+        return unavailable(&what);
     };
     next.run(request).await
 }

@@ -55,8 +55,8 @@ use std::sync::{Arc, Mutex};
 
 use anyhow::{Context as _, Result};
 use axum::Json;
-use axum::extract::Path;
-use axum::extract::rejection::PathRejection;
+use axum::extract::rejection::{PathRejection, QueryRejection};
+use axum::extract::{Path, Query, State};
 use axum::http::StatusCode;
 use axum::response::{IntoResponse as _, Response};
 use futures_util::future::BoxFuture;
@@ -69,7 +69,7 @@ use mqtt_cluster::node::api::{ClusterHandle, ClusterRequest};
 use mqtt_frontend::client_log::ClientLog;
 use mqtt_frontend::listener::ListenerState;
 use mqtt_frontend::listener::tls::Loaded;
-use mqtt_frontend::worker::WorkerHandle;
+use mqtt_frontend::worker::{Counters, WorkerHandle};
 use mqtt_runtime::clock::Clock;
 use mqtt_runtime::log_rate::LogRate;
 use mqtt_runtime::memory::MemoryUse;
@@ -174,6 +174,11 @@ impl Shared {
             self.node.workers.iter().map(|worker| worker.counters.clients_waiting.load(Ordering::Relaxed));
         for_admission.sum::<u64>() + self.node.auth.checker().waiting()
     }
+
+    /// What all workers have counted together.
+    fn of_workers(&self, count: fn(&Counters) -> u64) -> u64 {
+        self.node.workers.iter().map(|worker| count(&worker.counters.read())).sum()
+    }
 }
 
 /// The sockets of the server.
@@ -257,16 +262,42 @@ async fn run(listeners: Option<AdminListeners>, node: AdminState) {
     tokio::join!(server::run(listeners.all, &all), tls, probes, members);
 }
 
+type SharedState = State<Arc<Shared>>;
+
+/// The name in the path of a request, if it is UTF-8.
+type Name = Result<Path<String>, PathRejection>;
+
+/// The query of a request, if it is a `T`. Each handler has its own words for one that is not.
+type Parameters<T> = Result<Query<T>, QueryRejection>;
+
+/// The JSON that a request gets, or its refusal.
+type Answer<T> = Result<Json<T>, Response>;
+
 /// An error response of the API, with the cause and the remedy.
 fn refuse(status: StatusCode, what: &str) -> Response {
     (status, Json(Refusal { error: what.to_owned() })).into_response()
 }
 
-type Name = Result<Path<String>, PathRejection>;
+fn bad_request(what: &str) -> Response {
+    refuse(StatusCode::BAD_REQUEST, what)
+}
 
-/// Sends a request to the cluster thread.
-async fn ask(shared: &Shared, request: ClusterRequest) -> Result<(), Response> {
-    shared.node.cluster.requests.send(request).await.map_err(|_| ending())
+fn unavailable(what: &str) -> Response {
+    refuse(StatusCode::SERVICE_UNAVAILABLE, what)
+}
+
+/// Sends a request to another thread or task, and waits for the answer. `dropped` is the error if the request is taken and never answered.
+async fn exchange<R, T>(
+    to: &mpsc::Sender<R>,
+    request: impl FnOnce(oneshot::Sender<T>) -> R,
+    dropped: fn() -> Response,
+) -> Result<T, Response> {
+    let (answer, wait) = oneshot::channel();
+    let answered = async {
+        to.send(request(answer)).await.map_err(|_| ending())?;
+        wait.await.map_err(|_| dropped())
+    };
+    timeout(limits::ADMIN_REQUEST_WAIT, answered).await.map_err(|_| no_answer())?
 }
 
 /// Sends a request that the cluster thread answers unless it ends, and waits for the answer.
@@ -274,27 +305,22 @@ async fn command<T>(
     shared: &Shared,
     request: impl FnOnce(oneshot::Sender<T>) -> ClusterRequest,
 ) -> Result<T, Response> {
-    let (answer, wait) = oneshot::channel();
-    let answered = async {
-        ask(shared, request(answer)).await?;
-        wait.await.map_err(|_| ending())
-    };
-    timeout(limits::ADMIN_REQUEST_WAIT, answered).await.map_err(|_| no_answer())?
+    exchange(&shared.node.cluster.requests, request, ending).await
 }
 
 fn not_utf8() -> Response {
-    refuse(StatusCode::BAD_REQUEST, "the client id is not UTF-8; GET /api/v1/clients lists them")
+    bad_request("the client id is not UTF-8; GET /api/v1/clients lists them")
 }
 
 fn ending() -> Response {
-    refuse(StatusCode::SERVICE_UNAVAILABLE, "this node is ending; ask another")
+    unavailable("this node is ending; ask another")
 }
 
 fn no_answer() -> Response {
     let within = limits::ADMIN_REQUEST_WAIT.as_secs();
     let what =
         format!("the cluster gave no answer within {within} s; the request may yet be done: look, then try again");
-    refuse(StatusCode::SERVICE_UNAVAILABLE, &what)
+    unavailable(&what)
 }
 
 #[cfg(test)]

@@ -20,7 +20,7 @@ use serde_json::{Value, json};
 use tokio::sync::oneshot;
 use tokio::time::timeout;
 
-use super::{Shared, ask, ending, no_answer};
+use super::{Shared, ending, exchange, no_answer};
 use crate::limits::{ADMIN_REQUEST_WAIT, MEMBER_ANSWER_BYTES_MAX};
 use crate::walks::Wanted;
 
@@ -216,12 +216,7 @@ pub(super) fn encode<Q: Question>(question: &Q) -> Bytes {
 
 /// Every other member, with its answer if there is one.
 async fn ask_others(shared: &Shared, question: Bytes) -> Vec<(String, Option<Part>)> {
-    let (answer, wait) = oneshot::channel();
-    let answered = async {
-        ask(shared, ClusterRequest::AskMembers { question, answer }).await.ok()?;
-        wait.await.ok()
-    };
-    if let Ok(Some(answers)) = timeout(ADMIN_REQUEST_WAIT, answered).await {
+    if let Ok(answers) = ask_cluster(shared, |answer| ClusterRequest::AskMembers { question, answer }).await {
         let read = |bytes: Bytes| serde_json::from_slice(&bytes).ok();
         return answers.into_iter().map(|member| (member.name, member.answer.and_then(read))).collect();
     }
@@ -271,10 +266,7 @@ pub(super) async fn ask_workers<T>(
         }
         Ok(answers)
     };
-    match timeout(ADMIN_REQUEST_WAIT, answered).await {
-        Ok(answered) => answered,
-        Err(_) => Err(no_answer()),
-    }
+    timeout(ADMIN_REQUEST_WAIT, answered).await.map_err(|_| no_answer())?
 }
 
 /// Sends a request to the cluster thread, and waits for its answer.
@@ -282,15 +274,7 @@ pub(super) async fn ask_cluster<T>(
     shared: &Shared,
     request: impl FnOnce(oneshot::Sender<T>) -> ClusterRequest,
 ) -> Result<T, Response> {
-    let (answer, wait) = oneshot::channel();
-    let answered = async {
-        ask(shared, request(answer)).await?;
-        wait.await.map_err(|_| no_answer())
-    };
-    match timeout(ADMIN_REQUEST_WAIT, answered).await {
-        Ok(answered) => answered,
-        Err(_) => Err(no_answer()),
-    }
+    exchange(&shared.node.cluster.requests, request, no_answer).await
 }
 
 #[cfg(test)]

@@ -33,29 +33,27 @@ use tokio::time::sleep;
 
 use self::access::Access;
 use self::description::{group_backlog, messages};
-use super::{Name, Shared, refuse};
+use super::{Name, Parameters, SharedState, refuse};
 use crate::limits::{ADMIN_REQUEST_WAIT, QUEUE_POLL_INTERVAL};
 
 /// An error response: its status, and the cause with the remedy.
 #[derive(Debug)]
 pub(super) struct Failure(StatusCode, String);
 
-type Parameters<T> = Result<Query<T>, QueryRejection>;
-
-pub(super) async fn list(State(shared): State<Arc<Shared>>) -> Result<Json<MessageQueueList>, Failure> {
+pub(super) async fn list(State(shared): SharedState) -> Result<Json<MessageQueueList>, Failure> {
     let access = Access::open(&shared).await?;
     let queues = join_all(access.catalog.queues.values().map(|queue| access.describe(queue))).await;
     Ok(Json(MessageQueueList { queues }))
 }
 
-pub(super) async fn describe(State(shared): State<Arc<Shared>>, name: Name) -> Result<Json<MessageQueue>, Failure> {
+pub(super) async fn describe(State(shared): SharedState, name: Name) -> Result<Json<MessageQueue>, Failure> {
     let (Path(name), access) = (name?, Access::open(&shared).await?);
     Ok(Json(access.describe(access.queue(&name)?).await))
 }
 
 /// An autoscaler stops workers when this number falls, so it is an error rather than a sum with a partition missing.
 pub(super) async fn backlog(
-    State(shared): State<Arc<Shared>>,
+    State(shared): SharedState,
     name: Name,
     parameters: Parameters<OfGroup>,
 ) -> Result<Json<Backlog>, Failure> {
@@ -71,7 +69,7 @@ pub(super) async fn backlog(
 }
 
 pub(super) async fn declare(
-    State(shared): State<Arc<Shared>>,
+    State(shared): SharedState,
     name: Name,
     parameters: Parameters<Discard>,
     body: Bytes,
@@ -136,7 +134,7 @@ async fn check_losses(access: &Access<'_>, known: &DeclaredQueue, new: &Declarat
 }
 
 pub(super) async fn end(
-    State(shared): State<Arc<Shared>>,
+    State(shared): SharedState,
     name: Name,
     parameters: Parameters<Discard>,
 ) -> Result<StatusCode, Failure> {

@@ -10,7 +10,6 @@ mod suspensions;
 
 use std::collections::BTreeMap;
 use std::fmt;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use axum::Extension;
@@ -31,14 +30,14 @@ use prometheus_client::encoding::text;
 use self::families::Families;
 use super::authorization::Caller;
 use super::cluster::{cluster_of, has_contact};
-use super::{AdminState, Shared, health};
+use super::{AdminState, Shared, SharedState, health};
 
 const CONTENT_TYPE: &str = "application/openmetrics-text; version=1.0.0; charset=utf-8";
 
 /// Worker counters that can also decrease.
 const GAUGES: [&str; 2] = ["connections", "sessions"];
 
-pub(super) async fn scrape(State(shared): State<Arc<Shared>>, caller: Option<Extension<Caller>>) -> Response {
+pub(super) async fn scrape(State(shared): SharedState, caller: Option<Extension<Caller>>) -> Response {
     match write(&shared, caller.is_some()).await {
         Ok(out) => ([(header::CONTENT_TYPE, CONTENT_TYPE)], out).into_response(),
         Err(fmt::Error) => StatusCode::INTERNAL_SERVER_ERROR.into_response(),

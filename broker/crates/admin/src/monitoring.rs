@@ -15,7 +15,6 @@ mod limits;
 mod outlook;
 mod service;
 mod session_memory;
-mod slow_subscriber;
 pub(super) mod suspensions;
 mod trends;
 mod unfit;

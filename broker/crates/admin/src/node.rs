@@ -1,15 +1,13 @@
 //! `GET /api/v1/node`: the state of this node, even if it cannot reach any other.
 
-use std::sync::Arc;
-
 use axum::Json;
 use axum::extract::State;
 use mqtt_admin_api::node::Node;
 
 use super::figures::{shortages, storage};
-use super::{Shared, health, monitoring};
+use super::{SharedState, health, monitoring};
 
-pub(super) async fn describe(State(shared): State<Arc<Shared>>) -> Json<Node> {
+pub(super) async fn describe(State(shared): SharedState) -> Json<Node> {
     let (not_ready, faults) = (health::why_not_ready(&shared), monitoring::faults(&shared));
     let status = shared.node.cluster.status.borrow();
     Json(Node {

@@ -1,16 +1,14 @@
 //! The size of a page of a list.
 
 use axum::extract::Query;
-use axum::extract::rejection::QueryRejection;
-use axum::http::StatusCode;
 use axum::response::Response;
 use mqtt_admin_api::Paging;
 
-use super::refuse;
+use super::{Parameters, bad_request};
 use crate::limits::ADMIN_PAGE_MAX;
 
 /// The query `?after=LAST&limit=N`.
-pub(super) type PagingQuery = Result<Query<Paging>, QueryRejection>;
+pub(super) type PagingQuery = Parameters<Paging>;
 
 /// The size of a page; `None` if it is beyond the limit.
 pub(super) fn size(limit: Option<usize>) -> Option<usize> {
@@ -19,7 +17,8 @@ pub(super) fn size(limit: Option<usize>) -> Option<usize> {
 
 /// Where a page begins, and its size.
 pub(super) fn bounded(paging: PagingQuery) -> Result<(String, usize), Response> {
-    paging.ok().and_then(|Query(Paging { after, limit })| Some((after, size(limit)?))).ok_or_else(|| {
-        refuse(StatusCode::BAD_REQUEST, &format!("write ?after=LAST&limit=N, with a limit from 1 to {ADMIN_PAGE_MAX}"))
-    })
+    paging
+        .ok()
+        .and_then(|Query(Paging { after, limit })| Some((after, size(limit)?)))
+        .ok_or_else(|| bad_request(&format!("write ?after=LAST&limit=N, with a limit from 1 to {ADMIN_PAGE_MAX}")))
 }

@@ -3,14 +3,14 @@
 use std::sync::LazyLock;
 
 use axum::extract::{Query, Request};
-use axum::http::{Method, StatusCode, Uri};
+use axum::http::{Method, Uri};
 use axum::middleware::Next;
 use axum::response::Response;
 use serde_json::Value;
 
 use super::audit_notes::Unproven;
 use super::authorization::Caller;
-use super::refuse;
+use super::bad_request;
 
 /// What the OpenAPI document says of an operation.
 struct Operation {
@@ -24,7 +24,7 @@ static OPERATIONS: LazyLock<Vec<Operation>> = LazyLock::new(|| operations(&mqtt_
 
 pub(super) async fn refuse_unknown(request: Request, next: Next) -> Response {
     let Some(what) = describe_unknown(request.method(), request.uri()) else { return next.run(request).await };
-    let mut response = refuse(StatusCode::BAD_REQUEST, &what);
+    let mut response = bad_request(&what);
     if matches!(request.extensions().get::<Caller>(), Some(Caller::Password { .. } | Caller::Token(_))) {
         response.extensions_mut().insert(Unproven);
     }

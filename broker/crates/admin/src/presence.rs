@@ -2,9 +2,7 @@
 
 use std::sync::Arc;
 
-use axum::extract::rejection::QueryRejection;
 use axum::extract::{Query, State};
-use axum::http::StatusCode;
 use axum::response::Response;
 use axum::routing::get;
 use axum::{Json, Router};
@@ -19,7 +17,7 @@ use serde::{Deserialize, Serialize};
 use crate::limits::ADMIN_PAGE_MAX;
 use crate::members::{List, Part, Question, ask_cluster, gather, join_leaders};
 use crate::pages::size;
-use crate::{Shared, refuse, walks};
+use crate::{Answer, Parameters, Shared, SharedState, bad_request, unavailable, walks};
 
 pub(super) fn routes() -> Router<Arc<Shared>> {
     Router::new().route("/presence", get(list)).route("/presence-count", get(count))
@@ -32,16 +30,13 @@ struct Found {
     listing: Listing,
 }
 
-async fn list(
-    State(shared): State<Arc<Shared>>,
-    query: Result<Query<PresenceQuery>, QueryRejection>,
-) -> Result<Json<PresencePage>, Response> {
+async fn list(State(shared): SharedState, query: Parameters<PresenceQuery>) -> Answer<PresencePage> {
     let query = query.ok().filter(|query| query.state != Some(PresenceState::Unknown));
     let Some((limit, query)) = query.and_then(|Query(query)| Some((size(query.limit)?, query))) else {
         let what = format!(
             "write ?state=STATE&search=TEXT&after=NEXT&limit=N, with online or offline, and a limit from 1 to {ADMIN_PAGE_MAX}"
         );
-        return Err(refuse(StatusCode::BAD_REQUEST, &what));
+        return Err(bad_request(&what));
     };
     let state = query.state.map(|state| match state {
         PresenceState::Online => presence::State::Online,
@@ -63,7 +58,7 @@ async fn list(
     Ok(found.page(shown))
 }
 
-async fn count(State(shared): State<Arc<Shared>>) -> Result<Json<PresenceCount>, Response> {
+async fn count(State(shared): SharedState) -> Answer<PresenceCount> {
     let found = find(&shared, Wanted::default()).await?;
     let mut shards = Vec::from_iter(found.iter().flat_map(|part| &part.shards).map(|shard| shard.0));
     shards.sort_unstable();
@@ -98,7 +93,7 @@ fn place(state: &Payload) -> String {
 fn unknown() -> Response {
     let what = "the presence is unknown: the leader of a shard has not answered; try again, or see in `mqtt-broker ctl status` \
                 which nodes to start";
-    refuse(StatusCode::SERVICE_UNAVAILABLE, what)
+    unavailable(what)
 }
 
 fn shown(payload: Payload) -> Presence {

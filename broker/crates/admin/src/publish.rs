@@ -30,7 +30,7 @@ use self::client::{Client, Refusal};
 use self::rates::Rates;
 use super::authorization::{BASIC_CHALLENGE, Caller};
 use super::server::RequestAddress;
-use super::{Shared, refuse};
+use super::{Shared, SharedState, refuse};
 use crate::audit_notes::{Audited, Unproven};
 use crate::limits::{ADMIN_BODY_BYTES_MAX, ADMIN_EXCHANGE, CLIENT_LOG_TEXT_BYTES_MAX, LARGEST_PACKET_BYTES};
 
@@ -87,7 +87,7 @@ pub(super) fn routes() -> Router<Arc<Shared>> {
 }
 
 async fn publish(
-    State(shared): State<Arc<Shared>>,
+    State(shared): SharedState,
     Extension(publishes): Extension<Arc<Publishes>>,
     Extension(caller): Extension<Caller>,
     Extension(parse): Extension<Parser>,

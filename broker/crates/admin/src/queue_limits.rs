@@ -1,12 +1,10 @@
 //! `/api/v1/queues`: the limits of the queues of persistent sessions, and of shards.
 
-use std::sync::Arc;
-
 use axum::Json;
 use axum::body::Bytes;
 use axum::extract::State;
 use axum::http::StatusCode;
-use axum::response::{IntoResponse as _, Response};
+use axum::response::IntoResponse as _;
 use mqtt_admin_api::settings::{self, OverflowPolicy, Queues, QueuesWanted, ShardLimitsWanted};
 use mqtt_admin_api::strict;
 use mqtt_cluster::node::api::ClusterRequest;
@@ -14,15 +12,15 @@ use mqtt_shard::{Overflow, QueueClass, QueuePolicy, ShardLimits};
 
 use super::members::ask_cluster;
 use super::message_queues::Failure;
-use super::{Shared, refuse};
+use super::{Answer, SharedState, refuse, unavailable};
 
-pub(super) async fn get(State(shared): State<Arc<Shared>>) -> Result<Json<Queues>, Response> {
+pub(super) async fn get(State(shared): SharedState) -> Answer<Queues> {
     let policy = ask_cluster(&shared, |answer| ClusterRequest::Queues { set: None, answer }).await?;
-    Ok(Json(shown(policy.map_err(|error| refuse(StatusCode::SERVICE_UNAVAILABLE, &error.to_string()))?)))
+    Ok(Json(shown(policy.map_err(|error| unavailable(&error.to_string()))?)))
 }
 
 /// Sets the limits for the whole cluster. Missing keys get their defaults.
-pub(super) async fn set(State(shared): State<Arc<Shared>>, body: Bytes) -> Result<Json<Queues>, Response> {
+pub(super) async fn set(State(shared): SharedState, body: Bytes) -> Answer<Queues> {
     let policy = strict(&body).map_err(|error| error.to_string()).and_then(with_defaults).map_err(|error| {
         let what = format!(
             "the body is not what queues hold: {error}; send {{\"overflow\": \"drop_oldest\", \"messages_max\": 100000, \"bytes_max\": 67108864}}, where overflow is drop_oldest, drop_newest or refuse"

@@ -1,22 +1,18 @@
 //! `GET /api/v1/quotas`.
 
-use std::sync::Arc;
-
 use axum::Json;
 use axum::extract::State;
-use axum::http::StatusCode;
-use axum::response::Response;
 use mqtt_admin_api::quotas::{Quota, QuotaList};
 use mqtt_shard::space::quota::QuotaOutlook;
 
 use crate::cluster::has_contact;
-use crate::{Shared, refuse};
+use crate::{Answer, SharedState, unavailable};
 
-pub(super) async fn list(State(shared): State<Arc<Shared>>) -> Result<Json<QuotaList>, Response> {
+pub(super) async fn list(State(shared): SharedState) -> Answer<QuotaList> {
     let status = shared.node.cluster.status.borrow();
     if !has_contact(&status) {
         let what = "the quotas are unknown: this node has no contact with a majority; see `mqtt-broker ctl status`";
-        return Err(refuse(StatusCode::SERVICE_UNAVAILABLE, what));
+        return Err(unavailable(what));
     }
     Ok(Json(QuotaList { quotas: status.quotas.iter().map(shown).collect() }))
 }

@@ -23,7 +23,7 @@ use serde_json::{Map, Value};
 pub(super) use self::nodes::MemberQuestion;
 use self::nodes::Nodes;
 pub(super) use self::run::OwnRun;
-use super::{Shared, refuse};
+use super::{Answer, Shared, SharedState, bad_request, refuse};
 use crate::limits::{REBALANCE_RATE_MAX, REBALANCE_RETURN_SECONDS_MAX};
 
 pub(super) fn routes() -> Router<Arc<Shared>> {
@@ -50,18 +50,18 @@ fn read_settings(body: &[u8]) -> Result<RebalanceSettings, String> {
     Ok(settings)
 }
 
-async fn show(State(shared): State<Arc<Shared>>) -> Result<Json<Balance>, Response> {
+async fn show(State(shared): SharedState) -> Answer<Balance> {
     Ok(describe(&Nodes::ask(&shared, MemberQuestion::Count).await?))
 }
 
-async fn begin(State(shared): State<Arc<Shared>>, body: Bytes) -> Result<Response, Response> {
-    let settings = read_settings(&body).map_err(|what| refuse(StatusCode::BAD_REQUEST, &what))?;
+async fn begin(State(shared): SharedState, body: Bytes) -> Result<Response, Response> {
+    let settings = read_settings(&body).map_err(|what| bad_request(&what))?;
     let mut nodes = Nodes::ask(&shared, MemberQuestion::Count).await?;
     nodes.run = Some(run::begin(&shared, settings, &nodes).map_err(|what| refuse(StatusCode::CONFLICT, &what))?);
     Ok((StatusCode::ACCEPTED, describe(&nodes)).into_response())
 }
 
-async fn stop(State(shared): State<Arc<Shared>>) -> Result<Json<Balance>, Response> {
+async fn stop(State(shared): SharedState) -> Answer<Balance> {
     Ok(describe(&Nodes::ask(&shared, MemberQuestion::Stop).await?))
 }
 

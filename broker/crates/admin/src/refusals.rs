@@ -4,10 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 use std::sync::Arc;
 
-use axum::Json;
-use axum::extract::rejection::QueryRejection;
 use axum::extract::{Query, State};
-use axum::http::StatusCode;
 use axum::response::Response;
 use mqtt_admin_api::clients::{ClientRefusal, RefusalPage, RefusalQuery};
 use mqtt_frontend::client_log::Refusal;
@@ -16,7 +13,7 @@ use serde::{Deserialize, Serialize};
 use super::members::{Gathered, List, Part, Placed, Question, gather};
 use super::pages::{PagingQuery, bounded};
 use super::walks::{self, AT_ONCE, Stretch};
-use super::{Shared, refuse};
+use super::{Answer, Parameters, Shared, SharedState, bad_request};
 
 /// The refusals that are asked for.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
@@ -74,14 +71,14 @@ fn place(refusal: &Placed<ClientRefusal>) -> String {
 }
 
 pub(super) async fn list(
-    State(shared): State<Arc<Shared>>,
+    State(shared): SharedState,
     paging: PagingQuery,
-    query: Result<Query<RefusalQuery>, QueryRejection>,
-) -> Result<Json<RefusalPage>, Response> {
+    query: Parameters<RefusalQuery>,
+) -> Answer<RefusalPage> {
     let (after, limit) = bounded(paging)?;
     let Ok(Query(RefusalQuery { client_id, address, search, .. })) = query else {
         let what = "write ?client_id=ID&address=IP, both optional, with an address that has no port";
-        return Err(refuse(StatusCode::BAD_REQUEST, what));
+        return Err(bad_request(what));
     };
     let (list, shared) = (format!("{client_id:?} {address:?} {search}"), &shared);
     let wanted = Wanted { client_id, address, search, after: after.clone(), digests: None };

@@ -1,7 +1,5 @@
 //! `POST /api/v1/restore`: the requests of `mqtt-broker ctl backup restore`, in postcard.
 
-use std::sync::Arc;
-
 use axum::body::Bytes;
 use axum::extract::{FromRequest as _, Request, State};
 use axum::http::StatusCode;
@@ -11,13 +9,13 @@ use mqtt_shard::backup::{RestoreAnswer, RestoreRequest};
 
 use super::backup::respond;
 use super::members::ask_cluster;
-use super::{Shared, large_bodies, refuse};
+use super::{Shared, SharedState, bad_request, large_bodies, refuse};
 
 /// Marks a response whose request is left out of the log: a restore has very many, and the one that begins it stands for all.
 #[derive(Clone, Copy)]
 pub(super) struct Unlogged;
 
-pub(super) async fn receive(State(shared): State<Arc<Shared>>, request: Request) -> Response {
+pub(super) async fn receive(State(shared): SharedState, request: Request) -> Response {
     let request = read(&shared, request).await;
     let begins = matches!(request, Ok(RestoreRequest::Begin { .. }));
     let mut response = match request {
@@ -40,7 +38,7 @@ async fn read(shared: &Shared, request: Request) -> Result<RestoreRequest, Respo
     let body = Bytes::from_request(request, &()).await.map_err(IntoResponse::into_response)?;
     mqtt_backup::decode_request(&body).map_err(|error| {
         let what = format!("the body is not a request of a restore ({error:#}); use `mqtt-broker ctl backup restore`");
-        refuse(StatusCode::BAD_REQUEST, &what)
+        bad_request(&what)
     })
 }
 

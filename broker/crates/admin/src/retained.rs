@@ -5,7 +5,6 @@ pub(super) mod store;
 
 use std::sync::Arc;
 
-use axum::extract::rejection::{PathRejection, QueryRejection};
 use axum::extract::{Path, Query, State};
 use axum::http::{StatusCode, header};
 use axum::response::{IntoResponse as _, Response};
@@ -19,7 +18,7 @@ use mqtt_model::protocol::{parse_filter, valid_topic_name};
 pub(super) use self::matching::Search;
 use super::members::ask_cluster;
 use super::pages::size;
-use super::{Shared, large_bodies, refuse};
+use super::{Answer, Name, Parameters, Shared, SharedState, bad_request, large_bodies, refuse, unavailable};
 use crate::limits::{ADMIN_PAGE_MAX, RETAINED_BODY_BYTES_MAX};
 
 pub(super) fn routes() -> Router<Arc<Shared>> {
@@ -40,10 +39,7 @@ fn everything() -> String {
 }
 
 /// Lists the messages that a subscriber with this filter would get: `#` does not match `$`-topics ([MQTT-4.7.2-1]).
-pub(super) async fn list(
-    State(shared): State<Arc<Shared>>,
-    query: Result<Query<RetainedQuery>, QueryRejection>,
-) -> Result<Json<RetainedPage>, Response> {
+pub(super) async fn list(State(shared): SharedState, query: Parameters<RetainedQuery>) -> Answer<RetainedPage> {
     let query = query
         .ok()
         .and_then(|Query(query)| Some((query.filter.unwrap_or_else(everything), query.after, size(query.limit)?)));
@@ -51,7 +47,7 @@ pub(super) async fn list(
         let what = format!(
             "write ?filter=FILTER&after=TOPIC&limit=N, with a topic filter and a limit from 1 to {ADMIN_PAGE_MAX}"
         );
-        return Err(refuse(StatusCode::BAD_REQUEST, &what));
+        return Err(bad_request(&what));
     };
     let mqtt_shard::Page { messages, next } =
         read(&shared, filter, Some(after).filter(|after| !after.is_empty()), limit).await?;
@@ -69,37 +65,25 @@ fn plain(filter: &str) -> bool {
     parse_filter(filter).is_some_and(|filter| filter.share.is_none())
 }
 
-type Topic = Result<Path<String>, PathRejection>;
-
 /// Returns the payload as it was published.
-pub(super) async fn payload(State(shared): State<Arc<Shared>>, topic: Topic) -> Response {
-    match find(&shared, topic).await {
-        Ok(message) => {
-            let headers =
-                [(header::CONTENT_TYPE, "application/octet-stream"), (header::X_CONTENT_TYPE_OPTIONS, "nosniff")];
-            (headers, message.payload.clone()).into_response()
-        }
-        Err(refusal) => refusal,
-    }
+pub(super) async fn payload(State(shared): SharedState, topic: Name) -> Result<Response, Response> {
+    let payload = find(&shared, topic).await?.payload.clone();
+    let headers = [(header::CONTENT_TYPE, "application/octet-stream"), (header::X_CONTENT_TYPE_OPTIONS, "nosniff")];
+    Ok((headers, payload).into_response())
 }
 
-pub(super) async fn end(State(shared): State<Arc<Shared>>, topic: Topic) -> Response {
-    let topic = match find(&shared, topic).await {
-        Ok(message) => message.topic.to_string(),
-        Err(refusal) => return refusal,
-    };
-    match ask_cluster(&shared, |answer| ClusterRequest::DeleteRetained { topic, answer }).await {
-        Ok(_) => StatusCode::NO_CONTENT.into_response(),
-        Err(refusal) => refusal,
-    }
+pub(super) async fn end(State(shared): SharedState, topic: Name) -> Result<StatusCode, Response> {
+    let topic = find(&shared, topic).await?.topic.to_string();
+    ask_cluster(&shared, |answer| ClusterRequest::DeleteRetained { topic, answer }).await?;
+    Ok(StatusCode::NO_CONTENT)
 }
 
 /// The retained message of a topic.
-async fn find(shared: &Shared, topic: Topic) -> Result<Message, Response> {
+async fn find(shared: &Shared, topic: Name) -> Result<Message, Response> {
     let topic = topic.ok().map(|Path(topic)| topic).filter(|topic| valid_topic_name(topic));
     let Some(topic) = topic else {
         let what = "this is not a topic name; write it percent-encoded, a/b as a%2Fb, without wildcards";
-        return Err(refuse(StatusCode::BAD_REQUEST, what));
+        return Err(bad_request(what));
     };
     let found = read(shared, topic, None, 1).await?.messages.pop();
     found.ok_or_else(|| {
@@ -115,5 +99,5 @@ pub(super) async fn read(
 ) -> Result<mqtt_shard::Page, Response> {
     let what = "the retained messages are unknown: a shard has not answered in time; see `mqtt-broker ctl status`, and try again";
     let page = ask_cluster(shared, |answer| ClusterRequest::Retained { filter, after, count, answer }).await;
-    page.map_err(|_| refuse(StatusCode::SERVICE_UNAVAILABLE, what))
+    page.map_err(|_| unavailable(what))
 }

@@ -8,7 +8,6 @@ mod suspensions;
 use std::sync::Arc;
 
 use axum::Router;
-use axum::extract::rejection::{PathRejection, QueryRejection};
 use axum::extract::{Path, Query, State};
 use axum::http::StatusCode;
 use axum::response::{IntoResponse as _, Response};
@@ -26,7 +25,7 @@ pub(super) use self::listing::StoredSessionOf;
 pub(super) use self::suspensions::ask_about_suspensions;
 use super::cluster::has_contact;
 use super::members::{List, Part, Question, ask_cluster, gather};
-use super::{Shared, not_utf8, refuse};
+use super::{Name, Parameters, Shared, SharedState, bad_request, not_utf8, refuse, unavailable};
 use crate::limits::MEMBER_ANSWER_WAIT;
 
 pub(super) fn routes() -> Router<Arc<Shared>> {
@@ -80,12 +79,12 @@ async fn ask_host<T>(
     ask_cluster(shared, |answer| ClusterRequest::SessionQueues(request(answer))).await
 }
 
-async fn end_by_path(State(shared): State<Arc<Shared>>, client_id: Result<Path<String>, PathRejection>) -> Response {
+async fn end_by_path(State(shared): SharedState, client_id: Name) -> Response {
     let Ok(Path(client_id)) = client_id else { return not_utf8() };
     end(&shared, client_id).await
 }
 
-async fn end_by_query(State(shared): State<Arc<Shared>>, query: Result<Query<OfClient>, QueryRejection>) -> Response {
+async fn end_by_query(State(shared): SharedState, query: Parameters<OfClient>) -> Response {
     let Ok(Query(OfClient { client_id })) = query else { return unnamed() };
     // The command would wait for a majority however long it takes, and end the session when nobody expects it any more.
     let mut status = shared.node.cluster.status.clone();
@@ -93,7 +92,7 @@ async fn end_by_query(State(shared): State<Arc<Shared>>, query: Result<Query<OfC
     if !is_in_contact {
         let what = "this node has no contact with a majority, and nothing is changed; `mqtt-broker ctl status` shows which \
                     nodes to start";
-        return refuse(StatusCode::SERVICE_UNAVAILABLE, what);
+        return unavailable(what);
     }
     end(&shared, client_id).await
 }
@@ -107,7 +106,7 @@ async fn end(shared: &Shared, client_id: String) -> Response {
 }
 
 fn unnamed() -> Response {
-    refuse(StatusCode::BAD_REQUEST, "write ?client_id=ID; GET /api/v1/sessions lists the sessions")
+    bad_request("write ?client_id=ID; GET /api/v1/sessions lists the sessions")
 }
 
 fn no_session() -> Response {

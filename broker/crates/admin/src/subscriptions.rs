@@ -9,11 +9,9 @@ use std::convert::identity;
 use std::sync::Arc;
 
 use axum::Json;
-use axum::extract::rejection::QueryRejection;
 use axum::extract::{Path, Query, State};
-use axum::http::StatusCode;
-use axum::response::{IntoResponse as _, Response};
-use mqtt_admin_api::clients::{Scope, Scoped};
+use axum::response::Response;
+use mqtt_admin_api::clients::Scope;
 use mqtt_admin_api::subscriptions::{
     ClientSubscription, ClientSubscriptions, Group, GroupPage, Subscription, SubscriptionPage, SubscriptionQuery,
 };
@@ -23,11 +21,11 @@ use mqtt_model::protocol::{parse_filter, valid_topic_name};
 use mqtt_shard::{SharedGroup, SharedGroups, Subscriptions, SubscriptionsOf};
 use serde::{Deserialize, Serialize};
 
-use super::clients::{BY_CLIENT, ClientId, ScopeQuery, not_connected, unknown_scope};
+use super::clients::{BY_CLIENT, ScopeQuery, not_connected, read_scope};
 use super::members::{List, Part, Question, ask_cluster, ask_workers, gather_page, gather_within};
 use super::message_queues::groups::add_backlogs;
 use super::pages::{PagingQuery, bounded, size};
-use super::{Shared, not_utf8, refuse};
+use super::{Answer, Name, Parameters, Shared, SharedState, bad_request, not_utf8, unavailable};
 use crate::limits::ADMIN_PAGE_MAX;
 use crate::walks::{AT_ONCE, Stretch, Wanted};
 
@@ -49,16 +47,13 @@ fn wanted(
     Some((Subscriptions { of, after, count: size(limit)? }, list))
 }
 
-pub(super) async fn list(
-    State(shared): State<Arc<Shared>>,
-    query: Result<Query<SubscriptionQuery>, QueryRejection>,
-) -> Result<Json<SubscriptionPage>, Response> {
+pub(super) async fn list(State(shared): SharedState, query: Parameters<SubscriptionQuery>) -> Answer<SubscriptionPage> {
     let Some((wanted, list)) = query.ok().and_then(|Query(query)| wanted(query)) else {
         let what = format!(
             "write one of ?client_id=ID, ?filter=FILTER (exactly this one) and ?topic=TOPIC (all that match it), and if there are \
              many, &after=LAST&limit=N with a limit from 1 to {ADMIN_PAGE_MAX}"
         );
-        return Err(refuse(StatusCode::BAD_REQUEST, &what));
+        return Err(bad_request(&what));
     };
     let (Subscriptions { of, after, count }, name) = (&wanted, format!("{:?}", wanted.of));
     let question = |after| Subscriptions { of: of.clone(), after, count: *count };
@@ -66,22 +61,11 @@ pub(super) async fn list(
 }
 
 /// All subscriptions of a connected client, without pages.
-pub(super) async fn of_client(State(shared): State<Arc<Shared>>, client_id: ClientId, scope: ScopeQuery) -> Response {
-    let Ok(Path(client_id)) = client_id else { return not_utf8() };
-    let Ok(Query(Scoped { scope })) = scope else { return unknown_scope() };
-    match all_of_client(&shared, &client_id, scope.unwrap_or_default()).await {
-        Ok(subscriptions) => Json(ClientSubscriptions { subscriptions }).into_response(),
-        Err(refusal) => refusal,
-    }
-}
-
-async fn all_of_client(
-    shared: &Arc<Shared>,
-    client_id: &str,
-    scope: Scope,
-) -> Result<Vec<ClientSubscription>, Response> {
+pub(super) async fn of_client(State(shared): SharedState, id: Name, scope: ScopeQuery) -> Answer<ClientSubscriptions> {
+    let Path(client_id) = id.map_err(|_| not_utf8())?;
+    let (shared, scope) = (&shared, read_scope(scope)?);
     let find = |scope| {
-        let wanted = ClientsWanted { client_id: Some(client_id.to_owned()), limit: 1, ..ClientsWanted::default() };
+        let wanted = ClientsWanted { client_id: Some(client_id.clone()), limit: 1, ..ClientsWanted::default() };
         gather_within(scope, shared, wanted, 1, BY_CLIENT)
     };
     // This node first, so that the answer about its own clients never waits for a member that is down.
@@ -92,12 +76,12 @@ async fn all_of_client(
     let node = found.items.pop().ok_or_else(|| not_connected(scope, &found.missing))?.node;
     let (mut all, mut next) = (Vec::new(), Some(String::new()));
     while let Some(after) = next {
-        let of = SubscriptionsOf::Client(client_id.into());
+        let of = SubscriptionsOf::Client(client_id.as_str().into());
         let question = Subscriptions { of, after, count: ADMIN_PAGE_MAX };
         let page = gather_within(asked, shared, question, ADMIN_PAGE_MAX, BY_FILTER).await?;
         if page.missing.contains(&node) {
             let what = format!("the client is connected to {node}, which did not answer; try again");
-            return Err(refuse(StatusCode::SERVICE_UNAVAILABLE, &what));
+            return Err(unavailable(&what));
         }
         let of_connection = page.items.into_iter().filter(|item| item.connected && item.node == node);
         all.extend(
@@ -105,13 +89,10 @@ async fn all_of_client(
         );
         next = page.next;
     }
-    Ok(all)
+    Ok(Json(ClientSubscriptions { subscriptions: all }))
 }
 
-pub(super) async fn groups(
-    State(shared): State<Arc<Shared>>,
-    paging: PagingQuery,
-) -> Result<Json<GroupPage>, Response> {
+pub(super) async fn groups(State(shared): SharedState, paging: PagingQuery) -> Answer<GroupPage> {
     let (after, limit) = bounded(paging)?;
     // The members of a group are connected to several nodes, and their sessions are in several shards.
     let list = List::<SharedGroup> {

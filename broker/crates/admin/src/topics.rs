@@ -13,7 +13,6 @@ mod value;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use axum::http::StatusCode;
 use axum::response::Response;
 use axum::routing::get;
 use axum::{Extension, Router};
@@ -24,7 +23,7 @@ use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
 use super::members::{Answered, Gathered, List, Part, Question, ask_cluster, gather};
-use super::{Shared, refuse};
+use super::{Shared, unavailable};
 
 pub(super) fn routes() -> Router<Arc<Shared>> {
     Router::new()
@@ -79,7 +78,7 @@ pub(super) async fn ask_nodes<T: DeserializeOwned>(
     if !shared.node.cluster.status.borrow().serving {
         let what = "the topics are unknown: this node is not in touch with a majority of the cluster; `mqtt-broker ctl status` \
                     says which nodes to start";
-        return Err(refuse(StatusCode::SERVICE_UNAVAILABLE, what));
+        return Err(unavailable(what));
     }
     let by_node = List::by(|item: &Answered<T>| item.node.clone());
     let Gathered { items, missing, .. } = gather(shared, question, usize::MAX, by_node).await?;

@@ -6,10 +6,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use axum::Json;
-use axum::extract::rejection::QueryRejection;
 use axum::extract::{Query, State};
 use axum::http::StatusCode;
-use axum::response::{IntoResponse as _, Response};
+use axum::response::Response;
 use mqtt_admin_api::subscriptions::{Trace, TraceQuery, Traced};
 use mqtt_cluster::node::api::ClusterRequest;
 use mqtt_frontend::client_log::TraceWanted;
@@ -21,7 +20,7 @@ use serde_json::json;
 
 use super::members::{List, Part, Question, ask_cluster, gather};
 use super::message_queues::traced::{self, Selection};
-use super::{Shared, ending, refuse};
+use super::{Answer, Parameters, Shared, SharedState, bad_request, ending, refuse};
 use crate::limits::{TRACE_EVENTS_MAX, TRACES_MAX};
 
 /// Topics of unwanted messages whose absent subscribers one request finds.
@@ -71,10 +70,7 @@ impl Question for AbsentSubscribers {
     }
 }
 
-pub(super) async fn read(
-    State(shared): State<Arc<Shared>>,
-    asked: Result<Query<TraceQuery>, QueryRejection>,
-) -> Response {
+pub(super) async fn read(State(shared): SharedState, asked: Parameters<TraceQuery>) -> Answer<Trace> {
     let asked = asked.ok().and_then(|Query(TraceQuery { client_id, filter, after })| {
         let plain = |filter: &String| parse_filter(filter).is_some_and(|parsed| parsed.share.is_none());
         let named = client_id.is_some() || filter.is_some();
@@ -84,15 +80,12 @@ pub(super) async fn read(
     });
     let Some((wanted, mut after)) = asked else {
         let what = "write ?client_id=ID or ?filter=FILTER, or both, and &after= with the `next` of the answer before";
-        return refuse(StatusCode::BAD_REQUEST, what);
+        return Err(bad_request(what));
     };
     let by_time = List::by(|event: &Traced| format!("{:020}", event.at_ms));
     let selection = Selection::new(wanted.filter.clone(), wanted.client_id.clone());
     let question = NewEvents { wanted, after: after.clone() };
-    let found = match gather(&shared, question, usize::MAX, by_time).await {
-        Ok(found) => found,
-        Err(refusal) => return refusal,
-    };
+    let found = gather(&shared, question, usize::MAX, by_time).await?;
     let names = shared.node.cluster.status.borrow().members.clone();
     let (mut events, mut left_out) = (found.items, 0);
     for event in &mut events {
@@ -111,7 +104,7 @@ pub(super) async fn read(
     if let Ok(selection) = selection {
         traced::complete(&shared, &selection, &mut events, &mut after).await;
     }
-    Json(Trace { events, next: json!(after).to_string(), left_out, missing: found.missing }).into_response()
+    Ok(Json(Trace { events, next: json!(after).to_string(), left_out, missing: found.missing }))
 }
 
 /// A worker knows no session that gets nothing: one that is away, unless both the message and its subscription are above QoS 0.

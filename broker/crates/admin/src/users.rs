@@ -4,7 +4,6 @@ use std::collections::BTreeMap;
 use std::convert::identity;
 use std::sync::Arc;
 
-use axum::Json;
 use axum::extract::State;
 use axum::response::Response;
 use mqtt_admin_api::clients::Scope;
@@ -12,9 +11,9 @@ use mqtt_admin_api::subscriptions::{User, UserPage};
 use mqtt_frontend::worker::{AdminRequest, UserConnections};
 use serde::{Deserialize, Serialize};
 
-use super::Shared;
 use super::members::{List, Part, Question, ask_workers, gather_page};
 use super::pages::{PagingQuery, bounded};
+use super::{Answer, Shared, SharedState};
 
 pub(super) const LIST: List<User> = List { key: |user| user.user.clone(), join: Some(add) };
 
@@ -40,7 +39,7 @@ impl Question for ConnectedUsers {
     }
 }
 
-pub(super) async fn list(State(shared): State<Arc<Shared>>, paging: PagingQuery) -> Result<Json<UserPage>, Response> {
+pub(super) async fn list(State(shared): SharedState, paging: PagingQuery) -> Answer<UserPage> {
     let (after, limit) = bounded(paging)?;
     let question = |after| ConnectedUsers { after, limit };
     Ok(gather_page((Scope::Cluster, &shared), (String::new(), LIST), (&after, limit), question).await?.page(identity))

@@ -12,8 +12,8 @@ use mqtt_shard::ban::{BanKind, Network};
 use serde::{Deserialize, Serialize};
 
 use super::{BannedQuery, read_query, unnamed};
-use crate::Shared;
 use crate::members::{List, Part, Question, ask_workers, gather};
+use crate::{Answer, Shared, SharedState};
 
 /// Clients that a worker describes at a time, while its other work waits.
 const STEP_CLIENTS: usize = 2_048;
@@ -25,10 +25,7 @@ struct Counted {
     connected: u64,
 }
 
-pub(super) async fn of_cluster(
-    State(shared): State<Arc<Shared>>,
-    banned: BannedQuery,
-) -> Result<Json<BanCount>, Response> {
+pub(super) async fn of_cluster(State(shared): SharedState, banned: BannedQuery) -> Answer<BanCount> {
     let (kind, banned) = read_query(banned).ok_or_else(unnamed)?;
     // What cannot be banned names nobody.
     let invalid = kind.canonical(&banned.value).err().map(|error| error.to_string());

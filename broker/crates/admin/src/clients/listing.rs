@@ -3,34 +3,31 @@
 use std::convert::identity;
 use std::sync::Arc;
 
-use axum::Json;
-use axum::extract::rejection::QueryRejection;
 use axum::extract::{Query, State};
-use axum::http::StatusCode;
 use axum::response::Response;
 use mqtt_admin_api::clients::{ClientPage, ClientQuery, ClientSort, ConnectedClient};
 use mqtt_frontend::limits::SEARCH_SLOTS_MAX;
 use mqtt_frontend::worker::{AdminRequest, ClientOrder, ClientSearch, ClientsWanted, MeteredClient};
 
-use super::{BY_CLIENT, MemberQuestion, ScopeQuery, unknown_scope};
+use super::{BY_CLIENT, MemberQuestion, ScopeQuery, read_scope};
 use crate::members::{List, Part, Placed, Question, ask_workers, gather_page};
 use crate::pages::{PagingQuery, bounded};
 use crate::walks::{IN_STEPS, Stretch, Wanted};
-use crate::{Shared, refuse};
+use crate::{Answer, Parameters, Shared, SharedState, bad_request};
 
 pub(super) async fn list(
-    State(shared): State<Arc<Shared>>,
+    State(shared): SharedState,
     scope: ScopeQuery,
     paging: PagingQuery,
-    query: Result<Query<ClientQuery>, QueryRejection>,
-) -> Result<Json<ClientPage>, Response> {
+    query: Parameters<ClientQuery>,
+) -> Answer<ClientPage> {
     // Each part of the query has an error of its own.
-    let scope = scope.map_err(|_| unknown_scope())?.scope.unwrap_or_default();
+    let scope = read_scope(scope)?;
     let (after, limit) = bounded(paging)?;
     let Ok(Query(ClientQuery { search, sort, .. })) = query else {
         let what = "write ?sort= with client_id, received_per_second, bytes_received_per_second, sent_per_second, \
                     bytes_sent_per_second, waiting, subscriptions or connected_at_ms";
-        return Err(refuse(StatusCode::BAD_REQUEST, what));
+        return Err(bad_request(what));
     };
     let name = format!("{sort:?} {search}");
     let wanted = ClientsWanted { search, limit, ..ClientsWanted::default() };

@@ -113,16 +113,8 @@ impl<'s> Access<'s> {
         self.ask_status(partition, Query::Status).await
     }
 
-    /// The same, but the groups count only the message at an offset.
-    pub(super) async fn message_status(
-        &self,
-        partition: PartitionId,
-        offset: u64,
-    ) -> Result<PartitionStatus, Unanswered> {
-        self.ask_status(partition, Query::MessageStatus { offset }).await
-    }
-
-    async fn ask_status(&self, partition: PartitionId, query: Query) -> Result<PartitionStatus, Unanswered> {
+    /// Asks a query whose answer is a status.
+    pub(super) async fn ask_status(&self, partition: PartitionId, query: Query) -> Result<PartitionStatus, Unanswered> {
         match self.query(partition, query).await? {
             QueryAnswer::Status(status) => Ok(status),
             _ => Err(Unanswered::absent(partition)),

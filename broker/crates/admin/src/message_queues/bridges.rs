@@ -1,7 +1,6 @@
 //! `GET /api/v1/bridges`: the statuses that bridges have retained, with the figures of their groups.
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
 
 use axum::Json;
 use axum::extract::{Path, State};
@@ -19,9 +18,9 @@ use super::access::Access;
 use crate::limits::{
     ADMIN_PAGE_MAX, BRIDGE_STATUS_BYTES_MAX, BRIDGE_TOPICS_MAX, BRIDGE_TOPICS_PER_PREFIX_MAX, QUEUE_WORK_TIME,
 };
-use crate::{Name, Shared, refuse, retained};
+use crate::{Answer, Name, Shared, SharedState, refuse, retained};
 
-pub(crate) async fn list(State(shared): State<Arc<Shared>>) -> Result<Json<BridgeList>, Response> {
+pub(crate) async fn list(State(shared): SharedState) -> Answer<BridgeList> {
     let access = Access::open(&shared).await.map_err(|failure| failure.into_response())?;
     let mut list = reported(&shared).await?;
     list.bridges.retain(|bridge| is_listed(bridge, &access.catalog));
@@ -29,7 +28,7 @@ pub(crate) async fn list(State(shared): State<Arc<Shared>>) -> Result<Json<Bridg
     Ok(Json(list))
 }
 
-pub(crate) async fn describe(State(shared): State<Arc<Shared>>, name: Name) -> Result<Json<Bridge>, Response> {
+pub(crate) async fn describe(State(shared): SharedState, name: Name) -> Answer<Bridge> {
     let Path(name) = name.map_err(|rejection| Failure::from(rejection).into_response())?;
     let absent = || {
         refuse(

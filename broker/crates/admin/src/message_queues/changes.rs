@@ -20,10 +20,10 @@ use super::bridges::reported;
 use super::position::{Cursor, Position, find};
 use super::{Failure, Parameters, group_of};
 use crate::limits::{QUEUE_POLL_INTERVAL, QUEUE_WORK_TIME};
-use crate::{Name, Shared};
+use crate::{Name, Shared, SharedState};
 
 pub(crate) async fn purge(
-    State(shared): State<Arc<Shared>>,
+    State(shared): SharedState,
     name: Name,
     parameters: Parameters<OfGroup>,
 ) -> Result<Json<Purged>, Failure> {
@@ -36,7 +36,7 @@ pub(crate) async fn purge(
 }
 
 pub(crate) async fn seek(
-    State(shared): State<Arc<Shared>>,
+    State(shared): SharedState,
     names: Result<Path<(String, String)>, PathRejection>,
     body: Bytes,
 ) -> Result<Json<MessageQueue>, Failure> {
@@ -86,7 +86,7 @@ async fn offsets(
 }
 
 pub(crate) async fn reject(
-    State(shared): State<Arc<Shared>>,
+    State(shared): SharedState,
     names: Result<Path<(String, String)>, PathRejection>,
     body: Bytes,
 ) -> Result<Json<MessageQueue>, Failure> {
@@ -134,7 +134,7 @@ async fn change_all(access: &Access<'_>, queue: &DeclaredQueue, changes: Vec<Opt
 /// Moves the dead letters that are there at the first request. With its `until`, later requests leave those that have failed again, so
 /// that repeating comes to an end.
 pub(crate) async fn redrive(
-    State(shared): State<Arc<Shared>>,
+    State(shared): SharedState,
     name: Name,
     parameters: Parameters<Until>,
 ) -> Result<Json<Redriven>, Failure> {

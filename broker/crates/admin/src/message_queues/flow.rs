@@ -20,18 +20,18 @@ use mqtt_shard::{Subscriptions, SubscriptionsOf};
 use self::queues::{TopicSearch, stores};
 use super::access::{Access, partitions};
 use super::replay::shown;
-use super::search::{Budget, Selection, in_turns, newest};
+use super::search::{ALL_OFFSETS, Budget, Selection, in_turns, newest};
 use super::{Failure, Parameters};
-use crate::Shared;
 use crate::limits::{
     FLOW_CANDIDATES_MAX, FLOW_MESSAGES_DEFAULT, FLOW_MESSAGES_MAX, FLOW_SUBSCRIBERS_MAX, SEARCH_BYTES_MAX,
     TREE_PAYLOAD_BYTES_MAX,
 };
 use crate::members::{List, gather};
 use crate::sessions::StoredSessionOf;
+use crate::{Shared, SharedState};
 
 pub(crate) async fn of_topic(
-    State(shared): State<Arc<Shared>>,
+    State(shared): SharedState,
     parameters: Parameters<FlowQuery>,
 ) -> Result<Json<Flow>, Failure> {
     let Query(FlowQuery { topic, publisher, limit }) = parameters?;
@@ -54,7 +54,7 @@ pub(crate) async fn of_topic(
 }
 
 pub(crate) async fn dead_letters(
-    State(shared): State<Arc<Shared>>,
+    State(shared): SharedState,
     parameters: Parameters<DeadLetterQuery>,
 ) -> Result<Json<DeadLetters>, Failure> {
     let Query(DeadLetterQuery { publisher }) = parameters?;
@@ -63,7 +63,7 @@ pub(crate) async fn dead_letters(
     let all = Vec::from_iter(queues.flat_map(|queue| partitions(queue).map(|id| (queue.declaration.name.clone(), id))));
     let budget = Budget { searched_bytes: SEARCH_BYTES_MAX / all.len().max(1) as u64, found: FLOW_MESSAGES_DEFAULT };
     let is_wanted = |message: &QueuedMessage| selection.has(message);
-    let searches = Vec::from_iter(all.iter().map(|(_, id)| newest(&access, *id, budget, is_wanted)));
+    let searches = Vec::from_iter(all.iter().map(|(_, id)| newest(&access, *id, ALL_OFFSETS, budget, is_wanted)));
     let answers = in_turns(searches).await;
     let (mut messages, mut missing) = (Vec::new(), Vec::new());
     let mut searched = Searched { complete: true, ..Searched::default() };

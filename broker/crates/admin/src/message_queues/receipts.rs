@@ -5,7 +5,6 @@
 
 use std::cmp::{Ordering, Reverse};
 use std::fmt;
-use std::sync::Arc;
 
 use axum::Json;
 use axum::extract::{self, State};
@@ -17,10 +16,10 @@ use mqtt_shard::receipts::TOPIC_PREFIX;
 
 use super::access::{Access, Unanswered, partitions};
 use super::position::Position;
-use super::search::{Budget, Found, Selection, in_turns, newest_among};
+use super::search::{Budget, Found, Selection, in_turns, newest};
 use super::{Failure, Parameters};
 use crate::limits::{ADMIN_PAGE_MAX, SEARCH_BYTES_MAX};
-use crate::{Shared, pages};
+use crate::{SharedState, pages};
 
 /// Orders the messages of all partitions, and those of each as it has stored them.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -32,7 +31,7 @@ struct Place {
 }
 
 pub(crate) async fn find(
-    State(shared): State<Arc<Shared>>,
+    State(shared): SharedState,
     parameters: Parameters<ReceiptQuery>,
 ) -> Result<Json<Receipts>, Failure> {
     let (extract::Query(wanted), access) = (parameters?, Access::open(&shared).await?);
@@ -118,7 +117,7 @@ async fn search(
 ) -> Result<Found, Unanswered> {
     let first = offset(access, partition, since).await?.unwrap_or(0);
     let end = offset(access, partition, end).await?.unwrap_or(u64::MAX);
-    newest_among(access, partition, first..end, budget, is_wanted).await
+    newest(access, partition, first..end, budget, is_wanted).await
 }
 
 /// The first offset of a partition that is not before a place.

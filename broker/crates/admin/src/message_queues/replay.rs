@@ -4,7 +4,6 @@
 //! offset of the first message that was not returned, so a reader that follows the cursors gets every message once.
 
 use std::collections::VecDeque;
-use std::sync::Arc;
 
 use axum::Json;
 use axum::extract::{self, Path, State};
@@ -18,7 +17,7 @@ use super::position::{Cursor, Position, Times};
 use super::search::Selection;
 use super::{Failure, Parameters, group_of};
 use crate::limits::{ADMIN_PAGE_MAX, QUEUE_ANSWER_BYTES_MAX, QUEUE_WORK_TIME};
-use crate::{Name, Shared};
+use crate::{Name, SharedState};
 
 /// What was read of a partition and is not in the answer yet.
 struct Reader {
@@ -30,7 +29,7 @@ struct Reader {
 }
 
 pub(crate) async fn read(
-    State(shared): State<Arc<Shared>>,
+    State(shared): SharedState,
     name: Name,
     parameters: Parameters<ReadQuery>,
 ) -> Result<Json<QueuedMessages>, Failure> {

@@ -13,6 +13,8 @@ use super::Failure;
 use super::access::{Access, Unanswered};
 use crate::limits::{QUEUE_WORK_TIME, SEARCH_CONCURRENCY, SEARCH_STEP_BYTES};
 
+pub(super) const ALL_OFFSETS: Range<u64> = 0..u64::MAX;
+
 /// Which messages are wanted.
 pub(crate) struct Selection {
     filter: Option<String>,
@@ -60,18 +62,8 @@ pub(super) async fn in_turns<F: Future>(searches: Vec<F>) -> Vec<F::Output> {
     stream::iter(searches).buffered(SEARCH_CONCURRENCY).collect().await
 }
 
-/// The newest wanted messages of a partition.
+/// The newest wanted messages among some offsets of a partition. That is only read forwards, so the search goes back in steps.
 pub(super) async fn newest(
-    access: &Access<'_>,
-    partition: PartitionId,
-    budget: Budget,
-    is_wanted: impl Fn(&QueuedMessage) -> bool,
-) -> Result<Found, Unanswered> {
-    newest_among(access, partition, 0..u64::MAX, budget, is_wanted).await
-}
-
-/// The same among some offsets. A partition is only read forwards, so the search goes back in steps.
-pub(super) async fn newest_among(
     access: &Access<'_>,
     partition: PartitionId,
     offsets: Range<u64>,

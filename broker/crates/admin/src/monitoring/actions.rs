@@ -1,6 +1,7 @@
 //! The words for what an administrator has done. The log has the request itself.
 
 use axum::http::Method;
+use percent_encoding::percent_decode_str;
 
 /// A request that changes something.
 pub(super) struct Action<'r> {
@@ -107,13 +108,5 @@ impl Action<'_> {
 
 /// A part of a URL as people read it.
 fn decoded(text: &str) -> String {
-    let mut parts = text.split('%');
-    let mut bytes = parts.next().unwrap_or_default().as_bytes().to_vec();
-    for part in parts {
-        let digits = part.get(..2).filter(|digits| digits.bytes().all(|digit| digit.is_ascii_hexdigit()));
-        let byte = digits.and_then(|digits| u8::from_str_radix(digits, 16).ok());
-        bytes.push(byte.unwrap_or(b'%'));
-        bytes.extend(&part.as_bytes()[if byte.is_some() { 2 } else { 0 }..]);
-    }
-    String::from_utf8_lossy(&bytes).into_owned()
+    percent_decode_str(text).decode_utf8_lossy().into_owned()
 }

@@ -4,10 +4,8 @@ use std::net::IpAddr;
 use std::sync::Arc;
 
 use axum::Json;
-use axum::extract::rejection::QueryRejection;
 use axum::extract::{Query, State};
 use axum::http::{Method, StatusCode};
-use axum::response::{IntoResponse as _, Response};
 use mqtt_admin_api::monitoring::{ClusterEvent, EventKind, EventPage, EventQuery, Severity};
 use mqtt_admin_api::settings::Report;
 use serde_json::{Value, json};
@@ -17,33 +15,25 @@ use super::journal::{self, Event, Happening};
 use super::limits::SAME_EVENT_MS;
 use super::{MemberQuestion, ask_all};
 use crate::limits::ADMIN_PAGE_MAX;
-use crate::{Shared, refuse};
+use crate::{Answer, Parameters, Shared, SharedState, bad_request};
 
 /// Requests that change nothing, or that programs send all the time.
 const ROUTINE: [&str; 3] = ["/api/v1/config/check", "/api/v1/publish", "/api/v1/cancel"];
 
-pub(super) async fn list(
-    State(shared): State<Arc<Shared>>,
-    asked: Result<Query<EventQuery>, QueryRejection>,
-) -> Response {
+pub(super) async fn list(State(shared): SharedState, asked: Parameters<EventQuery>) -> Answer<EventPage> {
     let wrong = |why: String| {
         let usage = "write ?seconds=N&kind=KIND&after=NEXT&limit=N, all optional";
-        refuse(StatusCode::BAD_REQUEST, &format!("{why}; {usage}, with a limit from 1 to {ADMIN_PAGE_MAX}"))
+        bad_request(&format!("{why}; {usage}, with a limit from 1 to {ADMIN_PAGE_MAX}"))
     };
-    let EventQuery { seconds, kind, after, limit } = match asked {
-        Ok(Query(asked)) => asked,
-        Err(rejection) => return wrong(rejection.body_text()),
-    };
-    let kind = match kind.map(|kind| serde_json::from_value::<EventKind>(kind.into())).transpose() {
-        Ok(kind) => kind,
-        Err(error) => return wrong(format!("kind: {error}")),
-    };
+    let Query(EventQuery { seconds, kind, after, limit }) = asked.map_err(|rejection| wrong(rejection.body_text()))?;
+    let kind = kind.map(|kind| serde_json::from_value::<EventKind>(kind.into())).transpose();
+    let kind = kind.map_err(|error| wrong(format!("kind: {error}")))?;
     if seconds == Some(0) {
-        return wrong("seconds: 0 is out of range".to_owned());
+        return Err(wrong("seconds: 0 is out of range".to_owned()));
     }
     let limit = limit.unwrap_or(ADMIN_PAGE_MAX);
     if !(1..=ADMIN_PAGE_MAX).contains(&limit) {
-        return wrong(format!("limit: {limit} is out of range"));
+        return Err(wrong(format!("limit: {limit} is out of range")));
     }
     let now_ms = shared.node.clock.wall_ms();
     let since_ms = seconds.map_or(0, |seconds| now_ms.saturating_sub(u64::from(seconds) * 1_000));
@@ -52,7 +42,7 @@ pub(super) async fn list(
     events = journal::merge(events);
     events.retain(|event| event.at_ms >= since_ms && journal::cursor(event) > after);
     let next = (events.len() > limit).then(|| journal::cursor(&events[limit - 1]));
-    Json(EventPage { events: events.into_iter().take(limit).map(shown).collect(), next, missing }).into_response()
+    Ok(Json(EventPage { events: events.into_iter().take(limit).map(shown).collect(), next, missing }))
 }
 
 fn shown(

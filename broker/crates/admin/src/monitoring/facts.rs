@@ -1,7 +1,6 @@
 //! `GET /api/v1/health`: gathers the facts of all nodes, which `verdict` judges.
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
 
 use axum::Json;
 use axum::extract::State;
@@ -20,8 +19,8 @@ use super::journal::shortened;
 use super::limits::{NAMED_MAX, PROBE_LOSS_SHOWN_MS, QUEUE_FULL_SHOWN_MS};
 use super::verdict::judge;
 use super::{MemberQuestion, ask_all, outlook, watch};
-use crate::Shared;
 use crate::health::why_not_ready;
+use crate::{Shared, SharedState};
 
 /// How much of the history tells whether the backlog grows.
 const BACKLOG_SECONDS: u64 = 600;
@@ -132,7 +131,7 @@ pub(super) struct MemberFacts {
     pub unfit: Option<Fault>,
 }
 
-pub(super) async fn health(State(shared): State<Arc<Shared>>) -> Json<monitoring::Health> {
+pub(super) async fn health(State(shared): SharedState) -> Json<monitoring::Health> {
     let (answers, (points, _)) = tokio::join!(
         ask_all::<NodeFacts>(&shared, MemberQuestion::Facts),
         history::of_all_nodes(&shared, Period::last(BACKLOG_SECONDS, shared.node.clock.wall_ms())),

@@ -5,9 +5,7 @@ use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 
 use axum::Json;
-use axum::extract::rejection::QueryRejection;
 use axum::extract::{Query, State};
-use axum::http::StatusCode;
 use axum::response::{IntoResponse as _, Response};
 use mqtt_admin_api::monitoring::{History, HistoryPoint, HistoryQuery};
 use serde::{Deserialize, Serialize};
@@ -15,7 +13,7 @@ use serde::{Deserialize, Serialize};
 use super::limits::{COPIED_SAMPLES_MAX, HISTORY_NODES_MAX, HISTORY_POINTS_MAX, SAMPLE_DELAY_MS, SAMPLE_MS};
 use super::{MemberQuestion, ask_all};
 use crate::limits::{HISTORY_SECONDS_DEFAULT, HISTORY_SECONDS_MAX};
-use crate::{Shared, refuse};
+use crate::{Parameters, Shared, SharedState, bad_request};
 
 /// Messages received, sent and dropped, CONNECT packets refused, bytes received and sent.
 pub(super) type Counts = [u64; 6];
@@ -72,13 +70,10 @@ pub(crate) struct Period {
     step_ms: u64,
 }
 
-pub(super) async fn list(
-    State(shared): State<Arc<Shared>>,
-    asked: Result<Query<HistoryQuery>, QueryRejection>,
-) -> Response {
+pub(super) async fn list(State(shared): SharedState, asked: Parameters<HistoryQuery>) -> Response {
     let seconds = asked.ok().map(|Query(asked)| asked.seconds.unwrap_or(HISTORY_SECONDS_DEFAULT));
     let Some(seconds) = seconds.filter(|seconds| (1..=HISTORY_SECONDS_MAX).contains(seconds)) else {
-        return refuse(StatusCode::BAD_REQUEST, &format!("write ?seconds=N, from 1 to {HISTORY_SECONDS_MAX}"));
+        return bad_request(&format!("write ?seconds=N, from 1 to {HISTORY_SECONDS_MAX}"));
     };
     let period = Period::last(seconds, shared.node.clock.wall_ms());
     let (points, missing) = of_all_nodes(&shared, period).await;

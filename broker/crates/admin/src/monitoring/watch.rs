@@ -8,7 +8,6 @@ use mqtt_admin_api::monitoring::EventKind;
 use mqtt_admin_api::node::Figures;
 use mqtt_cluster::node::api::{ClusterRequest, QueueRequest};
 use mqtt_frontend::client_log::Happened;
-use mqtt_frontend::worker::Counters;
 use serde_json::json;
 use tokio::time::sleep;
 
@@ -111,12 +110,12 @@ async fn take_samples(shared: &Shared) {
     loop {
         let at_ms = next_sample_ms(shared).await;
         let counted = [
-            of_workers(shared, |counters| counters.messages_received),
-            of_workers(shared, |counters| counters.messages_sent),
+            shared.of_workers(|counters| counters.messages_received),
+            shared.of_workers(|counters| counters.messages_sent),
             drops(shared).values().sum(),
-            of_workers(shared, |counters| counters.connects_refused),
-            of_workers(shared, |counters| counters.bytes_received),
-            of_workers(shared, |counters| counters.bytes_sent),
+            shared.of_workers(|counters| counters.connects_refused),
+            shared.of_workers(|counters| counters.bytes_received),
+            shared.of_workers(|counters| counters.bytes_sent),
         ];
         let levels = levels(shared);
         shared.node.monitor.memory().samples.add(at_ms, counted, levels);
@@ -137,7 +136,7 @@ pub(super) fn levels(shared: &Shared) -> Levels {
     let status = shared.node.cluster.status.borrow();
     let own = status.members.iter().find(|member| member.name == status.name && has_contact(&status));
     Levels {
-        clients: of_workers(shared, |counters| counters.sessions),
+        clients: shared.of_workers(|counters| counters.sessions),
         queued_messages: status.totals.queued_items as u64,
         shards_led: own.map_or(0, |member| member.shards_led as u16),
         shards: status.shards,
@@ -153,10 +152,6 @@ pub(super) fn takeovers(shared: &Shared) -> Takeovers {
         }
     }
     takeovers
-}
-
-fn of_workers(shared: &Shared, count: fn(&Counters) -> u64) -> u64 {
-    shared.node.workers.iter().map(|worker| count(&worker.counters.read())).sum()
 }
 
 /// Messages dropped since the start, by the reason in words. The counts of the shards are left out, since they move with leaderships.

@@ -7,9 +7,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use axum::Json;
-use axum::extract::rejection::QueryRejection;
 use axum::extract::{Query, State};
-use axum::http::StatusCode;
 use axum::response::{IntoResponse as _, Response};
 use futures_util::future::join_all;
 use mqtt_admin_api::retained::{CountQuery, Matching, RetainedCount};
@@ -25,7 +23,7 @@ use crate::audit_notes::Audited;
 use crate::limits::{RETAINED_DELETE_TIME, RETAINED_DELETES_MAX, RETAINED_REQUEST_WAIT, RETAINED_SEARCH_WAIT};
 use crate::members::ask_cluster;
 use crate::topics::{MemberQuestion, ask_nodes};
-use crate::{Shared, refuse};
+use crate::{Parameters, Shared, SharedState, bad_request, unavailable};
 
 /// The pause before shards are asked again that have no leader.
 const LEADER_PAUSE: Duration = Duration::from_millis(100);
@@ -34,13 +32,10 @@ const NO_ANSWER: &str = "a shard has not answered in time; see `mqtt-broker ctl 
 const NO_MAJORITY: &str =
     "this node is not in touch with a majority of the cluster; `mqtt-broker ctl status` says which nodes to start";
 
-pub(super) async fn count(
-    State(shared): State<Arc<Shared>>,
-    wanted: Result<Query<CountQuery>, QueryRejection>,
-) -> Response {
+pub(super) async fn count(State(shared): SharedState, wanted: Parameters<CountQuery>) -> Response {
     let filter = wanted.ok().map(|Query(wanted)| wanted.filter.unwrap_or_else(everything));
     let Some(filter) = filter.filter(|filter| plain(filter)) else {
-        return refuse(StatusCode::BAD_REQUEST, "write ?filter=FILTER, with a percent-encoded topic filter: # is %23");
+        return bad_request("write ?filter=FILTER, with a percent-encoded topic filter: # is %23");
     };
     let mut search = Search::new(&shared, filter, false);
     let counted = async {
@@ -54,20 +49,15 @@ pub(super) async fn count(
     };
     match timeout(RETAINED_REQUEST_WAIT, counted).await.unwrap_or_else(|_| Err(NO_ANSWER.to_owned())) {
         Ok(count) => Json(RetainedCount { count }).into_response(),
-        Err(why) => {
-            refuse(StatusCode::SERVICE_UNAVAILABLE, &format!("the number of retained messages is unknown: {why}"))
-        }
+        Err(why) => unavailable(&format!("the number of retained messages is unknown: {why}")),
     }
 }
 
 /// Deletes for a while. Subscribers are not told.
-pub(super) async fn end(
-    State(shared): State<Arc<Shared>>,
-    wanted: Result<Query<Matching>, QueryRejection>,
-) -> Response {
+pub(super) async fn end(State(shared): SharedState, wanted: Parameters<Matching>) -> Response {
     let Some(filter) = wanted.ok().map(|Query(wanted)| wanted.filter).filter(|filter| plain(filter)) else {
         let what = "say which retained messages to delete: write ?filter=FILTER, with a percent-encoded topic filter: # is %23";
-        return refuse(StatusCode::BAD_REQUEST, what);
+        return bad_request(what);
     };
     let (mut search, mut deleted) = (Search::new(&shared, filter, true), 0);
     let ended = timeout(RETAINED_REQUEST_WAIT, delete_some(&mut search, &mut deleted)).await;
@@ -75,7 +65,7 @@ pub(super) async fn end(
         Ok(more) => Json(Deleted { deleted, more }).into_response(),
         Err(why) => {
             let what = format!("at least {deleted} retained messages are deleted, and others may be left: {why}");
-            refuse(StatusCode::SERVICE_UNAVAILABLE, &what)
+            unavailable(&what)
         }
     };
     response.extensions_mut().insert(Audited(format!("deleted {deleted} retained messages")));

@@ -1,8 +1,6 @@
 //! `POST` and `PATCH /api/v1/retained`: store retained messages without publishing them. They have no publisher, so no rule withholds
 //! them.
 
-use std::sync::Arc;
-
 use axum::Json;
 use axum::extract::State;
 use axum::http::StatusCode;
@@ -18,13 +16,13 @@ use mqtt_model::protocol::{Packet, Properties, Publish, Version, decode, valid_t
 
 use crate::limits::{ADMIN_PAGE_MAX, LARGEST_PACKET_BYTES};
 use crate::members::ask_cluster;
-use crate::{Shared, large_bodies, refuse};
+use crate::{Answer, Shared, SharedState, large_bodies, refuse, unavailable};
 
-pub(crate) async fn replace(State(shared): State<Arc<Shared>>, body: Bytes) -> Result<StatusCode, Response> {
+pub(crate) async fn replace(State(shared): SharedState, body: Bytes) -> Result<StatusCode, Response> {
     store(&shared, body, true).await.map(|_| StatusCode::NO_CONTENT)
 }
 
-pub(crate) async fn add(State(shared): State<Arc<Shared>>, body: Bytes) -> Result<Json<AddedRetained>, Response> {
+pub(crate) async fn add(State(shared): SharedState, body: Bytes) -> Answer<AddedRetained> {
     store(&shared, body, false).await.map(|kept| Json(AddedRetained { kept }))
 }
 
@@ -32,7 +30,7 @@ pub(crate) async fn add(State(shared): State<Arc<Shared>>, body: Bytes) -> Resul
 async fn store(shared: &Shared, body: Bytes, replaces: bool) -> Result<usize, Response> {
     let Some(now_ms) = shared.node.clock.known_cluster_ms().filter(|_| shared.node.cluster.status.borrow().serving)
     else {
-        return Err(refuse(StatusCode::SERVICE_UNAVAILABLE, "this node is not ready; `GET /readyz` says why"));
+        return Err(unavailable("this node is not ready; `GET /readyz` says why"));
     };
     let version = shared.node.cluster.status.borrow().cluster_version;
     if !replaces && !version.has_conditional_retain() {
@@ -59,7 +57,7 @@ async fn store(shared: &Shared, body: Bytes, replaces: bool) -> Result<usize, Re
         messages.len(),
         messages[first].topic
     );
-    Err(refuse(StatusCode::SERVICE_UNAVAILABLE, &what))
+    Err(unavailable(&what))
 }
 
 /// The messages of a body, if all are valid.

@@ -5,11 +5,9 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use axum::Json;
-use axum::extract::rejection::QueryRejection;
 use axum::extract::{Query, State};
-use axum::http::StatusCode;
 use axum::response::{IntoResponse as _, Response};
+use axum::{Extension, Json};
 use mqtt_admin_api::sessions::{self, AbsentQuery, Deleted};
 use mqtt_cluster::node::api::SessionRequest;
 use mqtt_model::identity::ShardId;
@@ -20,7 +18,7 @@ use tokio::time::{Instant, sleep};
 use super::{MemberQuestion, ask_host, ask_leaders};
 use crate::audit_notes::Audited;
 use crate::limits::PATTERN_LENGTH_MAX;
-use crate::{Shared, refuse};
+use crate::{Answer, Parameters, Shared, SharedState, bad_request, unavailable};
 
 /// Client ids that a count names.
 const EXAMPLES_MAX: usize = 5;
@@ -37,9 +35,9 @@ pub(super) struct Found {
 }
 
 pub(super) async fn count(
-    State(shared): State<Arc<Shared>>,
-    query: Result<Query<AbsentQuery>, QueryRejection>,
-) -> Result<Json<sessions::AbsentSessions>, Response> {
+    State(shared): SharedState,
+    query: Parameters<AbsentQuery>,
+) -> Answer<sessions::AbsentSessions> {
     let (wanted, as_of) = read_selection(&shared, query)?;
     let found = find_everywhere(&shared, AbsentWanted { counts_all: true, ..wanted }).await?;
     let sum = |figure: fn(&AbsentSessions) -> usize| found.iter().map(figure).sum::<usize>();
@@ -56,17 +54,13 @@ pub(super) async fn count(
     }))
 }
 
-pub(super) async fn delete(
-    State(shared): State<Arc<Shared>>,
-    query: Result<Query<AbsentQuery>, QueryRejection>,
-) -> Result<Response, Response> {
+pub(super) async fn delete(State(shared): SharedState, query: Parameters<AbsentQuery>) -> Result<Response, Response> {
     let found = find_everywhere(&shared, read_selection(&shared, query)?.0).await?;
     let more = found.iter().any(AbsentSessions::is_batch_full);
     let batch = found.into_iter().flat_map(|part| part.batch).collect();
     let deleted = ask_host(&shared, |answer| SessionRequest::DeleteAbsent(batch, answer)).await?;
-    let mut response = Json(Deleted { deleted, more }).into_response();
-    response.extensions_mut().insert(Audited(format!("deleted {deleted} of the absent sessions")));
-    Ok(response)
+    let action = Audited(format!("deleted {deleted} of the absent sessions"));
+    Ok((Extension(action), Json(Deleted { deleted, more })).into_response())
 }
 
 /// Enforces `sessions.absence_seconds_max` until the process ends.
@@ -120,23 +114,20 @@ async fn find_everywhere(shared: &Arc<Shared>, wanted: AbsentWanted) -> Result<V
     if shards == 0 || !searched.into_iter().eq(0..shards) {
         let what = "the leader of a shard has not answered, and nothing is changed; try again, or see in `mqtt-broker ctl status` \
                     which nodes to start";
-        return Err(refuse(StatusCode::SERVICE_UNAVAILABLE, what));
+        return Err(unavailable(what));
     }
     Ok(parts.into_iter().map(|part| part.sessions).collect())
 }
 
 /// The search that a query asks for, and the cluster time at which it measures absences.
-fn read_selection(
-    shared: &Shared,
-    query: Result<Query<AbsentQuery>, QueryRejection>,
-) -> Result<(AbsentWanted, u64), Response> {
+fn read_selection(shared: &Shared, query: Parameters<AbsentQuery>) -> Result<(AbsentWanted, u64), Response> {
     let fits = |pattern: &String| (1..=PATTERN_LENGTH_MAX).contains(&pattern.chars().count());
     let Some(Query(selection)) = query.ok().filter(|query| query.client_id.as_ref().is_none_or(fits)) else {
         let what = format!(
             "write ?absent_seconds=N, and optionally &client_id=PATTERN, of 1 to {PATTERN_LENGTH_MAX} characters with * for any text, \
              and the &as_of=N of a count"
         );
-        return Err(refuse(StatusCode::BAD_REQUEST, &what));
+        return Err(bad_request(&what));
     };
     let as_of = selection.as_of.unwrap_or(u64::MAX).min(shared.node.clock.cluster_ms());
     let left_before_ms = as_of.saturating_sub(u64::from(selection.absent_seconds) * 1000);

@@ -3,15 +3,13 @@
 use std::collections::{BTreeMap, HashSet};
 use std::sync::Arc;
 
-use axum::Json;
-use axum::extract::rejection::QueryRejection;
 use axum::extract::{Query, State};
 use axum::http::StatusCode;
 use axum::response::Response;
 use mqtt_admin_api::sessions::{Session, SessionPage, SessionQuery, SessionSort};
 use mqtt_admin_api::suspensions::Suspension;
 use mqtt_cluster::node::api::{LedSessions, SessionRequest};
-use mqtt_shard::{ListedSession, SessionOrder, SessionsWanted, StoredSession};
+use mqtt_shard::{ListedSession, SessionOrder, SessionsWanted};
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 
@@ -20,7 +18,7 @@ use crate::limits::ADMIN_PAGE_MAX;
 use crate::members::{Gathered, Part, Question, join_leaders};
 use crate::pages::size;
 use crate::walks::{IN_STEPS, Stretch, Wanted};
-use crate::{Shared, refuse};
+use crate::{Answer, Parameters, Shared, SharedState, bad_request, refuse, unavailable};
 
 /// What one node has found.
 #[derive(Serialize, Deserialize)]
@@ -31,17 +29,14 @@ pub(super) struct OfNode {
     suspensions: Vec<(usize, Suspension)>,
 }
 
-pub(super) async fn list(
-    State(shared): State<Arc<Shared>>,
-    query: Result<Query<SessionQuery>, QueryRejection>,
-) -> Result<Json<SessionPage>, Response> {
+pub(super) async fn list(State(shared): SharedState, query: Parameters<SessionQuery>) -> Answer<SessionPage> {
     let query = query.ok().and_then(|Query(query)| Some((size(query.limit)?, query)));
     let Some((limit, SessionQuery { search, sort, after, .. })) = query else {
         let what = format!(
             "write ?search=TEXT&sort=KEY&after=NEXT&limit=N, with a limit from 1 to {ADMIN_PAGE_MAX}; sort is client_id, \
              queued_messages, queued_bytes, dropped_messages or oldest_message_at_ms"
         );
-        return Err(refuse(StatusCode::BAD_REQUEST, &what));
+        return Err(bad_request(&what));
     };
     let order = match sort.unwrap_or(SessionSort::ClientId) {
         SessionSort::ClientId => SessionOrder::ClientId,
@@ -114,7 +109,7 @@ async fn find(shared: &Arc<Shared>, wanted: SessionsWanted) -> Result<Gathered<(
     join_leaders(shared, found, count, |(rank, session)| ranked(*rank, &session.client_id)).ok_or_else(|| {
         let what = "the sessions are unknown, because no shard has a leader that a majority confirms; `mqtt-broker ctl status` \
                     shows which nodes to start";
-        refuse(StatusCode::SERVICE_UNAVAILABLE, what)
+        unavailable(what)
     })
 }
 
@@ -123,31 +118,19 @@ fn shown(
     ListedSession { stored, expires_at_ms }: ListedSession,
     suspended: Option<(usize, Suspension)>,
 ) -> Session {
-    let StoredSession {
-        client_id,
-        connected,
-        session_expiry_seconds,
-        subscriptions,
-        queued_messages,
-        queued_bytes,
-        oldest_message_at_ms,
-        dropped_messages,
-        waits_for,
-        queue_class,
-    } = stored;
     Session {
-        client_id: client_id.to_string(),
-        connected,
-        session_expiry_seconds,
+        client_id: stored.client_id.to_string(),
+        connected: stored.connected,
+        session_expiry_seconds: stored.session_expiry_seconds,
         expires_at_ms: expires_at_ms.map(|at_ms| shared.node.clock.wall_at_ms(at_ms)),
-        subscriptions,
-        queued_messages,
-        queued_bytes,
-        oldest_message_at_ms,
-        dropped_messages,
+        subscriptions: stored.subscriptions,
+        queued_messages: stored.queued_messages,
+        queued_bytes: stored.queued_bytes,
+        oldest_message_at_ms: stored.oldest_message_at_ms,
+        dropped_messages: stored.dropped_messages,
         // The shard does not export this type, whose values have the names of the API.
-        waits_for: serde_json::from_value(json!(waits_for)).unwrap_or_default(),
-        queue_class,
+        waits_for: serde_json::from_value(json!(stored.waits_for)).unwrap_or_default(),
+        queue_class: stored.queue_class,
         suspended_subscriptions: suspended.as_ref().map_or(0, |(count, _)| *count),
         suspension: suspended.map(|(_, oldest)| oldest),
     }

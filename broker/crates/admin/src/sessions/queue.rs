@@ -3,7 +3,6 @@
 use std::sync::Arc;
 
 use axum::Json;
-use axum::extract::rejection::QueryRejection;
 use axum::extract::{Query, State};
 use axum::http::StatusCode;
 use axum::response::{IntoResponse as _, Response};
@@ -20,7 +19,7 @@ use crate::audit_notes::Audited;
 use crate::limits::{ADMIN_PAGE_MAX, MEMBER_ANSWER_BYTES_MAX};
 use crate::message::show;
 use crate::pages::size;
-use crate::{Shared, refuse};
+use crate::{Answer, Parameters, Shared, SharedState, bad_request, refuse, unavailable};
 
 /// Bytes of each payload on a page of messages.
 const PAYLOAD_BYTES_MAX: usize = 4 << 10;
@@ -41,19 +40,19 @@ pub(super) struct Peeked {
 }
 
 pub(super) async fn peek(
-    State(shared): State<Arc<Shared>>,
-    query: Result<Query<SessionMessageQuery>, QueryRejection>,
-) -> Result<Response, Response> {
+    State(shared): SharedState,
+    query: Parameters<SessionMessageQuery>,
+) -> Answer<SessionMessagePage> {
     let query = query.ok().and_then(|Query(query)| Some((size(query.limit)?, query)));
     let Some((count, SessionMessageQuery { client_id, after, id, .. })) = query else {
         let what = format!("write ?client_id=ID&after=NEXT&limit=N, with a limit from 1 to {ADMIN_PAGE_MAX}");
-        return Err(refuse(StatusCode::BAD_REQUEST, &what));
+        return Err(bad_request(&what));
     };
     let after = read_id(Some(after).filter(|after| !after.is_empty()))?;
     let Some(id) = read_id(id)? else {
         let from = after.map_or(QueuePlace::FRONT, |after| after.place.next());
         let wanted = MessagesWanted { client_id, from, count, payload_bytes_max: PAYLOAD_BYTES_MAX };
-        return Ok(Json(ask_leader(&shared, wanted).await?).into_response());
+        return ask_leader(&shared, wanted).await.map(Json);
     };
     let wanted = MessagesWanted { client_id, from: id.place, count: 1, payload_bytes_max: usize::MAX };
     let page = ask_leader(&shared, wanted).await?;
@@ -62,13 +61,10 @@ pub(super) async fn peek(
             format!("message {id} has left the queue, or has moved up and has a new id; list the messages again");
         return Err(refuse(StatusCode::NOT_FOUND, &what));
     }
-    Ok(Json(SessionMessagePage { next: None, ..page }).into_response())
+    Ok(Json(SessionMessagePage { next: None, ..page }))
 }
 
-pub(super) async fn drop_first(
-    State(shared): State<Arc<Shared>>,
-    query: Result<Query<DropQuery>, QueryRejection>,
-) -> Result<Response, Response> {
+pub(super) async fn drop_first(State(shared): SharedState, query: Parameters<DropQuery>) -> Result<Response, Response> {
     let Ok(Query(DropQuery { client_id, id })) = query else { return Err(unnamed()) };
     let id = read_id(id)?;
     let (dropped, may_have_arrived) = remove(&shared, client_id, Removal::First(id)).await?;
@@ -87,10 +83,7 @@ pub(super) async fn drop_first(
     }
 }
 
-pub(super) async fn purge(
-    State(shared): State<Arc<Shared>>,
-    query: Result<Query<OfClient>, QueryRejection>,
-) -> Result<Response, Response> {
+pub(super) async fn purge(State(shared): SharedState, query: Parameters<OfClient>) -> Result<Response, Response> {
     let Ok(Query(OfClient { client_id })) = query else { return Err(unnamed()) };
     let (purged, _) = remove(&shared, client_id, Removal::All).await?;
     Ok(removed("purged", purged, SessionPurged { purged }))
@@ -124,7 +117,7 @@ async fn ask_leader(shared: &Arc<Shared>, wanted: MessagesWanted) -> Result<Sess
     let Some(Peeked { page }) = ask_leaders(shared, MemberQuestion::Peek(wanted)).await?.pop() else {
         let what = "no leader of the session's shard has answered, and nothing is changed; try again, or see in `mqtt-broker ctl \
                     status` which nodes to start";
-        return Err(refuse(StatusCode::SERVICE_UNAVAILABLE, what));
+        return Err(unavailable(what));
     };
     page.ok_or_else(no_session)
 }
@@ -155,6 +148,6 @@ fn read_id(text: Option<String>) -> Result<Option<QueuedId>, Response> {
     let Some(text) = text else { return Ok(None) };
     QueuedId::parse(&text).map(Some).ok_or_else(|| {
         let what = format!("{text:?} is not an id of a message; GET /api/v1/session/messages?client_id=ID lists them");
-        refuse(StatusCode::BAD_REQUEST, &what)
+        bad_request(&what)
     })
 }

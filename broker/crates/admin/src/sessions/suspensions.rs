@@ -3,9 +3,7 @@
 use std::sync::Arc;
 
 use axum::Json;
-use axum::extract::rejection::QueryRejection;
 use axum::extract::{Query, State};
-use axum::http::StatusCode;
 use axum::response::{IntoResponse as _, Response};
 use mqtt_admin_api::suspensions::{Suspension, SuspensionPage, SuspensionQuery, SuspensionsEnded, SuspensionsOf};
 use mqtt_cluster::node::api::{LedSuspensions, SessionRequest, SuspensionRequest, SuspensionsWanted};
@@ -19,31 +17,25 @@ use crate::limits::ADMIN_PAGE_MAX;
 use crate::members::join_leaders;
 use crate::pages::size;
 use crate::walks::{IN_STEPS, Stretch, Wanted};
-use crate::{Shared, refuse};
+use crate::{Answer, Parameters, Shared, SharedState, bad_request, unavailable};
 
 /// Stands between the client id and the filter in a `next`. Neither may contain it.
 const SEPARATOR: char = '\0';
 
-pub(super) async fn list(
-    State(shared): State<Arc<Shared>>,
-    query: Result<Query<SuspensionQuery>, QueryRejection>,
-) -> Result<Json<SuspensionPage>, Response> {
+pub(super) async fn list(State(shared): SharedState, query: Parameters<SuspensionQuery>) -> Answer<SuspensionPage> {
     let query = query.ok().and_then(|Query(query)| Some((size(query.limit)?, query)));
     let Some((count, SuspensionQuery { client_id, user, after, .. })) = query else {
         let what = format!("write ?client_id=ID&user=NAME&after=NEXT&limit=N, with a limit from 1 to {ADMIN_PAGE_MAX}");
-        return Err(refuse(StatusCode::BAD_REQUEST, &what));
+        return Err(bad_request(&what));
     };
     find(&shared, SuspensionsOf { client_id, user }, &after, count).await
 }
 
-pub(super) async fn end(
-    State(shared): State<Arc<Shared>>,
-    query: Result<Query<SuspensionsOf>, QueryRejection>,
-) -> Result<Response, Response> {
+pub(super) async fn end(State(shared): SharedState, query: Parameters<SuspensionsOf>) -> Result<Response, Response> {
     let query = query.ok().filter(|of| of.client_id.is_some() || of.user.is_some());
     let Some(Query(SuspensionsOf { client_id, user })) = query else {
         let what = "write ?client_id=ID or ?user=NAME; GET /api/v1/suspensions lists the suspended subscriptions";
-        return Err(refuse(StatusCode::BAD_REQUEST, what));
+        return Err(bad_request(what));
     };
     let is_one_session = client_id.is_some();
     // A session may have messages set aside without a suspension, for a topic that only a removed subscription could read.
@@ -53,7 +45,7 @@ pub(super) async fn end(
     if !is_complete {
         let what = "the leader of a shard has not answered, and nothing is changed; try again, or see in `mqtt-broker ctl status` \
                     which nodes to start";
-        return Err(refuse(StatusCode::SERVICE_UNAVAILABLE, what));
+        return Err(unavailable(what));
     }
     let mut client_ids =
         Vec::from_iter(page.suspensions.iter().map(|one| ClientId::from(one.client_id.as_str())).chain(named));
@@ -98,12 +90,7 @@ pub(super) async fn of_node(shared: &Shared, wanted: SuspensionsWanted) -> Resul
     Ok(LedSuspensions { shards, suspensions: items.into() })
 }
 
-async fn find(
-    shared: &Arc<Shared>,
-    of: SuspensionsOf,
-    after: &str,
-    limit: usize,
-) -> Result<Json<SuspensionPage>, Response> {
+async fn find(shared: &Arc<Shared>, of: SuspensionsOf, after: &str, limit: usize) -> Answer<SuspensionPage> {
     let page = Wanted { list: format!("{of:?}"), place: &place, after, count: limit };
     let read = |after: String| async move {
         let (client_id, filter) = after.split_once(SEPARATOR).unwrap_or((&after, ""));
@@ -114,7 +101,7 @@ async fn find(
         join_leaders(shared, parts.into_iter().map(|part| (part.shards, part.suspensions)), count, place).ok_or_else(|| {
             let what = "the suspended subscriptions are unknown, because no shard has a leader that a majority confirms; \
                         `mqtt-broker ctl status` shows which nodes to start";
-            refuse(StatusCode::SERVICE_UNAVAILABLE, what)
+            unavailable(what)
         })
     };
     Ok(page.gather(shared, read).await?.page(|one| shown(shared, one)))

@@ -4,8 +4,6 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use axum::Json;
-use axum::extract::Query;
-use axum::extract::rejection::QueryRejection;
 use axum::response::{Response, Result};
 use mqtt_admin_api::stored_users::{CountQuery, StoredUser, StoredUserPage, UserCount, UserQuery};
 use mqtt_admin_api::subscriptions::User as Connected;
@@ -21,15 +19,12 @@ use super::settings::previous_until_ms;
 use crate::limits::USER_SEARCH_TIME;
 use crate::members::{Gathered, Part, Question, ask_workers, gather};
 use crate::message_queues::position::Times;
-use crate::{Shared, users};
+use crate::{Parameters, Shared, users};
 
 /// Connected users that a worker lists at a time.
 const STEP_USERS: usize = 256;
 
-pub(super) async fn list(
-    editor: Editor,
-    query: Result<Query<UserQuery>, QueryRejection>,
-) -> Result<Json<StoredUserPage>> {
+pub(super) async fn list(editor: Editor, query: Parameters<UserQuery>) -> Result<Json<StoredUserPage>> {
     let mut query = request::query(query)?;
     let (limit, begun, mut users) = (page_size(query.limit)?, Instant::now(), Vec::new());
     loop {
@@ -54,7 +49,7 @@ pub(super) async fn describe(editor: Editor, target: Target) -> Result<Response>
     Ok(tagged(entry.revision, shown(&editor.shared, &entry, &connected.items)))
 }
 
-pub(super) async fn count(editor: Editor, query: Result<Query<CountQuery>, QueryRejection>) -> Answer<UserCount> {
+pub(super) async fn count(editor: Editor, query: Parameters<CountQuery>) -> Answer<UserCount> {
     let Some(role) = request::query(query)?.role else {
         return Ok(Json(UserCount { users: editor.search(Search::all(Kind::User, 1)).await?.total, complete: true }));
     };

@@ -3,7 +3,6 @@
 use std::sync::Arc;
 
 use axum::Json;
-use axum::extract::rejection::QueryRejection;
 use axum::extract::{FromRequestParts, Path, Query};
 use axum::http::request::Parts;
 use axum::http::{HeaderMap, header};
@@ -19,7 +18,7 @@ use super::failure::Failure;
 use crate::authorization::Caller;
 use crate::limits::ADMIN_PAGE_MAX;
 use crate::server::RequestAddress;
-use crate::{Shared, large_bodies, pages};
+use crate::{Parameters, Shared, large_bodies, pages};
 
 /// The user or role in the path, and the revision that it must have.
 pub(super) struct Target {
@@ -74,7 +73,7 @@ fn revision_in(headers: &HeaderMap) -> Result<Option<u64>, Failure> {
     revision.map(Some).ok_or_else(|| Failure::invalid("send either `If-Match` with one ETag, or `If-None-Match: *`"))
 }
 
-pub(super) fn query<T>(query: Result<Query<T>, QueryRejection>) -> Result<T, Failure> {
+pub(super) fn query<T>(query: Parameters<T>) -> Result<T, Failure> {
     query.map(|Query(query)| query).map_err(|error| Failure::Invalid(error.body_text()))
 }
 

@@ -2,8 +2,6 @@
 
 use axum::Json;
 use axum::body::Bytes;
-use axum::extract::Query;
-use axum::extract::rejection::QueryRejection;
 use axum::response::Response;
 use mqtt_admin_api::roles::{
     RoleBatch, RolePage, RoleQuery, RoleRule, RoleSettings, RuleAction, RulePermission, StoredRole,
@@ -17,6 +15,7 @@ use super::Answer;
 use super::editor::{Edit, Editor};
 use super::failure::Failure;
 use super::request::{self, Target, page_size, tagged};
+use crate::Parameters;
 use crate::message_queues::position::Times;
 
 const ACTIONS: [(RuleAction, stored::RuleAction); 7] = [
@@ -29,7 +28,7 @@ const ACTIONS: [(RuleAction, stored::RuleAction); 7] = [
     (RuleAction::UnsubscribeLiteral, stored::RuleAction::UnsubscribeLiteral),
 ];
 
-pub(super) async fn list(editor: Editor, query: Result<Query<RoleQuery>, QueryRejection>) -> Answer<RolePage> {
+pub(super) async fn list(editor: Editor, query: Parameters<RoleQuery>) -> Answer<RolePage> {
     let RoleQuery { search, after, limit } = request::query(query)?;
     let all = Search::all(Kind::Role, page_size(limit)? as u32);
     let page =

@@ -5,9 +5,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use axum::Json;
-use axum::extract::rejection::QueryRejection;
 use axum::extract::{Query, State};
-use axum::http::StatusCode;
 use axum::response::Response;
 use mqtt_admin_api::topics::{BusiestQuery, BusiestTopics, BusyTopic, TopicSort};
 use mqtt_frontend::worker::{AdminRequest, TopicOrder, TopicRate, TopicsRequest};
@@ -16,19 +14,16 @@ use super::{MemberQuestion, ask_nodes, rounded};
 use crate::limits::{ADMIN_PAGE_MAX, MEMBER_ANSWER_BYTES_MAX};
 use crate::members::ask_workers;
 use crate::pages::size;
-use crate::{Shared, refuse};
+use crate::{Answer, Parameters, Shared, SharedState, bad_request};
 
 type Rates = Vec<(Arc<str>, TopicRate)>;
 
-pub(super) async fn list(
-    State(shared): State<Arc<Shared>>,
-    wanted: Result<Query<BusiestQuery>, QueryRejection>,
-) -> Result<Json<BusiestTopics>, Response> {
+pub(super) async fn list(State(shared): SharedState, wanted: Parameters<BusiestQuery>) -> Answer<BusiestTopics> {
     let Some((sort, limit)) = wanted.ok().and_then(|Query(wanted)| Some((wanted.sort, size(wanted.limit)?))) else {
         let what = format!(
             "write ?sort=messages_per_second or ?sort=bytes_per_second, and &limit=N with a limit from 1 to {ADMIN_PAGE_MAX}"
         );
-        return Err(refuse(StatusCode::BAD_REQUEST, &what));
+        return Err(bad_request(&what));
     };
     let sort = match sort {
         None | Some(TopicSort::MessagesPerSecond) => TopicOrder::MessagesPerSecond,

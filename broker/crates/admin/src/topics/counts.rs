@@ -2,9 +2,7 @@
 
 use std::sync::Arc;
 
-use axum::extract::rejection::QueryRejection;
-use axum::extract::{Query, State};
-use axum::response::Response;
+use axum::extract::State;
 use axum::{Extension, Json};
 use mqtt_admin_api::topics::{Branch, TopicCount, TopicCounts, TreeQuery};
 use mqtt_model::trie::LevelPage;
@@ -13,7 +11,7 @@ use mqtt_model::trie::levels::split_level;
 use super::rounded;
 use super::scan::{Scanner, Sighting, read_page};
 use super::tree::{Wanted, next_page};
-use crate::Shared;
+use crate::{Answer, Parameters, SharedState};
 
 fn add(count: &mut TopicCount, sighting: &Sighting<'_>) {
     count.topics += u64::from(sighting.is_first);
@@ -26,10 +24,10 @@ fn shown(count: TopicCount) -> TopicCount {
 }
 
 pub(super) async fn list(
-    State(shared): State<Arc<Shared>>,
+    State(shared): SharedState,
     Extension(scanner): Extension<Arc<Scanner>>,
-    wanted: Result<Query<TreeQuery>, QueryRejection>,
-) -> Result<Json<TopicCounts>, Response> {
+    wanted: Parameters<TreeQuery>,
+) -> Answer<TopicCounts> {
     let wanted = Wanted::checked(wanted)?;
     let (scanner, shared, prefix) = (&scanner, &shared, &wanted.prefix);
     let scan = |mut page: LevelPage<TopicCount>| async move {

@@ -2,10 +2,7 @@
 
 use std::sync::Arc;
 
-use axum::extract::rejection::QueryRejection;
 use axum::extract::{Query, State};
-use axum::http::StatusCode;
-use axum::response::Response;
 use axum::{Extension, Json};
 use mqtt_admin_api::topics::{FoundTopic, FoundTopics, SearchQuery};
 use mqtt_model::protocol::parse_filter;
@@ -14,17 +11,17 @@ use mqtt_model::trie::{LevelList, LevelPage, Trie};
 use super::scan::{Scanner, Sighting, read_page};
 use crate::limits::ADMIN_PAGE_MAX;
 use crate::pages::size;
-use crate::{Shared, refuse};
+use crate::{Answer, Parameters, SharedState, bad_request};
 
 pub(super) async fn list(
-    State(shared): State<Arc<Shared>>,
+    State(shared): SharedState,
     Extension(scanner): Extension<Arc<Scanner>>,
-    wanted: Result<Query<SearchQuery>, QueryRejection>,
-) -> Result<Json<FoundTopics>, Response> {
+    wanted: Parameters<SearchQuery>,
+) -> Answer<FoundTopics> {
     let wanted = wanted.ok().and_then(|Query(wanted)| Some((size(wanted.limit)?, wanted)));
     let Some((limit, SearchQuery { text, after, .. })) = wanted else {
         let what = format!("write ?text=TEXT&after=NEXT&limit=N, with a limit from 1 to {ADMIN_PAGE_MAX}");
-        return Err(refuse(StatusCode::BAD_REQUEST, &what));
+        return Err(bad_request(&what));
     };
     let wildcard = text.find(['+', '#']).filter(|_| parse_filter(&text).is_some_and(|filter| filter.share.is_none()));
     let (lower_case, mut filter) = (text.to_lowercase(), Trie::new());

@@ -4,10 +4,8 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use axum::Json;
-use axum::extract::rejection::QueryRejection;
 use axum::extract::{Query, State};
-use axum::http::StatusCode;
-use axum::response::{IntoResponse as _, Response};
+use axum::response::Response;
 use bytes::Bytes;
 use mqtt_admin_api::message::Message as ShownMessage;
 use mqtt_admin_api::topics::{TopicLevel, TopicTree, TreeQuery};
@@ -32,7 +30,7 @@ use crate::members::{ask_cluster, ask_workers};
 use crate::message::show;
 use crate::pages::size;
 use crate::walks::{self, AT_ONCE, Stretch};
-use crate::{Shared, refuse};
+use crate::{Answer, Parameters, Shared, SharedState, bad_request};
 
 /// First levels with `$` whose retained messages are searched and counted.
 const DOLLAR_ROOTS_MAX: usize = 100;
@@ -189,7 +187,7 @@ pub(super) struct Wanted {
 }
 
 impl Wanted {
-    pub(super) fn checked(wanted: Result<Query<TreeQuery>, QueryRejection>) -> Result<Wanted, Response> {
+    pub(super) fn checked(wanted: Parameters<TreeQuery>) -> Result<Wanted, Response> {
         let is_valid =
             |Wanted { prefix, .. }: &Wanted| prefix.is_empty() || prefix.ends_with('/') && valid_topic_name(prefix);
         let bounded = |Query(TreeQuery { prefix, after, limit })| Some(Wanted { prefix, after, limit: size(limit)? });
@@ -198,7 +196,7 @@ impl Wanted {
                 "write ?prefix=PREFIX&after=NEXT&limit=N, with a prefix that is empty or ends with / and has no wildcards, and a \
                  limit from 1 to {ADMIN_PAGE_MAX}"
             );
-            return Err(refuse(StatusCode::BAD_REQUEST, &what));
+            return Err(bad_request(&what));
         };
         Ok(wanted)
     }
@@ -214,10 +212,7 @@ pub(super) fn next_page<T>(LevelList { levels, end }: &LevelList<T>) -> Option<S
     end.as_ref().and(levels.last()).map(|(name, _)| if name.is_empty() { "/".to_owned() } else { name.clone() })
 }
 
-pub(super) async fn list(
-    State(shared): State<Arc<Shared>>,
-    wanted: Result<Query<TreeQuery>, QueryRejection>,
-) -> Result<Response, Response> {
+pub(super) async fn list(State(shared): SharedState, wanted: Parameters<TreeQuery>) -> Answer<TopicTree> {
     let mut wanted = Wanted::checked(wanted)?;
     let begun = Instant::now();
     loop {
@@ -225,7 +220,7 @@ pub(super) async fn list(
         match tree.next {
             // The page had only deleted retained messages.
             Some(next) if tree.topics.is_empty() && begun.elapsed() < MEMBER_ANSWER_WAIT => wanted.after = next,
-            _ => return Ok(Json(tree).into_response()),
+            _ => return Ok(Json(tree)),
         }
     }
 }

@@ -1,11 +1,7 @@
 //! `GET /api/v1/topic`: the value of one topic. Decides, also for the tree, which of a topic's messages is the latest.
 
-use std::sync::Arc;
-
 use axum::Json;
-use axum::extract::rejection::QueryRejection;
 use axum::extract::{Query, State};
-use axum::http::StatusCode;
 use axum::response::Response;
 use mqtt_admin_api::message::Message;
 use mqtt_admin_api::topics::{OfTopic, TopicValue};
@@ -18,7 +14,7 @@ use super::{MemberQuestion, ask_nodes, rounded};
 use crate::limits::SEEN_PAYLOAD_BYTES_MAX;
 use crate::members::ask_workers;
 use crate::message::show;
-use crate::{Shared, refuse, retained};
+use crate::{Answer, Parameters, Shared, SharedState, bad_request, retained};
 
 /// What was last published to a topic on one node, or on several.
 #[derive(Serialize, Deserialize)]
@@ -76,13 +72,10 @@ pub(super) async fn of_node(shared: &Shared, topic: &str) -> Result<Option<Publi
     Ok(seen.map(|seen| Published::of(&seen, usize::MAX, &shared.node.clock)))
 }
 
-pub(super) async fn describe(
-    State(shared): State<Arc<Shared>>,
-    wanted: Result<Query<OfTopic>, QueryRejection>,
-) -> Result<Json<TopicValue>, Response> {
+pub(super) async fn describe(State(shared): SharedState, wanted: Parameters<OfTopic>) -> Answer<TopicValue> {
     let Some(topic) = wanted.ok().map(|Query(wanted)| wanted.topic).filter(|topic| valid_topic_name(topic)) else {
         let what = "write ?topic=TOPIC, with a percent-encoded topic name without wildcards";
-        return Err(refuse(StatusCode::BAD_REQUEST, what));
+        return Err(bad_request(what));
     };
     let stored = retained::read(&shared, topic.clone(), None, 1);
     let published = ask_nodes::<Option<Published>>(&shared, MemberQuestion::Topic(topic.clone()));

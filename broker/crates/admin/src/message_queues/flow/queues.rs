@@ -21,7 +21,7 @@ use crate::limits::{
 };
 use crate::message_queues::access::{Access, Unanswered};
 use crate::message_queues::replay::shown;
-use crate::message_queues::search::{Budget, Found, Selection, in_turns, newest};
+use crate::message_queues::search::{ALL_OFFSETS, Budget, Found, Selection, in_turns, newest};
 
 /// The search for the newest messages of one topic.
 pub(super) struct TopicSearch<'a> {
@@ -116,7 +116,7 @@ impl TopicSearch<'_> {
     }
 
     async fn newest_in(&self, queue: &DeclaredQueue, budget: Budget) -> Result<Found, Unanswered> {
-        newest(self.access, self.partition_in(queue), budget, |message| self.selection.has(message)).await
+        newest(self.access, self.partition_in(queue), ALL_OFFSETS, budget, |message| self.selection.has(message)).await
     }
 
     /// Silent partitions of many other queues must not use up the time of the request.
@@ -173,7 +173,8 @@ impl Sightings<'_> {
 
     /// The newest messages, each once, with their states.
     async fn messages(&self, access: &Access<'_>, limit: usize) -> Vec<FlowMessage> {
-        let places = self.own.messages.iter().map(|message| access.message_status(self.partition, message.id.offset));
+        let queries = self.own.messages.iter().map(|message| Query::MessageStatus { offset: message.id.offset });
+        let places = queries.map(|query| access.ask_status(self.partition, query));
         let statuses = Vec::from_iter(join_all(places).await.into_iter().map(Result::ok));
         let mut all = Vec::from_iter(self.all());
         all.sort_by_key(|message| Reverse((message.origin().stored_at_ms, message.origin().id.offset)));

@@ -3,16 +3,16 @@
 use mqtt_admin_api::monitoring::Finding;
 use mqtt_admin_api::monitoring::Severity::{Critical, Warning};
 use mqtt_admin_api::node::Fault;
+use mqtt_frontend::client_log::SlowSubscriber;
 
 use super::of_store;
 use crate::monitoring::facts::NodeFacts;
 use crate::monitoring::journal::shortened;
-use crate::monitoring::slow_subscriber;
 
 pub(super) fn findings(name: &str, node: &NodeFacts) -> Vec<Finding> {
     let own = [of_store::state(name, node), damage(name, node), probe(name, node), memory(name, node)];
     let faults = node.reload_errors.iter().map(|error| reload(name, error)).chain(node.faults.iter().map(finding));
-    let slow = node.slow_subscriber.as_ref().map(slow_subscriber::finding);
+    let slow = node.slow_subscriber.as_ref().map(slow_subscriber);
     let own = own.into_iter().flatten().chain(faults).chain(slow).map(|finding| finding.on(name));
     own.chain(queues(node)).chain(fights(node)).chain(emqx_topics(node)).chain(of_store::unknown_size(node)).collect()
 }
@@ -49,6 +49,14 @@ fn memory(name: &str, node: &NodeFacts) -> Option<Finding> {
     let what = format!("{name} is short of memory, and has refused work within the last minute.");
     let next_step = "Give it more memory, or look for the cause with `mqtt-broker ctl top`.";
     node.memory_scarce.then(|| Finding::new("memory_scarce", Warning, what, next_step))
+}
+
+/// Names a subscriber for which publishers wait.
+fn slow_subscriber(SlowSubscriber { client_id, publisher }: &SlowSubscriber) -> Finding {
+    let what = format!("Subscriber {client_id} does not keep up, and slows down its publishers, such as {publisher}.");
+    let next_step = "Let it read faster, share its subscription among more clients, or subscribe at QoS 0 if it may lose messages. \
+                     With a persistent session, its messages wait on disk instead.";
+    Finding { client_id: Some(client_id.clone()), ..Finding::new("slow_subscriber", Warning, what, next_step) }
 }
 
 fn queues(node: &NodeFacts) -> impl Iterator<Item = Finding> {
