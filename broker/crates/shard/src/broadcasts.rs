@@ -7,6 +7,7 @@
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 
+use mqtt_model::filters::overlaps;
 use mqtt_model::flow::Amount;
 use mqtt_model::identity::ClientId;
 use mqtt_model::message::MessageView;
@@ -21,6 +22,11 @@ use crate::receivers::{Match, Receivers};
 use crate::space::Assurance;
 use crate::state_machine::Shard;
 use crate::steps::Rest;
+
+/// A message for more sessions than this becomes pending, and a tick queues it for so many.
+fn batch(is_command: bool) -> usize {
+    if is_command { COMMAND_BATCH } else { BROADCAST_BATCH }
+}
 
 /// The pending broadcasts of a shard. In a snapshot, `M` is the index of a message.
 #[derive(Debug, Serialize, Deserialize)]
@@ -47,7 +53,7 @@ impl Broadcasts {
 
     /// The number of sessions for which a tick queues the oldest one.
     pub(crate) fn batch(&self) -> usize {
-        if matches!(self.tickets.front(), Some(Some(_))) { COMMAND_BATCH } else { BROADCAST_BATCH }
+        batch(matches!(self.tickets.front(), Some(Some(_))))
     }
 
     /// `place` returns the index of a message.
@@ -82,8 +88,8 @@ impl Broadcasts<usize> {
 impl Shard {
     /// Whether a message with so many matching subscriptions becomes pending once one queue has it. Where its quota is short of space, a
     /// queue may refuse it, so the publisher's answer has to wait for all.
-    pub(crate) fn may_leave_pending(&self, message: &MessageView<'_>, matches: usize) -> bool {
-        if matches <= BROADCAST_BATCH || !self.step.version.has_pending_broadcasts() {
+    pub(crate) fn may_leave_pending(&self, message: &MessageView<'_>, is_command: bool, matches: usize) -> bool {
+        if matches <= batch(is_command) || !self.step.version.has_pending_broadcasts() {
             return false;
         }
         let mut amount = Amount::item(message.size());
@@ -177,5 +183,6 @@ pub fn pending_broadcasts(shard: &Shard) -> usize {
 pub fn is_broadcast(shard: &Shard, topic: &str) -> bool {
     let mut matches = 0;
     shard.matching.for_each_match(topic, |_, subscribers| matches += subscribers.len());
-    matches > BROADCAST_BATCH
+    let receipts = shard.message_queues.catalog().queues.values().flat_map(|queue| &queue.declaration.receipts);
+    matches > COMMAND_BATCH && matches > batch(receipts.flat_map(|all| &all.of).any(|filter| overlaps(filter, topic)))
 }

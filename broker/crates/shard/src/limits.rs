@@ -32,7 +32,7 @@ pub const TICK_DUE_MAX: usize = 128;
 /// A message with more matching subscriptions in a shard is queued in batches of this size, between other commands. This and the next
 /// two change only with the cluster version.
 pub(crate) const BROADCAST_BATCH: usize = 4096;
-/// The batches of a command with receipts are smaller, since each session then stores two more messages.
+/// The same for a command with receipts. It is smaller, since each session then stores two more messages.
 pub(crate) const COMMAND_BATCH: usize = 256;
 /// Such messages that are not in all their queues yet. At the limit, other commands wait until the oldest one is. Publishers are paced
 /// long before, so only the messages that they have in flight can reach it.

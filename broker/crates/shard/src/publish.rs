@@ -173,7 +173,7 @@ impl Shard {
             }
             return self.published(publisher, Outcome::Stored(0), || encoded);
         }
-        let may_be_pending = self.may_leave_pending(&message, matches);
+        let may_be_pending = self.may_leave_pending(&message, ticket.is_some(), matches);
         let space = self.plan_space_check(&message, matches, may_be_pending, others_receive);
         let (outline, retained_topic) = (Outline::of(&message), message.retain.then(|| message.topic.into()));
         let message = Stored::of_encoded(&self.step.spill_buffer, encoded, outline, self.step.now_ms);

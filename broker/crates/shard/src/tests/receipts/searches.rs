@@ -46,7 +46,12 @@ fn a_queue_for_some_clients_learns_nothing_of_others() {
 
 #[test]
 fn k13_a_command_for_a_fleet_is_queued_over_several_entries_and_a_cancel_reaches_all() {
-    let (mut site, count) = (Site::empty(log()), limits::BROADCAST_BATCH + 100);
+    command_and_cancel(limits::COMMAND_BATCH + 100);
+    command_and_cancel(limits::BROADCAST_BATCH + 100);
+}
+
+fn command_and_cancel(count: usize) {
+    let mut site = Site::empty(log());
     let opened =
         site.replicas.say_all(NODE_A, (0..count).map(|at| Command::Open(durable(&device(at), at as u32))).collect());
     let subscribe_and_leave = |(number, outcome): (usize, Outcome)| {
@@ -54,6 +59,7 @@ fn k13_a_command_for_a_fleet_is_queued_over_several_entries_and_a_cancel_reaches
         [subscription(&device(number), epoch), close(&device(number), epoch, CloseCause::Normal)]
     };
     site.replicas.say_all(NODE_A, opened.into_iter().enumerate().flat_map(subscribe_and_leave).collect());
+    assert!(is_broadcast(&site.replicas.leader, "cmd/c"));
     site.send("a");
     assert_eq!((pending_broadcasts(&site.replicas.leader), site.receipts().len()), (1, 1));
     site.say(Command::Tick);
