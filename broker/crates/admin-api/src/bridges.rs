@@ -89,38 +89,19 @@ impl Status {
     }
 }
 
-/// Whether messages flow through a bridge.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-#[serde(rename_all = "snake_case")]
-#[schemars(rename = "BridgeState")]
-pub enum State {
-    /// It connects.
-    Starting,
-    /// It reads all that it should, and the other side answers.
-    Running,
-    /// The other side or its queue is unavailable. The messages wait where they come from.
-    Waiting,
-    /// Its target has lost messages that the queue no longer keeps. A seek of its group accepts the loss.
-    Gap,
-    /// Its process has ended, or has lost the broker.
-    Stopped,
-    /// A state of a newer bridge.
-    #[default]
-    #[serde(other)]
-    #[schemars(skip)]
-    Unknown,
-}
-
-impl State {
-    /// The value as the API writes it.
-    pub fn name(self) -> &'static str {
-        match self {
-            State::Starting => "starting",
-            State::Running => "running",
-            State::Waiting => "waiting",
-            State::Gap => "gap",
-            State::Stopped => "stopped",
-            State::Unknown => "unknown",
-        }
+enumeration! {
+    /// Whether messages flow through a bridge.
+    #[schemars(rename = "BridgeState")]
+    State {
+        /// It connects.
+        Starting = "starting",
+        /// It reads all that it should, and the other side answers.
+        Running = "running",
+        /// The other side or its queue is unavailable. The messages wait where they come from.
+        Waiting = "waiting",
+        /// Its target has lost messages that the queue no longer keeps. A seek of its group accepts the loss.
+        Gap = "gap",
+        /// Its process has ended, or has lost the broker.
+        Stopped = "stopped",
     }
 }

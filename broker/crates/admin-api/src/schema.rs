@@ -3,15 +3,15 @@
 /// Declares an enumeration of answers, with `Unknown` for every other value. After `else` comes the meaning of `unknown`, if brokers
 /// also answer with that.
 macro_rules! enumeration {
-    ($(#[doc = $doc:literal])+ $name:ident $variants:tt) => {
-        enumeration! { $(#[doc = $doc])+ $name $variants else #[doc = "A value of a newer broker."] #[schemars(skip)] }
+    ($(#[$attribute:meta])+ $name:ident $variants:tt) => {
+        enumeration! { $(#[$attribute])+ $name $variants else #[doc = "A value of a newer broker."] #[schemars(skip)] }
     };
     (
-        $(#[doc = $doc:literal])+
+        $(#[$attribute:meta])+
         $name:ident { $($(#[doc = $meaning:literal])+ $variant:ident = $text:literal,)+ } else $($unknown:tt)+
     ) => {
-        $(#[doc = $doc])+
         #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, serde::Serialize, serde::Deserialize, schemars::JsonSchema)]
+        $(#[$attribute])+
         pub enum $name {
             $($(#[doc = $meaning])+ #[serde(rename = $text)] $variant,)+
             $($unknown)+

@@ -5,8 +5,7 @@ use std::net::SocketAddr;
 use anyhow::{Result, bail};
 use jiff::Timestamp;
 use mqtt_admin_api::Paging;
-use mqtt_admin_api::bans::{self, Ban, BanKind, NewBan, add_ban, list_bans, remove_ban};
-use mqtt_admin_api::clients::{ClientQuery, ConnectedClient, list_clients};
+use mqtt_admin_api::bans::{self, Ban, BanKind, NewBan, add_ban, count_banned_clients, list_bans, remove_ban};
 use mqtt_runtime::terminal::printable;
 use mqtt_shard::ban::{self as stored, Network};
 use serde_json::json;
@@ -17,17 +16,17 @@ use crate::flags::{BanQuestion, Banned, CtlArguments};
 use crate::output::{answer, counted};
 use crate::table::ago;
 
-/// Pages of clients that are read to count those of a new ban.
-const COUNTED_PAGES_MAX: usize = 20;
-
 /// Returns what is to be printed.
 pub(super) fn ask(asked: &CtlArguments, broker: &AdminClient, question: &BanQuestion) -> Result<String> {
     match question {
         BanQuestion::Ban { whom, reason, seconds, shorten, literal, yes } => {
-            let (bans::Banned { kind, value }, words) = named(whom)?;
+            let (banned, words) = named(whom)?;
             if !yes {
-                confirm(&format!("ban {words} and disconnect {}", count_connected(broker, kind, &value)?), false)?;
+                let found = broker.ask(count_banned_clients(&banned))?;
+                let at_least = if found.missing.is_empty() { "" } else { "at least " };
+                confirm(&format!("ban {words} and disconnect {at_least}{}", counted(found.count, "client")), false)?;
             }
+            let bans::Banned { kind, value } = banned;
             let new =
                 NewBan { kind, value, reason: reason.clone(), seconds: *seconds, shorten: *shorten, literal: *literal };
             let ban = broker.verbatim(add_ban(&new))?;
@@ -75,26 +74,4 @@ fn named(whom: &Banned) -> Result<(bans::Banned, String)> {
 fn until(ban: &Ban) -> String {
     let end = ban.expires_at_ms.and_then(|at_ms| Timestamp::from_second((at_ms / 1000) as i64).ok());
     end.map_or_else(|| "lifted".to_owned(), |end| end.to_string())
-}
-
-/// How many connected clients a ban would name, in words.
-fn count_connected(broker: &AdminClient, kind: BanKind, value: &str) -> Result<String> {
-    let is_named = |client: &&ConnectedClient| match kind {
-        BanKind::Address => is_within(client.address.as_deref(), value),
-        BanKind::User => client.user.as_deref() == Some(value),
-        _ => client.client_id == value,
-    };
-    // The search knows no networks.
-    let search = if kind == BanKind::Address && value.contains('/') { "" } else { value };
-    let (mut count, mut next, mut has_missed) = (0, Some(String::new()), false);
-    for _ in 0..COUNTED_PAGES_MAX {
-        let Some(after) = next.take() else { break };
-        let page =
-            broker.ask(list_clients(&ClientQuery { search: search.to_owned(), after, ..ClientQuery::default() }))?;
-        count += page.clients.iter().filter(is_named).count() as u64;
-        has_missed |= !page.missing.is_empty();
-        next = page.next;
-    }
-    let at_least = if has_missed || next.is_some() { "at least " } else { "" };
-    Ok(format!("{at_least}{}", counted(count, "client")))
 }

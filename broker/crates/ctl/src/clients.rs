@@ -13,20 +13,12 @@ use mqtt_admin_api::topics::{BusiestQuery, TopicSort, list_busiest_topics};
 use mqtt_runtime::terminal::printable;
 
 use crate::admin_client::AdminClient;
-use crate::flags::{ClientQuestion, CtlArguments, Output, RefusalsArguments, TopArguments, TopOrder};
+use crate::flags::{CtlArguments, Output, RefusalsArguments, TopArguments, TopOrder};
 use crate::output::{answer, say, say_line, tell_missing};
 use crate::table::ago;
 
 /// Moves the cursor to the top of an empty screen.
 const CLEAR: &str = "\u{1b}[H\u{1b}[2J";
-
-/// Returns what is to be printed.
-pub(super) fn ask(asked: &CtlArguments, broker: &AdminClient, question: &ClientQuestion) -> Result<String> {
-    match question {
-        ClientQuestion::Top(wanted) => top(asked, broker, wanted),
-        ClientQuestion::Refusals(wanted) => refusals(asked, broker, wanted),
-    }
-}
 
 pub(crate) fn list(asked: &CtlArguments, broker: &AdminClient, search: Option<&str>, limit: usize) -> Result<String> {
     let query = ClientQuery { search: search.unwrap_or_default().to_owned(), ..ClientQuery::default() };
@@ -56,7 +48,7 @@ pub(crate) fn disconnect(broker: &AdminClient, client_id: &str) -> Result<String
 type Ranking = Verbatim<(String, Vec<String>)>;
 
 #[expect(clippy::disallowed_methods, reason = "this process has nothing else to do")]
-fn top(asked: &CtlArguments, broker: &AdminClient, wanted: &TopArguments) -> Result<String> {
+pub(crate) fn top(asked: &CtlArguments, broker: &AdminClient, wanted: &TopArguments) -> Result<String> {
     loop {
         let Verbatim { answer: (table, missing), json } =
             if wanted.topics { top_topics(broker, wanted) } else { top_clients(broker, wanted) }?;
@@ -118,7 +110,7 @@ fn top_topics(broker: &AdminClient, wanted: &TopArguments) -> Result<Ranking> {
     Ok(Verbatim { answer: (table, found.missing), json })
 }
 
-fn refusals(asked: &CtlArguments, broker: &AdminClient, wanted: &RefusalsArguments) -> Result<String> {
+pub(crate) fn refusals(asked: &CtlArguments, broker: &AdminClient, wanted: &RefusalsArguments) -> Result<String> {
     let found = broker.list(wanted.limit, |after, limit| {
         let (client_id, search) = (wanted.client.clone(), wanted.search.clone().unwrap_or_default());
         list_refusals(&RefusalQuery { client_id, address: wanted.address, search, after, limit })

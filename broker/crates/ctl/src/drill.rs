@@ -4,7 +4,7 @@
 //! absent: what happens to the cluster. That is for whoever runs the drill.
 
 use std::process;
-use std::time::{Duration, SystemTime, UNIX_EPOCH};
+use std::time::Duration;
 
 use anyhow::{Result, ensure};
 use mqtt_client::{Options, QoS};
@@ -16,6 +16,7 @@ use tokio::time::sleep;
 use crate::brokers::{Brokers, escaped, runtime};
 use crate::flags::MqttAccess;
 use crate::locator::Locator;
+use crate::table::now_ms;
 
 /// Publishers of each QoS, each with its own topic.
 const PUBLISHERS: u32 = 2;
@@ -105,10 +106,8 @@ async fn keep(mut ledger: Ledger<Brokers>, lasts: Duration) -> Balance {
 }
 
 /// A name that no other drill has.
-#[expect(clippy::disallowed_methods, reason = "only its difference from others counts")]
 fn name() -> String {
-    let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
-    format!("{:x}-{:x}", now.as_millis(), process::id())
+    format!("{:x}-{:x}", now_ms(), process::id())
 }
 
 #[cfg(test)]

@@ -220,9 +220,10 @@ pub enum Question {
     Queue(QueueQuestion),
     /// Copy the retained messages of another broker, or turn its files into resources
     Import(Box<ImportArguments>),
-    /// See [`TopicQuestion`].
-    #[command(flatten)]
-    AboutTopics(TopicQuestion),
+    /// The topics as a tree, with their latest values
+    Topics(TopicsArguments),
+    /// The latest value of one topic, with its properties
+    Topic(TopicArguments),
     /// Look into the queue of a persistent session, drop messages from it, end the session, or prune abandoned ones
     #[command(subcommand)]
     Session(SessionAction),
@@ -233,9 +234,10 @@ pub enum Question {
     /// See [`MonitoringQuestion`].
     #[command(flatten)]
     AboutMonitoring(MonitoringQuestion),
-    /// See [`ClientQuestion`].
-    #[command(flatten)]
-    AboutClients(ClientQuestion),
+    /// The busiest clients or topics of the last seconds
+    Top(TopArguments),
+    /// What clients were refused last and why, newest first
+    Refusals(RefusalsArguments),
     /// See [`BanQuestion`].
     #[command(flatten)]
     AboutBans(BanQuestion),

@@ -58,6 +58,7 @@ use std::time::Duration;
 use anyhow::Result;
 use mqtt_admin_api::cluster::{drain_node, finalize_cluster};
 use mqtt_admin_api::flow::FlowQuery;
+use mqtt_admin_api::subscriptions::TraceQuery;
 use mqtt_client::{Message, QoS};
 pub use mqtt_import::limits;
 
@@ -118,13 +119,15 @@ fn ask_admin_api(asked: &CtlArguments, broker: &AdminClient) -> Result<()> {
         Question::Status => return status::show(asked, broker),
         Question::Rebalance(wanted) => return rebalance::run(asked, broker, wanted),
         Question::AboutBans(question) => bans::ask(asked, broker, question)?,
-        Question::AboutClients(question) => clients::ask(asked, broker, question)?,
+        Question::Top(wanted) => clients::top(asked, broker, wanted)?,
+        Question::Refusals(wanted) => clients::refusals(asked, broker, wanted)?,
         Question::AboutCommands(question) => commands::ask(asked, broker, question)?,
         Question::AboutMonitoring(question) => monitoring::ask(asked, broker, question)?,
         Question::Publish(wanted) => publish::ask(asked, broker, wanted)?,
         Question::Session(action) => sessions::ask(asked, broker, action)?,
         Question::Suspensions(wanted) => suspensions::ask(asked, broker, wanted)?,
-        Question::AboutTopics(question) => topics::ask(asked, broker, question)?,
+        Question::Topics(wanted) => topics::tree::show(asked, broker, wanted)?,
+        Question::Topic(wanted) => topics::value::show(asked, broker, wanted)?,
         Question::Presence(wanted) => presence::ask(asked, broker, wanted)?,
         Question::Queue(question) => queue::ask(asked, broker, question)?,
         Question::Role(action) => users::ask_about_roles(asked, broker, action)?,
@@ -146,13 +149,9 @@ fn ask_admin_api(asked: &CtlArguments, broker: &AdminClient) -> Result<()> {
             follow::ask(asked, broker, &query)?
         }
         Question::Trace { client_id, filter, seconds } => {
-            return trace::follow(
-                asked.output,
-                broker,
-                client_id.clone(),
-                filter.clone(),
-                Duration::from_secs(*seconds),
-            );
+            let query =
+                TraceQuery { client_id: client_id.clone(), filter: filter.clone(), after: Some("{}".to_owned()) };
+            return trace::follow(asked.output, broker, query, Duration::from_secs(*seconds));
         }
         Question::SupportBundle { file } => return support_bundle::write(broker, file),
         // Answered by `run`.

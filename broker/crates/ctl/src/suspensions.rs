@@ -1,7 +1,5 @@
 //! `mqtt-broker ctl suspensions`, and the words of other commands for a suspended subscription.
 
-use std::time::{SystemTime, UNIX_EPOCH};
-
 use anyhow::{Context as _, Result, bail};
 use mqtt_admin_api::sessions::Session;
 use mqtt_admin_api::suspensions::{Suspension, SuspensionQuery, SuspensionsOf, end_suspensions, list_suspensions};
@@ -12,7 +10,7 @@ use crate::admin_client::AdminClient;
 use crate::confirm::confirm;
 use crate::flags::{CtlArguments, SuspensionAction, SuspensionArguments};
 use crate::output::{answer, counted};
-use crate::table::{ago, duration};
+use crate::table::{ago, duration, now_ms};
 
 const ENDING_RULES: &str =
     "other members get those of a shared subscription, and absent clients are judged by their last known rights";
@@ -59,10 +57,8 @@ pub(super) fn describe(session: &Session) -> Option<String> {
     ))
 }
 
-#[expect(clippy::disallowed_methods, reason = "the API gives wall time")]
 fn end_in_words(one: &Suspension) -> String {
-    let now_ms = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default().as_millis() as u64;
-    match one.ends_at_ms.map(|at_ms| at_ms.saturating_sub(now_ms) / 1000) {
+    match one.ends_at_ms.map(|at_ms| at_ms.saturating_sub(now_ms()) / 1000) {
         _ if one.stopped => "has stopped".to_owned(),
         None => "goes on".to_owned(),
         Some(0) if !one.connected => "stops at the next CONNECT, if still denied".to_owned(),

@@ -86,10 +86,13 @@ pub(crate) fn beginning(payload: &str, is_cut: bool) -> String {
 }
 
 /// How long ago that was.
-#[expect(clippy::disallowed_methods, reason = "the time is only shown")]
 pub(super) fn ago(at_ms: u64) -> String {
-    let now_ms = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default().as_millis() as u64;
-    duration(now_ms.saturating_sub(at_ms) / 1000)
+    duration(now_ms().saturating_sub(at_ms) / 1000)
+}
+
+#[expect(clippy::disallowed_methods, reason = "the API gives wall time, which is only shown")]
+pub(super) fn now_ms() -> u64 {
+    SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default().as_millis() as u64
 }
 
 /// So many seconds, roughly.

@@ -1,7 +1,7 @@
 //! `mqtt-broker ctl` for topics: the [`tree`], the [`value`] of one, and retained messages.
 
-mod tree;
-mod value;
+pub(crate) mod tree;
+pub(crate) mod value;
 
 use anyhow::{Context as _, Result, bail};
 use mqtt_admin_api::retained::{
@@ -13,16 +13,8 @@ use serde_json::json;
 
 use crate::admin_client::AdminClient;
 use crate::confirm::confirm;
-use crate::flags::{CtlArguments, TopicQuestion};
+use crate::flags::CtlArguments;
 use crate::output::{answer, counted};
-
-/// Returns what is to be printed.
-pub(super) fn ask(asked: &CtlArguments, broker: &AdminClient, question: &TopicQuestion) -> Result<String> {
-    match question {
-        TopicQuestion::Topics(wanted) => tree::show(asked, broker, wanted),
-        TopicQuestion::Topic(wanted) => value::show(asked, broker, wanted),
-    }
-}
 
 pub(crate) fn retained(asked: &CtlArguments, broker: &AdminClient, filter: &str, limit: usize) -> Result<String> {
     let found = broker

@@ -17,15 +17,8 @@ use crate::table::time_of_day;
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
 
 #[expect(clippy::disallowed_methods, reason = "this process has nothing else to do")]
-pub(crate) fn follow(
-    output: Output,
-    broker: &AdminClient,
-    client_id: Option<String>,
-    filter: Option<String>,
-    lasts: Duration,
-) -> Result<()> {
+pub(crate) fn follow(output: Output, broker: &AdminClient, mut query: TraceQuery, lasts: Duration) -> Result<()> {
     let (begin, mut missing) = (Instant::now(), Vec::new());
-    let mut query = TraceQuery { client_id, filter, after: Some("{}".to_owned()) };
     loop {
         let trace = broker.verbatim(read_trace(&query))?;
         if trace.missing != missing {

@@ -10,13 +10,12 @@ use mqtt_admin_api::backups::{cut_backup, read_backup_part, restore_backup_part}
 use mqtt_admin_api::node::get_node;
 use mqtt_model::encoding::encoded;
 use mqtt_runtime::limits::VALUE_FILE_BYTES_MAX;
+use mqtt_runtime::mutex::lock;
 use mqtt_runtime::settings_file;
 use mqtt_shard::backup::{BackupAnswer, BackupRequest, CaptureRequest, Failure, RestoreAnswer, RestoreRequest};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
-use tokio::runtime::Runtime;
 
-use super::interruption::locked;
 use crate::admin_client::{AdminClient, Refusal};
 use crate::choice::{one_that_answers, ready_first};
 use crate::locator::Locator;
@@ -46,7 +45,7 @@ impl Brokers {
     pub(super) fn check(&self) -> Result<()> {
         let broker = one_that_answers(self.look_up()?)?;
         broker.ask(get_node())?;
-        *locked(&self.choice) = Choice::Made(broker);
+        *lock(&self.choice) = Choice::Made(broker);
         Ok(())
     }
 
@@ -73,7 +72,7 @@ impl Brokers {
         let broker = self.choose()?;
         let answer = broker.for_messages().send(operation.with_body(encoded(request))).map_err(|error| {
             if !(may_refuse && error.is::<Refusal>()) {
-                *locked(&self.choice) = Choice::Open { failed: Some(broker.address) };
+                *lock(&self.choice) = Choice::Open { failed: Some(broker.address) };
             }
             match error.downcast_ref() {
                 Some(Refusal { is_temporary: false, what }) => Failure::Final(what.clone()),
@@ -92,7 +91,7 @@ impl Brokers {
     }
 
     fn choose(&self) -> Result<AdminClient, Failure> {
-        let failed = match locked(&self.choice).clone() {
+        let failed = match lock(&self.choice).clone() {
             Choice::Made(broker) => return Ok(broker),
             Choice::Open { failed } => failed,
         };
@@ -100,7 +99,7 @@ impl Brokers {
         brokers.sort_by_key(|broker| Some(broker.address) <= failed);
         let broker = ready_first(brokers).into_iter().next();
         let broker = broker.ok_or_else(|| Failure::Temporary("no broker has an address".to_owned()))?;
-        *locked(&self.choice) = Choice::Made(broker.clone());
+        *lock(&self.choice) = Choice::Made(broker.clone());
         Ok(broker)
     }
 
@@ -121,9 +120,4 @@ impl Brokers {
         found.sort_by_key(|broker| broker.address);
         unknown.filter(|_| found.is_empty()).map_or(Ok(found), Err)
     }
-}
-
-/// For the pauses between requests.
-pub(super) fn runtime() -> io::Result<Runtime> {
-    tokio::runtime::Builder::new_current_thread().enable_time().build()
 }

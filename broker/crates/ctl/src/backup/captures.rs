@@ -9,10 +9,11 @@ use std::time::Duration;
 use anyhow::Result;
 use mqtt_model::identity::NodeId;
 use mqtt_model::limits::CAPTURE_IDLE_MAX;
+use mqtt_runtime::mutex::lock;
 use mqtt_shard::backup::{BackupAnswer, BackupRequest, CaptureRequest, Failure};
 
 use super::brokers::Brokers;
-use super::interruption::{Cleanup, locked};
+use super::interruption::Cleanup;
 
 const RENEWAL_INTERVAL: Duration = Duration::from_secs(CAPTURE_IDLE_MAX.as_secs() / 12);
 const RENEW: CaptureRequest = CaptureRequest::Release { logs: false, shards_below: 0 };
@@ -35,11 +36,11 @@ struct Holders {
 impl Captures {
     pub(super) fn keep(brokers: Arc<Brokers>, backup: u64) -> Result<Captures> {
         let holders = Arc::new(Holders { brokers, backup, nodes: Mutex::new(Some(BTreeSet::new())) });
-        let (holders, cleanup) = Cleanup::of(|| Ok(holders), |all| all.tell(locked(&all.nodes).take(), &RELEASE))?;
+        let (holders, cleanup) = Cleanup::of(|| Ok(holders), |all| all.tell(lock(&all.nodes).take(), &RELEASE))?;
         let ((running, ended), renewed) = (mpsc::channel(), holders.clone());
         thread::Builder::new().name("captures".into()).spawn(move || {
             while ended.recv_timeout(RENEWAL_INTERVAL) == Err(RecvTimeoutError::Timeout) {
-                let nodes = locked(&renewed.nodes).clone();
+                let nodes = lock(&renewed.nodes).clone();
                 renewed.tell(nodes, &RENEW);
             }
         })?;
@@ -52,7 +53,7 @@ impl Captures {
             return self.holders.brokers.back_up(request);
         };
         // Locked until the answer, so that no capture begins after the release.
-        let mut nodes = locked(&self.holders.nodes);
+        let mut nodes = lock(&self.holders.nodes);
         nodes.as_mut().ok_or_else(|| Failure::Final("the backup is interrupted".to_owned()))?.insert(*node);
         self.holders.brokers.back_up(request)
     }

@@ -5,12 +5,13 @@ use std::io::{self, Read as _};
 use std::os::fd::IntoRawFd as _;
 use std::path::PathBuf;
 use std::sync::atomic::{AtomicI32, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError, mpsc};
+use std::sync::{Arc, Mutex, mpsc};
 use std::time::Duration;
 use std::{mem, thread};
 
 use anyhow::{Result, anyhow};
 use libc::c_int;
+use mqtt_runtime::mutex::lock;
 use mqtt_runtime::note;
 
 use super::report;
@@ -35,7 +36,7 @@ impl Cleanup {
         make: impl FnOnce() -> Result<T>,
         remove: impl Fn(&T) + Send + Sync + 'static,
     ) -> Result<(T, Cleanup)> {
-        let mut cleanups = locked(&CLEANUPS);
+        let mut cleanups = lock(&CLEANUPS);
         let made = make()?;
         let copy = made.clone();
         let action: Action = Arc::new(move || remove(&copy));
@@ -51,7 +52,7 @@ impl Cleanup {
 
 impl Drop for Cleanup {
     fn drop(&mut self) {
-        locked(&CLEANUPS).retain(|action| !Arc::ptr_eq(action, &self.0));
+        lock(&CLEANUPS).retain(|action| !Arc::ptr_eq(action, &self.0));
     }
 }
 
@@ -73,16 +74,11 @@ pub(super) fn during<T>(summary: Option<PathBuf>, work: impl FnOnce() -> Result<
         set(signal, handler);
     }
     let done = work();
-    let _uninterrupted = locked(&CLEANUPS);
+    let _uninterrupted = lock(&CLEANUPS);
     for (signal, handler) in before {
         set(signal, handler);
     }
     done
-}
-
-/// Locks, also after a panic of another thread.
-pub(super) fn locked<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 extern "C" fn tell(signal: c_int) {
@@ -94,7 +90,7 @@ extern "C" fn tell(signal: c_int) {
 fn end(signal: c_int, summary: Option<PathBuf>) -> ! {
     let (done, cleaned) = mpsc::channel();
     thread::spawn(move || {
-        let cleanups = locked(&CLEANUPS);
+        let cleanups = lock(&CLEANUPS);
         // Side by side, so that a server that does not answer holds up nothing else.
         thread::scope(|scope| {
             for action in cleanups.iter() {

@@ -79,11 +79,7 @@ fn summary(done: &Result<Report>) -> String {
         Ok(report) => fitting(report.json.clone()),
         Err(error) => format!("{error:#}"),
     };
-    let mut end = text.len().min(SUMMARY_BYTES_MAX);
-    while !text.is_char_boundary(end) {
-        end -= 1;
-    }
-    text.truncate(end);
+    text.truncate(text.floor_char_boundary(SUMMARY_BYTES_MAX));
     text
 }
 

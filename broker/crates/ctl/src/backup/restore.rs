@@ -8,9 +8,10 @@ use mqtt_backup::{Keys, Limits};
 use mqtt_shard::backup::{Failure, RestoreAnswer, RestoreRequest};
 use tokio::time::Instant;
 
-use super::brokers::{Brokers, runtime};
+use super::brokers::Brokers;
 use super::place::Place;
 use super::report::Report;
+use crate::brokers::runtime;
 use crate::locator::Locator;
 
 /// A restore fails once no broker has carried out a request for so long.

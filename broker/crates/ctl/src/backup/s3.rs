@@ -15,6 +15,7 @@ use std::time::Duration;
 
 use anyhow::{Context as _, Result, anyhow, ensure};
 use futures_util::{StreamExt as _, TryStreamExt as _};
+use mqtt_runtime::mutex::lock;
 use mqtt_runtime::terminal::printable;
 use object_store::aws::AmazonS3;
 use object_store::path::Path;
@@ -27,7 +28,6 @@ use self::settings::Settings;
 use self::transport::Transport;
 use self::upload::PartSize;
 pub(super) use self::upload::Upload;
-use super::interruption::locked;
 
 /// So many characters of a server's words are shown.
 const REASON_CHARACTERS_MAX: usize = 500;
@@ -99,7 +99,7 @@ impl Object {
 
     /// Whether the last upload had too many parts, and the next one has larger ones.
     pub(super) fn enlarge_parts(&self) -> bool {
-        locked(&self.bucket.part_size).enlarge()
+        lock(&self.bucket.part_size).enlarge()
     }
 
     pub(super) fn delete(&self) -> Result<()> {

@@ -11,10 +11,11 @@ use mqtt_runtime::note;
 use mqtt_shard::backup::{BackupRequest, Failure};
 
 use super::bar::Bar;
-use super::brokers::{Brokers, runtime};
+use super::brokers::Brokers;
 use super::captures::Captures;
 use super::pipe::PartlySent;
 use super::place::{Place, Stored};
+use crate::brokers::runtime;
 use crate::locator::Locator;
 
 /// Enough for each of three nodes to restart in turn.

@@ -2,18 +2,9 @@
 
 use std::net::IpAddr;
 
-use clap::{Args, Subcommand, ValueEnum, value_parser};
+use clap::{Args, ValueEnum, value_parser};
 
 use super::at_least_one;
-
-/// What `mqtt-broker ctl` can do about clients.
-#[derive(Clone, Debug, Subcommand)]
-pub enum ClientQuestion {
-    /// The busiest clients or topics of the last seconds
-    Top(TopArguments),
-    /// What clients were refused last and why, newest first
-    Refusals(RefusalsArguments),
-}
 
 /// The arguments of `mqtt-broker ctl top`.
 #[derive(Clone, Debug, Args)]

@@ -1,17 +1,8 @@
 //! The arguments of `mqtt-broker ctl` for topics.
 
-use clap::{Args, Subcommand};
+use clap::Args;
 
 use super::at_least_one;
-
-/// What `mqtt-broker ctl` can do about topics.
-#[derive(Clone, Debug, Subcommand)]
-pub enum TopicQuestion {
-    /// The topics as a tree, with their latest values
-    Topics(TopicsArguments),
-    /// The latest value of one topic, with its properties
-    Topic(TopicArguments),
-}
 
 /// The arguments of `mqtt-broker ctl topics`.
 #[derive(Clone, Debug, Args)]

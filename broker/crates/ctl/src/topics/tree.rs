@@ -14,7 +14,7 @@ use crate::flags::{CtlArguments, TopicsArguments};
 use crate::output::{answer, tell_missing};
 use crate::table::{ago, beginning};
 
-pub(super) fn show(asked: &CtlArguments, broker: &AdminClient, wanted: &TopicsArguments) -> Result<String> {
+pub(crate) fn show(asked: &CtlArguments, broker: &AdminClient, wanted: &TopicsArguments) -> Result<String> {
     let root = prefix_of(wanted.prefix.as_deref().unwrap_or_default())?;
     let (mut topics, mut missing, mut complete) = (Vec::new(), BTreeSet::new(), true);
     // The pages to read: prefix, `after` and depth.

@@ -1,7 +1,5 @@
 //! `mqtt-broker ctl topic`: the value of one topic, for people or exactly as it was published.
 
-use std::time::{Duration, SystemTime, UNIX_EPOCH};
-
 use anyhow::{Context as _, Result, ensure};
 use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
@@ -12,9 +10,9 @@ use mqtt_runtime::terminal::printable;
 use crate::admin_client::AdminClient;
 use crate::flags::{CtlArguments, TopicArguments};
 use crate::output::{answer, say_unchanged, tell_missing};
-use crate::table::{ago, duration, time_of_day};
+use crate::table::{ago, duration, now_ms, time_of_day};
 
-pub(super) fn show(asked: &CtlArguments, broker: &AdminClient, wanted: &TopicArguments) -> Result<String> {
+pub(crate) fn show(asked: &CtlArguments, broker: &AdminClient, wanted: &TopicArguments) -> Result<String> {
     let known = broker.for_messages().verbatim(get_topic(&OfTopic { topic: wanted.topic.clone() }))?;
     tell_missing(&known.missing);
     // If the latest message is the retained one, it is whole there.
@@ -86,10 +84,8 @@ fn describe(known: &TopicValue, message: &Message) -> String {
     lines.join("\n") + "\n"
 }
 
-#[expect(clippy::disallowed_methods, reason = "the time is only shown")]
 fn expiry(at_ms: u64) -> String {
-    match (UNIX_EPOCH + Duration::from_millis(at_ms)).duration_since(SystemTime::now()) {
-        Ok(left) => format!("in {}", duration(left.as_secs())),
-        Err(_) => "expired".to_owned(),
-    }
+    at_ms
+        .checked_sub(now_ms())
+        .map_or_else(|| "expired".to_owned(), |left_ms| format!("in {}", duration(left_ms / 1000)))
 }

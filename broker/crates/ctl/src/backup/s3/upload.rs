@@ -4,13 +4,14 @@ use std::io::{self, Write};
 use std::mem;
 
 use anyhow::{Result, ensure};
+use mqtt_runtime::mutex::lock;
 use mqtt_runtime::progress::size;
 use object_store::MultipartId;
 use object_store::multipart::{MultipartStore as _, PartId};
 
 use super::completion::{Ending, complete};
 use super::{Object, Pending};
-use crate::backup::interruption::{Cleanup, locked};
+use crate::backup::interruption::Cleanup;
 
 /// The most that S3 takes.
 const PARTS_MAX: usize = 10_000;
@@ -69,7 +70,7 @@ impl Upload<'_> {
         let create = || object.wait(object.start(|store, key| async move { store.create_multipart(&key).await }));
         let copy = object.clone();
         let (id, abort) = Cleanup::of(create, move |id: &MultipartId| copy.abort(id))?;
-        let (part_bytes, ending) = (locked(&object.bucket.part_size).bytes(), Ending::default());
+        let (part_bytes, ending) = (lock(&object.bucket.part_size).bytes(), Ending::default());
         Ok(Upload {
             object,
             id,
@@ -94,7 +95,7 @@ impl Upload<'_> {
     fn send(&mut self) -> Result<()> {
         self.settle()?;
         let (id, index, bytes) = (self.id.clone(), self.sent.len(), mem::take(&mut self.filling));
-        locked(&self.object.bucket.part_size).admit(index)?;
+        lock(&self.object.bucket.part_size).admit(index)?;
         self.ending.add(&bytes);
         let part = self.object.start(|store, key| async move { store.put_part(&key, &id, index, bytes.into()).await });
         self.sending = Some(part);
