@@ -1,7 +1,12 @@
-//! The tokio runtime for `openraft`, with seeded randomness.
+//! The tokio runtime for `openraft`, with seeded randomness and with channels for one thread. Each entry passes dozens of channels,
+//! and those of tokio lock at each step.
 //!
 //! Time is tokio's, which a simulation can pause. Random numbers come from one generator per thread, started by
 //! [`seed`], so that a simulation repeats itself.
+
+mod mpsc;
+mod waiters;
+mod watch;
 
 use std::cell::Cell;
 use std::convert::Infallible;
@@ -59,7 +64,7 @@ impl rand_core::TryRng for SeededRng {
     }
 }
 
-/// A [`TokioRuntime`] with [`SeededRng`].
+/// A [`TokioRuntime`] with [`SeededRng`] and these channels.
 #[derive(Debug)]
 pub(super) struct SeededRuntime(TokioRuntime);
 
@@ -71,8 +76,8 @@ impl AsyncRuntime for SeededRuntime {
     type TimeoutError = <TokioRuntime as AsyncRuntime>::TimeoutError;
     type Timeout<R, T: Future<Output = R> + OptionalSend> = <TokioRuntime as AsyncRuntime>::Timeout<R, T>;
     type ThreadLocalRng = SeededRng;
-    type Mpsc = <TokioRuntime as AsyncRuntime>::Mpsc;
-    type Watch = <TokioRuntime as AsyncRuntime>::Watch;
+    type Mpsc = mpsc::LocalMpsc;
+    type Watch = watch::LocalWatch;
     type Oneshot = <TokioRuntime as AsyncRuntime>::Oneshot;
     type Mutex<T: OptionalSend + 'static> = <TokioRuntime as AsyncRuntime>::Mutex<T>;
 
@@ -117,5 +122,17 @@ impl AsyncRuntime for SeededRuntime {
         F: Future<Output = T>,
     {
         self.0.block_on(future)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use openraft::testing::runtime::Suite;
+
+    use super::*;
+
+    #[test]
+    fn the_runtime_passes_the_suite_of_openraft() {
+        Suite::test_all_on(&mut SeededRuntime::new(1));
     }
 }
