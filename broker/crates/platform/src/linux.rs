@@ -29,6 +29,12 @@ pub fn open_uncached(path: &Path) -> io::Result<File> {
     OpenOptions::new().read(true).custom_flags(libc::O_DIRECT).open(path)
 }
 
+/// Frees the pages of the kernel's cache that lie within these bytes of a file, if they are synced.
+pub fn forget_cached(file: &File, offset: u64, bytes: u64) {
+    // After an error they only stay.
+    let _ = rustix::fs::fadvise(file, offset, bytes.try_into().ok(), rustix::fs::Advice::DontNeed);
+}
+
 /// Gives an empty file so many bytes of the disk.
 pub fn allocate(file: &File, bytes: u64) -> io::Result<()> {
     // SAFETY: the descriptor is open. Unlike the system call, this function also works on file systems without `fallocate`.

@@ -25,6 +25,9 @@ pub fn open_uncached(path: &Path) -> io::Result<File> {
     Ok(file)
 }
 
+/// Does nothing.
+pub fn forget_cached(_file: &File, _offset: u64, _bytes: u64) {}
+
 /// Gives an empty file so many bytes of the disk.
 pub fn allocate(file: &File, bytes: u64) -> io::Result<()> {
     Ok(fallocate(file, FallocateFlags::empty(), 0, bytes)?)

@@ -38,6 +38,9 @@ const SPILL_FILE_BYTES: usize = 16 << 20;
 const GATHER_BYTES_MAX: usize = 16 << 10;
 /// A snapshot or a queue segment is synced whenever it has grown by so much. Syncs of the log would wait for one sync of all of it.
 const UNSYNCED_BYTES_MAX: u64 = 512 << 10;
+/// An entry of this size leaves the kernel's cache when it is synced. The next one then gets its pages, which costs far less than fresh
+/// ones, and the log has its own cache.
+const UNCACHED_BYTES_MIN: usize = 128 << 10;
 /// The kernel's unit of reading, and the alignment of a read past its cache.
 const PAGE_BYTES: usize = 4 << 10;
 
@@ -347,7 +350,7 @@ impl Files {
         durability: Durability,
     ) -> Result<(), WriteError> {
         let opened = self.open_to_write(file).map_err(WriteError::Open)?;
-        let mut rest = buffers;
+        let (mut rest, start) = (buffers, offset);
         while let Some(first) = rest.first() {
             let small = rest.iter().take_while(|buffer| buffer.len() < GATHER_BYTES_MAX).count();
             let written = if small > 1 {
@@ -366,6 +369,10 @@ impl Files {
         }
         if durability != Durability::None {
             opened.sync_data().map_err(WriteError::Sync)?;
+        }
+        if matches!(file, FileName::Segment(_)) && buffers.iter().any(|buffer| buffer.len() >= UNCACHED_BYTES_MIN) {
+            // The next write continues the last page.
+            mqtt_platform::forget_cached(opened, start, offset - start - offset % PAGE_BYTES as u64);
         }
         if durability == Durability::DataAndName {
             self.directory.sync_all().map_err(WriteError::Sync)?;

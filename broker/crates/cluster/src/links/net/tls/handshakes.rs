@@ -76,7 +76,7 @@ impl Handshakes {
             let stream = TcpStream::connect(&address).await?;
             limit_delays(&stream)?;
             let name = ServerName::IpAddress(stream.peer_addr()?.ip().into());
-            let stream = TlsConnector::from(identity.current().client).connect(name, Socket::Present(stream)).await?;
+            let stream = TlsConnector::from(identity.current().client).connect(name, Socket::new(stream)).await?;
             leaving(stream.into())
         };
         self.runtime.spawn(in_time(connect)).await?
@@ -130,7 +130,7 @@ async fn accept(listener: TcpListener, identity: Arc<Identity>, ready: mpsc::Sen
         let (identity, ready) = (identity.clone(), ready.clone());
         let handshake = async move {
             limit_delays(&stream)?;
-            let stream = TlsAcceptor::from(identity.current().server).accept(Socket::Present(stream)).await?;
+            let stream = TlsAcceptor::from(identity.current().server).accept(Socket::new(stream)).await?;
             leaving(stream.into())
         };
         let task = tokio::spawn(async move {

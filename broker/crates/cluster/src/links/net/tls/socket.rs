@@ -4,12 +4,15 @@ use std::io;
 use std::pin::Pin;
 use std::task::{Context, Poll};
 
-use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
+use tokio::io::{AsyncRead, AsyncWrite, BufReader, ReadBuf};
 use tokio::net::TcpStream;
+
+/// TLS asks for 4 KiB at a time, and each read would be a system call.
+const READ_BYTES: usize = 64 << 10;
 
 pub(super) enum Socket {
     /// Registered with the runtime of its thread.
-    Present(TcpStream),
+    Present(BufReader<TcpStream>),
     /// On its way to another thread.
     Moving(std::net::TcpStream),
     /// No runtime has taken it.
@@ -17,10 +20,15 @@ pub(super) enum Socket {
 }
 
 impl Socket {
+    /// A socket for a handshake. It reads nothing ahead, which would be lost when it leaves.
+    pub(super) fn new(stream: TcpStream) -> Socket {
+        Socket::Present(BufReader::with_capacity(0, stream))
+    }
+
     /// Leaves the runtime of this thread.
     pub(super) fn leave(&mut self) -> io::Result<()> {
         if let Socket::Present(stream) = std::mem::replace(self, Socket::Lost) {
-            *self = Socket::Moving(stream.into_std()?);
+            *self = Socket::Moving(stream.into_inner().into_std()?);
         }
         Ok(())
     }
@@ -28,12 +36,12 @@ impl Socket {
     /// Registers with the runtime of this thread.
     pub(super) fn arrive(&mut self) -> io::Result<()> {
         if let Socket::Moving(stream) = std::mem::replace(self, Socket::Lost) {
-            *self = Socket::Present(TcpStream::from_std(stream)?);
+            *self = Socket::Present(BufReader::with_capacity(READ_BYTES, TcpStream::from_std(stream)?));
         }
         Ok(())
     }
 
-    fn stream(self: Pin<&mut Self>) -> io::Result<Pin<&mut TcpStream>> {
+    fn stream(self: Pin<&mut Self>) -> io::Result<Pin<&mut BufReader<TcpStream>>> {
         match self.get_mut() {
             Socket::Present(stream) => Ok(Pin::new(stream)),
             Socket::Moving(_) | Socket::Lost => Err(io::ErrorKind::NotConnected.into()),
