@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use anyhow::{Result, ensure};
 use mqtt_model::message::QoS;
+use mqtt_storage::Crash;
 use mqtt_test_support::ledger::pauses::{Device, Fleet, PAUSE};
 use tokio::time::{Instant, sleep, sleep_until};
 
@@ -79,6 +80,49 @@ pub(crate) fn takeovers_during_pauses(seed: u64) {
             assert!(was_early, "each takeover has waited for {host}");
         }
     });
+}
+
+/// Each broker is killed once, so one of them is the control leader. The clock is simulated, so the bound is exact.
+fn publishers_during_kills(seed: u64) {
+    println!("SIMULATION_SEED={seed}");
+    let _ = simulate(seed, async |world| {
+        let brokers = Brokers::start(&world, spoilt::honest);
+        for (at, host) in HOSTS.into_iter().enumerate() {
+            brokers.until_whole().await;
+            let connect = async |host, role: &str, persistent| {
+                Device::connect(&brokers.dial(host), &format!("{role}-{at}"), persistent).await.expect("a client")
+            };
+            let (other, topic) = (HOSTS[(at + 1) % 3], format!("news/{at}"));
+            let mut subscriber = connect(host, "subscriber", false).await;
+            subscriber.subscribe(&[&topic]).await.expect("a SUBACK");
+            let mut publishers = [
+                (connect(other, "qos1", false).await, QoS::AtLeastOnce),
+                (connect(other, "qos2", true).await, QoS::ExactlyOnce),
+            ];
+            world.wait_ms(0..1_000).await;
+
+            brokers.kill(host, Crash::Process);
+            let killed_at = Instant::now();
+            for (publisher, qos) in &mut publishers {
+                publisher.publish(*qos, &topic).await.expect("the wire takes it");
+            }
+            for (publisher, qos) in &mut publishers {
+                publisher.expect_receipt().await.expect("an acknowledgement");
+                let waited = killed_at.elapsed();
+                assert!(
+                    waited < Duration::from_millis(600),
+                    "{qos:?} has waited {waited:?} for the eviction of {host}"
+                );
+            }
+            brokers.boot(host);
+        }
+    });
+}
+
+#[test]
+#[ignore = "e2e/test simulation"]
+fn a_publisher_does_not_wait_for_the_lease_of_a_killed_subscribers_node() {
+    seeds(2).for_each(publishers_during_kills);
 }
 
 #[test]

@@ -290,12 +290,12 @@ impl ShardHost {
                     .zip(messages)
                     .for_each(|(number, message)| receiver.lease(from, shard, number, message.decode()));
             }
-            ShardFrame::Arrivals { number } | ShardFrame::UnderWayKept { number } => {
-                self.receiver().barrier_answered(number, Target::Node(from.node));
+            ShardFrame::Arrivals { number } => self.receiver().barrier_answered(number, Target::Node(from.node)),
+            ShardFrame::UnderWayKept { number } => self.receiver().under_way_kept(number, from.node, None),
+            ShardFrame::UnderWayCounted { number, count } => {
+                self.receiver().under_way_kept(number, from.node, Some(count));
             }
-            ShardFrame::OutboxesKept { shard, number } => {
-                self.receiver().barrier_answered(number, Target::Shard(shard))
-            }
+            ShardFrame::OutboxesKept { shard, number } => self.receiver().outboxes_kept(number, shard, from.node),
             ShardFrame::Surveyed { shard, number, may_match } => self.receiver().surveyed(number, shard, &may_match),
             ShardFrame::Retained { read, messages, next } => self.receiver().page(read, Page { messages, next }),
             ShardFrame::Partition { read, answer } => self.partition_queries.borrow_mut().answered(read, answer),
@@ -448,6 +448,7 @@ impl Shards for ShardHost {
     fn link_up(&self, peer: NodeIncarnation) {
         self.io.link_up(peer);
         self.origin().link_up(peer.node);
+        self.receiver().link_up();
         self.leaders.shared().stores.link_up(&self.io, peer.node);
         self.leaders.each(|leader| leader.link_up(peer));
         self.io.end_of_turn.ask();

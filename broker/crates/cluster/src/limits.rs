@@ -120,7 +120,7 @@ pub const STREAMS_MESSAGE_BYTES_MAX: usize = 4 << 20;
 /// Other unanswered commands of one node to one shard. At the limit, CONNECT is refused (0x88), and SUBSCRIBE and
 /// UNSUBSCRIBE end the connection (0x89).
 pub const STREAM_COMMANDS_MAX: usize = 65_536;
-/// How long acknowledgements of subscribers wait to share a log entry with another command. An entry of their own would cost as much as a
+/// How long acknowledgements of subscribers, and ends of connections that nobody waits for, wait to share a log entry with another command. An entry of their own would cost as much as a
 /// message.
 pub const ACK_BATCH_DELAY: Duration = Duration::from_millis(50);
 /// The same for those of the members of a message queue, while no partition needs the room. With the wait for a frame on their link,
@@ -141,6 +141,9 @@ pub(crate) const RECENT_PUBLISHERS_MAX: usize = 1024;
 pub const GATHERING_COMMANDS_MIN: usize = 8;
 /// Fewer publishers in a [`PUBLISHER_WINDOW`] mostly wait for their PUBACKs during a pause, so it seldom makes the next entry larger.
 pub(crate) const GATHERING_PUBLISHERS_MIN: usize = 64;
+/// While it is saturated by so many shards, their commands wait [`SATURATED_COMMIT_DELAY`] and are proposed together.
+pub(crate) const SATURATING_SHARDS_MIN: usize = 3;
+pub(crate) const SATURATED_COMMIT_DELAY: Duration = Duration::from_millis(1);
 /// The longest pause. A full entry does not wait for its end.
 pub const GATHERING_PAUSE_MAX: Duration = Duration::from_millis(20);
 /// The same with `replication.commit_delay_ms: 0`.

@@ -7,17 +7,19 @@
 //! *Retained messages.* A message that was published with RETAIN before all nodes knew a new subscriber was not forwarded to it, so
 //! it must be stored before the subscriber reads (K8). The barrier asks every member, and then the leader of every shard, which
 //! answers once the messages in the shard's outboxes that are to be retained have arrived. The order matters, since a completed
-//! command may have put its message into an outbox. All reads that arrive while such a barrier is in flight share the next one.
+//! command may have put its message into an outbox. Mostly the leaders need not be asked (`outboxes`). All reads that arrive while such a barrier is in flight share the next one.
 //!
 //! As with routes (K6), members that were declared unreachable are not waited for: their pending publishes were never
 //! acknowledged. Deliberately absent: time and the network; `receiver` sends.
 
+mod outboxes;
 mod questions;
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use mqtt_model::identity::{ConnectionId, NodeId, ShardId};
 
+use self::outboxes::Outboxes;
 pub(super) use self::questions::{Mark, Question, Questions, Subject};
 use crate::host::frames::ShardFrame;
 use crate::host::io::Keys;
@@ -53,6 +55,7 @@ pub(super) struct Barriers {
     reads: BTreeMap<Scope, [BTreeSet<u64>; 2]>,
     /// The connections that wait for arrivals, with their tokens, by the number of their barrier.
     connections: BTreeMap<u64, Vec<(ConnectionId, u32)>>,
+    pub outboxes: Outboxes,
 }
 
 #[derive(Debug)]
@@ -61,6 +64,8 @@ struct Barrier {
     /// Targets that have not answered in this stage.
     outstanding: BTreeSet<Target>,
     ticks: u32,
+    /// That of [`Outboxes`] when this stage began.
+    generation: u64,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -142,6 +147,7 @@ impl Barriers {
     /// Called at intervals: repeats unanswered requests, and stops waiting for targets that have gone or timed out.
     pub(super) fn tick(&mut self, all: impl Fn() -> Everybody) -> Step {
         let (mut step, (members, _)) = (Step::default(), all());
+        self.outboxes.ask(&members);
         for (number, mut barrier) in std::mem::take(&mut self.in_flight) {
             barrier.ticks = if barrier.lacks_own_shard() { 0 } else { barrier.ticks + 1 };
             barrier.outstanding.retain(|to| match (*to, barrier.stage) {
@@ -164,9 +170,12 @@ impl Barriers {
     fn enter(&mut self, number: u64, stage: Stage, all: &impl Fn() -> Everybody, step: &mut Step) {
         let outstanding = match (stage, all()) {
             (Stage::Outboxes(_), (_, shards)) => (0..shards).map(ShardId).map(Target::Shard).collect(),
-            (_, (members, _)) => members.into_iter().map(Target::Node).collect(),
+            (_, (members, _)) => {
+                self.outboxes.ask(&members);
+                members.into_iter().map(Target::Node).collect()
+            }
         };
-        let barrier = Barrier { stage, outstanding, ticks: 0 };
+        let barrier = Barrier { stage, outstanding, ticks: 0, generation: self.outboxes.generation() };
         barrier.ask(number, step);
         self.advance(number, barrier, all, step);
     }
@@ -176,14 +185,24 @@ impl Barriers {
         match barrier.stage {
             _ if !barrier.outstanding.is_empty() => self.in_flight.extend([(number, barrier)]),
             Stage::Arrivals => step.arrived.extend(self.connections.remove(&number).unwrap_or_default()),
+            Stage::Commands(scope) if self.outboxes.are_empty(scope) => self.release(scope, all, step),
             Stage::Commands(scope) => self.enter(number, Stage::Outboxes(scope), all, step),
             Stage::Outboxes(scope) => {
-                let [reads, next] = self.reads.remove(&scope).unwrap_or_default();
-                step.reads.extend(reads);
-                if !next.is_empty() {
-                    self.begin(scope, next, all, step);
+                // Later, some leaders were no longer waited for.
+                if barrier.ticks <= RETAINED_TIMEOUT_TICKS {
+                    self.outboxes.found_empty(scope, barrier.generation);
                 }
+                self.release(scope, all, step);
             }
+        }
+    }
+
+    /// Lets the reads of a barrier start, and begins the next barrier if others wait.
+    fn release(&mut self, scope: Scope, all: &impl Fn() -> Everybody, step: &mut Step) {
+        let [reads, next] = self.reads.remove(&scope).unwrap_or_default();
+        step.reads.extend(reads);
+        if !next.is_empty() {
+            self.begin(scope, next, all, step);
         }
     }
 }
@@ -249,6 +268,33 @@ mod tests {
         assert_eq!([0, 1].map(|shard| barriers.unanswered_by(ShardId(shard)).next()), [Some(again), None]);
         assert_eq!(barriers.answered(number, SHARDS[0], everybody).reads, [7]);
         assert_eq!(barriers.tick(everybody), Step::default());
+    }
+
+    /// Runs a barrier in which the only member tells this count, and returns whether the leader was asked. `meanwhile` runs before it answers.
+    fn asks_leader(barriers: &mut Barriers, count: Option<u64>, meanwhile: fn(&mut Outboxes)) -> bool {
+        let everybody = || (members(&[1]), 1);
+        let number = number_of(&barriers.join(None, 7, everybody));
+        barriers.outboxes.counted(NodeId(1), count);
+        let step = barriers.answered(number, NODES[0], everybody);
+        meanwhile(&mut barriers.outboxes);
+        let later = barriers.answered(number, SHARDS[0], everybody);
+        assert_eq!([step.reads, later.reads].concat(), [7]);
+        !step.requests.is_empty()
+    }
+
+    #[test]
+    fn k8_the_leaders_are_asked_again_only_if_a_message_may_have_entered_an_outbox() {
+        let mut barriers = Barriers::default();
+        let counts = [Some(0), Some(0), Some(1), Some(1), None, None, Some(1)];
+        let asked = counts.map(|count| asks_leader(&mut barriers, count, |_| ()));
+        assert_eq!(asked, [true, false, true, false, true, true, true]);
+
+        let doubts: [fn(&mut Outboxes); 3] =
+            [Outboxes::forget, |outboxes| outboxes.answered_by(NodeId(2)), |outboxes| outboxes.ask(&members(&[2]))];
+        for doubt in doubts {
+            let mut barriers = Barriers::default();
+            assert!(asks_leader(&mut barriers, Some(0), doubt) && asks_leader(&mut barriers, Some(0), |_| ()));
+        }
     }
 
     #[test]

@@ -62,7 +62,7 @@ use crate::host::frames::ShardFrame;
 use crate::host::io::Io;
 use crate::host::origin::{LeaderRequest, OriginPort, ReplyTo};
 use crate::host::space::Stores;
-use crate::limits::ROUTE_PAGES_PER_TURN;
+use crate::limits::{ACK_BATCH_DELAY, ROUTE_PAGES_PER_TURN};
 
 pub(super) struct Leader {
     io: Rc<Io>,
@@ -238,7 +238,10 @@ impl Leader {
             }
         }
         let (shard, now, clock) = (self.shard, Instant::now(), &self.io.deps.clock);
-        let deadline = |command: &_| self.shared.borrow_mut().schedule.deadline(command, now, || clock.cluster_ms());
+        let deadline = |command: &Command| match command {
+            Command::Close(close) if self.group.with(|state| state.is_unawaited(close)) => now + ACK_BATCH_DELAY,
+            _ => self.shared.borrow_mut().schedule.deadline(command, now, || clock.cluster_ms()),
+        };
         match self.group.with(|state| self.proposals.accept(state, from, commands, &mut self.deliveries, deadline)) {
             Accepted::All => {}
             Accepted::Expects(seq) => self.io.send(from.node, ShardFrame::Expects { shard, seq }),
@@ -282,6 +285,7 @@ impl Leader {
             let (now, times) = (Instant::now(), || io.deps.directory.thread_times());
             let load = Load { commands, entry_bytes, publishers: shared.borrow().schedule.recent_publishers(now) };
             let pause_end = now + shared.borrow_mut().gathering.pause_after(load, now, times);
+            shared.borrow_mut().schedule.saturation.committed(shard, now, times);
             me.with(|leader| match result {
                 Ok(()) => leader.proposals.applied(pause_end),
                 Err(_) => leader.proposals.lost(),

@@ -481,6 +481,10 @@ impl Origin {
         for Question { from, number, subject } in answered {
             match subject {
                 Subject::Arrivals => self.io.send_to(from, ShardFrame::Arrivals { number }),
+                Subject::Retained(_) if self.io.deps.directory.cluster_version().has_retained_counts() => {
+                    let count = self.streams.values().map(CommandStream::retained_by_outbox).sum();
+                    self.io.send_to(from, ShardFrame::UnderWayCounted { number, count });
+                }
                 Subject::Retained(_) => self.io.send_to(from, ShardFrame::UnderWayKept { number }),
             }
         }

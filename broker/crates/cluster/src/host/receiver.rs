@@ -171,6 +171,22 @@ impl Receiver {
         self.take_step(step);
     }
 
+    /// A member has stored its pending retained messages, and has put `count` into outboxes.
+    pub(super) fn under_way_kept(&mut self, number: u64, member: NodeId, count: Option<u64>) {
+        self.barriers.outboxes.counted(member, count);
+        self.barrier_answered(number, Target::Node(member));
+    }
+
+    pub(super) fn outboxes_kept(&mut self, number: u64, shard: ShardId, leader: NodeId) {
+        self.barriers.outboxes.answered_by(leader);
+        self.barrier_answered(number, Target::Shard(shard));
+    }
+
+    /// The peer may be a new incarnation, which counts from 0.
+    pub(super) fn link_up(&mut self) {
+        self.barriers.outboxes.forget();
+    }
+
     fn take_step(&mut self, Step { requests, reads, arrived }: Step) {
         for (to, frame) in requests {
             match to {
@@ -239,7 +255,8 @@ impl Receiver {
     }
 
     /// A shard has a new leader, which gets the requests that the last one has not answered.
-    pub(super) fn ask_again(&self, shard: ShardId) {
+    pub(super) fn ask_again(&mut self, shard: ShardId) {
+        self.barriers.outboxes.forget();
         for frame in self.barriers.unanswered_by(shard).chain(self.surveys.unanswered_by(shard)) {
             self.origin.send_to_leader(shard, frame);
         }

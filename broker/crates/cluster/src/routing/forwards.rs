@@ -434,6 +434,21 @@ mod tests {
         Message::new(MessageFields { topic: topic.into(), ..Default::default() })
     }
 
+    #[test]
+    fn an_ended_incarnation_gets_no_later_message_even_over_a_new_link_but_its_successor_does() {
+        let mut forwards = Forwards::default();
+        forwards.link_up(origin(2, 1));
+        forwards.ended(origin(2, 1));
+        forwards.link_up(origin(2, 1));
+        forwards.forward(NodeId(2), message("late"), Some(7));
+        assert_eq!((forwards.flush().len(), forwards.take_news().finished), (0, vec![(7, None)]));
+
+        forwards.link_up(origin(2, 2));
+        forwards.ended(origin(2, 1));
+        forwards.forward(NodeId(2), message("new"), Some(8));
+        assert_eq!((forwards.flush().len(), forwards.take_news().finished), (1, vec![]));
+    }
+
     fn numbers(frames: &[Frame]) -> Vec<u64> {
         let number = |frame: &Frame| match frame {
             Frame::Forward { number, .. } => *number,

@@ -66,6 +66,8 @@ capabilities! {
     has_receipts: V9..;
     /// A member whose process has ended is denied further leases at once, so publishers need not wait for its eviction.
     has_lease_denials: V9..;
+    /// Nodes count the retained messages that they send through outboxes, so most subscribers need not ask all shards for those.
+    has_retained_counts: V9..;
 }
 
 impl ClusterVersion {

@@ -219,6 +219,16 @@ impl Shard {
         }
     }
 
+    /// Whether only the later commands of this shard can tell when the end of a connection is stored. It then discards no will, changes
+    /// no expiry, and ends no membership of a shared subscription. No CONNECT waits for it.
+    pub fn is_unawaited(&self, close: &Close) -> bool {
+        close.cause == CloseCause::Normal
+            && close.session_expiry_seconds.is_none()
+            && !self.sharing.contains(&close.client_id)
+            && !self.evictions.successors.contains_key(&close.client_id)
+            && self.sessions.get(&close.client_id).is_some_and(|session| session.durable.will.is_none())
+    }
+
     /// A node reports the end of a connection, and what that has sent.
     pub(crate) fn close(&mut self, close: Close, reason: Reason) -> Outcome {
         if let Some(session) = held(&mut self.sessions, &close.client_id, close.epoch) {

@@ -4,14 +4,19 @@
 //! is committed. If the thread never rests, or waits for a processor half of the time while many clients publish, it pauses instead: the
 //! entries get fewer, and more messages are stored in a second. With time to spare a pause would only add latency, so it is as short as
 //! keeps the thread from being saturated.
+//!
+//! Where the load is spread over many shards, each has too few commands for that. Their leaders then propose together, see [`Saturation`].
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
+use mqtt_model::identity::ShardId;
 use mqtt_runtime::event_loop::ThreadTimes;
 use tokio::time::Instant;
 
 use crate::limits::{
-    ENTRY_BYTES_MAX, GATHERING_COMMANDS_MIN, GATHERING_PAUSE_MAX, GATHERING_PUBLISHERS_MIN, SHORT_GATHERING_PAUSE_MAX,
+    ENTRY_BYTES_MAX, GATHERING_COMMANDS_MIN, GATHERING_PAUSE_MAX, GATHERING_PUBLISHERS_MIN, SATURATING_SHARDS_MIN,
+    SHORT_GATHERING_PAUSE_MAX,
 };
 
 /// How often the pause is adjusted. The kernel counts a thread's time in steps of some milliseconds.
@@ -33,9 +38,21 @@ pub(super) struct Gathering {
     pause: Duration,
     /// `replication.commit_delay_ms` is 0.
     is_short: bool,
-    /// When the pause was last adjusted, and the thread's times then.
-    polled: Option<(Instant, Option<ThreadTimes>)>,
+    poll: Poll,
 }
+
+/// Whether the thread is nearly always runnable while several of its shards commit.
+#[derive(Debug, Default)]
+pub(super) struct Saturation {
+    /// The shards that have committed since the last poll, up to [`SATURATING_SHARDS_MIN`].
+    shards: BTreeSet<ShardId>,
+    until: Option<Instant>,
+    poll: Poll,
+}
+
+/// When the thread's times were last read, and what they were.
+#[derive(Debug, Default)]
+struct Poll(Option<(Instant, Option<ThreadTimes>)>);
 
 impl Gathering {
     pub(super) fn new(commit_delay: Option<Duration>) -> Gathering {
@@ -54,10 +71,7 @@ impl Gathering {
         if load.commands < GATHERING_COMMANDS_MIN || (load.entry_bytes > ENTRY_BYTES_MAX / 2 && !has_many_publishers) {
             return Duration::ZERO;
         }
-        if self.polled.is_none_or(|(at, _)| now >= at + POLL_INTERVAL) {
-            let times = times();
-            let shares = self.polled.replace((now, times)).and_then(|(at, before)| shares(before?, times?, now - at));
-            let (running, waiting) = shares.unwrap_or_default();
+        if let Some((running, waiting)) = self.poll.shares(now, times) {
             let pause_max = if self.is_short { SHORT_GATHERING_PAUSE_MAX } else { GATHERING_PAUSE_MAX };
             // A thread that shares its processor also sleeps while the others have it, so it is never runnable all the time.
             self.pause = match (running + waiting, if has_many_publishers { waiting } else { 0.0 }) {
@@ -68,6 +82,35 @@ impl Gathering {
             };
         }
         self.pause
+    }
+}
+
+impl Saturation {
+    /// A shard has committed an entry.
+    pub(super) fn committed(&mut self, shard: ShardId, now: Instant, times: impl FnOnce() -> Option<ThreadTimes>) {
+        if self.shards.len() < SATURATING_SHARDS_MIN {
+            self.shards.insert(shard);
+        } else if let Some((running, waiting)) = self.poll.shares(now, times) {
+            // Proposing together relieves the thread, which must not end it.
+            let threshold = if self.lasts(now) { 0.55 } else { 0.8 };
+            self.until = (running + waiting >= threshold).then(|| now + 2 * POLL_INTERVAL);
+            self.shards.clear();
+        }
+    }
+
+    pub(super) fn lasts(&self, now: Instant) -> bool {
+        self.until.is_some_and(|until| now < until)
+    }
+}
+
+impl Poll {
+    /// The [`shares`] since the last poll, or 0 if they are unknown; `None` until the next one is due.
+    fn shares(&mut self, now: Instant, times: impl FnOnce() -> Option<ThreadTimes>) -> Option<(f32, f32)> {
+        self.0.is_none_or(|(at, _)| now >= at + POLL_INTERVAL).then(|| {
+            let times = times();
+            let before = self.0.replace((now, times));
+            before.and_then(|(at, before)| shares(before?, times?, now - at)).unwrap_or_default()
+        })
     }
 }
 
@@ -110,6 +153,23 @@ mod tests {
         let percents = [0, 35, 60, 60, 45, 60, 40, 20].map(|waiting| (15, waiting));
         assert_eq!(pauses(&mut Gathering::default(), MANY, &percents), [0, 0, 2, 4, 4, 6, 4, 0]);
         assert_eq!(pauses(&mut Gathering::default(), FEW, &percents), [0; 8]);
+    }
+
+    #[test]
+    fn saturation_needs_several_busy_shards_and_lasts_until_the_thread_has_much_time() {
+        let saturated = |shards: u16| {
+            let (mut saturation, mut now, mut times) = (Saturation::default(), Instant::now(), ThreadTimes::default());
+            let polls = [0, 70, 90, 60, 50, 90].map(|percent| {
+                now += POLL_INTERVAL;
+                times.waiting += POLL_INTERVAL * percent / 100;
+                (0..20).for_each(|entry| saturation.committed(ShardId(entry % shards), now, || Some(times)));
+                saturation.lasts(now)
+            });
+            assert!(!saturation.lasts(now + 2 * POLL_INTERVAL), "it ends with the load");
+            polls
+        };
+        assert_eq!(saturated(3), [false, false, true, true, false, true]);
+        assert_eq!(saturated(2), [false; 6]);
     }
 
     #[test]

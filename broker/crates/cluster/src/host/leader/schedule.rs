@@ -11,9 +11,10 @@ use mqtt_shard::message_queue::{MemberCommand, QueueCommand, Verdict};
 use mqtt_shard::{Command, Destination};
 use tokio::time::Instant;
 
+use super::gathering::Saturation;
 use crate::limits::{
     ACK_BATCH_DELAY, FLEET_COMMIT_INTERVAL_US, FLEET_PUBLISHERS_MIN, PUBLISHER_WINDOW, RECENT_PUBLISHERS_MAX,
-    SETTLEMENT_DELAY,
+    SATURATED_COMMIT_DELAY, SETTLEMENT_DELAY,
 };
 
 /// The deadlines of the commands of all shards that a node leads.
@@ -24,6 +25,7 @@ pub(crate) struct Schedule {
     /// The end of the latest delay that the leaders share.
     next_commit: Option<Instant>,
     publishers: RecentPublishers,
+    pub(super) saturation: Saturation,
 }
 
 /// The hashes of the client ids that have published in the current [`PUBLISHER_WINDOW`], and in the one before it.
@@ -59,7 +61,8 @@ impl Schedule {
 
     /// The deadline of a command that somebody waits for.
     pub(crate) fn earliest(&mut self, now: Instant) -> Instant {
-        match self.commit_delay.filter(|delay| !delay.is_zero()) {
+        let delay = self.commit_delay.or_else(|| self.saturation.lasts(now).then_some(SATURATED_COMMIT_DELAY));
+        match delay.filter(|delay| !delay.is_zero()) {
             Some(delay) => self.shared_deadline(now, || delay),
             None => now,
         }

@@ -11,7 +11,7 @@ use mqtt_model::message::Message;
 use mqtt_shard::limits::ANSWER_WITHIN;
 use mqtt_shard::presence::PresenceCommand;
 use mqtt_shard::space::holders;
-use mqtt_shard::{ClientEpoch, Command, Destination, Outcome, Refusal};
+use mqtt_shard::{ClientEpoch, Command, Destination, Fanout, Outcome, Refusal};
 
 use super::publishes::Receipt;
 use super::waiting::Repetition;
@@ -192,6 +192,8 @@ pub(crate) struct CommandStream {
     progress: Option<(u64, u32)>,
     /// Numbers in `queue` of commands that create retained messages, and the shard that will retain each.
     retaining: BTreeMap<u64, ShardId>,
+    /// The number of those that were answered, and have put their messages into an outbox.
+    retained_by_outbox: u64,
     /// The node to send to, and its term.
     leader: Option<(NodeId, u64)>,
     /// The tick at which the leader last said that it waits for settlements.
@@ -268,6 +270,11 @@ impl CommandStream {
         self.retaining.range(..=last).any(|(_, retained_shard)| within(retained_shard))
     }
 
+    /// How many answered commands have put a message that is to be retained into an outbox of the shard.
+    pub(crate) fn retained_by_outbox(&self) -> u64 {
+        self.retained_by_outbox
+    }
+
     /// Bytes of the unanswered commands. A shard that nobody serves holds nobody else up: it counts for nothing.
     pub(crate) fn unanswered_bytes(&self) -> usize {
         if self.is_unserved() { 0 } else { self.bytes.in_flight() }
@@ -332,7 +339,9 @@ impl CommandStream {
         let place = usize::try_from(seq.checked_sub(self.answered + 1)?).ok()?;
         let waiting = self.queue.get_mut(place)?.take()?;
         self.subtract(&waiting);
-        self.retaining.remove(&seq);
+        if self.retaining.remove(&seq).is_some() && fanout_of(&waiting.command).is_some() {
+            self.retained_by_outbox += 1;
+        }
         self.quiet = false;
         self.served();
         self.progressed(seq + 1);
@@ -541,17 +550,23 @@ impl CommandStream {
 /// The shard that will retain the message of a command to `shard`, if it is to be retained. For relayed messages, the
 /// leader of the outbox's shard is responsible.
 fn retained_shard(shard: ShardId, command: &Command) -> Option<ShardId> {
-    let fanout = match command {
-        Command::Retain { .. } | Command::RetainIfAbsent(_) => return Some(shard),
-        Command::Presence(command) if matches!(**command, PresenceCommand::Publish(_)) => return Some(shard),
-        Command::FireWill { fanout, .. } => fanout,
-        _ => &command.as_publish_once()?.fanout,
-    };
     let elsewhere = |to: &Destination| match to {
         Destination::RetainedShard(retained_shard) => Some(*retained_shard),
         Destination::Shard(_) | Destination::Node(_) | Destination::LeaseHolder(_) => None,
     };
-    fanout.destinations.iter().find_map(elsewhere)
+    match command {
+        Command::Retain { .. } | Command::RetainIfAbsent(_) => Some(shard),
+        Command::Presence(command) if matches!(**command, PresenceCommand::Publish(_)) => Some(shard),
+        _ => fanout_of(command)?.destinations.iter().find_map(elsewhere),
+    }
+}
+
+/// The receivers of a message that its shard passes on through outboxes.
+fn fanout_of(command: &Command) -> Option<&Fanout> {
+    match command {
+        Command::FireWill { fanout, .. } => Some(fanout),
+        _ => Some(&command.as_publish_once()?.fanout),
+    }
 }
 
 /// The most that the origin and the number of a command take in an entry: three numbers of 64 bits.
