@@ -101,7 +101,7 @@ fn publishers_during_kills(seed: u64) {
             ];
             world.wait_ms(0..1_000).await;
 
-            brokers.kill(host, Crash::Process);
+            brokers.kill(host, Crash::Kill);
             let killed_at = Instant::now();
             for (publisher, qos) in &mut publishers {
                 publisher.publish(*qos, &topic).await.expect("the wire takes it");
