@@ -21,13 +21,13 @@ pub(super) mod ports;
 mod readers;
 mod receiver;
 mod replicas;
+mod requests;
 pub(super) mod session_queues;
 mod space;
 pub(crate) mod suspensions;
 
 use std::cell::{RefCell, RefMut};
 use std::rc::Rc;
-use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -36,37 +36,27 @@ use mqtt_model::fence::is_fence;
 use mqtt_model::identity::{ClientId, NodeId, NodeIncarnation, ShardId};
 use mqtt_model::message::{Message, QoS};
 use mqtt_replication::Stepping;
-use mqtt_runtime::latency::Latencies;
-use mqtt_shard::backup::{CaptureAnswer, CaptureRequest, Failure, RestoreBatch, Restored, ShardPosition};
 use mqtt_shard::bus::{ToCluster, ToWorker};
+use mqtt_shard::message_queue::QueueCommand;
 use mqtt_shard::message_queue::pages::ReaderAnswer;
-use mqtt_shard::message_queue::{Change, PartitionId, PartitionStatus, Query, QueryAnswer, QueueCommand};
 use mqtt_shard::presence::PresenceCommand;
-use mqtt_shard::space::Outlook;
 use mqtt_shard::space::holders::HolderUsage;
-use mqtt_shard::space::quota::QuotaOutlook;
-use mqtt_shard::users::{UserAnswer, UserCommand, UserQuery};
-use mqtt_shard::{
-    Command, Destination, Fanout, Outcome, Page, PublishOnce, RightsCommand, SharedGroups, StoredSession, Subscribed,
-    Subscriptions, Totals,
-};
-use tokio::sync::oneshot;
+use mqtt_shard::{Command, Destination, Fanout, Page, PublishOnce, RightsCommand, Totals};
 use tokio::time::Instant;
 
-use self::admin::{Listing, PartitionQueries};
+use self::admin::PartitionQueries;
 use self::barrier::{Question, Subject, Target};
 use self::captures::Captures;
 use self::frames::ShardFrame;
 use self::io::{Io, Mail};
 use self::leaders::Leaders;
 use self::origin::{Origin, OriginPort, Publisher, Receivers, ReplyTo};
-use self::ports::{LocalFuture, ShardHostDeps, Shards};
+use self::ports::{LocalFuture, ShardHostDeps};
 use self::receiver::{PageRequest, Reader, Receiver};
 use self::replicas::Replicas;
-use self::session_queues::SessionRequest;
 pub use self::space::rule::{Contents, Holder};
 use crate::control::replica::Replica;
-use crate::control::status::{Overflows, Waiting};
+use crate::control::status::{Status, Waiting};
 
 /// Interval at which expired items are removed and unanswered requests are repeated.
 const TICK: Duration = Duration::from_millis(500);
@@ -76,11 +66,7 @@ const fn ticks_of(span: Duration) -> u32 {
     span.as_millis().div_ceil(TICK.as_millis()) as u32 + 1
 }
 
-fn was_found(outcome: Outcome) -> bool {
-    outcome != Outcome::NotFound
-}
-
-/// The shard host. Created by [`ShardHost::build`] and used by the node through [`Shards`].
+/// The shard host. It reaches the rest of the node through [`ports`].
 pub(super) struct ShardHost {
     io: Rc<Io>,
     replicas: Rc<Replicas>,
@@ -94,7 +80,7 @@ pub(super) struct ShardHost {
 
 impl ShardHost {
     /// Creates the shard host and starts its tasks.
-    pub(super) fn build(deps: ShardHostDeps) -> Rc<dyn Shards> {
+    pub(super) fn build(deps: ShardHostDeps) -> Rc<ShardHost> {
         let (io, replicas) = (Rc::new(Io::new(deps)), Rc::<Replicas>::default());
         let origin = Rc::new(RefCell::new(Origin::new(io.clone(), replicas.clone())));
         let leaders = Rc::new(Leaders::new(io.clone(), OriginPort::new(&origin), replicas.clone()));
@@ -306,8 +292,10 @@ impl ShardHost {
     }
 }
 
-impl Shards for ShardHost {
-    fn worker(&self, message: ToCluster) {
+/// What the node calls: from the cluster thread, and never while another of these methods runs.
+impl ShardHost {
+    /// Handles a worker's message about sessions or publishes.
+    pub(crate) fn worker(&self, message: ToCluster) {
         let shard_of = |client_id: &str| self.io.shard_of_client(client_id);
         let request = |shard, command, reply_to| self.origin().request(shard, command, reply_to);
         match message {
@@ -434,18 +422,22 @@ impl Shards for ShardHost {
         }
     }
 
-    fn start(&self, shard: ShardId) -> LocalFuture<std::io::Result<Rc<dyn Replica>>> {
+    /// Starts this node's replica of `shard` from what the log has of it, empty or not. Called once, until
+    /// [`ShardHost::stopped`].
+    pub(crate) fn start(&self, shard: ShardId) -> LocalFuture<std::io::Result<Rc<dyn Replica>>> {
         Box::pin(self.leaders.clone().start_replica(shard))
     }
 
-    fn stopped(&self, shard: ShardId) {
+    /// The replica was shut down: this node no longer leads it, and its log may be erased after this call.
+    pub(crate) fn stopped(&self, shard: ShardId) {
         self.leaders.resign(shard);
         if let Some(group) = self.replicas.remove(shard) {
             self.io.deps.tasks.spawn(Stepping::free(group));
         }
     }
 
-    fn link_up(&self, peer: NodeIncarnation) {
+    /// A link is up. A link to an earlier incarnation of the node was reported down before.
+    pub(crate) fn link_up(&self, peer: NodeIncarnation) {
         self.io.link_up(peer);
         self.origin().link_up(peer.node);
         self.receiver().link_up();
@@ -454,13 +446,15 @@ impl Shards for ShardHost {
         self.io.end_of_turn.ask();
     }
 
-    fn link_down(&self, peer: NodeIncarnation) {
+    /// The link is gone, with all frames in transit.
+    pub(crate) fn link_down(&self, peer: NodeIncarnation) {
         self.io.losses.borrow_mut().add(peer.node);
         self.origin().link_down(peer.node);
         self.leaders.link_down(peer);
     }
 
-    fn link_has_room(&self, peer: NodeIncarnation) {
+    /// The way to a node of which `Mesh::is_crowded` was true takes more again.
+    pub(crate) fn link_has_room(&self, peer: NodeIncarnation) {
         // Deliveries come last, since those of a broadcast fill the link again.
         self.send_commands();
         self.leaders.each(|leader| leader.relay_to_node(peer));
@@ -469,7 +463,8 @@ impl Shards for ShardHost {
         self.io.end_of_turn.ask();
     }
 
-    fn frame(&self, from: NodeIncarnation, frame: Bytes) {
+    /// A frame that the peer sent with `Mesh::send_shard`.
+    pub(crate) fn frame(&self, from: NodeIncarnation, frame: Bytes) {
         match ShardFrame::decode(&frame) {
             Some(mut frame) => {
                 self.receiver().share_messages(&mut frame);
@@ -479,16 +474,20 @@ impl Shards for ShardHost {
         }
     }
 
-    fn leader_known(&self, shard: ShardId, leader: NodeId, term: u64) {
+    /// A node (perhaps this one) has announced that it leads `shard` since this term.
+    pub(crate) fn leader_known(&self, shard: ShardId, leader: NodeId, term: u64) {
         self.origin().leader_known(shard, leader, term);
         self.receiver().ask_again(shard);
     }
 
-    fn ended(&self, origins: &[NodeIncarnation]) {
+    /// These incarnations have ended (declared unreachable, restarted, or left): leaders propose `NodeGone` for each.
+    /// Called whenever there are new ones; `Directory::ended` has the full list.
+    pub(crate) fn ended(&self, origins: &[NodeIncarnation]) {
         self.leaders.each(|leader| leader.propose_ends(origins));
     }
 
-    fn settings_changed(&self) {
+    /// The `Directory` may have another cluster version, other limits, other message queues or denied members: leaders follow it.
+    pub(crate) fn settings_changed(&self) {
         // Until the next tick, publishers could fill the small store of a new cluster.
         self.leaders.measure();
         self.leaders.each(|leader| leader.propose_settings());
@@ -497,192 +496,109 @@ impl Shards for ShardHost {
         }
     }
 
-    fn set_silent(&self, silent: Vec<(NodeId, Instant)>) {
+    /// The nodes that are linked and silent now, each with the time by which it had stopped.
+    pub(crate) fn set_silent(&self, silent: Vec<(NodeId, Instant)>) {
         self.io.losses.borrow_mut().set_silent(silent);
     }
 
-    fn hold_deadlines(&self, holds: bool) {
+    /// While a node may only have paused, no request is refused for being late. Afterwards the late ones are, at once (K3).
+    pub(crate) fn hold_deadlines(&self, holds: bool) {
         if self.io.holds_deadlines.replace(holds) && !holds {
             self.origin().refuse_overdue();
             self.io.end_of_turn.ask();
         }
     }
 
-    fn withdraw_opens(&self) {
+    /// This node must stop serving: refuses unanswered CONNECTs, and undoes them if they are stored later (K3).
+    pub(crate) fn withdraw_opens(&self) {
         self.origin().withdraw_opens();
     }
 
-    fn begin_incarnation(&self) {
+    /// The cluster ended this incarnation while the process was running. From now on `Mesh::me` returns the new one,
+    /// numbering starts again, and the workers close every connection ([`mqtt_shard::bus::ToWorker::Fenced`]).
+    pub(crate) fn begin_incarnation(&self) {
         self.io.losses.borrow_mut().add(self.io.me().node);
         self.receiver.replace(Receiver::new(self.io.clone(), OriginPort::new(&self.origin)));
         self.origin().begin_incarnation();
         self.leaders.begin_incarnation();
     }
 
-    fn forwarded(&self, key: u64, reached: Option<NodeId>) {
+    /// A `Forwarder::forward` is complete. `reached`: the node that has the message; without one, the node was declared
+    /// unreachable, and its subscribers are disconnected.
+    pub(crate) fn forwarded(&self, key: u64, reached: Option<NodeId>) {
         self.origin().forwarded(key, reached);
     }
 
-    fn forward_arrived(&self, key: u64) {
+    /// The node has received a message of `Forwarder::forward`, but a slow subscriber has not taken it yet.
+    pub(crate) fn forward_arrived(&self, key: u64) {
         self.origin().set_held(key, true);
         self.io.end_of_turn.ask();
     }
 
-    fn forward_unconfirmed(&self, key: u64) {
+    /// That is not known any more, since the link to the node was lost.
+    pub(crate) fn forward_unconfirmed(&self, key: u64) {
         self.origin().set_held(key, false);
     }
 
-    fn forward_taken(&self, key: u64, node: NodeId) {
+    /// The subscriber on `node` has taken the message, which completes the forward.
+    pub(crate) fn forward_taken(&self, key: u64, node: NodeId) {
         self.origin().set_held(key, false);
         self.origin().forwarded(key, Some(node));
     }
 
-    fn member_lost(&self, key: u64, message: Message) {
+    /// The node was declared unreachable, and the message was for a member of a shared subscription there: another
+    /// member must get it. The forward is complete when that member has it.
+    pub(crate) fn member_lost(&self, key: u64, message: Message) {
         self.origin().member_lost(key, message);
     }
 
-    fn stored_session(&self, client_id: &str) -> Option<StoredSession> {
-        let shard = self.io.shard_of_client(client_id)?;
-        self.leaders.with(shard, |leader| leader.read(|state| state.stored_session(client_id)))?
-    }
-
-    fn session_request(&self, request: SessionRequest) {
-        self.serve_session_request(request);
-    }
-
-    fn absent_subscribers(&self, wanted: Subscriptions, answer: oneshot::Sender<Vec<Subscribed>>) {
-        self.list_absent_subscribers(wanted, answer);
-    }
-
-    fn shared_groups(&self, groups: SharedGroups, answer: oneshot::Sender<SharedGroups>) {
-        self.list_shared_groups(groups, answer);
-    }
-
-    fn end_session(&self, client_id: ClientId, answer: oneshot::Sender<bool>) {
-        self.origin().administer(
-            self.io.shard_of_client(&client_id),
-            Command::DeleteSession { client_id },
-            answer,
-            was_found,
-        );
-    }
-
-    fn list_retained(&self, filter: Arc<str>, after: Option<Arc<str>>, count: usize, answer: oneshot::Sender<Page>) {
-        self.receiver().list_retained(Listing::new(count, answer), filter, after);
-    }
-
-    fn read_led(&self, shard: ShardId, read: &mut dyn FnMut(&mqtt_shard::Shard)) -> bool {
-        self.leaders.with(shard, |leader| leader.read(read)).is_some()
-    }
-
-    fn set_retained(&self, message: Message, replaces: bool, answer: oneshot::Sender<bool>) {
-        let shard = self.io.shard_of_topic(&message.topic);
-        let command =
-            if replaces { Command::Retain { message, publisher_epoch: 0 } } else { Command::RetainIfAbsent(message) };
-        self.origin().administer(shard, command, answer, |outcome| matches!(outcome, Outcome::Stored(_)));
-    }
-
-    fn query_partition(
-        &self,
-        shard: ShardId,
-        partition: PartitionId,
-        query: Query,
-        answer: oneshot::Sender<QueryAnswer>,
-    ) {
-        self.partition_queries.borrow_mut().begin(&self.io, shard, partition, query, answer);
-    }
-
-    fn change_partition(
-        &self,
-        shard: Option<ShardId>,
-        partition: PartitionId,
-        change: Change,
-        answer: oneshot::Sender<Outcome>,
-    ) {
-        let command = Command::MessageQueues(QueueCommand::Change(partition, change));
-        self.origin().administer(shard, command, answer, std::convert::identity);
-    }
-
-    fn query_users(&self, shard: ShardId, query: UserQuery) -> LocalFuture<Option<UserAnswer>> {
-        if faults::has(Bug::ReadStaleUsers) && matches!(query, UserQuery::Rows(_)) {
-            return Box::pin(std::future::ready(
-                self.replicas.group(shard).map(|group| group.with(|state| query.answer(state))),
-            ));
-        }
-        let answer = self.leaders.with(shard, |leader| leader.asked_users(query));
-        Box::pin(async move { answer?.await })
-    }
-
-    fn change_users(&self, shard: ShardId, command: UserCommand, answer: oneshot::Sender<()>) {
-        self.origin().administer(Some(shard), Command::Users(Box::new(command)), answer, drop);
-    }
-
-    fn partitions(&self) -> Vec<PartitionStatus> {
-        let mut partitions = Vec::new();
-        self.leaders.each(|leader| partitions.extend(leader.partitions()));
-        partitions
-    }
-
-    fn position(&self, shard: ShardId, pauses: bool) -> LocalFuture<Option<ShardPosition>> {
-        let position = self.leaders.with(shard, |leader| leader.position(pauses));
-        Box::pin(async move { position?.await })
-    }
-
-    fn capture(&self, backup: u64, request: CaptureRequest) -> LocalFuture<Result<CaptureAnswer, Failure>> {
-        self.captures.borrow_mut().answer(&self.replicas, backup, request)
-    }
-
-    fn restore(&self, shard: ShardId, batch: RestoreBatch, answer: oneshot::Sender<Option<Restored>>) {
-        let restored = |outcome| if let Outcome::Restored(restored) = outcome { Some(restored) } else { None };
-        self.origin().administer(Some(shard), Command::Restore(batch), answer, restored);
-    }
-
-    fn applied_ms(&self) -> u64 {
+    /// The latest time in the entries that the replicas here have applied, in milliseconds of cluster time.
+    pub(crate) fn applied_ms(&self) -> u64 {
         self.replicas.applied_ms()
     }
 
-    fn unanswered_bytes(&self) -> usize {
+    /// Bytes of this node's commands that no shard has answered.
+    pub(crate) fn unanswered_bytes(&self) -> usize {
         self.origin().unanswered_bytes()
     }
 
-    fn is_behind(&self) -> bool {
+    /// Whether shards have so much of this node's messages still to store that other commands wait long, or a store could overflow.
+    pub(crate) fn is_behind(&self) -> bool {
         let origin = self.origin();
         origin.is_behind() || self.leaders.shared().stores.pauses_publishers(&self.io, origin.message_bytes())
     }
 
-    fn is_store_full(&self, node: NodeId) -> bool {
+    /// Whether a node has announced that its store is full.
+    pub(crate) fn is_store_full(&self, node: NodeId) -> bool {
         self.leaders.shared().stores.is_full(node)
     }
 
-    fn outlook(&self) -> Option<Outlook> {
-        self.leaders.shared().stores.outlook(self.io.me().node)
-    }
-
-    fn contents(&self) -> Option<Contents> {
+    /// What takes the space of this node's store; `None` without a plan.
+    pub(crate) fn contents(&self) -> Option<Contents> {
         self.leaders.shared().stores.contents(self.io.me().node)
     }
 
-    fn quota_outlooks(&self) -> Vec<QuotaOutlook> {
-        let directory = &self.io.deps.directory;
-        self.leaders.shared().stores.quotas.outlooks(&directory.quotas(), directory.shards())
-    }
-
-    fn commit_latencies(&self) -> Latencies {
-        self.leaders.shared().commits
-    }
-
-    fn overflows(&self) -> Overflows {
-        self.leaders.shared().overflows.clone()
-    }
-
-    fn waiting(&self) -> Waiting {
+    /// The publishers of this node that wait for room.
+    pub(crate) fn waiting(&self) -> Waiting {
         self.origin().waiting()
     }
 
-    fn totals(&self) -> Totals {
+    /// Figures of the shards that this node leads.
+    pub(crate) fn totals(&self) -> Totals {
         let mut totals = Totals::default();
         self.leaders.each(|leader| totals += leader.read(|state| state.totals_of_clients()));
         totals
+    }
+
+    /// Fills in what a node's status says about its shards, its store and its publishers.
+    pub(crate) fn add_figures(&self, status: &mut Status) {
+        status.totals = self.totals();
+        status.waiting = self.waiting();
+        let (shared, directory) = (self.leaders.shared(), &self.io.deps.directory);
+        status.commits = shared.commits;
+        status.overflows = shared.overflows.clone();
+        status.outlook = shared.stores.outlook(self.io.me().node);
+        status.quotas = shared.stores.quotas.outlooks(&directory.quotas(), directory.shards());
     }
 }
 

@@ -71,7 +71,8 @@ use self::api::{ClusterConfig, ClusterWorld};
 pub use self::identity::check_identity;
 use self::routes::Wait;
 use crate::control::status::{DamagedReplica, Stage};
-use crate::host::ports::{BuildShards, ShardHostDeps, Shards};
+use crate::host::ShardHost;
+use crate::host::ports::ShardHostDeps;
 use crate::links::dialer::{LinkEvents, Links};
 use crate::links::frames::{Frame, Hello, PROTOCOL, PROTOCOL_MIN, Peer, RouteSource};
 use crate::links::tasks::{EndOfTurn, Tasks};
@@ -92,7 +93,7 @@ struct ClusterNode {
     links: Links,
     log: Log,
     clock: Clock,
-    host: OnceCell<Rc<dyn Shards>>,
+    host: OnceCell<Rc<ShardHost>>,
     end_of_turn: EndOfTurn,
     /// The cluster version that the links and the shards were last told.
     followed_version: Cell<Option<ClusterVersion>>,
@@ -162,7 +163,7 @@ impl ClusterNode {
 
     /// Opens the peer address, starts the replicas that the log holds, and joins or bootstraps the cluster in the
     /// background.
-    async fn start(self: &Rc<Self>, build: BuildShards) -> anyhow::Result<()> {
+    async fn start(self: &Rc<Self>) -> anyhow::Result<()> {
         let first_beat = Instant::now();
         let deps = ShardHostDeps {
             mesh: self.clone(),
@@ -178,7 +179,7 @@ impl ClusterNode {
             spans: self.config.spans.clone(),
             tasks: self.tasks.clone(),
         };
-        self.host.get_or_init(|| build(deps));
+        self.host.get_or_init(|| ShardHost::build(deps));
         self.load_identity().await?;
         let control = self.log.group(GroupId::CONTROL);
         if !self.is_given_up() && (control.next_index() > 0 || control.load(1).is_some()) {
@@ -313,7 +314,7 @@ impl ClusterNode {
         (0..workers).for_each(|worker| self.to_worker(worker, message()));
     }
 
-    fn host(&self) -> &Rc<dyn Shards> {
+    fn host(&self) -> &ShardHost {
         self.host.get().expect("a node builds its shard host before it handles any event")
     }
 

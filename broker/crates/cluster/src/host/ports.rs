@@ -1,10 +1,9 @@
-//! The interfaces between the shard host and the rest of the node.
+//! What the shard host needs of the rest of the node.
 //!
 //! Links come and go, and a frame that could not be sent is not stored. A sender that needs a frame to arrive sends it
 //! again over the next link, and marks it with a [`NodeIncarnation`], term or epoch so that a late copy does no harm.
 
 use std::collections::BTreeSet;
-use std::io;
 use std::rc::Rc;
 use std::sync::Arc;
 use std::time::Duration;
@@ -12,27 +11,20 @@ use std::time::Duration;
 use bytes::Bytes;
 use mqtt_model::cluster_version::ClusterVersion;
 use mqtt_model::filter_set::Digest;
-use mqtt_model::identity::{ClientId, Incarnation, NodeId, NodeIncarnation, ShardId};
+use mqtt_model::identity::{Incarnation, NodeId, NodeIncarnation, ShardId};
 use mqtt_model::message::Message;
 use mqtt_model::shared_subscription::MessageLease;
 pub(crate) use mqtt_replication::LocalFuture;
 use mqtt_replication::{Settings, Transport};
 use mqtt_runtime::clock::Clock;
 use mqtt_runtime::event_loop::ThreadTimes;
-use mqtt_runtime::latency::Latencies;
 use mqtt_runtime::spans::Spans;
-use mqtt_shard::backup::{CaptureAnswer, CaptureRequest, Failure, RestoreBatch, Restored, ShardPosition};
-use mqtt_shard::bus::{ToCluster, ToWorker};
-use mqtt_shard::message_queue::{Catalog, Change, PartitionId, PartitionStatus, Query, QueryAnswer};
-use mqtt_shard::space::quota::{QuotaOutlook, Quotas};
-use mqtt_shard::users::{UserAnswer, UserCommand, UserQuery};
-use mqtt_shard::{Outcome, Page, QueuePolicy, SharedGroups, StoredSession, Subscribed, Subscriptions, Totals};
+use mqtt_shard::QueuePolicy;
+use mqtt_shard::bus::ToWorker;
+use mqtt_shard::message_queue::Catalog;
+use mqtt_shard::space::quota::Quotas;
 use mqtt_storage::Log;
-use tokio::sync::oneshot;
 
-use crate::control::replica::Replica;
-use crate::control::status::{Overflows, Waiting};
-use crate::host::session_queues::SessionRequest;
 use crate::links::tasks::Tasks;
 
 /// No link to the node is up.
@@ -58,7 +50,7 @@ pub(crate) trait Mesh {
     /// Sends such frames now.
     fn flush(&self, to: NodeId);
 
-    /// Whether `node` does not keep up with what it is sent. [`Shards::link_has_room`] tells when it does again.
+    /// Whether `node` does not keep up with what it is sent. `ShardHost::link_has_room` tells when it does again.
     fn is_crowded(&self, node: NodeId) -> bool;
 }
 
@@ -116,166 +108,6 @@ pub(crate) trait Directory {
     }
 }
 
-/// The shard host, as the node uses it. Called from the cluster thread, and never while another method runs.
-pub(crate) trait Shards {
-    /// Handles a worker's message about sessions or publishes.
-    fn worker(&self, message: ToCluster);
-
-    /// Starts this node's replica of `shard` from what the log has of it, empty or not. Called once, until
-    /// [`Shards::stopped`].
-    fn start(&self, shard: ShardId) -> LocalFuture<io::Result<Rc<dyn Replica>>>;
-
-    /// The replica was shut down: this node no longer leads it, and its log may be erased after this call.
-    fn stopped(&self, shard: ShardId);
-
-    /// A link is up. A link to an earlier incarnation of the node was reported down before.
-    fn link_up(&self, peer: NodeIncarnation);
-
-    /// The link is gone, with all frames in transit.
-    fn link_down(&self, peer: NodeIncarnation);
-
-    /// The way to a node of which [`Mesh::is_crowded`] was true takes more again.
-    fn link_has_room(&self, peer: NodeIncarnation);
-
-    /// A frame that the peer sent with [`Mesh::send_shard`].
-    fn frame(&self, from: NodeIncarnation, frame: Bytes);
-
-    /// A node (perhaps this one) has announced that it leads `shard` since this term.
-    fn leader_known(&self, shard: ShardId, leader: NodeId, term: u64);
-
-    /// These incarnations have ended (declared unreachable, restarted, or left): leaders propose `NodeGone` for each.
-    /// Called whenever there are new ones; [`Directory::ended`] has the full list.
-    fn ended(&self, origins: &[NodeIncarnation]);
-
-    /// The [`Directory`] may have another cluster version, other limits, other message queues or denied members: leaders follow it.
-    fn settings_changed(&self);
-
-    /// This node must stop serving: refuses unanswered CONNECTs, and undoes them if they are stored later (K3).
-    fn withdraw_opens(&self);
-
-    /// While a node may only have paused, no request is refused for being late. Afterwards the late ones are, at once (K3).
-    fn hold_deadlines(&self, holds: bool);
-
-    /// The nodes that are linked and silent now, each with the time by which it had stopped.
-    fn set_silent(&self, silent: Vec<(NodeId, tokio::time::Instant)>);
-
-    /// The cluster ended this incarnation while the process was running. From now on [`Mesh::me`] returns the new one,
-    /// numbering starts again, and the workers close every connection ([`mqtt_shard::bus::ToWorker::Fenced`]).
-    fn begin_incarnation(&self);
-
-    /// A [`Forwarder::forward`] is complete. `reached`: the node that has the message; without one, the node was declared
-    /// unreachable, and its subscribers are disconnected.
-    fn forwarded(&self, key: u64, reached: Option<NodeId>);
-
-    /// The node has received a message of [`Forwarder::forward`], but a slow subscriber has not taken it yet.
-    fn forward_arrived(&self, key: u64);
-
-    /// That is not known any more, since the link to the node was lost.
-    fn forward_unconfirmed(&self, key: u64);
-
-    /// The subscriber on `node` has taken the message, which completes the forward.
-    fn forward_taken(&self, key: u64, node: NodeId);
-
-    /// The node was declared unreachable, and the message was for a member of a shared subscription there: another
-    /// member must get it. The forward is complete when that member has it.
-    fn member_lost(&self, key: u64, message: Message);
-
-    /// The stored session of a client id, if this node leads its shard.
-    fn stored_session(&self, client_id: &str) -> Option<StoredSession>;
-
-    /// Answers a request about the queues of sessions. A change is not answered if this incarnation ends before.
-    fn session_request(&self, request: SessionRequest);
-
-    /// The subscriptions of sessions whose clients are away, in the shards that this node leads.
-    fn absent_subscribers(&self, wanted: Subscriptions, answer: oneshot::Sender<Vec<Subscribed>>);
-
-    /// Adds the shared subscriptions of persistent sessions in the shards that this node leads.
-    fn shared_groups(&self, groups: SharedGroups, answer: oneshot::Sender<SharedGroups>);
-
-    /// Deletes a session and returns whether it existed. Not answered if this incarnation ends before.
-    fn end_session(&self, client_id: ClientId, answer: oneshot::Sender<bool>);
-
-    /// Lists at most `count` retained messages of all shards that match a filter, after a topic. Not answered if a
-    /// shard has no leader.
-    fn list_retained(&self, filter: Arc<str>, after: Option<Arc<str>>, count: usize, answer: oneshot::Sender<Page>);
-
-    /// Reads a shard if this node leads it, without a confirmation of its leadership. False if it does not.
-    fn read_led(&self, shard: ShardId, read: &mut dyn FnMut(&mqtt_shard::Shard)) -> bool;
-
-    /// Stores a retained message, or deletes that of its topic if it has no payload; answers once that is so. Unless it `replaces`,
-    /// a topic keeps its message, and the answer is false. Not answered if this incarnation ends before, or the shard refuses.
-    fn set_retained(&self, message: Message, replaces: bool, answer: oneshot::Sender<bool>);
-
-    /// Asks the leader of a partition. Not answered if its shard has no leader.
-    fn query_partition(
-        &self,
-        shard: ShardId,
-        partition: PartitionId,
-        query: Query,
-        answer: oneshot::Sender<QueryAnswer>,
-    );
-
-    /// Changes a partition. Not answered if this incarnation ends before.
-    fn change_partition(
-        &self,
-        shard: Option<ShardId>,
-        partition: PartitionId,
-        change: Change,
-        answer: oneshot::Sender<Outcome>,
-    );
-
-    /// Answers a question about users, if a majority confirms that this node leads their shard.
-    fn query_users(&self, shard: ShardId, query: UserQuery) -> LocalFuture<Option<UserAnswer>>;
-
-    /// Changes users. Not answered if this incarnation ends before, or the shard refuses.
-    fn change_users(&self, shard: ShardId, command: UserCommand, answer: oneshot::Sender<()>);
-
-    /// The partitions of the shards that this node leads.
-    fn partitions(&self) -> Vec<PartitionStatus>;
-
-    /// The position of a shard after everything that it has acknowledged, if this node leads it. Pauses or resumes its relays.
-    fn position(&self, shard: ShardId, pauses: bool) -> LocalFuture<Option<ShardPosition>>;
-
-    /// Answers a request about this node's captures for a backup.
-    fn capture(&self, backup: u64, request: CaptureRequest) -> LocalFuture<Result<CaptureAnswer, Failure>>;
-
-    /// Gives a shard records of a backup. Answered once all nodes have their routes; not if this incarnation ends before.
-    fn restore(&self, shard: ShardId, batch: RestoreBatch, answer: oneshot::Sender<Option<Restored>>);
-
-    /// The latest time in the entries that the replicas here have applied, in milliseconds of cluster time.
-    fn applied_ms(&self) -> u64;
-
-    /// Bytes of this node's commands that no shard has answered.
-    fn unanswered_bytes(&self) -> usize;
-
-    /// Whether shards have so much of this node's messages still to store that other commands wait long, or a store could overflow.
-    fn is_behind(&self) -> bool;
-
-    /// How far this node's store is from dropping or refusing messages; `None` without the space rule.
-    fn outlook(&self) -> Option<mqtt_shard::space::Outlook>;
-
-    /// What takes the space of this node's store; `None` without a plan.
-    fn contents(&self) -> Option<super::Contents>;
-
-    /// The usage of the quotas in this node's configuration, as far as it is known.
-    fn quota_outlooks(&self) -> Vec<QuotaOutlook>;
-
-    /// Whether a node has announced that its store is full.
-    fn is_store_full(&self, node: NodeId) -> bool;
-
-    /// Figures of the shards that this node leads.
-    fn totals(&self) -> Totals;
-
-    /// Messages lost to full queues while this node led their shards.
-    fn overflows(&self) -> Overflows;
-
-    /// The publishers of this node that wait for room.
-    fn waiting(&self) -> Waiting;
-
-    /// How long entries took that this node proposed, until they were committed and applied here.
-    fn commit_latencies(&self) -> Latencies;
-}
-
 /// Everything that the shard host depends on.
 pub(crate) struct ShardHostDeps {
     /// The other nodes.
@@ -304,12 +136,9 @@ pub(crate) struct ShardHostDeps {
     pub tasks: Tasks,
 }
 
-/// Creates the shard host of a node.
-pub(crate) type BuildShards = Box<dyn FnOnce(ShardHostDeps) -> Rc<dyn Shards>>;
-
 /// Forwards publishes to the connected subscribers of other nodes.
 pub(crate) trait Forwarder {
-    /// Sends `message` to the connected subscribers of `to`, which may be this node. With a key, [`Shards::forwarded`] is called exactly once
+    /// Sends `message` to the connected subscribers of `to`, which may be this node. With a key, `ShardHost::forwarded` is called exactly once
     /// while this incarnation lasts; without one (QoS 0), the message may be lost with the link.
     fn forward(&self, to: NodeId, message: Message, key: Option<u64>);
 

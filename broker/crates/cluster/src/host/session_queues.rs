@@ -63,8 +63,8 @@ pub enum Peek {
 }
 
 impl ShardHost {
-    /// Every requester may have gone before its answer.
-    pub(super) fn serve_session_request(&self, request: SessionRequest) {
+    /// Every requester may have gone before its answer. A change is not answered if this incarnation ends before.
+    pub(crate) fn serve_session_request(&self, request: SessionRequest) {
         match request {
             SessionRequest::List(wanted, answer) => self.io.deps.tasks.spawn(list(self.readers(), wanted, answer)),
             SessionRequest::FindAbsent(wanted, answer) => {
@@ -106,7 +106,7 @@ impl ShardHost {
     }
 
     /// Lists the subscriptions of absent sessions in the shards that this node leads.
-    pub(super) fn list_absent_subscribers(&self, wanted: Subscriptions, answer: oneshot::Sender<Vec<Subscribed>>) {
+    pub(crate) fn list_absent_subscribers(&self, wanted: Subscriptions, answer: oneshot::Sender<Vec<Subscribed>>) {
         let readers = self.readers();
         self.io.deps.tasks.spawn(async move {
             let mut found = Subscribers::new(&wanted);
@@ -118,7 +118,7 @@ impl ShardHost {
     }
 
     /// Adds the shared subscriptions of persistent sessions in those shards.
-    pub(super) fn list_shared_groups(&self, mut groups: SharedGroups, answer: oneshot::Sender<SharedGroups>) {
+    pub(crate) fn list_shared_groups(&self, mut groups: SharedGroups, answer: oneshot::Sender<SharedGroups>) {
         let readers = self.readers();
         self.io.deps.tasks.spawn(async move {
             for (_, reader) in readers {

@@ -82,12 +82,12 @@ impl ClusterNode {
             ClusterRequest::AskMembers { question, answer } => send(answer, self.ask_members(question).await),
             ClusterRequest::AskMember { name, question, answer } => send(answer, self.inquire(&name, question).await),
             ClusterRequest::AnswerMembers(inquiries) => drop(self.admin.inquiries.replace(Some(inquiries))),
-            ClusterRequest::AbsentSubscribers { wanted, answer } => host.absent_subscribers(wanted, answer),
+            ClusterRequest::AbsentSubscribers { wanted, answer } => host.list_absent_subscribers(wanted, answer),
             ClusterRequest::StoredSession { client_id, answer } => send(answer, host.stored_session(&client_id)),
             ClusterRequest::SharedGroups { after, count, answer } => {
-                host.shared_groups(SharedGroups::new(&after, count), answer);
+                host.list_shared_groups(SharedGroups::new(&after, count), answer);
             }
-            ClusterRequest::SessionQueues(request) => host.session_request(request),
+            ClusterRequest::SessionQueues(request) => host.serve_session_request(request),
             ClusterRequest::EndSession { client_id, answer } => host.end_session(client_id.into(), answer),
             ClusterRequest::Retained { filter, after, count, answer } => {
                 host.list_retained(filter.into(), after.map(Into::into), count, answer);

@@ -28,7 +28,6 @@ use tokio::time::{MissedTickBehavior, interval};
 
 use crate::control::queue_file::QueueFile;
 use crate::control::status::Status;
-use crate::host::ShardHost;
 pub use crate::host::session_queues::{LedSessions, Peek, SessionRequest};
 pub use crate::host::suspensions::{
     LedSuspensions, SuspensionGroup, SuspensionRequest, SuspensionSummary, SuspensionsWanted,
@@ -461,7 +460,7 @@ async fn serve(config: ClusterConfig, world: ClusterWorld, mut channels: Cluster
     mqtt_replication::seed(config.seed);
     let this = ClusterNode::new(config, &world, Admin::new(channels.status, channels.network, channels.contents));
     let _end = this.tasks.end_on_drop();
-    this.start(Box::new(ShardHost::build)).await?;
+    this.start().await?;
     let (mut from_workers, mut handled) = (world.from_workers, 0);
     let mut heartbeat = interval(HEARTBEAT);
     heartbeat.set_missed_tick_behavior(MissedTickBehavior::Delay);

@@ -72,16 +72,11 @@ impl ClusterNode {
             let damage = status.describe_damaged().next();
             status.not_failover_ready = damage.or_else(|| self.describe_cut()).unwrap_or_default();
         }
-        status.totals = self.host().totals();
-        status.commits = self.host().commit_latencies();
-        status.overflows = self.host().overflows();
-        status.waiting = self.host().waiting();
+        self.host().add_figures(&mut status);
         status.syncs = self.log.sync_latencies();
         status.storage = storage;
         status.weak_standbys = self.log.weak_standbys();
         status.fill = self.log.fill().unwrap_or_default();
-        status.outlook = self.host().outlook();
-        status.quotas = self.host().quota_outlooks();
         (status.fill.percent, status.fill_cause) =
             fill_level(status.fill, occupant(&self.log), status.outlook.as_ref());
         status.not_ready = self.why_not_ready(&status);

@@ -29,9 +29,7 @@ use crate::control::reconfiguration::Step;
 use crate::control::replica::Replica;
 use crate::control::status::Waiting;
 use crate::host::ShardHost;
-use crate::host::ports::{
-    Directory, Forwarder, LocalFuture, Mesh, NotLinked, RouteAnnouncer, ShardHostDeps, Shards, Workers,
-};
+use crate::host::ports::{Directory, Forwarder, LocalFuture, Mesh, NotLinked, RouteAnnouncer, ShardHostDeps, Workers};
 use crate::links::tasks::Tasks;
 
 const SHARD: ShardId = ShardId(0);
@@ -100,7 +98,7 @@ struct Inner {
 
 #[derive(Clone)]
 struct Node {
-    host: Rc<dyn Shards>,
+    host: Rc<ShardHost>,
     replica: Rc<dyn Replica>,
     tasks: Tasks,
 }
