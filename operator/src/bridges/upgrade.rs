@@ -2,8 +2,9 @@
 //! with its configuration, and its status names the field to write.
 
 use k8s_openapi::api::{apps::v1::Deployment, core::v1::Secret};
-use mqtt_settings::bridge::http::is_credential;
+use mqtt_settings::bridge::exposure::{is_remote, request_exposes_credential};
 use serde_json::Value;
+use url::Url;
 
 use super::{
     brokers_pod::own_image,
@@ -63,16 +64,15 @@ async fn http_url(config: &Config, children: &Children<'_>) -> Result<String, Ve
 fn step(config: &Value, url: &str) -> Option<&'static str> {
     let (to, http) = (&config["to"], &config["to"]["http"]);
     let has = |section: &Value, keys: &[&str]| keys.iter().any(|key| !section[key].is_null());
-    let url = url.trim().to_lowercase();
-    let (place, query) = url.split_once('?').unwrap_or((&url, ""));
-    let mut headers = http["headers"].as_object().into_iter().flat_map(|headers| headers.keys());
-    let has_credential = has(http, &["user", "passwordFile", "headerFiles"])
-        || place.split('/').nth(2).is_some_and(|authority| authority.contains('@'))
-        || headers.any(|name| is_credential(&name.to_lowercase()))
-        || query.split('&').filter_map(|pair| pair.split('=').next()).any(is_credential);
-    let is_plain = |kafka: &Value| kafka["sasl"]["mechanism"] == "PLAIN" && !has(kafka, &["tls", "caFile", "certFile"]);
+    let headers = http["headers"].as_object().into_iter().flat_map(|headers| headers.keys()).map(String::as_str);
+    let has_login = has(http, &["user", "passwordFile", "headerFiles"]);
+    let is_exposed = Url::parse(url).is_ok_and(|url| request_exposes_credential(&url, headers, has_login));
+    let is_plain = |kafka: &Value| {
+        let has_remote = kafka["brokers"].as_array().into_iter().flatten().filter_map(Value::as_str).any(is_remote);
+        has_remote && kafka["sasl"]["mechanism"] == "PLAIN" && !has(kafka, &["tls", "caFile", "certFile"])
+    };
     let steps = [
-        (url.starts_with("http://") && has_credential && http["allowPlainHttp"] != true, PLAIN_HTTP),
+        (is_exposed && http["allowPlainHttp"] != true, PLAIN_HTTP),
         (is_plain(&to["kafka"]) || is_plain(&config["from"]["kafka"]), PLAIN_KAFKA),
         (has(http, &["textFields"]), TEXT_FIELDS),
         (has(&to["postgres"], &["keepOmitted"]), KEEP_OMITTED),

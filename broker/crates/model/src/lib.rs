@@ -12,6 +12,7 @@ pub mod filters;
 pub mod flow;
 pub mod identity;
 pub mod limits;
+pub mod loopback;
 pub mod message;
 pub mod pattern;
 pub mod presence;

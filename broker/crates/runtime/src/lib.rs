@@ -10,7 +10,6 @@ pub mod event_loop;
 pub mod latency;
 pub mod limits;
 pub mod log_rate;
-pub mod loopback;
 pub mod memory;
 pub mod mutex;
 pub mod pacing;

@@ -4,6 +4,7 @@
 //! In the file, a relative path begins at its folder. Files with credentials are read again at each connection, and a line break at their
 //! end does not count. No section of the file has `Debug`, so that no password gets into a log.
 
+pub mod exposure;
 pub mod http;
 pub mod kafka;
 pub mod mqtt;

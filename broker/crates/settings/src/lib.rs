@@ -3,7 +3,7 @@
 //! Each is declared once, in a module with the attribute [`mqtt_settings_macro::forms`], which explains the marks. That gives two types
 //! of the same name. The one in `resource` has a Secret for each credential, and the one in `file` has a path.
 //!
-//! Deliberately absent: Kubernetes' types, I/O, and the checks of values, which belong to the code that uses them.
+//! Deliberately absent: Kubernetes' types, I/O, and the checks of values that only one program makes.
 
 pub mod bridge;
 pub mod sources;

@@ -6,7 +6,7 @@ use std::path::Path;
 
 use anyhow::{Context as _, Result, anyhow, bail, ensure};
 use mqtt_model::protocol::{has_control_character, valid_topic_name};
-use mqtt_runtime::loopback::is_loopback;
+use mqtt_settings::bridge::exposure::is_remote;
 use mqtt_settings::bridge::file::{KafkaCluster, KafkaSource, KafkaTarget, Sasl};
 use mqtt_settings::bridge::kafka::options::{OF_CONSUMERS, OF_PRODUCERS};
 use mqtt_settings::bridge::kafka::{Delivery, Start};
@@ -70,9 +70,9 @@ pub(super) fn inbound(section: KafkaSource, folder: &Path) -> Result<Inbound> {
 /// Why the section is refused, if its password would go to another machine in readable form, and no `tls: false` asks for that.
 pub(super) fn exposure(cluster: &KafkaCluster) -> Option<&'static str> {
     let KafkaCluster { brokers, tls, ca_file, cert_file, sasl, .. } = cluster;
-    let is_remote = brokers.iter().any(|address| !address.rsplit_once(':').is_some_and(|(host, _)| is_loopback(host)));
+    let has_remote = brokers.iter().any(|address| is_remote(address));
     let is_plain = sasl.as_ref().is_some_and(|sasl| sasl.mechanism == "PLAIN");
-    (is_remote && is_plain && tls.is_none() && ca_file.is_none() && cert_file.is_none()).then_some(
+    (has_remote && is_plain && tls.is_none() && ca_file.is_none() && cert_file.is_none()).then_some(
         "PLAIN would send the password across the network in readable form; write `tls: true`, use SCRAM-SHA-512, or on a network \
          that you trust write `tls: false`",
     )

@@ -14,8 +14,7 @@ use hyper::{Method, Request, Response, Uri};
 use mqtt_http::{HttpClient, RequestSocket};
 use mqtt_runtime::bounded_file;
 use mqtt_runtime::limits::VALUE_FILE_BYTES_MAX;
-use mqtt_runtime::loopback::is_loopback;
-use mqtt_settings::bridge::http::is_credential;
+use mqtt_settings::bridge::exposure::request_exposes_credential;
 use percent_encoding::percent_decode_str;
 use tokio::time::sleep;
 use url::{Position, Url};
@@ -79,14 +78,9 @@ impl Login {
 
     /// Why this URL is refused, if a password or a token would go to another machine in readable form.
     pub(crate) fn exposure(&self, url: &Url) -> Option<&'static str> {
-        let has_credential = self.user.is_some()
-            || self.password.is_some()
-            || url.authority().contains('@')
-            || !self.header_files.is_empty()
-            || self.headers.iter().any(|(name, _)| is_credential(name.as_str()))
-            || url.query_pairs().any(|(name, _)| is_credential(&name.to_lowercase()));
-        let is_exposed = url.scheme() == "http" && !url.host_str().is_some_and(is_loopback);
-        (has_credential && is_exposed && !self.allows_plain_http).then_some(
+        let has_login = self.user.is_some() || self.password.is_some() || !self.header_files.is_empty();
+        let headers = self.headers.iter().map(|(name, _)| name.as_str());
+        (request_exposes_credential(url, headers, has_login) && !self.allows_plain_http).then_some(
             "a password or a token would cross the network in readable form; write https://, or on a network that you trust write \
              `allowPlainHttp: true` in to.http",
         )

@@ -206,10 +206,3 @@ fn headers(_: &mut SchemaGenerator) -> Schema {
         "x-kubernetes-validations": rules([rule]),
     })
 }
-
-/// Whether a header or a parameter of the query with this name, in lower case, is taken for a password or a token. `p` is the
-/// password of InfluxDB 1.
-pub fn is_credential(name: &str) -> bool {
-    let parts = ["authorization", "password", "token", "secret", "apikey", "api-key", "api_key", "clickhouse-key"];
-    name == "p" || parts.iter().any(|part| name.contains(part))
-}

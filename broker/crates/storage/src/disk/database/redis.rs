@@ -16,7 +16,7 @@ use std::sync::atomic::AtomicBool;
 use std::{fmt, io};
 
 use mqtt_model::identity::{Incarnation, NodeId, NodeIncarnation};
-use mqtt_runtime::loopback::is_loopback;
+use mqtt_model::loopback::is_loopback;
 use redis::{ConnectionAddr, IntoConnectionInfo as _, Script, cmd};
 
 use self::connection::{Connection, Connector, optional};

@@ -78,6 +78,9 @@ async fn the_other_bridges_follow_their_brokers() {
         "mqtt: {url: 'mqtts://central:8883', user: site-7, passwordSecret: {name: db, key: uri}}",
         &format!("kafka: {{{KAFKA} SCRAM-SHA-512}}}}"),
         "http: {url: 'http://influxdb:8086/write?db=plant'}",
+        "http: {url: 'http://localhost:8086/write', user: a, passwordSecret: {name: db, key: uri}}",
+        "http: {url: 'http://[::1]:8086/write', headerSecrets: {Authorization: {name: db, key: uri}}}",
+        &format!("kafka: {{{KAFKA} PLAIN}}}}").replace("events", "127.0.0.1"),
         &format!("http: {{{INFLUX}, allowPlainHttp: true}}"),
     ] {
         let mut stage = Stage::with_old_bridge(to).await;
