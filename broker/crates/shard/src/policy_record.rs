@@ -103,7 +103,10 @@ mod tests {
             per_shard,
         };
         let bytes = [2, 1, 2, 1, 1, b'n', 1, 1, b'u', 0, 1, 1, 1, 3, 0, 4, 5, 6, 7, 8];
-        assert_eq!(postcard::to_stdvec(&PolicyRecord::from(&policy)).unwrap(), bytes);
-        assert_eq!(QueuePolicy::from(postcard::from_bytes::<PolicyRecord>(&bytes).unwrap()), policy);
+        #[derive(Debug, PartialEq, Serialize, Deserialize)]
+        struct Stored(#[serde(with = "super")] QueuePolicy);
+        let stored = Stored(policy);
+        assert_eq!(postcard::to_stdvec(&stored).unwrap(), bytes);
+        assert_eq!(postcard::from_bytes::<Stored>(&bytes).unwrap(), stored);
     }
 }
