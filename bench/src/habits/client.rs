@@ -4,6 +4,7 @@ use std::net::SocketAddr;
 
 use anyhow::{Context as _, Result};
 use rand::RngCore as _;
+use tokio::net::TcpStream;
 
 use super::connection::Connection;
 use super::manner::{Manner, Transport};
@@ -21,6 +22,8 @@ pub(super) struct Client {
     pub(super) sleeper: Device,
     /// Random bytes, so that no compression flatters the figures.
     pub(super) payload: Vec<u8>,
+    /// Its connection to the admin API, between two requests.
+    pub(super) admin: Option<TcpStream>,
 }
 
 /// What all connections of a client have in common.
@@ -39,7 +42,7 @@ impl Client {
         connection.ask(&packets::subscribe(&way.manner, &device.topic(ECHO_LEVEL)), wire::SUBACK).await?;
         let mut payload = vec![0_u8; way.manner.payload_bytes];
         rand::rng().fill_bytes(&mut payload);
-        Ok(Client { way, device, connection, sleeper, payload })
+        Ok(Client { way, device, connection, sleeper, payload, admin: None })
     }
 
     /// Fails if the client has got a message that no operation has waited for, such as the will of a device that left cleanly.

@@ -108,16 +108,21 @@ async fn drop_with_will(client: &mut Client) -> Result<()> {
     client.connection.expect(&[PUBLISH], &client.payload).await
 }
 
-/// A request to the admin API publishes to the client's subscription. The server takes one request on each connection.
+/// A request to the admin API publishes to the client's subscription. Its connection is kept, if the server lets it.
 async fn post(client: &mut Client) -> Result<()> {
     let (topic, qos) = (client.device.topic(ECHO_LEVEL), client.way.manner.qos);
     let body = format!(r#"{{"topic":"{topic}","qos":{qos},"payload_base64":"{}"}}"#, STANDARD.encode(&client.payload));
     let admin = admin_api::admin(client.way.node);
-    let headers = format!("Host: {admin}\r\nConnection: close\r\nContent-Length: {}", body.len());
-    let mut stream = socket_of(client.way.number)?.connect(admin).await?;
+    let headers = format!("Host: {admin}\r\nContent-Length: {}", body.len());
+    let mut stream = match client.admin.take() {
+        Some(stream) => stream,
+        None => socket_of(client.way.number)?.connect(admin).await?,
+    };
     stream.write_all(format!("POST /api/v1/publish HTTP/1.1\r\n{headers}\r\n\r\n{body}").as_bytes()).await?;
-    let mut answer = String::new();
-    stream.read_to_string(&mut answer).await?;
+    let mut answer = Vec::new();
+    while !answer.ends_with(b"}") && stream.read_buf(&mut answer).await? > 0 {}
+    let answer = String::from_utf8(answer)?;
     ensure!(answer.starts_with("HTTP/1.1 200"), "the admin API answered {answer:?}");
+    client.admin = (!answer.contains("connection: close")).then_some(stream);
     client.connection.expect(&[PUBLISH], &client.payload).await
 }

@@ -1,6 +1,8 @@
 //! Publishing from a script: `POST /api/v1/publish` and `ctl publish`.
 
-use std::net::SocketAddr;
+use std::io::{Read as _, Write as _};
+use std::net::{SocketAddr, TcpStream};
+use std::time::Duration;
 
 use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
@@ -116,6 +118,24 @@ fn a_message_arrives_as_it_was_given_and_a_wrong_one_is_refused() {
     assert_eq!(broker.call("GET /api/v1/sessions", "").1["sessions"], json!([]));
     let log = std::fs::read_to_string(broker.path("log")).unwrap();
     assert_eq!(log.matches("client connected").count(), 1, "{log}");
+}
+
+#[test]
+#[ignore = "e2e/test processes"]
+fn a_connection_takes_further_requests_until_one_is_no_acknowledged_publish() {
+    let (broker, _) = broker_with_users(&TokenKey::new("one"), "");
+    let request = |topic: &str| {
+        let (body, login) = (json!({ "topic": topic }).to_string(), basic("ann", "right:"));
+        let headers = format!("host: localhost\r\nauthorization: {login}\r\ncontent-length: {}", body.len());
+        format!("{PUBLISH} HTTP/1.1\r\n{headers}\r\n\r\n{body}")
+    };
+    let mut stream = TcpStream::connect(broker.admin).unwrap();
+    stream.set_read_timeout(Some(Duration::from_secs(30))).unwrap();
+    stream.write_all(["home/a", "home/b", "office/c", "home/d"].map(request).concat().as_bytes()).unwrap();
+    let mut answers = String::new();
+    stream.read_to_string(&mut answers).unwrap();
+    let statuses = Vec::from_iter(answers.split("HTTP/1.1 ").skip(1).map(|answer| &answer[..3]));
+    assert_eq!(statuses, ["200", "200", "403"], "{answers}");
 }
 
 #[test]

@@ -27,8 +27,10 @@ pub const ADMIN_CONNECTIONS_PER_ADDRESS_MAX: usize = 32;
 pub const ADMIN_IDLE: Duration = Duration::from_millis(100);
 /// How long the head of an admin request may take to arrive. A browser on a busy machine connects seconds before it asks.
 pub const ADMIN_HEAD: Duration = Duration::from_secs(10);
-/// How long one admin connection may last, from the head of the request to the last byte of the answer.
+/// How long an admin connection may last after the head of its last request.
 pub const ADMIN_EXCHANGE: Duration = Duration::from_secs(10);
+/// For so long, a connection takes a further request after an acknowledged publish. Then it follows a changed certificate.
+pub(crate) const ADMIN_KEPT_ALIVE: Duration = Duration::from_secs(60);
 /// How long an admin request waits for the cluster.
 pub const ADMIN_REQUEST_WAIT: Duration = Duration::from_secs(5);
 /// How long a request about stored users waits. A revocation may have to outlast the lease of a lost node.

@@ -29,7 +29,7 @@ use self::body::{Parser, Publication};
 use self::client::{Client, Refusal};
 use self::rates::Rates;
 use super::authorization::{BASIC_CHALLENGE, Caller};
-use super::server::RequestAddress;
+use super::server::{KeepAlive, RequestAddress};
 use super::{Shared, SharedState, refuse};
 use crate::audit_notes::{Audited, Unproven};
 use crate::limits::{ADMIN_BODY_BYTES_MAX, ADMIN_EXCHANGE, CLIENT_LOG_TEXT_BYTES_MAX, LARGEST_PACKET_BYTES};
@@ -103,7 +103,8 @@ async fn publish(
         let _ = timeout(END_WAIT, client.disconnect()).await;
     }
     let mut response = match result {
-        Ok(reason) => Json(Acknowledged { reason_code: reason.0 }).into_response(),
+        // A back end publishes often, and a handshake of TLS costs more than its message.
+        Ok(reason) => (Extension(KeepAlive), Json(Acknowledged { reason_code: reason.0 })).into_response(),
         Err(failure) => failure.respond(&caller),
     };
     response.extensions_mut().insert(attempt.audited());

@@ -1,9 +1,8 @@
-//! Accepts connections of administrators, each for one request, with limits on their number (in total and per address)
-//! and duration.
+//! Accepts connections of administrators, with limits on their number (in total and per address) and duration.
 //!
 //! A new connection replaces one of the address that has most, so that those who send or read slowly never block a health
-//! check. Deliberately absent: keep-alive. Requests are rare, and one deadline each for the head and for the rest limits every
-//! kind of slow client.
+//! check. A connection ends with its first answer, unless that has [`KeepAlive`]. One deadline each for the head and for the rest limits
+//! every kind of slow client.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::net::IpAddr;
@@ -13,7 +12,8 @@ use std::time::Duration;
 
 use anyhow::Context as _;
 use axum::Router;
-use axum::http::Request;
+use axum::http::{HeaderValue, Request, header};
+use futures_util::TryFutureExt as _;
 use hyper::body::Incoming;
 use hyper::server::conn::http1;
 use hyper::service::{Service as _, service_fn};
@@ -32,11 +32,16 @@ use tokio_rustls::TlsAcceptor;
 
 use crate::limits::{
     ACCEPT_RETRY_MS, ADMIN_CONNECTIONS_MAX, ADMIN_CONNECTIONS_PER_ADDRESS_MAX, ADMIN_EXCHANGE, ADMIN_HEAD, ADMIN_IDLE,
+    ADMIN_KEPT_ALIVE,
 };
 
 /// The address of a request's sender, stored in its extensions.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct RequestAddress(pub IpAddr);
+
+/// In the extensions of a response: the connection may carry another request.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct KeepAlive;
 
 /// The first byte of a TLS handshake, with which no HTTP request begins.
 const TLS_HANDSHAKE: u8 = 0x16;
@@ -101,7 +106,7 @@ impl Default for Places {
 struct Place {
     address: IpAddr,
     since: Instant,
-    /// The head of the request has arrived.
+    /// The head of a request has arrived, and the connection does not wait for another.
     heard: Arc<AtomicBool>,
     task: AbortHandle,
 }
@@ -149,21 +154,29 @@ impl Drop for Places {
 async fn exchange(stream: TcpStream, site: Site, address: IpAddr, heard: Arc<AtomicBool>, scheduler: StepScheduler) {
     // A response is a single write, so delaying it has no use. If this fails, so will the write.
     let _ = stream.set_nodelay(true);
-    let (head, mut has_head) = watch::channel(false);
+    let ((head, mut has_head), kept_until) = (watch::channel(()), Instant::now() + ADMIN_KEPT_ALIVE);
     let connection = async move {
         let (stream, router) = site.enter(stream).await?;
         let service = service_fn(move |mut request: Request<Incoming>| {
             heard.store(true, Ordering::Relaxed);
-            head.send_replace(true);
+            head.send_replace(());
             request.extensions_mut().insert(RequestAddress(address));
-            TowerToHyperService::new(router.clone()).call(request)
+            let heard = heard.clone();
+            TowerToHyperService::new(router.clone()).call(request).map_ok(move |mut response| {
+                if response.extensions().get::<KeepAlive>().is_some() && Instant::now() < kept_until {
+                    heard.store(false, Ordering::Relaxed);
+                } else {
+                    response.headers_mut().insert(header::CONNECTION, HeaderValue::from_static("close"));
+                }
+                response
+            })
         });
-        Ok(http1::Builder::new().keep_alive(false).serve_connection(TokioIo::new(stream), service).await?)
+        Ok(http1::Builder::new().serve_connection(TokioIo::new(stream), service).await?)
     };
     let deadline = async {
-        match timeout(ADMIN_HEAD, has_head.changed()).await {
-            Ok(_) => sleep(ADMIN_EXCHANGE).await,
-            Err(_) => tracing::debug!("an admin connection sent no request"),
+        let mut wait = ADMIN_HEAD;
+        while let Ok(Ok(())) = timeout(wait, has_head.changed()).await {
+            wait = ADMIN_EXCHANGE;
         }
     };
     tokio::select! {
