@@ -11,16 +11,15 @@ use std::time::Duration;
 use mqtt_model::faults::{self, Bug};
 use mqtt_model::identity::NodeId;
 use openraft::async_runtime::WatchReceiver as _;
-use openraft::raft::TransferLeaderRequest;
+use openraft::raft::{TransferLeaderRequest, VoteRequest};
 use tokio::time::Instant;
 
-use super::messages::Candidacy;
 use super::network::{Answer, Request};
 use super::raft::{LogId, Vote};
 use super::replica::Replica;
 use super::runtime::between;
 use super::status::{ReplicationStatus, is_majority, leads_alone};
-use super::wire::{decode, encode};
+use super::wire::{Candidacy, decode, encode};
 use crate::{StateMachine, Urgency};
 
 /// The interval at which a node checks its groups.
@@ -244,7 +243,7 @@ impl<S: StateMachine> Replica<S> {
             return BTreeMap::new();
         };
         // This question changes nothing at the member, which answers with its last entry.
-        let question = encode(&Request::PreVote(Candidacy { vote, last, is_transfer: false }));
+        let question = encode(&Request::PreVote(Candidacy::of(VoteRequest::new(vote, last))));
         let (id, transport) = (self.parts.id, &self.parts.transport);
         let ask = async |member| {
             let answer = transport.call(member, id, Urgency::Heartbeat, question.clone(), LAST_ENTRY).await.ok()?;

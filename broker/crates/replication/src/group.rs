@@ -1,7 +1,7 @@
 //! A Raft group, as the rest of the broker uses it.
 
 use std::cell::Cell;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::rc::Rc;
 use std::time::Duration;
@@ -20,7 +20,7 @@ use tokio::time::Instant;
 use super::capture::Capture;
 use super::compaction::{Compaction, Footprint, StateSize};
 use super::log::term_of;
-use super::messages::{Appended, last_of};
+use super::messages::last_of;
 use super::network::{Answer, Request, SNAPSHOT_BYTES_MAX, Transport};
 use super::queue_segments::{Pinned, QueueSegments};
 use super::raft::{Command, Snapshot, SnapshotMeta};
@@ -29,9 +29,9 @@ use super::settings::Settings;
 use super::snapshot::Data;
 use super::state_machine::{EffectSink, Position};
 use super::status::{Leadership, ReplicationStatus};
-use super::stepping::{Stepper, Stepping};
+use super::stepping::Stepping;
 use super::tombstone::{Removal, was_erased};
-use super::wire::{decode_shared, encode};
+use super::wire::{Appended, decode_shared, encode};
 use super::witness::{Replaced, replaces};
 use crate::StateMachine;
 
@@ -70,37 +70,39 @@ impl ChangeError {
 
 /// One replica of a Raft group. Cloning gives another handle.
 pub struct Group<S: StateMachine> {
-    inner: Rc<Inner<S>>,
+    pub(super) replica: Rc<Replica<S>>,
+    arrival: Rc<Arrival>,
 }
 
 /// Has this replica, whenever it leads, send entries and the commit index to its followers after shorter delays.
 pub fn shorten_delays<S: StateMachine>(group: &Group<S>) {
-    group.inner.replica.quorum.delays.set(crate::appends::Delays::SHORT);
+    group.replica.quorum.delays.set(crate::appends::Delays::SHORT);
 }
 
 /// Whether many consumed queue segments on a tight store wait for a write or a snapshot that is under way, and so will soon be removed.
 pub fn is_freeing_segments<S: StateMachine>(group: &Group<S>) -> bool {
-    group.inner.replica.is_freeing_segments()
+    group.replica.is_freeing_segments()
 }
 
 /// Whether this replica needs queue segments that are missing or damaged, and of which no other member has a copy.
 pub fn has_lost_segments<S: StateMachine>(group: &Group<S>) -> bool {
-    group.inner.replica.has_lost_segments()
+    group.replica.has_lost_segments()
 }
 
 /// The entries of this replica that a leader has replaced since the last call.
 pub fn take_replaced<S: StateMachine>(group: &Group<S>) -> Option<Replaced> {
-    group.inner.replica.witness.take_replaced()
+    group.replica.witness.take_replaced()
 }
 
 impl<S: StateMachine> Clone for Group<S> {
     fn clone(&self) -> Self {
-        Group { inner: self.inner.clone() }
+        Group { replica: self.replica.clone(), arrival: self.arrival.clone() }
     }
 }
 
-struct Inner<S: StateMachine> {
-    replica: Rc<Replica<S>>,
+/// The arrival of a snapshot from the leader.
+#[derive(Default)]
+struct Arrival {
     incoming: Mutex<Option<Incoming>>,
     /// How much of it has arrived, and when its last piece has.
     arriving: Cell<Arriving>,
@@ -145,36 +147,30 @@ impl<S: StateMachine> Group<S> {
     }
 
     pub(super) async fn of(parts: Parts<S>) -> io::Result<Group<S>> {
-        let replica = Replica::start(parts).await?;
-        let (arriving, heard) = Default::default();
-        Ok(Group { inner: Rc::new(Inner { replica, incoming: Mutex::default(), arriving, heard }) })
-    }
-
-    pub(super) fn stepper(&self) -> &Stepper<S> {
-        &self.inner.replica.parts.stepper
+        Ok(Group { replica: Replica::start(parts).await?, arrival: Rc::default() })
     }
 
     fn raft(&self) -> Running<S> {
-        self.inner.replica.raft()
+        self.replica.raft()
     }
 
     fn segments(&self) -> &Rc<QueueSegments> {
-        &self.inner.replica.parts.snapshots.segments
+        &self.replica.parts.snapshots.segments
     }
 
     /// Whether both are handles of one replica, and not of two that ran one after the other.
     pub fn is_same(&self, other: &Group<S>) -> bool {
-        Rc::ptr_eq(&self.inner, &other.inner)
+        Rc::ptr_eq(&self.replica, &other.replica)
     }
 
     /// Id of the group.
     pub fn id(&self) -> GroupId {
-        self.inner.replica.parts.id
+        self.replica.parts.id
     }
 
     /// Creates the group with these voters. Called on one node only, on an empty replica.
     pub async fn initialize(&self, voters: &BTreeSet<NodeId>) -> Result<(), ChangeError> {
-        let voters: std::collections::BTreeMap<u64, ()> = voters.iter().map(|node| (node.0, ())).collect();
+        let voters: BTreeMap<u64, ()> = voters.iter().map(|node| (node.0, ())).collect();
         self.raft().initialize(voters).await.map_err(ChangeError::of)
     }
 
@@ -187,7 +183,7 @@ impl<S: StateMachine> Group<S> {
     /// are committed in the order in which these futures were first polled.
     pub async fn propose(&self, entry: Bytes) -> Result<(), ProposeError> {
         self.throttle(true).await;
-        match self.inner.replica.quorum.commit(entry.len(), self.raft().client_write(Command(entry))).await {
+        match self.replica.quorum.commit(entry.len(), self.raft().client_write(Command(entry))).await {
             Ok(_) => Ok(()),
             Err(RaftError::APIError(ClientWriteError::ForwardToLeader(forward))) => {
                 Err(ProposeError::NotLeader { leader: forward.leader_id.map(NodeId) })
@@ -199,45 +195,45 @@ impl<S: StateMachine> Group<S> {
 
     /// Holds a request back while the node's log grows faster than it is compacted.
     async fn throttle(&self, has_entries: bool) {
-        let replica = &self.inner.replica;
-        if replica.compactor.throttles(&replica.parts.log) {
-            Box::pin(replica.compactor.throttle(&replica.parts.log, has_entries)).await;
+        let Replica { compactor, parts, .. } = &*self.replica;
+        if compactor.throttles(&parts.log) {
+            Box::pin(compactor.throttle(&parts.log, has_entries)).await;
         }
     }
 
     /// The size of the state.
     pub fn state_size(&self) -> StateSize {
-        self.inner.replica.state_size()
+        self.replica.state_size()
     }
 
     /// The space that this replica could free; nothing while it compacts or has stopped.
     pub fn footprint(&self) -> Footprint {
-        self.inner.replica.footprint()
+        self.replica.footprint()
     }
 
     /// Begins to free space. Returns false if there is no room for the snapshot now; what the last one covers is purged all the same.
     pub fn compact(&self, compaction: Compaction) -> bool {
-        self.inner.replica.compact(compaction)
+        self.replica.compact(compaction)
     }
 
     #[cfg(test)]
     pub(crate) fn queue_segments(&self) -> Rc<crate::queue_segments::QueueSegments> {
-        self.inner.replica.parts.snapshots.segments.clone()
+        self.replica.parts.snapshots.segments.clone()
     }
 
     /// Reads the state. `read` must not propose or wait.
     pub fn with<T>(&self, read: impl FnOnce(&S) -> T) -> T {
-        read(&self.inner.replica.parts.state.borrow())
+        read(&self.replica.parts.state.borrow())
     }
 
     /// The index of the first entry that is not applied to its end.
     pub fn next_to_apply(&self) -> u64 {
-        self.inner.replica.parts.applied.borrow().next_index()
+        self.replica.parts.applied.borrow().next_index()
     }
 
     /// Captures the newest snapshot, and the log from there on.
     pub fn capture(&self) -> Capture {
-        Capture::of(&self.inner.replica.parts)
+        Capture::of(&self.replica.parts)
     }
 
     /// The bytes of each range of a queue segment of the state: from memory, from its file, or after a repair.
@@ -252,7 +248,7 @@ impl<S: StateMachine> Group<S> {
     /// has on disk. While the group [has stopped](Leadership::failed), a missing entry appears only if it is proposed
     /// again.
     pub fn is_settled(&self) -> bool {
-        self.inner.replica.is_settled()
+        self.replica.is_settled()
     }
 
     /// The term of an entry that this replica knows to be committed; `None` if it does not, or if a snapshot covers the entry. The log
@@ -261,23 +257,23 @@ impl<S: StateMachine> Group<S> {
         if self.replication_status().applied_index? < index {
             return None;
         }
-        term_of(&self.inner.replica.parts.log, index).await
+        term_of(&self.replica.parts.log, index).await
     }
 
     /// Whether the group [has stopped](Leadership::failed) on this node.
     pub fn has_failed(&self) -> bool {
-        self.inner.replica.has_failed()
+        self.replica.has_failed()
     }
 
     /// Watches who leads the group.
     pub fn leadership(&self) -> watch::Receiver<Leadership> {
-        self.inner.replica.leadership()
+        self.replica.leadership()
     }
 
     /// Waits until this replica has applied everything that was committed at the time of the call, after a majority has
     /// confirmed that it still leads (ReadIndex, Raft dissertation, section 6.4; never a lease).
     pub async fn linearizable(&self) -> Result<(), ProposeError> {
-        self.inner.replica.campaign.members_asked();
+        self.replica.campaign.members_asked();
         match self.raft().ensure_linearizable(ReadPolicy::ReadIndex).await {
             Ok(_) => Ok(()),
             Err(RaftError::APIError(LinearizableReadError::ForwardToLeader(forward))) => {
@@ -297,7 +293,7 @@ impl<S: StateMachine> Group<S> {
     pub async fn has_removed(&self, node: NodeId) -> Result<Option<Removal>, ProposeError> {
         self.linearizable().await?;
         let raft = self.raft();
-        let leader = self.inner.replica.parts.node;
+        let leader = self.replica.parts.node;
         let removed = raft.with_raft_state(move |state| {
             let (committed, effective) = (state.membership_state.committed(), state.membership_state.effective());
             let id = committed.log_id().filter(|_| committed.log_id() == effective.log_id())?;
@@ -327,7 +323,7 @@ impl<S: StateMachine> Group<S> {
         let replication_status = self.replication_status();
         let late = |node: &&NodeId| {
             !replication_status.voters.contains(node)
-                && !replication_status.has_caught_up(**node, &self.inner.replica.parts.log)
+                && !replication_status.has_caught_up(**node, &self.replica.parts.log)
         };
         if let Some(late) = voters.iter().find(late) {
             return Err(ChangeError(format!("node {late} is not in sync")));
@@ -345,13 +341,13 @@ impl<S: StateMachine> Group<S> {
     /// Transfers the leadership to `to`. Does nothing unless `to` is a voter that soon has all entries up to now: `openraft` itself
     /// would not check.
     pub async fn transfer_leader(&self, to: NodeId) -> Result<(), ChangeError> {
-        self.inner.replica.transfer_leader(to).await
+        self.replica.transfer_leader(to).await
     }
 
     /// Reports that the stream to a member has closed. If that member led the group, the other one with the latest log asks for
     /// pre-votes at once instead of after the election timeout. This is an ordinary election and therefore safe; leader leases would not be.
     pub async fn peer_closed(&self, node: NodeId) {
-        self.inner.replica.replace_leader(node).await;
+        self.replica.replace_leader(node).await;
     }
 
     /// Ends this replica's leadership if it reaches no majority. With [watched](super::Settings::watched) settings, also sends
@@ -362,15 +358,15 @@ impl<S: StateMachine> Group<S> {
     /// Called at intervals of [`LOOK`](super::LOOK); `round` counts them, and is the same for all groups of a node, so that their
     /// heartbeats leave together.
     pub fn watch_leader(&self, round: u64, alive: &dyn Fn(NodeId) -> bool) {
-        self.inner.replica.watch_leader(round, alive);
-        self.inner.replica.replace_lost_successor(alive);
+        self.replica.watch_leader(round, alive);
+        self.replica.replace_lost_successor(alive);
         self.drop_abandoned_snapshot(alive);
     }
 
     /// A snapshot whose sender has gone must not keep its room.
     fn drop_abandoned_snapshot(&self, alive: &dyn Fn(NodeId) -> bool) {
-        let Some(silence) = self.inner.heard.get().map(|heard| heard.elapsed()) else { return };
-        let Ok(mut incoming) = self.inner.incoming.try_lock() else { return };
+        let Some(silence) = self.arrival.heard.get().map(|heard| heard.elapsed()) else { return };
+        let Ok(mut incoming) = self.arrival.incoming.try_lock() else { return };
         let is_awaited = |incoming: &Incoming| {
             self.leadership().borrow().leader.is_some_and(alive)
                 && incoming.meta.last_log_id.is_some_and(|last| last.index() >= self.next_to_apply())
@@ -395,10 +391,10 @@ impl<S: StateMachine> Group<S> {
         let vouches = match &request {
             Request::Vote(rpc) | Request::PreVote(rpc) => {
                 // In a new group, only one log has the first entry, which is the configuration.
-                let begins = rpc.last.is_some_and(|last| last.index() == 0);
-                self.inner.replica.may_vouch().await || (begins && !was_erased(&self.inner.replica.parts.log))
+                let begins = rpc.last.is_some_and(|last| last.index == 0);
+                self.replica.may_vouch().await || (begins && !was_erased(&self.replica.parts.log))
             }
-            Request::TransferLeader(_) => self.inner.replica.may_vouch().await,
+            Request::TransferLeader(_) => self.replica.may_vouch().await,
             Request::Append(_) | Request::Snapshot { .. } => true,
             Request::OfferSegments { .. } | Request::AwaitSegments(_) | Request::SegmentPiece(_) => true,
         };
@@ -410,7 +406,7 @@ impl<S: StateMachine> Group<S> {
         let own_vote = || raft.metrics().borrow_watched().vote;
         match request {
             Request::Append(rpc) => {
-                let Replica { parts, witness, .. } = &*self.inner.replica;
+                let Replica { parts, witness, .. } = &*self.replica;
                 if witness.check(&rpc, parts.applied.borrow().last, &parts.log) {
                     if raft.metrics().borrow_watched().snapshot.is_some_and(|last| replaces(&rpc, last)) {
                         parts.log.condemn("its snapshot has entries that the others have lost".to_owned());
@@ -420,7 +416,7 @@ impl<S: StateMachine> Group<S> {
                     }
                     return failed(&"this replica has applied entries that the leader lacks");
                 }
-                self.inner.replica.campaign.leader_heard(&rpc.vote);
+                self.replica.campaign.leader_heard(&rpc.vote);
                 self.throttle(!rpc.entries.is_empty()).await;
                 let last = last_of(&rpc);
                 raft.append_entries(rpc)
@@ -434,7 +430,7 @@ impl<S: StateMachine> Group<S> {
                 raft.pre_vote(rpc.into_request(own_vote())).await.map_or_else(|e| failed(&e), Answer::Vote)
             }
             Request::TransferLeader(rpc) => {
-                self.inner.replica.campaign.leader_ended(*rpc.from_leader());
+                self.replica.campaign.leader_ended(*rpc.from_leader());
                 raft.handle_transfer_leader(rpc).await.map_or_else(|e| failed(&e), Answer::TransferLeader)
             }
             Request::OfferSegments { vote, meta, segments } => {
@@ -474,7 +470,7 @@ impl<S: StateMachine> Group<S> {
         segments: Rc<Pinned>,
     ) -> Result<Snapshot, Answer> {
         let failed = |error: io::Error| Answer::Failed(format!("a snapshot cannot be written: {error}"));
-        let mut incoming = self.inner.incoming.lock().await;
+        let mut incoming = self.arrival.incoming.lock().await;
         if total > SNAPSHOT_BYTES_MAX {
             return Err(Answer::Failed(format!(
                 "a snapshot of {total} bytes is over the limit of {SNAPSHOT_BYTES_MAX}"
@@ -484,22 +480,22 @@ impl<S: StateMachine> Group<S> {
         let mut known = match known {
             Some(known) => known,
             None => {
-                let parts = &self.inner.replica.parts;
+                let parts = &self.replica.parts;
                 let room =
                     parts.log.reserve_snapshot(total).ok_or_else(|| failed(io::ErrorKind::StorageFull.into()))?;
                 let written = parts.snapshots.begin(&meta).map_err(failed)?;
                 written.reserve(total);
-                self.inner.heard.set(Some(Instant::now()));
+                self.arrival.heard.set(Some(Instant::now()));
                 Incoming { meta, total, written, _room: room }
             }
         };
         if known.written.length() == offset && offset + chunk.len() as u64 <= total {
-            let ever = self.inner.arriving.get().ever + chunk.len() as u64;
+            let ever = self.arrival.arriving.get().ever + chunk.len() as u64;
             known.written.write(vec![chunk]).await.map_err(failed)?;
             let received = known.written.length();
-            let arriving = Arriving { received, total, ever };
-            self.inner.arriving.set(if received < total { arriving } else { Arriving { ever, ..Arriving::default() } });
-            self.inner.heard.set(Some(Instant::now()));
+            let (received, total) = if received < total { (received, total) } else { (0, 0) };
+            self.arrival.arriving.set(Arriving { received, total, ever });
+            self.arrival.heard.set(Some(Instant::now()));
         }
         let received = known.written.length();
         if received < total {
@@ -511,9 +507,9 @@ impl<S: StateMachine> Group<S> {
 
     /// The snapshot that this replica is getting.
     pub fn arriving(&self) -> Arriving {
-        let arriving = self.inner.arriving.get();
+        let arriving = self.arrival.arriving.get();
         // Its sender may have gone, or found that the log is enough.
-        let arrives = self.inner.heard.get().is_some_and(|heard| heard.elapsed() < ARRIVING_FOR);
+        let arrives = self.arrival.heard.get().is_some_and(|heard| heard.elapsed() < ARRIVING_FOR);
         let (received, total) = if arrives { (arriving.received, arriving.total) } else { (0, 0) };
         let segments = self.segments().arriving();
         Arriving {
@@ -525,6 +521,6 @@ impl<S: StateMachine> Group<S> {
 
     /// Stops this replica. Its data stays on disk.
     pub async fn shutdown(&self) {
-        self.inner.replica.stop().await;
+        self.replica.stop().await;
     }
 }

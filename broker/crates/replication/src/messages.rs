@@ -1,39 +1,23 @@
-//! Two messages of Raft as the released protocol has them. `openraft`'s own say more, which the receiver derives.
+//! Converts two messages of the released protocol to and from `openraft`'s own. Those say more, which the receiver derives.
 
 use openraft::raft::{AppendEntriesRequest, AppendError, AppendResult, VoteRequest};
 
 use crate::raft::{LogId, Types, Vote};
-
-/// A request for a vote or a pre-vote.
-#[derive(Clone, Copy)]
-pub(super) struct Candidacy {
-    pub(super) vote: Vote,
-    pub(super) last: Option<LogId>,
-    /// The leader of the previous term has asked for this election (Raft dissertation, section 4.2.3).
-    pub(super) is_transfer: bool,
-}
-
-/// A follower's answer to an append request.
-#[derive(Clone, Copy, Debug, PartialEq)]
-pub(super) enum Appended {
-    Success,
-    PartialSuccess(Option<LogId>),
-    Conflict,
-    HigherVote(Vote),
-}
+use crate::wire::{Appended, Candidacy, Encodable as _, from_wire};
 
 impl Candidacy {
     pub(super) fn of(request: VoteRequest<Types>) -> Candidacy {
         let VoteRequest { vote, last_log_id, leadership_transfer_from } = request;
-        Candidacy { vote, last: last_log_id, is_transfer: leadership_transfer_from.is_some() }
+        Candidacy { vote: vote.to_wire(), last: last_log_id.to_wire(), is_transfer: leadership_transfer_from.is_some() }
     }
 
     /// The request for a voter that has the vote `own`. A term has one leader, so a transfer comes from the voter's leader exactly if
     /// the candidate asks for the next term.
     pub(super) fn into_request(self, own: Vote) -> VoteRequest<Types> {
-        let is_next_term = self.vote.leader_id.term.checked_sub(1) == Some(own.leader_id.term);
+        let vote: Vote = from_wire(self.vote);
+        let is_next_term = vote.leader_id.term.checked_sub(1) == Some(own.leader_id.term);
         let leadership_transfer_from = (self.is_transfer && is_next_term).then_some(own);
-        VoteRequest { vote: self.vote, last_log_id: self.last, leadership_transfer_from }
+        VoteRequest { vote, last_log_id: from_wire(self.last), leadership_transfer_from }
     }
 }
 
@@ -42,9 +26,9 @@ impl Appended {
     pub(super) fn of(result: AppendResult<Types>, last: Option<LogId>) -> Appended {
         match result {
             Ok(reached) if reached == last => Appended::Success,
-            Ok(reached) => Appended::PartialSuccess(reached),
+            Ok(reached) => Appended::PartialSuccess(reached.to_wire()),
             Err(AppendError::Conflict { .. }) => Appended::Conflict,
-            Err(AppendError::HigherVote(vote)) => Appended::HigherVote(vote),
+            Err(AppendError::HigherVote(vote)) => Appended::HigherVote(vote.to_wire()),
         }
     }
 
@@ -53,9 +37,9 @@ impl Appended {
     pub(super) fn into_result(self, previous: Option<LogId>, last: Option<LogId>) -> Option<AppendResult<Types>> {
         Some(match self {
             Appended::Success => Ok(last),
-            Appended::PartialSuccess(reached) => Ok(reached),
+            Appended::PartialSuccess(reached) => Ok(from_wire(reached)),
             Appended::Conflict => Err(AppendError::Conflict { log_id: previous?, hint: None }),
-            Appended::HigherVote(vote) => Err(AppendError::HigherVote(vote)),
+            Appended::HigherVote(vote) => Err(AppendError::HigherVote(from_wire(vote))),
         })
     }
 }
@@ -72,12 +56,24 @@ mod tests {
     #[test]
     fn a_transfer_overrides_only_the_lease_of_the_leader_that_began_it() {
         let authorized_by = |is_transfer, own| {
-            Candidacy { vote: Vote::new(8, 2), last: None, is_transfer }.into_request(own).leadership_transfer_from
+            let candidacy = Candidacy { vote: Vote::new(8, 2).to_wire(), last: None, is_transfer };
+            candidacy.into_request(own).leadership_transfer_from
         };
         let leader_of = |term| Vote::new_committed(term, 1);
         assert_eq!(authorized_by(true, leader_of(7)), Some(leader_of(7)));
         assert_eq!(authorized_by(false, leader_of(7)), None);
         assert_eq!(authorized_by(true, leader_of(6)), None);
         assert_eq!(authorized_by(true, leader_of(8)), None);
+    }
+
+    #[test]
+    fn an_answer_to_an_append_keeps_its_meaning() {
+        let [previous, reached, last] = [4, 5, 6].map(|index| Some(LogId::new_term_index(3, index)));
+        let received = |result| Appended::of(result, last).into_result(previous, last).unwrap();
+        assert!(matches!(received(Ok(last)), Ok(id) if id == last));
+        assert!(matches!(received(Ok(reached)), Ok(id) if id == reached));
+        let higher = Vote::new_committed(7, 2);
+        let refusal = received(Err(AppendError::HigherVote(higher)));
+        assert!(matches!(refusal, Err(AppendError::HigherVote(vote)) if vote == higher));
     }
 }

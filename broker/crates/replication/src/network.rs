@@ -17,18 +17,18 @@ use openraft::base::{BoxFuture, BoxStream};
 use openraft::errors::{NetworkError, RPCError, ReplicationClosed, StreamingError, Unreachable};
 use openraft::network::{RPCOption, RaftNetworkFactory, RaftNetworkV2};
 use openraft::raft::{
-    AppendEntriesRequest, AppendResult, SnapshotResponse, TransferLeaderRequest, TransferLeaderResponse, VoteRequest,
-    VoteResponse,
+    AppendEntriesRequest, AppendError, AppendResult, SnapshotResponse, TransferLeaderRequest, TransferLeaderResponse,
+    VoteRequest, VoteResponse,
 };
 use tokio::time::Instant;
 
 use super::appends::{Appends, Quorum};
 use super::limits::OFFER_RENEWED_AFTER;
-use super::messages::{Appended, Candidacy, last_of};
+use super::messages::last_of;
 use super::queue_segments::SegmentPiece;
 use super::raft::{LogId, Snapshot, SnapshotMeta, Types, Vote};
 use super::snapshot::{Data, Snapshots, Stored};
-use super::wire::{decode, encode, entries_bytes};
+use super::wire::{Appended, Candidacy, decode, encode, entries_bytes};
 use crate::limits::SNAPSHOT_LOAD_TIMEOUT;
 
 /// Number of append requests in transit to one follower.
@@ -188,10 +188,9 @@ impl PeerClient {
         answer: Appended,
     ) -> Result<AppendResult<Types>, RPCError<Types>> {
         let result = answer.into_result(prev, last).ok_or_else(unexpected)?;
-        let reached = match answer {
-            Appended::Success => last,
-            Appended::PartialSuccess(reached) => reached,
-            Appended::Conflict => {
+        let reached = match result {
+            Ok(reached) => reached,
+            Err(AppendError::Conflict { .. }) => {
                 let (prev, acknowledged) = (prev.map(|id| id.index()), self.acknowledged.get());
                 let Some(acknowledged) = acknowledged.filter(|acknowledged| prev <= Some(*acknowledged)) else {
                     return Ok(result);
@@ -201,7 +200,7 @@ impl PeerClient {
                 self.network.transport.log_went_back(member, group, acknowledged);
                 return Err(RPCError::Unreachable(Unreachable::from_string("its log went back")));
             }
-            Appended::HigherVote(_) => return Ok(result),
+            Err(AppendError::HigherVote(_)) => return Ok(result),
         };
         self.acknowledged.set(self.acknowledged.get().max(reached.map(|id| id.index())));
         Ok(result)
@@ -344,7 +343,7 @@ impl RaftNetworkV2<Types> for PeerClient {
                 Either::Right(async move {
                     let Answer::Append(answer) = call.await? else { return Err(unexpected()) };
                     let result = peer.check(prev, last, answer)?;
-                    let partial = matches!(answer, Appended::PartialSuccess(reached) if reached != last);
+                    let partial = matches!(result, Ok(reached) if reached != last);
                     if let (Appended::Success, Some(stored)) = (&answer, last_entry) {
                         peer.appends.acknowledged(stored);
                     }

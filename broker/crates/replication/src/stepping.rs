@@ -70,7 +70,7 @@ impl<S: StateMachine> Stepping<S> {
 
     /// Frees the state of a replica that was shut down.
     pub async fn free(group: Group<S>) {
-        let stepper = group.stepper();
+        let stepper = &group.replica.parts.stepper;
         let _exclusive = stepper.exclusive.lock().await;
         if let Some(functions) = &stepper.stepping.functions {
             let mut steps = (functions.dismantle)(&mut stepper.state.borrow_mut());

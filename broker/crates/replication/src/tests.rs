@@ -570,7 +570,7 @@ fn an_empty_replica_votes_for_nobody() {
         let empty = nodes.start(2).await;
         let last = super::raft::LogId::new_term_index(9, 7);
         let vote =
-            super::messages::Candidacy { vote: super::raft::Vote::new(9, 1), last: Some(last), is_transfer: false };
+            super::wire::Candidacy::of(openraft::raft::VoteRequest::new(super::raft::Vote::new(9, 1), Some(last)));
         for request in [super::network::Request::PreVote(vote), super::network::Request::Vote(vote)] {
             let answer = empty.receive(super::wire::encode(&request)).await;
             let answer: super::network::Answer = super::wire::decode("answer", &answer).unwrap();

@@ -20,7 +20,7 @@ use serde::{Deserialize, Serialize, Serializer};
 use super::queue_segments::SegmentPiece;
 use super::raft::{self, Types};
 use super::state_machine::Position;
-use super::{handover, messages, network, tombstone};
+use super::{handover, network, tombstone};
 
 /// The first byte of everything that this module writes to a log or sends to a node.
 const FORMAT: u8 = 2;
@@ -131,11 +131,13 @@ pub(super) enum Request<'a> {
     SegmentPiece(SegmentPiece),
 }
 
-#[derive(Debug, Serialize, Deserialize)]
+/// A request for a vote or a pre-vote.
+#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
 pub(super) struct Candidacy {
-    vote: Vote,
-    last: Option<LogId>,
-    is_transfer: bool,
+    pub(super) vote: Vote,
+    pub(super) last: Option<LogId>,
+    /// The leader of the previous term has asked for this election (Raft dissertation, section 4.2.3).
+    pub(super) is_transfer: bool,
 }
 
 #[derive(Debug, Serialize, Deserialize)]
@@ -150,7 +152,8 @@ pub(super) enum Answer<'a> {
     SegmentPiece(#[serde(borrow)] Option<Opaque<'a>>),
 }
 
-#[derive(Debug, Serialize, Deserialize)]
+/// A follower's answer to an append request.
+#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
 pub(super) enum Appended {
     Success,
     PartialSuccess(Option<LogId>),
@@ -201,7 +204,7 @@ pub(super) struct Tombstone {
     vote: Vote,
 }
 
-#[derive(Debug, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
 pub(super) struct Vote {
     term: u64,
     candidate: Candidate,
@@ -209,13 +212,13 @@ pub(super) struct Vote {
 }
 
 /// A node id after the byte 1.
-#[derive(Debug, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
 struct Candidate(bool, u64);
 
-#[derive(Debug, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
 pub(super) struct LogId {
     term: u64,
-    index: u64,
+    pub(super) index: u64,
 }
 
 /// Bytes that are written in one piece; serde writes a plain slice byte by byte.
@@ -239,8 +242,8 @@ impl Encodable for network::Request {
                 entries: entries.iter().map(Encodable::to_wire).collect(),
                 committed: leader_commit.to_wire(),
             },
-            Self::Vote(request) => Request::Vote(request.to_wire()),
-            Self::PreVote(request) => Request::PreVote(request.to_wire()),
+            Self::Vote(candidacy) => Request::Vote(*candidacy),
+            Self::PreVote(candidacy) => Request::PreVote(*candidacy),
             Self::TransferLeader(request) => Request::TransferLeader {
                 from: request.from_leader().to_wire(),
                 to: *request.to_node_id(),
@@ -279,8 +282,8 @@ impl Encodable for network::Request {
                 entries: entries.into_iter().map(raft::Entry::from_wire).collect(),
                 leader_commit: from_wire(committed),
             }),
-            Request::Vote(candidacy) => Self::Vote(from_wire(candidacy)),
-            Request::PreVote(candidacy) => Self::PreVote(from_wire(candidacy)),
+            Request::Vote(candidacy) => Self::Vote(candidacy),
+            Request::PreVote(candidacy) => Self::PreVote(candidacy),
             Request::TransferLeader { from, to, last } => {
                 Self::TransferLeader(TransferLeaderRequest::new(from_wire(from), to, from_wire(last)))
             }
@@ -298,24 +301,12 @@ impl Encodable for network::Request {
     }
 }
 
-impl Encodable for messages::Candidacy {
-    type Wire<'a> = Candidacy;
-
-    fn to_wire(&self) -> Candidacy {
-        Candidacy { vote: self.vote.to_wire(), last: self.last.to_wire(), is_transfer: self.is_transfer }
-    }
-
-    fn from_wire(Candidacy { vote, last, is_transfer }: Candidacy) -> Self {
-        Self { vote: from_wire(vote), last: from_wire(last), is_transfer }
-    }
-}
-
 impl Encodable for network::Answer {
     type Wire<'a> = Answer<'a>;
 
     fn to_wire(&self) -> Answer<'_> {
         match self {
-            Self::Append(answer) => Answer::Append(answer.to_wire()),
+            Self::Append(appended) => Answer::Append(*appended),
             Self::Vote(VoteResponse { vote, vote_granted, last_log_id }) => {
                 Answer::Vote { vote: vote.to_wire(), granted: *vote_granted, last: last_log_id.to_wire() }
             }
@@ -332,7 +323,7 @@ impl Encodable for network::Answer {
 
     fn from_wire(wire: Answer<'_>) -> Self {
         match wire {
-            Answer::Append(appended) => Self::Append(from_wire(appended)),
+            Answer::Append(appended) => Self::Append(appended),
             Answer::Vote { vote, granted, last } => {
                 Self::Vote(VoteResponse { vote: from_wire(vote), vote_granted: granted, last_log_id: from_wire(last) })
             }
@@ -342,28 +333,6 @@ impl Encodable for network::Answer {
             Answer::Failed(why) => Self::Failed(why.to_owned()),
             Answer::SegmentsLacking { bytes } => Self::SegmentsLacking { bytes },
             Answer::SegmentPiece(piece) => Self::SegmentPiece(piece.map(|piece| Bytes::copy_from_slice(piece.0))),
-        }
-    }
-}
-
-impl Encodable for messages::Appended {
-    type Wire<'a> = Appended;
-
-    fn to_wire(&self) -> Appended {
-        match self {
-            Self::Success => Appended::Success,
-            Self::PartialSuccess(reached) => Appended::PartialSuccess(reached.to_wire()),
-            Self::Conflict => Appended::Conflict,
-            Self::HigherVote(vote) => Appended::HigherVote(vote.to_wire()),
-        }
-    }
-
-    fn from_wire(wire: Appended) -> Self {
-        match wire {
-            Appended::Success => Self::Success,
-            Appended::PartialSuccess(reached) => Self::PartialSuccess(from_wire(reached)),
-            Appended::Conflict => Self::Conflict,
-            Appended::HigherVote(vote) => Self::HigherVote(from_wire(vote)),
         }
     }
 }
@@ -527,7 +496,7 @@ impl Encodable for u32 {
     }
 }
 
-fn from_wire<T: Encodable>(wire: T::Wire<'_>) -> T {
+pub(super) fn from_wire<T: Encodable>(wire: T::Wire<'_>) -> T {
     T::from_wire(wire)
 }
 
