@@ -1,7 +1,5 @@
 //! The interface of a replica to the code that places, changes and drains replicas, whatever the group replicates.
 
-use std::rc::Rc;
-
 use bytes::Bytes;
 use mqtt_model::identity::NodeId;
 use mqtt_replication::{
@@ -52,11 +50,6 @@ pub(crate) trait Replica {
     fn take(&self, step: Step) -> LocalFuture<Result<(), ChangeError>>;
     /// Stops the replica; its data stays on disk.
     fn shutdown(&self) -> LocalFuture<()>;
-}
-
-/// The group as a replica.
-pub(crate) fn replica_of<S: StateMachine>(group: &Group<S>) -> Rc<dyn Replica> {
-    Rc::new(group.clone())
 }
 
 impl<S: StateMachine> Replica for Group<S> {

@@ -11,6 +11,7 @@ use mqtt_shard::{Page, RetainedPosition};
 use tokio::sync::oneshot;
 use tokio::time::Instant;
 
+use crate::host::ShardHost;
 use crate::host::frames::ShardFrame;
 use crate::host::io::Io;
 use crate::limits::ADMIN_RETAINED_BYTES_MAX;
@@ -27,20 +28,23 @@ struct PartitionQuery {
     answer: oneshot::Sender<QueryAnswer>,
 }
 
-impl PartitionQueries {
-    pub(super) fn begin(
-        &mut self,
-        io: &Io,
+impl ShardHost {
+    /// Asks the leader of a partition. Not answered if its shard has no leader.
+    pub(crate) fn query_partition(
+        &self,
         shard: ShardId,
         partition: PartitionId,
         query: Query,
         answer: oneshot::Sender<QueryAnswer>,
     ) {
-        let (read, query) = (io.keys.next(), PartitionQuery { shard, partition, query, since: Instant::now(), answer });
-        query.ask(io, read);
-        self.0.insert(read, query);
+        let read = self.io.keys.next();
+        let query = PartitionQuery { shard, partition, query, since: Instant::now(), answer };
+        query.ask(&self.io, read);
+        self.partition_queries.borrow_mut().0.insert(read, query);
     }
+}
 
+impl PartitionQueries {
     /// Called at intervals: asks again, since leaders change. After [`ANSWER_WITHIN`] the requester is left without an answer.
     pub(super) fn tick(&mut self, io: &Io) {
         self.0.retain(|_, query| query.since.elapsed() < ANSWER_WITHIN && !query.answer.is_closed());

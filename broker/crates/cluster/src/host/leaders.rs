@@ -13,7 +13,7 @@ use mqtt_shard::wire::encode_entry;
 use mqtt_shard::{Command, Effect, Entry, Outcome, Shard};
 use tokio::time::{Instant, sleep};
 
-use crate::control::replica::{Replica, replica_of};
+use crate::control::replica::Replica;
 use crate::host::TICK;
 use crate::host::frames::ShardFrame;
 use crate::host::io::Io;
@@ -56,7 +56,7 @@ impl Leaders {
             mqtt_replication::shorten_delays(&group);
         }
         self.replicas.update(shard, |hosted| hosted.group = Some(group.clone()));
-        let replica = replica_of(&group);
+        let replica: Rc<dyn Replica> = Rc::new(group.clone());
         deps.tasks.spawn(self.clone().follow_leadership(shard, group));
         Ok(replica)
     }

@@ -6,7 +6,7 @@ use mqtt_model::faults::{self, Bug};
 use mqtt_model::identity::{ClientId, ShardId};
 use mqtt_model::message::Message;
 use mqtt_shard::backup::{CaptureAnswer, CaptureRequest, Failure, RestoreBatch, Restored, ShardPosition};
-use mqtt_shard::message_queue::{Change, PartitionId, PartitionStatus, Query, QueryAnswer, QueueCommand};
+use mqtt_shard::message_queue::{Change, PartitionId, PartitionStatus, QueueCommand};
 use mqtt_shard::users::{UserAnswer, UserCommand, UserQuery};
 use mqtt_shard::{Command, Outcome, Page, StoredSession};
 use tokio::sync::oneshot;
@@ -53,17 +53,6 @@ impl ShardHost {
         let command =
             if replaces { Command::Retain { message, publisher_epoch: 0 } } else { Command::RetainIfAbsent(message) };
         self.origin().administer(shard, command, answer, |outcome| matches!(outcome, Outcome::Stored(_)));
-    }
-
-    /// Asks the leader of a partition. Not answered if its shard has no leader.
-    pub(crate) fn query_partition(
-        &self,
-        shard: ShardId,
-        partition: PartitionId,
-        query: Query,
-        answer: oneshot::Sender<QueryAnswer>,
-    ) {
-        self.partition_queries.borrow_mut().begin(&self.io, shard, partition, query, answer);
     }
 
     /// Changes a partition. Not answered if this incarnation ends before.

@@ -11,7 +11,6 @@ use mqtt_model::identity::{GroupId, NodeIncarnation};
 use mqtt_replication::{Group, LocalFuture, Position};
 use tokio::sync::oneshot;
 
-use crate::control::replica::replica_of;
 use crate::control::state::{Answered, Control, ControlAnswer, ControlCommand, Proposal};
 use crate::control::view::ControlView;
 use crate::node::ClusterNode;
@@ -111,7 +110,7 @@ impl ClusterNode {
         let (id, settings) = (GroupId::CONTROL, self.config.settings.watched());
         let (node, log) = (self.myself().node, self.log.group(id));
         let group = Group::start(node, id, Control::default(), log, transport, settings, sink).await?;
-        self.replicas.insert(id, replica_of(&group));
+        self.replicas.insert(id, Rc::new(group.clone()));
         self.control.borrow_mut().group = Some(group);
         self.control_applied(Vec::new());
         Ok(())
