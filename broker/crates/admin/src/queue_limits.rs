@@ -15,7 +15,7 @@ use super::message_queues::Failure;
 use super::{Answer, SharedState, refuse, unavailable};
 
 pub(super) async fn get(State(shared): SharedState) -> Answer<Queues> {
-    let policy = ask_cluster(&shared, |answer| ClusterRequest::Queues { set: None, answer }).await?;
+    let policy = ask_cluster(&shared, ClusterRequest::Queues).await?;
     Ok(Json(shown(policy.map_err(|error| unavailable(&error.to_string()))?)))
 }
 

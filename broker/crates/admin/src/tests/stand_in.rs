@@ -92,8 +92,8 @@ pub(super) async fn start_beating(
     tokio::spawn(async move {
         while let Some(request) = channels.next_request().await {
             match request {
-                ClusterRequest::Queues { set, answer } => {
-                    let _ = answer.send(Ok(set.unwrap_or_default()));
+                ClusterRequest::Queues(answer) => {
+                    let _ = answer.send(Ok(Default::default()));
                 }
                 ClusterRequest::SetQueues { policy, answer } => {
                     let _ = answer.send(Ok(policy));

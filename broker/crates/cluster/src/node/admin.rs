@@ -64,7 +64,7 @@ impl ClusterNode {
         let host = self.host();
         match request {
             ClusterRequest::Leave { name, leaving, answer } => send(answer, self.set_leaving(name, leaving).await),
-            ClusterRequest::Queues { set, answer } => send(answer, self.queue_policy(set).await),
+            ClusterRequest::Queues(answer) => send(answer, self.queue_policy()),
             ClusterRequest::SetQueues { policy, answer } => send(answer, self.set_queue_policy(policy).await),
             ClusterRequest::ApplyQueueFile(file, answer) => send(answer, self.apply_queue_file(&file).await),
             ClusterRequest::MessageQueues(request) => self.queue_request(request).await,
@@ -125,10 +125,8 @@ impl ClusterNode {
         }
     }
 
-    /// Returns the limits of the session queues, after setting them if there are new ones.
-    async fn queue_policy(&self, set: Option<QueuePolicy>) -> Result<QueuePolicy, LeaveError> {
-        let Some(queues) = set else { return Ok(self.control().ok_or(LeaveError::Unavailable)?.queues.clone()) };
-        self.set_queue_policy(queues).await.map_err(|_| LeaveError::Unavailable)
+    fn queue_policy(&self) -> Result<QueuePolicy, LeaveError> {
+        Ok(self.control().ok_or(LeaveError::Unavailable)?.queues.clone())
     }
 
     async fn set_factor(&self, factor: Option<u8>) -> Result<(), FactorError> {

@@ -189,13 +189,8 @@ pub enum ClusterRequest {
     Restore(RestoreRequest, oneshot::Sender<Result<RestoreAnswer, Failure>>),
     /// The same from the admin API, with records that have been checked.
     SentRestore(RestoreRequest, oneshot::Sender<Result<RestoreAnswer, Failure>>),
-    /// Reads or changes the limits of the session queues.
-    Queues {
-        /// The new limits; `None` only reads them.
-        set: Option<QueuePolicy>,
-        /// Receives the limits in force.
-        answer: oneshot::Sender<Result<QueuePolicy, LeaveError>>,
-    },
+    /// Reads the limits of the session queues.
+    Queues(oneshot::Sender<Result<QueuePolicy, LeaveError>>),
     /// This node shall bootstrap a cluster: whoever asks knows that there never was one.
     Bootstrap {
         /// Whether it will, as soon as no peer says otherwise.

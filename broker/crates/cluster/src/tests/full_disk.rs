@@ -55,7 +55,7 @@ fn k1_the_limits_of_queues_do_not_go_back_to_the_defaults() {
         };
         let larger = QueuePolicy { messages_max: 2 * QueuePolicy::default().messages_max, ..QueuePolicy::default() };
         let (answer, _) = oneshot::channel();
-        let request = ClusterRequest::Queues { set: Some(larger.clone()), answer };
+        let request = ClusterRequest::SetQueues { policy: larger.clone(), answer };
         cluster.node("a").handle.requests.send(request).await.expect("a node that runs");
         cluster.until("a shard has the limits", |_| has_stored(&larger)).await;
         // By then the leaders are spread over the nodes, and their shards are at rest.

@@ -84,7 +84,7 @@ impl QueueReloader {
 
     /// A sentence for each key of the file that is not in force.
     async fn overridden(&self, config: &Config) -> Vec<String> {
-        let Ok(Ok(in_force)) = self.ask(|answer| ClusterRequest::Queues { set: None, answer }).await else {
+        let Ok(Ok(in_force)) = self.ask(ClusterRequest::Queues).await else {
             return Vec::new();
         };
         let remedy = "the cluster has another value; to change that, edit the key while this node runs, or use PUT /api/v1/queues";
