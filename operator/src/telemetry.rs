@@ -37,21 +37,25 @@ pub enum LogFormat {
 /// The metrics of the operator.
 #[derive(Clone, Debug)]
 pub struct Metrics {
-    registry: Arc<Registry>,
     writes: Family<WriteLabels, Counter>,
     failures: Family<FailureLabels, Counter>,
     reconcile_seconds: Histogram,
     leading: Gauge,
+    /// The caches of the `MqttBroker`s.
+    resources: Arc<Mutex<Vec<Store<Stored>>>>,
+    /// The caches of the `MqttBackupSchedule`s.
+    schedules: Arc<Mutex<Vec<Store<MqttBackupSchedule>>>>,
+}
+
+/// The gauges of resources. They are made anew for each scrape, so none outlives its resource.
+#[derive(Default)]
+struct Gauges {
     conditions: Family<ConditionLabels, Gauge>,
     reasons: Family<ReasonLabels, Gauge>,
     replicas: Family<ReplicaLabels, Gauge>,
-    /// The caches of the `MqttBroker`s. Their gauges are made anew for each scrape, so none outlives its resource.
-    resources: Arc<Mutex<Vec<Store<Stored>>>>,
     last_backups: Family<ScheduleLabels, Gauge>,
     due_backups: Family<ScheduleLabels, Gauge>,
     ready_schedules: Family<ScheduleLabels, Gauge>,
-    /// The caches of the `MqttBackupSchedule`s, whose gauges are also made for each scrape.
-    schedules: Arc<Mutex<Vec<Store<MqttBackupSchedule>>>>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash, EncodeLabelSet)]
@@ -95,43 +99,13 @@ struct ReplicaLabels {
 
 impl Default for Metrics {
     fn default() -> Self {
-        let mut registry = Registry::with_prefix("mqtt_operator");
-        let writes = Family::default();
-        registry.register("writes", "Writes to the API server, by kind of object", writes.clone());
-        let failures = Family::default();
-        registry.register("reconcile_failures", "Reconciles that failed, by reason", failures.clone());
-        let reconcile_seconds = Histogram::new([0.01, 0.05, 0.1, 0.5, 1.0, 5.0, 10.0]);
-        registry.register("reconcile_seconds", "How long a reconcile takes", reconcile_seconds.clone());
-        let leading = Gauge::default();
-        registry.register("leading", "1 while this operator is the one that reconciles", leading.clone());
-        let conditions = Family::default();
-        registry.register("broker_condition", "1 for the status that a condition has, else 0", conditions.clone());
-        let reasons = Family::default();
-        registry.register("broker_reason", "1 for the reason that a condition has", reasons.clone());
-        let replicas = Family::default();
-        registry.register("broker_replicas", "Brokers of an MqttBroker, desired and ready", replicas.clone());
-        let (last_backups, due_backups) = (Family::default(), Family::default());
-        let help = "Time of the last verified backup of a schedule";
-        registry.register("backup_last_success_timestamp_seconds", help, last_backups.clone());
-        registry.register("backup_due_timestamp_seconds", "When the backup after it is due", due_backups.clone());
-        let ready_schedules = Family::default();
-        let help = "1 while a schedule that is not suspended is Ready, else 0";
-        registry.register("backup_schedule_ready", help, ready_schedules.clone());
-        let (registry, resources, schedules) = (Arc::new(registry), Arc::default(), Arc::default());
         Self {
-            registry,
-            writes,
-            failures,
-            reconcile_seconds,
-            leading,
-            conditions,
-            reasons,
-            replicas,
-            resources,
-            last_backups,
-            due_backups,
-            ready_schedules,
-            schedules,
+            writes: Family::default(),
+            failures: Family::default(),
+            reconcile_seconds: Histogram::new([0.01, 0.05, 0.1, 0.5, 1.0, 5.0, 10.0]),
+            leading: Gauge::default(),
+            resources: Arc::default(),
+            schedules: Arc::default(),
         }
     }
 }
@@ -174,45 +148,49 @@ impl Metrics {
 
     /// The metrics in the text format of Prometheus.
     pub fn text(&self) -> String {
-        // Locked to the end, so that another scrape does not empty the gauges meanwhile.
-        let resources = lock(&self.resources);
-        self.conditions.clear();
-        self.reasons.clear();
-        self.replicas.clear();
-        for resource in resources.iter().flat_map(Store::state) {
-            self.set_gauges(&resource);
-        }
-        self.set_backup_gauges();
+        let gauges = Gauges::default();
+        lock(&self.resources).iter().flat_map(Store::state).for_each(|resource| gauges.add_broker(&resource));
+        lock(&self.schedules).iter().flat_map(Store::state).for_each(|schedule| gauges.add_schedule(&schedule));
         let mut text = String::new();
-        match encode(&mut text, &self.registry) {
-            Ok(()) => text,
-            Err(std::fmt::Error) => String::new(),
+        encode(&mut text, &self.registry(&gauges)).map(|()| text).unwrap_or_default()
+    }
+
+    fn registry(&self, gauges: &Gauges) -> Registry {
+        let mut registry = Registry::with_prefix("mqtt_operator");
+        registry.register("writes", "Writes to the API server, by kind of object", self.writes.clone());
+        registry.register("reconcile_failures", "Reconciles that failed, by reason", self.failures.clone());
+        registry.register("reconcile_seconds", "How long a reconcile takes", self.reconcile_seconds.clone());
+        registry.register("leading", "1 while this operator is the one that reconciles", self.leading.clone());
+        let help = "1 for the status that a condition has, else 0";
+        registry.register("broker_condition", help, gauges.conditions.clone());
+        registry.register("broker_reason", "1 for the reason that a condition has", gauges.reasons.clone());
+        registry.register("broker_replicas", "Brokers of an MqttBroker, desired and ready", gauges.replicas.clone());
+        let help = "Time of the last verified backup of a schedule";
+        registry.register("backup_last_success_timestamp_seconds", help, gauges.last_backups.clone());
+        let help = "When the backup after it is due";
+        registry.register("backup_due_timestamp_seconds", help, gauges.due_backups.clone());
+        let help = "1 while a schedule that is not suspended is Ready, else 0";
+        registry.register("backup_schedule_ready", help, gauges.ready_schedules.clone());
+        registry
+    }
+}
+
+impl Gauges {
+    fn add_schedule(&self, schedule: &MqttBackupSchedule) {
+        let Some(status) = &schedule.status else { return };
+        let labels = ScheduleLabels { namespace: schedule.namespace().unwrap_or_default(), name: schedule.name_any() };
+        if !schedule.spec.suspend {
+            let is_ready = status.conditions.first().is_some_and(|ready| ready.status == "True");
+            self.ready_schedules.get_or_create(&labels).set(i64::from(is_ready));
+        }
+        for (gauges, time) in [(&self.last_backups, &status.last_backup_time), (&self.due_backups, &status.due_time)] {
+            if let Some(time) = time {
+                gauges.get_or_create(&labels).set(time.0.as_second());
+            }
         }
     }
 
-    fn set_backup_gauges(&self) {
-        self.last_backups.clear();
-        self.due_backups.clear();
-        self.ready_schedules.clear();
-        for schedule in lock(&self.schedules).iter().flat_map(Store::state) {
-            let Some(status) = &schedule.status else { continue };
-            let labels =
-                ScheduleLabels { namespace: schedule.namespace().unwrap_or_default(), name: schedule.name_any() };
-            if !schedule.spec.suspend {
-                let is_ready = status.conditions.first().is_some_and(|ready| ready.status == "True");
-                self.ready_schedules.get_or_create(&labels).set(i64::from(is_ready));
-            }
-            for (gauges, time) in
-                [(&self.last_backups, &status.last_backup_time), (&self.due_backups, &status.due_time)]
-            {
-                if let Some(time) = time {
-                    gauges.get_or_create(&labels).set(time.0.as_second());
-                }
-            }
-        }
-    }
-
-    fn set_gauges(&self, resource: &Stored) {
+    fn add_broker(&self, resource: &Stored) {
         // Its brokers stop, and its status stays as it was.
         if resource.meta().deletion_timestamp.is_some() {
             return;

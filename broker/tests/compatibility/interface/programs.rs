@@ -51,15 +51,15 @@ fn add_operator_command(interface: &mut Interface) {
 
 fn add_operator_telemetry(interface: &mut Interface) {
     let source = read("operator/src/telemetry.rs");
-    let (prefix, fields) = (between(&source, "with_prefix(\"", "\""), between(&source, "struct Metrics {", "}"));
+    let prefix = between(&source, "with_prefix(\"", "\"");
     if source.contains("of_variable(EnvFilter::DEFAULT_ENV)") {
         interface.add("variable mqtt-operator RUST_LOG".to_owned());
     }
     for call in source.split(".register(").skip(1) {
         let (name, (before_field, _)) = (between(call, "\"", "\""), call.split_once(".clone()").unwrap());
-        let field = before_field.rsplit(char::is_whitespace).next().unwrap();
+        let field = before_field.rsplit('.').next().unwrap();
         // Such as `Gauge`, or `Family<WriteLabels, Counter>`.
-        let kind = between(fields, &format!(" {field}: "), "\n").trim_end_matches(',');
+        let kind = between(&source, &format!(" {field}: "), "\n").trim_end_matches(',');
         let family = kind.strip_prefix("Family<").and_then(|kind| kind.trim_end_matches('>').split_once(", "));
         let kind = family.map_or(kind, |(_, kind)| kind);
         interface.add(format!("metric {prefix}_{name} {}", kind.to_lowercase()));
