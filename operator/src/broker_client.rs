@@ -29,12 +29,10 @@ use serde::de::DeserializeOwned;
 
 pub use self::access::AdminAccess;
 pub(crate) use self::{
-    node::{Engine, Node, Space},
+    node::{Engine, Node},
     queues::QueueLimits,
     survives::Survives,
 };
-#[cfg(test)]
-pub(crate) use node::Storage;
 
 /// How long one request to one broker may take.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(2);
@@ -219,7 +217,7 @@ impl BrokerClient {
 
     /// The state of a single broker.
     pub async fn node(&self, broker: IpAddr, access: &AdminAccess) -> Result<Node> {
-        self.ask(broker, access, &mqtt_admin_api::node::get_node()).await.map(Node::from)
+        self.ask(broker, access, &mqtt_admin_api::node::get_node()).await
     }
 
     /// Deletes a queue; without `discard`, only an empty one. Can be repeated.

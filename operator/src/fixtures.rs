@@ -9,6 +9,7 @@ use kube::{
     runtime::{reflector::store::Writer, watcher},
 };
 use mqtt_admin_api::cluster::{Cluster, Member, MemberState, ShardCounts, Survives};
+use mqtt_admin_api::node::{Node, Storage, StorageState};
 use serde_json::json;
 
 mod api_server;
@@ -37,6 +38,11 @@ use crate::{
 /// The time in all tests.
 pub(crate) fn now() -> Timestamp {
     "2026-03-01T12:00:00Z".parse().unwrap()
+}
+
+/// A broker that says only that its store accepts writes.
+pub(crate) fn healthy_node() -> Node {
+    Node { storage: Storage { state: StorageState::Healthy, reason: String::new() }, ..Node::default() }
 }
 
 /// An `MqttBroker` named `mqtt` in namespace `ns`, with this spec.

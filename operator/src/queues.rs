@@ -176,7 +176,7 @@ fn mark_those_that_refuse(held: &mut Held, refused: &BTreeMap<String, u64>) {
 /// Why no queue stores every message although its partitions answer, if that is so.
 fn outage(broker: &Names, observed: &Observed, status: &MqttBrokerStatus) -> Option<Verdict> {
     let unavailable = status.condition(AVAILABLE).filter(|available| available.status == "False");
-    let scarce = observed.nodes.values().any(|node| node.memory_scarce).then_some("MemoryScarce");
+    let scarce = observed.nodes.values().any(|node| node.shortages.memory_scarce).then_some("MemoryScarce");
     // The message of the condition is not for the readers of other namespaces.
     let cause = unavailable.map(|available| available.reason.as_str()).or(scarce)?;
     let message = format!("MqttBroker {} can't store every message ({cause}): see its status", broker.broker);

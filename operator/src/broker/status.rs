@@ -234,7 +234,7 @@ fn storage_words(broker: &MqttBroker, observed: &Observed) -> Option<String> {
         let schema = database.schema.clone().unwrap_or_else(|| names.schema());
         return Some(format!("volumes; {engine} keeps what was there before, in {schema}, until you remove it"));
     };
-    let to_move = observed.nodes.values().filter(|node| node.engine == Engine::Files).count();
+    let to_move = observed.nodes.values().filter(|node| Engine::of(node) == Engine::Files).count();
     if to_move > 0 {
         return Some(format!("{engine}, to which {to_move} of the brokers have yet to move"));
     }

@@ -241,6 +241,7 @@ mod tests {
     use serde_json::json;
 
     use super::*;
+    use crate::fixtures::healthy_node;
 
     /// In the place of the uid of a claim where there is none.
     const DATABASE: &str = "database";
@@ -279,7 +280,7 @@ mod tests {
                 }
             })
             .collect();
-        let node = |empty| Node { empty: Some(empty), ..Node::default() };
+        let node = |empty| Node { empty: Some(empty), ..healthy_node() };
         let nodes = case.answers.iter().map(|(ordinal, empty)| (names.pod(*ordinal), node(*empty))).collect();
         let cluster = Cluster { cluster_id: "c1".to_owned(), initialised: true, ..Cluster::default() };
         let view = FoundingView {

@@ -6,12 +6,12 @@
 
 use k8s_openapi::api::core::v1::PersistentVolumeClaim;
 use kube::ResourceExt;
-use mqtt_admin_api::node::{FillCause, StorageState};
+use mqtt_admin_api::node::{FillCause, Space, StorageState};
 
 use super::storage::{self, asked, bytes, granted};
 use crate::{
     broker::{names::Names, observe::Observed, resize, status::FILL_WARNING_PERCENT},
-    broker_client::{Node, Space},
+    broker_client::Node,
     resources::MqttBrokerSpec,
 };
 
@@ -25,7 +25,7 @@ const _: () = assert!(SEEN_PERCENT_MIN > 100 / STEP_FACTOR);
 /// A broker's data may take three quarters of its store. With this share of it, the data would cause the warning without any other files.
 const OWN_PERCENT_MIN: i128 = FILL_WARNING_PERCENT as i128 * 3 / 4;
 /// A store of so many times a broker's data is not full, even if all data is in one snapshot, which needs room for the next.
-const ROOM_FACTOR: i64 = 3;
+const ROOM_FACTOR: u64 = 3;
 
 /// Kubernetes accepts a lower request only if it is still above what the volume has.
 const ABOVE_GRANTED_BYTES: i128 = 1 << 20;
@@ -56,7 +56,8 @@ pub(crate) fn decide(spec: &MqttBrokerSpec, names: &Names, observed: &Observed) 
 /// directories, a broker uses all that its claim asks for.
 fn lowered(claim: &PersistentVolumeClaim, wanted: &str, node: &Node) -> Option<String> {
     let size = bytes(wanted)?.max(bytes(granted(claim)?)? + ABOVE_GRANTED_BYTES);
-    let needed = node.space.map(|space| space.size_bytes.min(space.live_bytes.saturating_mul(ROOM_FACTOR)));
+    let needed =
+        node.shortages.space.as_ref().map(|space| space.size_bytes.min(space.live_bytes.saturating_mul(ROOM_FACTOR)));
     let fits = needed.is_none_or(|needed| i128::from(needed) <= size);
     let words = || if bytes(wanted) == Some(size) { wanted.to_owned() } else { in_binary_units(size) };
     (size < bytes(asked(claim)?)? && fits && !resize::waits_for_node(claim)).then(words)
@@ -87,15 +88,16 @@ fn size(claim: &PersistentVolumeClaim) -> Option<i128> {
 
 /// Whether a broker lacks room because of other files. On a disk that it shares with them, a larger claim would give it none.
 pub(crate) fn is_crowded_out(node: &Node) -> bool {
-    let is_own = |space: Space| i128::from(space.live_bytes) * 100 >= i128::from(space.size_bytes) * OWN_PERCENT_MIN;
-    node.outlook.as_ref().is_some_and(|outlook| outlook.cause == FillCause::ForeignData)
-        && !node.space.is_some_and(is_own)
+    let is_own = |space: &Space| i128::from(space.live_bytes) * 100 >= i128::from(space.size_bytes) * OWN_PERCENT_MIN;
+    node.shortages.outlook.as_ref().is_some_and(|outlook| outlook.cause == FillCause::ForeignData)
+        && !node.shortages.space.as_ref().is_some_and(is_own)
 }
 
 /// Whether a broker warns of a volume of this size, because of its own data.
 fn fills(node: &Node, size: i128) -> bool {
-    node.space.is_some_and(|space| {
-        let warns = space.fill_percent >= FILL_WARNING_PERCENT || node.storage.state == StorageState::Full;
+    node.shortages.space.as_ref().is_some_and(|space| {
+        let warns =
+            space.fill_percent.cast_signed() >= FILL_WARNING_PERCENT || node.storage.state == StorageState::Full;
         warns && !is_crowded_out(node) && i128::from(space.size_bytes) * 100 >= size.saturating_mul(SEEN_PERCENT_MIN)
     })
 }

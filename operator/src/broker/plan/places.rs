@@ -50,7 +50,7 @@ impl Places {
             _ if returns == Some(ordinal) => false,
             Engine::Files => false,
             _ if is_needed_on_volume(broker, observed, ordinal) => false,
-            Engine::Postgres | Engine::Redis => true,
+            Engine::Database => true,
             Engine::Unknown if told.contains(&ordinal) || gets_no_volume(observed, &told, ordinal) => true,
             Engine::Unknown => match stateful_set {
                 // A new one begins where all are to be.
@@ -126,14 +126,13 @@ fn engine(broker: &ValidBroker, observed: &Observed, ordinal: i32) -> Engine {
     // What one that ends says is no word about its successor.
     let stays = pod.is_some_and(|(_, pod)| pod.metadata.deletion_timestamp.is_none());
     let node = observed.nodes.get(&broker.names.pod(ordinal)).filter(|_| stays);
-    node.map(|node| node.engine).unwrap_or_default()
+    node.map(Engine::of).unwrap_or_default()
 }
 
 /// Whether a broker that has only begun in the database must go back to its volume: without it, too few have what the cluster knows.
 pub(crate) fn is_needed_on_volume(broker: &ValidBroker, observed: &Observed, ordinal: i32) -> bool {
     let node = observed.nodes.get(&broker.names.pod(ordinal));
-    let has_nothing =
-        node.is_some_and(|node| node.empty == Some(true) && matches!(node.engine, Engine::Postgres | Engine::Redis));
+    let has_nothing = node.is_some_and(|node| node.empty == Some(true) && Engine::of(node) == Engine::Database);
     has_nothing && old_volume(observed, ordinal).is_some() && observed.known_cluster().is_err()
 }
 
@@ -160,7 +159,7 @@ pub(crate) fn with_the_one_they_leave<'a>(
         let names = |storage: &crate::resources::Storage| {
             storage.database().map(|(database, engine)| (engine, database.schema.clone()))
         };
-        let is_used = observed.nodes.values().any(|node| matches!(node.engine, Engine::Postgres | Engine::Redis));
+        let is_used = observed.nodes.values().any(|node| Engine::of(node) == Engine::Database);
         if names(wanted) != names(left) && is_used {
             let message = "names another database than the one that brokers still have their state in: name that one again, or remove \
                            spec.storage and wait until all brokers have moved to volumes";
@@ -187,7 +186,7 @@ mod tests {
     use super::*;
     use crate::{
         broker_client::Node,
-        fixtures::{nothing, pod, record, valid},
+        fixtures::{healthy_node, nothing, pod, record, valid},
     };
 
     const IN_DATABASE: &str = "{image: i, replicas: 3, storage: {postgres: {urlSecret: {name: db}}}}";
@@ -204,10 +203,10 @@ mod tests {
         observed.stateful_set = Some(Arc::new(serde_json::from_value(set).unwrap()));
         for (letter, ordinal) in pods.chars().zip(0..) {
             let engine = match letter.to_ascii_lowercase() {
-                'f' => Engine::Files,
-                'd' => Engine::Postgres,
+                'f' => "files",
+                'd' => "postgres",
                 'x' => continue,
-                _ => Engine::Unknown,
+                _ => "",
             };
             let mut pod = pod(ordinal, true, "");
             if letter.is_ascii_uppercase() {
@@ -216,8 +215,8 @@ mod tests {
                     Some(vec![serde_json::from_value(volume).unwrap()]);
             }
             observed.pods.push((ordinal, pod));
-            if engine != Engine::Unknown {
-                observed.nodes.insert(format!("mqtt-{ordinal}"), Node { engine, ..Node::default() });
+            if !engine.is_empty() {
+                observed.nodes.insert(format!("mqtt-{ordinal}"), Node { engine: engine.to_owned(), ..healthy_node() });
             }
         }
         observed

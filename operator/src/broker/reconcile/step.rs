@@ -207,7 +207,7 @@ async fn is_claim_unused(
     let gives_volumes = set.as_ref().is_none_or(places::gives_volumes);
     let pods = set.and_then(|set| set.spec?.replicas).unwrap_or(0);
     let is_used = |ordinal| {
-        let is_elsewhere = |node: &Node| node.left || matches!(node.engine, Engine::Postgres | Engine::Redis);
+        let is_elsewhere = |node: &Node| node.left || Engine::of(node) == Engine::Database;
         let node = observed.nodes.get(&valid.names.pod(ordinal));
         ordinal < pods && gives_volumes && !node.is_some_and(is_elsewhere)
     };

@@ -247,9 +247,9 @@ pub(super) fn why_not_ready(node: &Node) -> Option<String> {
 
 /// Whether a broker has its state in a database.
 pub(super) fn is_in_database(broker: &MqttBroker, node: &Node) -> bool {
-    match node.engine {
+    match Engine::of(node) {
         Engine::Files => false,
-        Engine::Postgres | Engine::Redis => true,
+        Engine::Database => true,
         Engine::Unknown => broker.spec.database().is_some(),
     }
 }
@@ -291,7 +291,7 @@ pub(super) fn of_claim(claim: &PersistentVolumeClaim, now: Timestamp) -> Option<
 /// Why a broker cannot write to its volume, or without a claim to its database, and the remedy.
 pub(super) fn of_storage(pod: &str, claim: Option<&str>, node: &Node) -> Option<Diagnosis> {
     let why = &node.storage.reason;
-    let cause = super::space::cause(node.outlook.as_ref());
+    let cause = super::space::cause(node.shortages.outlook.as_ref());
     let (reason, message) = match (node.storage.state, claim) {
         (StorageState::Healthy | StorageState::Unknown, _) => return None,
         (StorageState::Full, Some(claim)) => (

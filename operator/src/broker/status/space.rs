@@ -2,11 +2,10 @@
 
 use jiff::Timestamp;
 use mqtt_admin_api::limits;
-use mqtt_admin_api::node::{FillCause, HolderKind, LargeHolder, Outlook, Waiting};
+use mqtt_admin_api::node::{FillCause, HolderKind, LargeHolder, Outlook, Space, Waiting};
 
 use crate::{
     broker::{names::Names, observe::Observed, plan::growth},
-    broker_client::Space,
     kubernetes::event::Event,
     resources::{MqttBroker, MqttBrokerStatus, StoreStatus, condition},
 };
@@ -33,7 +32,8 @@ const STORE_FULL: &str = "StoreFull";
 pub(super) fn stores(broker: &MqttBroker, observed: &Observed, names: &Names) -> Vec<StoreStatus> {
     let store = |pod: String| {
         let before = broker.status.iter().flat_map(|status| &status.stores).find(|store| store.broker == pod);
-        let now = observed.nodes.get(&pod).and_then(|node| node.space).map(|space| described(pod, space));
+        let now =
+            observed.nodes.get(&pod).and_then(|node| node.shortages.space.as_ref()).map(|space| described(pod, space));
         match (before, now) {
             (Some(before), Some(now)) if !has_moved(before, &now) => Some(before.clone()),
             (before, now) => now.or(before.cloned()),
@@ -44,13 +44,13 @@ pub(super) fn stores(broker: &MqttBroker, observed: &Observed, names: &Names) ->
     ordinals.into_iter().filter_map(|ordinal| store(names.pod(ordinal))).collect()
 }
 
-fn described(broker: String, space: Space) -> StoreStatus {
+fn described(broker: String, space: &Space) -> StoreStatus {
     let if_sized = |figure| (space.size_bytes > 0).then_some(figure);
     StoreStatus {
         broker,
-        used_bytes: space.used_bytes,
-        free_bytes: if_sized(space.free_bytes),
-        fill_percent: (space.size_bytes > 0 || space.fill_percent > 0).then_some(space.fill_percent),
+        used_bytes: space.used_bytes.cast_signed(),
+        free_bytes: if_sized(space.free_bytes.cast_signed()),
+        fill_percent: (space.size_bytes > 0 || space.fill_percent > 0).then_some(space.fill_percent.cast_signed()),
     }
 }
 
@@ -70,7 +70,7 @@ fn has_moved(before: &StoreStatus, now: &StoreStatus) -> bool {
 
 /// Brokers that refuse work for lack of memory, publishers that wait for a store, or else stores that will be full soon.
 pub(super) fn shortage(broker: &MqttBroker, observed: &Observed, names: &Names) -> Option<Diagnosis> {
-    let scarce = observed.nodes.iter().filter(|(_, node)| node.memory_scarce).map(|(pod, _)| pod.as_str());
+    let scarce = observed.nodes.iter().filter(|(_, node)| node.shortages.memory_scarce).map(|(pod, _)| pod.as_str());
     let scarce = scarce.collect::<Vec<_>>().join(", ");
     if !scarce.is_empty() {
         let message =
@@ -84,7 +84,7 @@ pub(super) fn shortage(broker: &MqttBroker, observed: &Observed, names: &Names) 
         None => (VOLUME_FILLING, "volume"),
         Some(_) => (DATABASE_FILLING, "database"),
     };
-    let outlook = |store: &StoreStatus| observed.nodes.get(&store.broker)?.outlook.as_ref();
+    let outlook = |store: &StoreStatus| observed.nodes.get(&store.broker)?.shortages.outlook.as_ref();
     // Volumes that may still grow do so at the usual warning, and need nobody before that.
     let grows = broker.spec.persistence.max_size.is_some() && growth::reached_max(&broker.spec, observed).is_none();
     let is_filling = |store: &StoreStatus| match (outlook(store), store.fill_percent.unwrap_or(0)) {
@@ -107,7 +107,7 @@ pub(super) fn shortage(broker: &MqttBroker, observed: &Observed, names: &Names) 
 
 /// The publishers of all brokers that wait for room. The figures are coarse, so that the status is not written for each of them.
 pub(super) fn waiting(broker: &MqttBroker, observed: &Observed) -> Option<Diagnosis> {
-    let waiting = observed.nodes.values().filter_map(|node| node.waiting).reduce(Waiting::and)?;
+    let waiting = observed.nodes.values().filter_map(|node| node.shortages.waiting).reduce(Waiting::and)?;
     let since = Timestamp::from_millisecond(waiting.since_ms.cast_signed()).ok()?.strftime("%Y-%m-%d %H:%M UTC");
     let count = |publishers: u64| match publishers {
         1 => "1 publisher waits".to_owned(),
@@ -122,8 +122,9 @@ pub(super) fn waiting(broker: &MqttBroker, observed: &Observed) -> Option<Diagno
         );
         return Some(Diagnosis { reason: "LimitReached", message });
     }
-    let fullest = observed.nodes.values().max_by_key(|node| node.space.map(|space| space.fill_percent))?;
-    let remedy = holders_and_remedy(broker, observed, &fullest.outlook.clone().unwrap_or_default());
+    let fullest =
+        observed.nodes.values().max_by_key(|node| node.shortages.space.as_ref().map(|space| space.fill_percent))?;
+    let remedy = holders_and_remedy(broker, observed, &fullest.shortages.outlook.clone().unwrap_or_default());
     let message = format!("{} for room in a store, since {since}{remedy}", count(waiting.publishers_for_store));
     Some(Diagnosis { reason: STORE_FULL, message })
 }
@@ -181,7 +182,8 @@ pub(super) fn cause(outlook: Option<&Outlook>) -> &'static str {
 
 /// A remark for a resource that is not degraded. Many run well without a size, so it is no fault.
 pub(super) fn unknown_size(broker: &MqttBroker, observed: &Observed) -> &'static str {
-    let is_unknown = observed.nodes.values().any(|node| node.space.is_some_and(|space| space.size_bytes == 0));
+    let is_unknown =
+        observed.nodes.values().any(|node| node.shortages.space.as_ref().is_some_and(|space| space.size_bytes == 0));
     match is_unknown && broker.spec.storage.as_ref().is_some_and(|storage| storage.size.is_none()) {
         true => "the size of the database is unknown, so it may fill up without a warning: set storage.size",
         false => "",
@@ -196,7 +198,7 @@ pub(crate) fn is_hindered(status: &MqttBrokerStatus) -> bool {
 
 /// Names the session that has last lost a message. The Event stays the same until another message is lost.
 pub(crate) fn overflow(observed: &Observed) -> Option<Event> {
-    let overflows = observed.nodes.values().filter_map(|node| node.last_overflow.as_ref());
+    let overflows = observed.nodes.values().filter_map(|node| node.shortages.last_overflow.as_ref());
     // Brokers also report the sessions whose publishers they refuse.
     let last = overflows.filter(|last| last.dropped_messages > 0).max_by_key(|last| last.at_ms)?;
     let note = format!(
@@ -210,15 +212,15 @@ pub(crate) fn overflow(observed: &Observed) -> Option<Event> {
 
 #[cfg(test)]
 mod tests {
-    use mqtt_admin_api::node::Overflow;
+    use mqtt_admin_api::node::{Overflow, Shortages};
 
     use super::*;
     use crate::{
         broker_client::Node,
-        fixtures::{Draft, pod},
+        fixtures::{Draft, healthy_node, pod},
     };
 
-    const MIB: i64 = 1 << 20;
+    const MIB: u64 = 1 << 20;
 
     /// A resource with one broker, and its status after each look.
     struct Scene {
@@ -234,7 +236,7 @@ mod tests {
         }
 
         /// The used MiB in the status and the reason of `Degraded`, after the broker has reported these figures.
-        fn look(&mut self, used: i64, fill_percent: i64) -> (i64, Option<&'static str>) {
+        fn look(&mut self, used: u64, fill_percent: u64) -> (u64, Option<&'static str>) {
             let space = Space {
                 size_bytes: 1_000 * MIB,
                 used_bytes: used * MIB,
@@ -243,10 +245,10 @@ mod tests {
                 fill_percent,
             };
             let Draft { observed, broker: valid, .. } = &mut self.draft;
-            observed.nodes.entry("mqtt-0".to_owned()).or_default().space = Some(space);
+            observed.nodes.entry("mqtt-0".to_owned()).or_insert_with(healthy_node).shortages.space = Some(space);
             let reason = shortage(&self.broker, observed, &valid.names).map(|shortage| shortage.reason);
             let stores = stores(&self.broker, observed, &valid.names);
-            let used = stores[0].used_bytes / MIB;
+            let used = stores[0].used_bytes.cast_unsigned() / MIB;
             self.broker.status = Some(MqttBrokerStatus { stores, ..MqttBrokerStatus::default() });
             (used, reason)
         }
@@ -268,7 +270,7 @@ mod tests {
         let mut scene = Scene::new();
         let outlook = "{when_full: dropped, seconds_until_full: 900, largest_queues: \
             [{kind: session, name: away, bytes: 90}, {kind: message_queue, name: jobs, bytes: 50}, {kind: session, name: short, bytes: 1}]}";
-        scene.draft.observed.nodes.entry("mqtt-0".to_owned()).or_default().outlook =
+        scene.draft.observed.nodes.entry("mqtt-0".to_owned()).or_insert_with(healthy_node).shortages.outlook =
             serde_yaml::from_str(outlook).unwrap();
         for (percent, when) in [(98, "within an hour"), (100, "which it has reached"), (97, "which it has reached")] {
             scene.look(600, percent);
@@ -286,7 +288,7 @@ mod tests {
         scene.broker.metadata.namespace = Some("plant".to_owned());
         let outlook =
             "{when_full: delayed, seconds_until_full: 9000, largest_queues: [{kind: session, name: a b, bytes: 9}]}";
-        scene.draft.observed.nodes.entry("mqtt-0".to_owned()).or_default().outlook =
+        scene.draft.observed.nodes.entry("mqtt-0".to_owned()).or_insert_with(healthy_node).shortages.outlook =
             serde_yaml::from_str(outlook).unwrap();
         assert_eq!([scene.look(200, 30), scene.look(300, 45)], [(200, None), (300, Some("VolumeFilling"))]);
         assert_eq!(
@@ -307,11 +309,8 @@ mod tests {
             [("mqtt-0", "later", 90, 2), ("mqtt-1", "earlier", 90, 1), ("mqtt-2", "refused", 0, 3)]
         {
             let last_overflow = Some(Overflow { client_id: client_id.to_owned(), dropped_messages, at_ms });
-            scene
-                .draft
-                .observed
-                .nodes
-                .insert(pod.to_owned(), Node { memory_scarce: true, last_overflow, ..Node::default() });
+            let shortages = Shortages { memory_scarce: true, last_overflow, ..Shortages::default() };
+            scene.draft.observed.nodes.insert(pod.to_owned(), Node { shortages, ..healthy_node() });
         }
         assert_eq!(scene.look(0, 0), (0, Some("MemoryScarce")));
         let event = overflow(&scene.draft.observed).unwrap();

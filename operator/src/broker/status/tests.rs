@@ -7,7 +7,7 @@ mod waiting;
 use std::sync::Arc;
 
 use mqtt_admin_api::cluster::{Cluster, Survives};
-use mqtt_admin_api::node::StorageState;
+use mqtt_admin_api::node::{Storage, StorageState};
 use mqtt_admin_api::settings::Report;
 use serde_json::json;
 
@@ -17,8 +17,8 @@ use crate::{
         observe::Memory,
         plan::{VOLUMES_LOST, Waiting},
     },
-    broker_client::{Node, Storage},
-    fixtures::{Draft, broker, healthy_cluster, nothing, now, pod, settings},
+    broker_client::Node,
+    fixtures::{Draft, broker, healthy_cluster, healthy_node, nothing, now, pod, settings},
     resources::condition,
 };
 
@@ -120,13 +120,13 @@ impl Situation {
     /// The state of one broker's volume.
     fn storage(mut self, pod: &str, state: StorageState, reason: &str) -> Self {
         let storage = Storage { state, reason: reason.to_owned() };
-        self.observed.nodes.insert(pod.to_owned(), Node { storage, ..Node::default() });
+        self.observed.nodes.insert(pod.to_owned(), Node { storage, ..healthy_node() });
         self
     }
 
     /// What one broker says of itself.
     fn says(mut self, pod: &str, not_ready: &str) -> Self {
-        self.observed.nodes.insert(pod.to_owned(), Node { not_ready: not_ready.to_owned(), ..Node::default() });
+        self.observed.nodes.insert(pod.to_owned(), Node { not_ready: not_ready.to_owned(), ..healthy_node() });
         self
     }
 
@@ -409,8 +409,8 @@ fn what_a_ready_broker_finds_is_told_and_leaves_it_available() {
     ] {
         let mut situation = Situation::at_rest();
         let faults = format!("[{{kind: {kind}, severity: {severity}, what: Broken., next_step: Mend it.}}]");
-        situation.observed.nodes.entry("mqtt-0".to_owned()).or_default();
-        situation.observed.nodes.entry("mqtt-1".to_owned()).or_default().faults =
+        situation.observed.nodes.entry("mqtt-0".to_owned()).or_insert_with(healthy_node);
+        situation.observed.nodes.entry("mqtt-1".to_owned()).or_insert_with(healthy_node).faults =
             serde_yaml::from_str(&faults).unwrap();
         assert_eq!(situation.letters(), letters, "{kind}");
         assert_eq!(situation.condition(condition::DEGRADED), (degraded.to_owned(), "Broken. Mend it.".to_owned()));
@@ -423,7 +423,8 @@ fn ready_is_false_with_the_error_of_a_source_that_no_broker_reaches() {
     let faults = "[{kind: connections_refused, severity: critical, what: Refused.},
                    {kind: auth_source_unavailable, severity: warning, what: Wrong password., next_step: Mend it.}]";
     for pod in ["mqtt-0", "mqtt-1", "mqtt-2"] {
-        situation.observed.nodes.entry(pod.to_owned()).or_default().faults = serde_yaml::from_str(faults).unwrap();
+        situation.observed.nodes.entry(pod.to_owned()).or_insert_with(healthy_node).faults =
+            serde_yaml::from_str(faults).unwrap();
     }
     let expected = ("False AuthSourceUnavailable".to_owned(), "Wrong password. Mend it.".to_owned());
     assert_eq!(situation.condition(condition::READY), expected);
@@ -434,7 +435,8 @@ fn publishers_that_wait_for_a_store_degrade_the_resource_but_hold_up_no_change()
     let mut situation = Situation::at_rest();
     assert!(situation.status().condition(condition::PUBLISHERS_WAITING).is_none());
     let wait = |situation: &mut Situation, pod: &str, waiting: &str| {
-        situation.observed.nodes.entry(pod.to_owned()).or_default().waiting = serde_yaml::from_str(waiting).unwrap();
+        situation.observed.nodes.entry(pod.to_owned()).or_insert_with(healthy_node).shortages.waiting =
+            serde_yaml::from_str(waiting).unwrap();
         situation.condition(condition::PUBLISHERS_WAITING)
     };
     let (state, message) = wait(&mut situation, "mqtt-0", "{publishers: 3, since_ms: 130000}");
@@ -457,7 +459,8 @@ fn suspended_subscriptions_have_a_condition_of_their_own_and_turn_no_other() {
     for (pod, what) in [("mqtt-0", "Of ann."), ("mqtt-1", "Of bob."), ("mqtt-2", "Of ann.")] {
         let faults =
             format!("[{{kind: subscriptions_suspended, severity: warning, what: {what}, next_step: Mend it.}}]");
-        situation.observed.nodes.entry(pod.to_owned()).or_default().faults = serde_yaml::from_str(&faults).unwrap();
+        situation.observed.nodes.entry(pod.to_owned()).or_insert_with(healthy_node).faults =
+            serde_yaml::from_str(&faults).unwrap();
     }
     let expected = ("True RightLost".to_owned(), "Of ann. Of bob. Mend it.".to_owned());
     assert_eq!(situation.condition(condition::SUBSCRIPTIONS_SUSPENDED), expected);

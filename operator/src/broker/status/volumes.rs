@@ -53,7 +53,8 @@ fn larger(broker: &MqttBroker, observed: &Observed) -> Option<Diagnosis> {
 
 /// What gives a volume that fills more space.
 pub(super) fn remedy(broker: &MqttBroker, observed: &Observed) -> String {
-    let fullest = observed.nodes.values().max_by_key(|node| node.space.map(|space| space.fill_percent));
+    let fullest =
+        observed.nodes.values().max_by_key(|node| node.shortages.space.as_ref().map(|space| space.fill_percent));
     match (&broker.spec.persistence.max_size, growth::reached_max(&broker.spec, observed)) {
         (Some(_), None) if fullest.is_some_and(growth::is_crowded_out) => {
             "remove the other files, for which no volume grows by itself".to_owned()

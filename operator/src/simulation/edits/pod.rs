@@ -13,9 +13,7 @@ use super::{
     spec::{CRASHES, CRASHES_LATER, HANGS, HANGS_LATER, MISSING, NEXT},
 };
 use crate::{
-    broker::names::RESTART_HASH_ANNOTATION,
-    broker_client::{Engine, Node},
-    kubernetes::content_hash,
+    broker::names::RESTART_HASH_ANNOTATION, broker_client::Node, fixtures::healthy_node, kubernetes::content_hash,
     references,
 };
 
@@ -184,9 +182,9 @@ impl ModelPod {
         let has_witness = self.has_wrong_key && self.doubts_key && !self.clients.connected.is_empty();
         let kinds = kinds.chain(has_witness.then_some("auth_source_unavailable"));
         let faults = kinds.map(|kind| Fault { kind: kind.to_owned(), ..Fault::default() }).collect();
-        let engine = if self.effects.contains(&Effect::DatabaseFails) { Engine::Postgres } else { Engine::Files };
+        let engine = if self.effects.contains(&Effect::DatabaseFails) { "postgres" } else { "files" };
         let not_ready = if self.is_ready { "" } else { "starts" }.to_owned();
-        Node { faults, engine, not_ready, ..Node::default() }
+        Node { faults, engine: engine.to_owned(), not_ready, ..healthy_node() }
     }
 
     pub(super) fn has_given_up(&self, now: Timestamp) -> bool {

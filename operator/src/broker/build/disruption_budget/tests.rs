@@ -4,12 +4,12 @@ use std::sync::Arc;
 
 use jiff::SignedDuration;
 use mqtt_admin_api::cluster::{Cluster, Survives};
-use mqtt_admin_api::node::StorageState;
+use mqtt_admin_api::node::{Storage, StorageState};
 
 use super::*;
 use crate::{
     broker::observe::Memory,
-    broker_client::{Node, Storage},
+    broker_client::Node,
     fixtures::{Draft, healthy_cluster, now, pod},
 };
 

@@ -5,8 +5,7 @@ use jiff::SignedDuration;
 use super::*;
 use crate::{
     broker::plan::{Plan, Step, finalization},
-    broker_client::Node,
-    fixtures::{Draft, healthy_cluster},
+    fixtures::{Draft, healthy_cluster, healthy_node},
 };
 
 /// Three brokers of this release that have just been rolled to, with the cluster version of the previous one.
@@ -64,7 +63,7 @@ fn running() -> Draft {
         let claim = serde_json::from_value(json!({"metadata": {"name": format!("data-mqtt-{ordinal}")}})).unwrap();
         draft.observed.claims.push((ordinal, Arc::new(claim)));
         draft.observed.pods.push((ordinal, pod(ordinal, true, &draft.plan.restart_hash)));
-        draft.observed.nodes.insert(format!("mqtt-{ordinal}"), Node::default());
+        draft.observed.nodes.insert(format!("mqtt-{ordinal}"), healthy_node());
     }
     draft
 }

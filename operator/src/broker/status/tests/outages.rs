@@ -1,17 +1,19 @@
 //! Outages that the pods do not show, and the advice that is given for them.
 
 use super::*;
-use crate::broker_client::Engine;
 
 /// What a broker of release 0.2 says while it has no data.
 const WITHOUT_DATA: &str = "has not joined a cluster yet: it has no data; if its volume was lost, it joins when its peers are back; if \
                             nothing is left of the cluster, `mqtt-broker recover --begin-anew` founds an empty one";
 
-fn blocked(engine: Engine, brokers: i32, factor: u32) -> Situation {
+fn blocked(engine: &str, brokers: i32, factor: u32) -> Situation {
     let mut situation = Situation::at_rest().cluster(|cluster| cluster.replication_factor = Some(factor));
     for ordinal in 0..brokers {
         let storage = Storage { state: StorageState::Short, reason: "refused".to_owned() };
-        situation.observed.nodes.insert(format!("mqtt-{ordinal}"), Node { engine, storage, ..Node::default() });
+        situation
+            .observed
+            .nodes
+            .insert(format!("mqtt-{ordinal}"), Node { engine: engine.to_owned(), storage, ..healthy_node() });
     }
     situation
 }
@@ -19,11 +21,11 @@ fn blocked(engine: Engine, brokers: i32, factor: u32) -> Situation {
 #[test]
 fn nothing_is_ready_while_a_majority_cannot_write() {
     for (engine, brokers, factor, letters, reason) in [
-        (Engine::Postgres, 3, 3, "rapDfCh", "False DatabaseAway"),
-        (Engine::Redis, 2, 3, "rapDfCh", "False DatabaseAway"),
-        (Engine::Postgres, 1, 1, "rapDfCh", "False DatabaseAway"),
-        (Engine::Files, 2, 3, "rapDfCh", "False VolumeUnusable"),
-        (Engine::Postgres, 1, 3, "RApDfCh", "True AsAskedFor"),
+        ("postgres", 3, 3, "rapDfCh", "False DatabaseAway"),
+        ("redis", 2, 3, "rapDfCh", "False DatabaseAway"),
+        ("postgres", 1, 1, "rapDfCh", "False DatabaseAway"),
+        ("files", 2, 3, "rapDfCh", "False VolumeUnusable"),
+        ("postgres", 1, 3, "RApDfCh", "True AsAskedFor"),
     ] {
         let situation = blocked(engine, brokers, factor);
         let what = format!("{brokers} brokers with {engine:?}, factor {factor}");
@@ -55,7 +57,7 @@ fn with_empty(empty: [bool; 3]) -> Situation {
     let mut situation = situation.cluster(|cluster| cluster.by_majority = false);
     for (ordinal, empty) in empty.into_iter().enumerate() {
         let not_ready = if empty { WITHOUT_DATA } else { "has no contact with a majority" }.to_owned();
-        let node = Node { empty: Some(empty), not_ready, ..Node::default() };
+        let node = Node { empty: Some(empty), not_ready, ..healthy_node() };
         situation.observed.nodes.insert(format!("mqtt-{ordinal}"), node);
     }
     situation

@@ -9,7 +9,7 @@ use super::{
 use crate::{
     broker::plan::{founding::FoundingStep, gate::Service},
     broker_client::Node,
-    fixtures::{Draft, healthy_cluster, record},
+    fixtures::{Draft, healthy_cluster, healthy_node, record},
 };
 
 const USERS: &str = "/apis/mqttbroker.dev/v1alpha1/namespaces/ns/mqttusers";
@@ -187,9 +187,7 @@ fn a_fault_that_only_new_pods_have_stops_the_roll() {
         for (ordinal, fault) in [old, old, new].into_iter().enumerate() {
             let faults =
                 fault.map(|(kind, what)| Fault { kind: kind.to_owned(), what: what.to_owned(), ..Fault::default() });
-            observed
-                .nodes
-                .insert(format!("mqtt-{ordinal}"), Node { faults: Vec::from_iter(faults), ..Node::default() });
+            observed.nodes.insert(format!("mqtt-{ordinal}"), Node { faults: Vec::from_iter(faults), ..healthy_node() });
         }
         observed.cluster = Ok(healthy_cluster(3));
         observed.cluster.as_mut().unwrap().members[0].connections = 5;
