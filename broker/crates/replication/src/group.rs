@@ -17,6 +17,7 @@ use openraft::{ChangeMembers, ReadPolicy};
 use tokio::sync::{Mutex, watch};
 use tokio::time::Instant;
 
+use super::appends::Delays;
 use super::capture::Capture;
 use super::compaction::{Compaction, Footprint, StateSize};
 use super::log::term_of;
@@ -72,26 +73,6 @@ impl ChangeError {
 pub struct Group<S: StateMachine> {
     pub(super) replica: Rc<Replica<S>>,
     arrival: Rc<Arrival>,
-}
-
-/// Has this replica, whenever it leads, send entries and the commit index to its followers after shorter delays.
-pub fn shorten_delays<S: StateMachine>(group: &Group<S>) {
-    group.replica.quorum.delays.set(crate::appends::Delays::SHORT);
-}
-
-/// Whether many consumed queue segments on a tight store wait for a write or a snapshot that is under way, and so will soon be removed.
-pub fn is_freeing_segments<S: StateMachine>(group: &Group<S>) -> bool {
-    group.replica.is_freeing_segments()
-}
-
-/// Whether this replica needs queue segments that are missing or damaged, and of which no other member has a copy.
-pub fn has_lost_segments<S: StateMachine>(group: &Group<S>) -> bool {
-    group.replica.has_lost_segments()
-}
-
-/// The entries of this replica that a leader has replaced since the last call.
-pub fn take_replaced<S: StateMachine>(group: &Group<S>) -> Option<Replaced> {
-    group.replica.witness.take_replaced()
 }
 
 impl<S: StateMachine> Clone for Group<S> {
@@ -154,7 +135,7 @@ impl<S: StateMachine> Group<S> {
         self.replica.raft()
     }
 
-    fn segments(&self) -> &Rc<QueueSegments> {
+    pub(super) fn segments(&self) -> &Rc<QueueSegments> {
         &self.replica.parts.snapshots.segments
     }
 
@@ -191,6 +172,11 @@ impl<S: StateMachine> Group<S> {
             Err(RaftError::APIError(_)) => Err(ProposeError::Lost),
             Err(RaftError::Fatal(fatal)) => Err(ProposeError::Unavailable(fatal.to_string())),
         }
+    }
+
+    /// Has this replica, whenever it leads, send entries and the commit index to its followers after shorter delays.
+    pub fn shorten_delays(&self) {
+        self.replica.quorum.delays.set(Delays::SHORT);
     }
 
     /// Holds a request back while the node's log grows faster than it is compacted.
@@ -258,6 +244,11 @@ impl<S: StateMachine> Group<S> {
             return None;
         }
         term_of(&self.replica.parts.log, index).await
+    }
+
+    /// The entries of this replica that a leader has replaced since the last call.
+    pub fn take_replaced(&self) -> Option<Replaced> {
+        self.replica.witness.take_replaced()
     }
 
     /// Whether the group [has stopped](Leadership::failed) on this node.

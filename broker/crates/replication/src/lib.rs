@@ -39,9 +39,7 @@ mod tests;
 pub use campaign::LOOK;
 pub use capture::Capture;
 pub use compaction::{Compaction, Footprint, StateSize, compactions};
-pub use group::{
-    Arriving, ChangeError, Group, ProposeError, has_lost_segments, is_freeing_segments, shorten_delays, take_replaced,
-};
+pub use group::{Arriving, ChangeError, Group, ProposeError};
 pub use handover::{Copy, drop_copy, hand_over, has_handed_over, is_only_voter, keep_copy, marked_copy};
 pub use log::term_of;
 pub use mqtt_model::state_machine::{Image, StateMachine};

@@ -81,11 +81,11 @@ impl<S: StateMachine> Replica for Group<S> {
     }
 
     fn take_replaced(&self) -> Option<Replaced> {
-        mqtt_replication::take_replaced(self)
+        Group::take_replaced(self)
     }
 
     fn has_lost_segments(&self) -> bool {
-        mqtt_replication::has_lost_segments(self)
+        Group::has_lost_segments(self)
     }
 
     fn state_size(&self) -> StateSize {

@@ -53,7 +53,7 @@ impl Leaders {
         let (state, transport) = (Shard::on(deps.log.spill_buffer()), deps.transport.clone());
         let group = self.stepping.start(id, state, deps.log.group(id), transport, deps.settings, sink).await?;
         if deps.commit_delay.is_some_and(|delay| delay.is_zero()) {
-            mqtt_replication::shorten_delays(&group);
+            group.shorten_delays();
         }
         self.replicas.update(shard, |hosted| hosted.group = Some(group.clone()));
         let replica: Rc<dyn Replica> = Rc::new(group.clone());

@@ -13,9 +13,9 @@ use tokio::time::{Instant, sleep, timeout_at};
 
 use super::fetching::FetchError;
 use super::{QueueSegments, is_damage};
-use crate::StateMachine;
 use crate::limits::{SCRUB_INTERVAL, SCRUB_PAUSE, STALE_SEGMENT_BYTES_MAX, STALE_SEGMENTS_KEPT_FOR};
 use crate::replica::Replica;
+use crate::{Group, StateMachine};
 
 /// Files that are removed on one decision. Other groups write in between.
 const REMOVALS_MAX: usize = 64;
@@ -135,23 +135,25 @@ impl<S: StateMachine> Replica<S> {
         }
         sweep
     }
+}
 
-    /// See [`has_lost_segments`](crate::has_lost_segments).
-    pub(crate) fn has_lost_segments(&self) -> bool {
-        let mut lost = self.parts.snapshots.segments.lost.borrow_mut();
-        lost.retain(|id| self.parts.snapshots.segments.is_needed(*id));
+impl<S: StateMachine> Group<S> {
+    /// Whether this replica needs queue segments that are missing or damaged, and of which no other member has a copy.
+    pub fn has_lost_segments(&self) -> bool {
+        let mut lost = self.segments().lost.borrow_mut();
+        lost.retain(|id| self.segments().is_needed(*id));
         !lost.is_empty()
     }
 
-    /// See [`is_freeing_segments`](crate::is_freeing_segments).
-    pub(crate) fn is_freeing_segments(&self) -> bool {
-        let segments = &self.parts.snapshots.segments;
+    /// Whether many consumed queue segments on a tight store wait for a write or a snapshot that is under way, and so will soon be removed.
+    pub fn is_freeing_segments(&self) -> bool {
+        let segments = self.segments();
         let unwritten_bytes = segments.unwritten_bytes().unwrap_or(0);
         let is_burdened = |fill: Fill| {
             let file_bytes: u64 = segments.files.list().iter().map(|id| u64::from(id.bytes)).sum();
             (file_bytes + unwritten_bytes).saturating_sub(segments.state_bytes.get()) > fill.size_bytes / CONSUMED_PARTS
         };
-        (unwritten_bytes > 0 || self.compactor.is_running())
+        (unwritten_bytes > 0 || self.replica.compactor.is_running())
             && segments.is_tight()
             && segments.log.fill().is_some_and(is_burdened)
     }

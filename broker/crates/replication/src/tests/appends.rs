@@ -46,7 +46,7 @@ fn with_short_delays_a_redundant_follower_has_an_entry_within_a_few_milliseconds
         simulate(1, async |nodes| {
             let (leader, _, far) = near_and_far(&nodes, 3).await;
             if is_short {
-                crate::shorten_delays(&leader);
+                leader.shorten_delays();
             }
             sleep(4 * BATCH_INTERVAL).await;
             write(&leader, 20).await;

@@ -163,7 +163,7 @@ fn k10_a_replica_is_damaged_only_when_it_needs_a_segment_that_nobody_has() {
         assert!(error.contains("is damaged at byte 0, and no other member has a copy"), "{error}");
         sleep(Duration::from_secs(30)).await;
         assert!((1..=3).all(|node| !cluster.node(node).is_damaged()));
-        assert!((1..=3).all(|node| crate::has_lost_segments(&cluster.node(node).group)));
+        assert!((1..=3).all(|node| cluster.node(node).group.has_lost_segments()));
         pop_in_background(&leader);
         within(10, || (leader.is_damaged() && leader.group.has_failed()).then_some(())).await;
     });

@@ -5,7 +5,6 @@ mod survey;
 
 use std::time::Duration;
 
-use mqtt_replication::is_freeing_segments;
 use mqtt_shard::space::holders::{HolderUsage, Scope, holder_usage};
 use mqtt_shard::space::quota::{QuotaCommand, Quotas};
 use mqtt_shard::space::{SessionSizes, SpaceCommand};
@@ -186,7 +185,7 @@ impl Leader {
 
     /// A compaction takes space until a snapshot frees its sources, so a series of them must not outrun the snapshots.
     fn may_compact(&mut self) -> bool {
-        let may_compact = !is_freeing_segments(&self.group);
+        let may_compact = !self.group.is_freeing_segments();
         if !may_compact && !std::mem::replace(&mut self.space.has_postponed_compaction, true) {
             self.spawn(async move |leader| {
                 tokio::time::sleep(COMPACTION_RETRY).await;
