@@ -20,7 +20,6 @@ use tokio::time::{Instant, timeout, timeout_at};
 
 use self::expiry::QueueClock;
 use self::loops::Marks;
-pub(crate) use self::loops::user_properties;
 use self::relay::{Job, Relay};
 use self::retained::Brokers;
 pub(crate) use self::route::{Filters, Route};

@@ -9,7 +9,6 @@ use mqtt_client::{Connection, Credentials, Error, Event, Message, Options, Publi
 use mqtt_frontend::listener::Accepted;
 use mqtt_frontend::listener::requests::USER_PROPERTY;
 use mqtt_frontend::worker::WorkerHandle;
-use mqtt_model::protocol::PropertyValue;
 use tokio::io::duplex;
 
 use crate::authorization::Caller;
@@ -46,10 +45,7 @@ impl Client {
 
     /// The user as whom the worker has authenticated it; `None` for an administrator.
     pub(super) fn user(&self) -> Option<String> {
-        self.0.accepted().properties().iter().find_map(|(_, value)| match value {
-            PropertyValue::Pair(USER_PROPERTY, user) => Some(user.to_owned()),
-            _ => None,
-        })
+        self.0.accepted().properties().user_values(USER_PROPERTY).next().map(str::to_owned)
     }
 
     /// Returns the reason code of the PUBACK or PUBREC.

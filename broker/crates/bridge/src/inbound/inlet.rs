@@ -96,11 +96,9 @@ impl<'a, T> Inlet<'a, T> {
         self.bridge.health.note(&format!("a message of {topic} is rejected: {reason}"));
         let own = PropertiesBuilder::new().user("topic", &topic).user("reason", &reason);
         let properties = message.properties().iter().fold(own, |all, property| match property {
-            (_, PropertyValue::Pair(name, value)) => all.user(name, value),
-            (id, PropertyValue::Text(text)) => all.text(id, text),
-            (id, PropertyValue::Binary(bytes)) => all.binary(id, bytes),
             // A dead letter does not expire, and its payload need not have the format that the message has claimed.
             (_, PropertyValue::Int(_)) => all,
+            (id, value) => all.value(id, value),
         });
         let topic = format!("{STATUS_TOPIC_PREFIX}{}/rejected", self.bridge.config.name);
         let letter = Message::new(topic, message.payload.clone(), QoS::AtLeastOnce);

@@ -226,14 +226,11 @@ impl<'a> Record<'a> {
 }
 
 fn has_come_from(message: &Message<'_>, cluster: &str, topic: &str) -> bool {
-    let is_source = |(_, value)| match value {
-        PropertyValue::Pair(SOURCE_PROPERTY, source) => source.rsplit_once('/') == Some((cluster, topic)),
-        _ => false,
-    };
+    let is_source = |source: &str| source.rsplit_once('/') == Some((cluster, topic));
     let client_id = message.entry.client_id;
     client_id.starts_with("bridge-")
         && client_id.ends_with("-in")
-        && Properties::built(message.entry.properties).iter().any(is_source)
+        && Properties::built(message.entry.properties).user_values(SOURCE_PROPERTY).any(is_source)
 }
 
 /// Texts and bytes as they are, a time in RFC 3339, and all else as JSON.

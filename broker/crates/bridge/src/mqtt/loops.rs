@@ -35,7 +35,7 @@ impl Marks {
             return None;
         }
         let passage = self.passage(payload);
-        if user_properties(properties, PASSAGE).any(|value| value == passage) {
+        if properties.user_values(PASSAGE).any(|value| value == passage) {
             return None;
         }
         // Mosquitto and its clients close the connection for a control character.
@@ -49,7 +49,7 @@ impl Marks {
 
     /// The properties with which a message of the other broker comes in. `None`: this bridge has sent it.
     pub(super) fn inbound(&self, properties: Properties<'_>, payload: &[u8]) -> Option<Vec<u8>> {
-        let mut passages = user_properties(properties, PASSAGE).peekable();
+        let mut passages = properties.user_values(PASSAGE).peekable();
         if passages.peek().is_some() {
             let own = self.passage(payload);
             if passages.any(|value| value == own) {
@@ -64,7 +64,7 @@ impl Marks {
 
     /// Whether a bridge has brought a message from the other broker.
     pub(super) fn has_come_in(&self, properties: Properties<'_>) -> bool {
-        user_properties(properties, ORIGIN).last() == Some(&self.remote_url)
+        properties.user_values(ORIGIN).last() == Some(&self.remote_url)
     }
 
     /// The properties without the marks of this bridge, for a retained message that goes back to a broker that has lost it.
@@ -73,10 +73,7 @@ impl Marks {
         let rest = properties.iter().fold(PropertiesBuilder::new(), |all, property| match property {
             (_, PropertyValue::Pair(ORIGIN, value)) if value == self.remote_url => all,
             (_, PropertyValue::Pair(PASSAGE, value)) if value == passage => all,
-            (_, PropertyValue::Pair(name, value)) => all.user(name, value),
-            (id, PropertyValue::Text(text)) => all.text(id, text),
-            (id, PropertyValue::Binary(bytes)) => all.binary(id, bytes),
-            (id, PropertyValue::Int(number)) => all.int(id, number),
+            (id, value) => all.value(id, value),
         });
         rest.into_raw()
     }
@@ -86,13 +83,6 @@ impl Marks {
         hasher.write(payload);
         format!("{:016x}", hasher.finish())
     }
-}
-
-pub(crate) fn user_properties<'a>(properties: Properties<'a>, wanted: &'a str) -> impl Iterator<Item = &'a str> {
-    properties.iter().filter_map(move |(_, value)| match value {
-        PropertyValue::Pair(name, value) if name == wanted => Some(value),
-        _ => None,
-    })
 }
 
 #[cfg(test)]

@@ -21,7 +21,6 @@ use super::intake::Intake;
 use crate::config::Config;
 use crate::evidence::Rejections;
 use crate::limits::{PAGE_BYTES_MAX, PAGES_IN_FLIGHT_MAX};
-use crate::mqtt::user_properties;
 use crate::position::Position;
 use crate::trial::rights;
 
@@ -119,7 +118,7 @@ impl Subscription {
         let patience = config.broker.patience();
         let answer =
             timeout(patience, suback(&mut connection)).await.map_err(|_| Error::Late("SUBACK", patience))??;
-        let property = |name: &'static str| user_properties(Properties::built(&answer), name).next();
+        let property = |name: &'static str| Properties::built(&answer).user_values(name).next();
         let partitions =
             property(PARTITIONS_PROPERTY).and_then(|count| count.parse().ok()).filter(|count| *count > index);
         Ok(Subscription {
@@ -129,7 +128,7 @@ impl Subscription {
                 (_, Some("true")) => Rejections::Discarded,
                 _ => Rejections::Lost,
             },
-            filters: user_properties(Properties::built(&answer), FILTER_PROPERTY).map(str::to_owned).collect(),
+            filters: Properties::built(&answer).user_values(FILTER_PROPERTY).map(str::to_owned).collect(),
             is_strict: property(STRICT_PROPERTY).is_some(),
             connection,
             intake,

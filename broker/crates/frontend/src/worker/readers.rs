@@ -8,7 +8,7 @@ mod subscribing;
 
 use bytes::Bytes;
 use mqtt_model::message::QoS;
-use mqtt_model::protocol::{Acknowledgement, Properties, PropertyValue, ReasonCode, ReasonString, Version};
+use mqtt_model::protocol::{Acknowledgement, ReasonCode, ReasonString, Version};
 use mqtt_pages::{Page, Rejection};
 use mqtt_runtime::memory::Pressure;
 use mqtt_shard::bus::ToCluster;
@@ -55,7 +55,7 @@ impl Core {
             let words = "the PUBACK of a page has an error code, so the page is not committed";
             return self.disconnect(key.slot, ReasonCode::UNSPECIFIED_ERROR.with_reason(words));
         }
-        let rejections = user_properties(puback.properties, Rejection::PROPERTY).map(Rejection::parse).collect();
+        let rejections = puback.properties.user_values(Rejection::PROPERTY).map(Rejection::parse).collect();
         let words = match (rejections, self.pages(key)) {
             (_, None) => return,
             (None, _) => {
@@ -192,12 +192,4 @@ impl Core {
         let words = "an administrator has changed the group, or it has members now; connect and subscribe again";
         self.disconnect(key.slot, ReasonCode::ADMINISTRATIVE_ACTION.with_reason(words));
     }
-}
-
-/// The values of the user properties with a name.
-fn user_properties<'p>(properties: Properties<'p>, wanted: &str) -> impl Iterator<Item = &'p str> {
-    properties.iter().filter_map(move |(_, value)| match value {
-        PropertyValue::Pair(name, value) if name == wanted => Some(value),
-        _ => None,
-    })
 }

@@ -180,6 +180,14 @@ impl<'a> Properties<'a> {
         })
     }
 
+    /// The values of the user properties with this name.
+    pub fn user_values(self, wanted: &str) -> impl Iterator<Item = &'a str> {
+        self.iter().filter_map(move |(_, value)| match value {
+            PropertyValue::Pair(name, value) if name == wanted => Some(value),
+            _ => None,
+        })
+    }
+
     /// Whether a text among them has a [control character](super::is_control_character).
     #[inline]
     pub fn have_control_character(&self) -> bool {
@@ -304,6 +312,16 @@ impl PropertiesBuilder {
     /// No properties.
     pub fn new() -> PropertiesBuilder {
         PropertiesBuilder::default()
+    }
+
+    /// Adds a property as it was read.
+    pub fn value(self, id: PropertyId, value: PropertyValue<'_>) -> Self {
+        match value {
+            PropertyValue::Int(number) => self.int(id, number),
+            PropertyValue::Text(text) => self.text(id, text),
+            PropertyValue::Binary(bytes) => self.binary(id, bytes),
+            PropertyValue::Pair(name, value) => self.user(name, value),
+        }
     }
 
     /// Adds an integer, in the size of `id`.

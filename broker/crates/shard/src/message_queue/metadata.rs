@@ -69,10 +69,7 @@ pub(super) fn properties_with_metadata(message: &MessageView<'_>, origin: Origin
     for (id, value) in Properties::built(message.properties).iter() {
         properties = match value {
             PropertyValue::Pair(name, _) if NAMES.contains(&name) => properties,
-            PropertyValue::Pair(name, value) => properties.user(name, value),
-            PropertyValue::Int(value) => properties.int(id, value),
-            PropertyValue::Text(value) => properties.text(id, value),
-            PropertyValue::Binary(value) => properties.binary(id, value),
+            value => properties.value(id, value),
         };
     }
     let values: [&str; 4] =

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use mqtt_model::identity::ClientId;
 use mqtt_model::message::{EncodedMessage, MessageView, QoS, encode_view};
-use mqtt_model::protocol::{Properties, PropertyValue};
+use mqtt_model::protocol::Properties;
 use mqtt_model::shared_subscription::shared_filter;
 use mqtt_model::trie::levels::matches;
 
@@ -31,10 +31,7 @@ pub(crate) struct Cancelling {
 
 impl Ticket {
     pub(crate) fn of(message: &MessageView<'_>, address: CommandAddress) -> Ticket {
-        let chosen = Properties::built(message.properties).iter().find_map(|(_, value)| match value {
-            PropertyValue::Pair(ID_PROPERTY, id) => Some(id),
-            _ => None,
-        });
+        let chosen = Properties::built(message.properties).user_values(ID_PROPERTY).next();
         let id = match chosen.filter(|id| !id.is_empty()) {
             _ if address.kind == CommandKind::Cancel => String::from_utf8_lossy(message.payload).into(),
             Some(id) => id.into(),

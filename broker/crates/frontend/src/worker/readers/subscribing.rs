@@ -17,7 +17,6 @@ use mqtt_shard::limits::FILTER_BYTES_MAX;
 use mqtt_shard::message_queue::pages::{self, Opened, ReaderCommand, ReaderRequest, Terms};
 use mqtt_shard::message_queue::{Catalog, Membership, PartitionId};
 
-use super::user_properties;
 use crate::client_log::Happened;
 use crate::connection::{Connection, ConnectionKey};
 use crate::limits::READERS_MAX;
@@ -222,7 +221,7 @@ impl Core {
 
 /// What the user properties of a SUBSCRIBE ask for, and whether the reader peeks.
 fn read_terms(properties: Properties<'_>, has_bridge_id: bool) -> Result<(Terms, bool), String> {
-    let property = |name| user_properties(properties, name).next();
+    let property = |name| properties.user_values(name).next();
     let parse = |value: Option<&str>| {
         let form = || format!("SOUGHT_AT_MS and up to {HISTORIES_MAX} of HISTORY-NEXT, separated by spaces");
         let wrong = || format!("the user property \"resume\" must be \"empty\", or {}", form());
