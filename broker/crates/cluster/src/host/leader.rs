@@ -31,8 +31,10 @@ use std::rc::{Rc, Weak};
 use std::sync::Arc;
 use std::time::Duration;
 
+use bytes::Bytes;
 use mqtt_model::faults::{self, Bug};
 use mqtt_model::identity::{NodeId, NodeIncarnation, ShardId};
+use mqtt_model::queue_segment::SegmentRead;
 use mqtt_replication::{Group, Position};
 use mqtt_runtime::latency::Latencies;
 use mqtt_shard::limits::UNFINISHED_PAGE_ITEMS;
@@ -533,4 +535,11 @@ impl Leader {
 /// The place after which the next page of unfinished effects begins; `None` after the last page.
 fn after_page(page: &[Effect]) -> Option<ClientEpoch> {
     page.last().filter(|_| page.len() >= UNFINISHED_PAGE_ITEMS).and_then(Effect::about)
+}
+
+/// Reads the parts of a queue segment that a page needs, if it needs any; `None` if that fails.
+async fn read_parts(replica: &Group<Shard>, shard: u16, needed: Option<&SegmentRead>) -> Option<Vec<Bytes>> {
+    let Some(needed) = needed else { return Some(Vec::new()) };
+    let parts = replica.read_segment(needed).await;
+    parts.inspect_err(|error| tracing::debug!(shard, %error, "cannot read a queue segment")).ok()
 }

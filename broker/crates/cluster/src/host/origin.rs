@@ -92,10 +92,9 @@ impl OriginPort {
 
     /// Sends a frame to the last known leader of a shard. Without a leader or a link it is lost.
     pub(super) fn send_to_leader(&self, shard: ShardId, frame: ShardFrame) {
-        let Origin { io, streams, .. } = &*self.0.borrow();
-        let known = streams.get(&shard).and_then(CommandStream::leader);
-        if let Some(leader) = known.or_else(|| Some(io.deps.directory.leader(shard)?.0)) {
-            io.send(leader, frame);
+        let origin = self.0.borrow();
+        if let Some(leader) = origin.known_leader(shard) {
+            origin.io.send(leader, frame);
         }
     }
 }

@@ -33,11 +33,6 @@ impl Tasks {
     pub(crate) fn end_on_drop(&self) -> DropGuard {
         self.token.clone().drop_guard()
     }
-
-    /// Whether [`Tasks::end`] was called.
-    pub fn ended(&self) -> bool {
-        self.token.is_cancelled()
-    }
 }
 
 /// Wakes a task once at the end of a turn, however many others have work for it.

@@ -9,7 +9,7 @@ use mqtt_model::identity::{ConnectionId, NodeIncarnation};
 use mqtt_shard::message_queue::pages::{NextPage, PageAnswer, PageQuery, with_wall_offset};
 use mqtt_shard::message_queue::{Membership, PartitionId};
 
-use super::{Handle, Leader};
+use super::{Handle, Leader, read_parts};
 use crate::host::frames::ShardFrame;
 
 /// The unanswered queries. A group has one reader, so the catalog bounds their number. The query of a reader that peeks is only here
@@ -108,10 +108,7 @@ impl Handle {
             NextPage::NotYet => return None,
         };
         let page = with_wall_offset(page, self.with(|leader| leader.io.deps.directory.wall_offset_ms())?);
-        let parts = match page.needs() {
-            Some(read) => replica.read_segment(read).await,
-            None => Ok(Vec::new()),
-        };
-        page.finish(&parts.inspect_err(|error| tracing::debug!(shard, %error, "cannot read a queue segment")).ok()?)
+        let parts = read_parts(&replica, shard, page.needs()).await?;
+        page.finish(&parts)
     }
 }

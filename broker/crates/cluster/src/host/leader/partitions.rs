@@ -8,7 +8,7 @@ use mqtt_shard::message_queue::{PartitionId, PartitionStatus, Query, QueryAnswer
 use mqtt_shard::{Command, Shard};
 use tokio::time::{Instant, timeout};
 
-use super::{Handle, Leader};
+use super::{Handle, Leader, read_parts};
 use crate::host::frames::ShardFrame;
 
 /// How long an answer waits until all nodes have the routes; after that it says that they have not.
@@ -106,11 +106,7 @@ impl Handle {
         let Some(page) = replica.with(|state| state.read_partition(id, from, group, count as usize)) else {
             return Some(QueryAnswer::NotFound);
         };
-        let parts = match page.needs() {
-            Some(read) => replica.read_segment(read).await,
-            None => Ok(Vec::new()),
-        };
-        let parts = parts.inspect_err(|error| tracing::debug!(shard, %error, "cannot read a queue segment")).ok()?;
+        let parts = read_parts(&replica, shard, page.needs()).await?;
         page.finish(&parts).map(QueryAnswer::Page)
     }
 

@@ -3,7 +3,7 @@
 use mqtt_model::identity::ClientId;
 use mqtt_shard::{AbsentSessions, AbsentWanted, PeekedMessage, QueuePlace, SessionPlace, Shard};
 
-use super::{Handle, Leader};
+use super::{Handle, Leader, read_parts};
 use crate::host::session_queues::Peek;
 use crate::limits::PEEK_BYTES_MAX;
 
@@ -89,10 +89,7 @@ impl SessionReader {
             )
         })?;
         let read = replica.with(|state| state.read_queue(client_id, from, count, sent_to)).unwrap_or_default();
-        let parts = match read.needs() {
-            Some(needed) => replica.read_segment(needed).await,
-            None => Ok(Vec::new()),
-        };
-        read.finish(&parts.inspect_err(|error| tracing::debug!(shard, %error, "cannot read a queue segment")).ok()?)
+        let parts = read_parts(&replica, shard, read.needs()).await?;
+        read.finish(&parts)
     }
 }

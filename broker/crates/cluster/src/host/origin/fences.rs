@@ -49,7 +49,7 @@ impl Origin {
         }
     }
 
-    fn known_leader(&self, shard: ShardId) -> Option<NodeId> {
+    pub(super) fn known_leader(&self, shard: ShardId) -> Option<NodeId> {
         let known = self.streams.get(&shard).and_then(CommandStream::leader);
         known.or_else(|| Some(self.io.deps.directory.leader(shard)?.0))
     }
