@@ -176,7 +176,7 @@ pub fn check_web_address(url: &str, allows_plain_http: bool) -> Result<(), &'sta
     let (scheme, rest) = url.split_once("://").unwrap_or_default();
     let host = rest.split(['/', '?']).next().unwrap_or_default();
     let name = host.rsplit_once(':').filter(|_| !host.ends_with(']')).map_or(host, |(name, _)| name);
-    let may_be_plain = allows_plain_http || ["127.0.0.1", "[::1]", "localhost"].contains(&name);
+    let may_be_plain = allows_plain_http || mqtt_model::loopback::is_loopback(name);
     match !host.is_empty() && !host.contains(['@', ' ', '$']) && (scheme == "https" || scheme == "http" && may_be_plain)
     {
         true => Ok(()),
