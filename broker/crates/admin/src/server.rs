@@ -165,6 +165,8 @@ async fn exchange(stream: TcpStream, site: Site, address: IpAddr, heard: Arc<Ato
             TowerToHyperService::new(router.clone()).call(request).map_ok(move |mut response| {
                 if response.extensions().get::<KeepAlive>().is_some() && Instant::now() < kept_until {
                     heard.store(false, Ordering::Relaxed);
+                    // Well before the deadline, so that no request meets the end of its connection.
+                    response.headers_mut().insert("keep-alive", HeaderValue::from_static("timeout=5"));
                 } else {
                     response.headers_mut().insert(header::CONNECTION, HeaderValue::from_static("close"));
                 }

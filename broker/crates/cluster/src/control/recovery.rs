@@ -102,6 +102,7 @@ impl Control {
             names.push((*node, name));
             self.left.insert(*node, GIVEN_UP);
         }
+        self.denied.retain(|origin| !given_up.contains(&origin.node));
         let survivors: Vec<NodeId> = self.members.keys().copied().collect();
         for (shard, voters) in self.placement.iter_mut().enumerate() {
             voters.retain(|voter| !given_up.contains(voter));

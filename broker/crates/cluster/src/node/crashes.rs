@@ -10,6 +10,8 @@ use crate::control::state::ControlCommand;
 use crate::links::frames::Peer;
 use crate::node::ClusterNode;
 
+/// A member that lives, and that only this node cannot dial, has linked again by then.
+const RELINK_TIME: Duration = Duration::from_millis(150);
 /// The interval of the checks. The member may have led the control group, which then elects another leader first.
 const CHECK_INTERVAL: Duration = Duration::from_millis(20);
 
@@ -21,6 +23,7 @@ impl ClusterNode {
                 && self.control().is_some_and(|control| control.may_deny_leases(peer.origin))
         };
         let checks = async {
+            sleep(RELINK_TIME).await;
             while is_suspect() {
                 // The majority comes first: a leader behind a firewall is refused by all members.
                 let leads = self.led_control().is_ok() && self.confirmation().await;

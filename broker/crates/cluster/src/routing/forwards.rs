@@ -106,10 +106,10 @@ impl Forwards {
     /// Queues a message for a node. If it has a key, the key is in the [`ForwardNews`] as finished exactly once.
     pub(crate) fn forward(&mut self, to: NodeId, message: Message, key: Option<u64>) {
         let outgoing = self.outgoing.entry(to).or_default();
-        if outgoing.ended.is_some() && outgoing.ended >= outgoing.incarnation {
-            // The worker had not yet removed the node's routes.
+        // The worker still has routes of the node. A member's message waits for the next tick, since that member may be chosen again.
+        if outgoing.has_ended() && message.recipient.is_none() {
             return match key {
-                Some(key) => self.news.give_up(key, message),
+                Some(key) => self.news.finished.push((key, None)),
                 None => self.dropped += 1,
             };
         }
@@ -167,7 +167,7 @@ impl Forwards {
     /// The frames of this turn: as much as each node keeps up with.
     pub(crate) fn flush(&mut self) -> Vec<(NodeId, Frame)> {
         let mut frames = Vec::new();
-        for (&node, outgoing) in self.outgoing.iter_mut().filter(|(_, outgoing)| outgoing.linked) {
+        for (&node, outgoing) in self.outgoing.iter_mut().filter(|(_, to)| to.linked && !to.has_ended()) {
             outgoing.promote(&mut self.dropped);
             for awaited in [true, false] {
                 frames.extend(std::iter::from_fn(|| outgoing.next_batch(awaited)).map(|frame| (node, frame)));
@@ -198,15 +198,18 @@ impl Forwards {
         self.outgoing.values().any(is_behind)
     }
 
-    /// Called every 100 ms. True if [`Forwards::take_closes`] may have something.
+    /// Called every 100 ms. True if there may be closes or news to take.
     pub(crate) fn tick(&mut self) -> bool {
         for to in self.outgoing.values_mut() {
             let is_awaiting = to.unawaited.window.in_flight() > 0 || to.awaited.keyless_bytes() > 0;
             to.silent_ticks = if is_awaiting { to.silent_ticks.saturating_add(1) } else { 0 };
             (to.last_batches, to.counted) = Default::default();
+            if to.has_ended() {
+                to.give_up(&mut self.news);
+            }
         }
         self.closes.iter_mut().for_each(|(_, _, ticks)| *ticks += 1);
-        !self.closes.is_empty()
+        !self.closes.is_empty() || !self.news.unassigned.is_empty()
     }
 
     /// Handles a new link: returns the frames that the same incarnation has not acknowledged; messages for an earlier
@@ -306,16 +309,11 @@ fn find(outgoing: &mut BTreeMap<NodeId, Outgoing>, node: NodeId, number: u64) ->
     Some((outgoing, at))
 }
 
-impl ForwardNews {
-    fn give_up(&mut self, key: u64, message: Message) {
-        match message.recipient {
-            None => self.finished.push((key, None)),
-            Some(_) => self.unassigned.push((key, message)),
-        }
-    }
-}
-
 impl Outgoing {
+    fn has_ended(&self) -> bool {
+        self.ended.is_some() && self.ended >= self.incarnation
+    }
+
     /// Whether a batch with a message of this publisher was sent and has not arrived.
     fn has_in_transit(&mut self, publisher: &str) -> bool {
         let counted = std::mem::replace(&mut self.counted, self.sent);
@@ -399,7 +397,10 @@ impl Outgoing {
         let sent = sent.filter_map(|(key, message)| Some((key?, message)));
         let waiting = self.awaited.take_all().chain(self.unawaited.take_all());
         for (key, message) in sent.chain(waiting.filter_map(|waiting| Some((waiting.key?, waiting.message)))) {
-            news.give_up(key, message);
+            match message.recipient {
+                None => news.finished.push((key, None)),
+                Some(_) => news.unassigned.push((key, message)),
+            }
         }
         (self.awaited, self.unawaited, self.promoted) = Default::default();
     }
@@ -442,6 +443,10 @@ mod tests {
         forwards.link_up(origin(2, 1));
         forwards.forward(NodeId(2), message("late"), Some(7));
         assert_eq!((forwards.flush().len(), forwards.take_news().finished), (0, vec![(7, None)]));
+
+        forwards.forward(NodeId(2), message("job").with_recipient("member".into()), Some(9));
+        assert!(forwards.flush().is_empty() && forwards.take_news().unassigned.is_empty());
+        assert!(forwards.tick() && forwards.take_news().unassigned.len() == 1);
 
         forwards.link_up(origin(2, 2));
         forwards.ended(origin(2, 1));

@@ -225,6 +225,7 @@ impl Shard {
         close.cause == CloseCause::Normal
             && close.session_expiry_seconds.is_none()
             && !self.sharing.contains(&close.client_id)
+            && !self.evictions.is_waiting(&close.client_id)
             && !self.evictions.successors.contains_key(&close.client_id)
             && self.sessions.get(&close.client_id).is_some_and(|session| session.durable.will.is_none())
     }
