@@ -18,7 +18,7 @@ use crate::limits::ADMIN_PAGE_MAX;
 use crate::{Answer, Parameters, Shared, SharedState, bad_request};
 
 /// Requests that change nothing, or that programs send all the time.
-const ROUTINE: [&str; 3] = ["/api/v1/config/check", "/api/v1/publish", "/api/v1/cancel"];
+const ROUTINE: [&str; 4] = ["/api/v1/config/check", "/api/v1/publish", "/api/v1/cancel", "/api/v1/auth/probe"];
 
 pub(super) async fn list(State(shared): SharedState, asked: Parameters<EventQuery>) -> Answer<EventPage> {
     let wrong = |why: String| {

@@ -22,7 +22,7 @@ pub(super) enum Socket {
 impl Socket {
     /// A socket for a handshake. It reads nothing ahead, which would be lost when it leaves.
     pub(super) fn new(stream: TcpStream) -> Socket {
-        Socket::Present(BufReader::with_capacity(0, stream))
+        Socket::Present(BufReader::with_capacity(1, stream))
     }
 
     /// Leaves the runtime of this thread.
