@@ -1,7 +1,7 @@
 //! The golden bytes of links and of the control group.
 
 use mqtt_model::cluster_version::ClusterVersion;
-use mqtt_model::identity::ShardId;
+use mqtt_model::identity::{NodeIncarnation, ShardId};
 use mqtt_replication::StateMachine as _;
 use mqtt_shard::QueuePolicy;
 use mqtt_shard::ban::Bans;
@@ -45,7 +45,8 @@ fn golden_bytes_of_the_control_group() {
                 .replace(", suspensions: {}", "")
                 .replace(", route_locks: {}", "")
                 .replace(", queue_files: {}", "")
-                .replace(", is_forming: false", ""),
+                .replace(", is_forming: false", "")
+                .replace(", denied: {}", ""),
         ))
     };
     for version in ClusterVersion::ALL {
@@ -61,6 +62,10 @@ fn golden_bytes_of_the_control_group() {
     let control = Control { cluster_version: ClusterVersion::V9, is_forming: true, ..Control::default() };
     let forming = vec![("Forming".to_owned(), control.snapshot().to_bytes().to_vec())];
     golden::check_lines("control-snapshot-9-forming", forming, read);
+    let denied = golden::samples::<NodeIncarnation>().into_iter().map(|(_, member)| member).collect();
+    let control = Control { cluster_version: ClusterVersion::V9, denied, ..Control::default() };
+    let denied = vec![("Denied".to_owned(), control.snapshot().to_bytes().to_vec())];
+    golden::check_lines("control-snapshot-9-denied", denied, read);
     let with_bans = |(name, bans)| (name, samples(ClusterVersion::V4, &bans).remove(0).1);
     golden::check_lines(
         "control-snapshot-4-bans",
