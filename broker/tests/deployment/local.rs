@@ -47,6 +47,18 @@ fn a_port_that_is_taken_is_named_before_any_node_starts() {
 
 #[test]
 #[ignore = "e2e/test processes"]
+fn a_second_run_leaves_the_files_of_a_running_cluster_alone() {
+    let (mut shell, port) = (Shell::new(), free_local_port());
+    shell.start(&format!("mqtt-broker local --nodes 1 --port {port}"));
+    shell.until("grep -q '^ready' log");
+    let before = shell.read("mqtt-cluster/node-0.yaml");
+    let second = format!("timeout 2 mqtt-broker local --nodes 1 --port {}", port + 1);
+    shell.fails(&second, "waiting for the cluster that runs in mqtt-cluster to stop");
+    assert_eq!(shell.read("mqtt-cluster/node-0.yaml"), before);
+}
+
+#[test]
+#[ignore = "e2e/test processes"]
 fn a_cluster_with_users_rules_and_websocket_works_when_it_says_ready() {
     let (mut shell, port) = (Shell::new(), free_local_port());
     let (web, admin) = (port + WEB, port + 1000);

@@ -4,15 +4,16 @@
 //! process per node. The brokers do not know that they are local.
 
 mod files;
+mod lock;
 mod ports;
 mod readiness;
 
-use std::fs;
+use std::fs::{self, File};
 use std::io::Write as _;
 use std::net::{Ipv4Addr, SocketAddr};
 use std::os::unix::process::CommandExt as _;
 use std::path::{Path, PathBuf};
-use std::process::{Child, Command, ExitStatus, Stdio};
+use std::process::{Child, Command, ExitStatus};
 use std::time::Duration;
 
 use anyhow::{Context as _, Result, bail, ensure};
@@ -53,12 +54,13 @@ pub fn print(local: &LocalArguments, program: &Path) -> Result<()> {
 
 /// Runs the nodes until SIGINT or SIGTERM, then ends them.
 pub async fn run(local: &LocalArguments, program: &Path, mut stop: StopSignals) -> Result<()> {
+    let lock = tokio::select! {
+        () = stop.received() => return Ok(()),
+        lock = lock::acquire(&local.data_dir) => lock?,
+    };
     let (nodes, notes) = prepare(local)?;
     notes.iter().for_each(|words| note(words));
-    tokio::select! {
-        () = stop.received() => return Ok(()),
-        free = ports::wait_until_free(&nodes) => free?,
-    }
+    nodes.iter().try_for_each(ports::check_free)?;
     if nodes.iter().all(|node| node.config.admin.is_some()) {
         // The log of the start has scrolled past the first address of the console by then.
         let advice = console(&nodes).into_iter().chain(trial(&nodes)).collect();
@@ -68,7 +70,8 @@ pub async fn run(local: &LocalArguments, program: &Path, mut stop: StopSignals) 
     }
     let mut running = Vec::new();
     for node in &nodes {
-        let child = start(program, node, running.is_empty()).with_context(|| format!("starting {}", node.name))?;
+        let child =
+            start(program, node, &lock, running.is_empty()).with_context(|| format!("starting {}", node.name))?;
         let urls: Vec<&str> = node.config.listeners.iter().map(|listen| listen.url.as_str()).collect();
         say(&format!("{} serves {} (process {})", node.name, urls.join(" and "), child.id()));
         running.push((node, child));
@@ -156,9 +159,10 @@ fn note(line: &str) {
     let _ = writeln!(std::io::stderr(), "{line}");
 }
 
-fn start(program: &Path, node: &Node, is_first: bool) -> Result<Child> {
+fn start(program: &Path, node: &Node, lock: &File, is_first: bool) -> Result<Child> {
     let mut command = Command::new(program);
-    command.arg("--config").arg(&node.file).stdin(Stdio::null()).stdout(Stdio::inherit()).stderr(Stdio::inherit());
+    // With the lock as its standard input, a node holds it too: the nodes of a run that was killed outlive it for a moment.
+    command.arg("--config").arg(&node.file).stdin(lock.try_clone()?);
     if !is_first {
         command.env(NO_BUILD_WARNING, "1");
     }
