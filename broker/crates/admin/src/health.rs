@@ -54,6 +54,8 @@ pub(super) fn why_not_ready(shared: &Shared) -> Option<String> {
         Some(status.not_ready.clone())
     } else if status.cluster == 0 {
         Some("has not joined a cluster yet".to_owned())
+    } else if !*shared.node.queues_tried.borrow() {
+        Some("compares its limits of queues with those of the cluster".to_owned())
     } else if *shared.node.auth.checker().verified().catching_up().borrow() {
         Some("learns from the other nodes which passwords they have verified".to_owned())
     } else {

@@ -125,6 +125,8 @@ pub struct AdminState {
     pub monitor: Arc<Monitor>,
     /// The `sessions.absence_seconds_max` that is in force.
     pub absence_seconds_max: Arc<AtomicU32>,
+    /// Whether the node has offered the section `queues` of its file to the cluster. It accepts no client before.
+    pub queues_tried: watch::Receiver<bool>,
     /// The quotas of this node's configuration.
     pub quotas: watch::Receiver<Quotas>,
     /// The limits of clients that are in force.

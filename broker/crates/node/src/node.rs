@@ -210,6 +210,7 @@ pub async fn start(config: Config, run: Run, set_log_filter: Option<SetLogFilter
     let state = AdminState {
         probe,
         absence_seconds_max,
+        queues_tried,
         quotas: quotas_in_force,
         monitor,
         clock,

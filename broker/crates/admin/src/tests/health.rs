@@ -13,6 +13,21 @@ async fn health_and_readiness_are_told_apart_and_in_words() {
 }
 
 #[tokio::test]
+async fn a_node_is_not_ready_before_it_has_offered_its_limits_of_queues() {
+    let (channels, cluster) = api::channels();
+    channels.status.send_replace(healthy());
+    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let address = listener.local_addr().unwrap();
+    let (tried, queues_tried) = tokio::sync::watch::channel(false);
+    let node = AdminState { queues_tried, ..state(cluster, Vec::new(), None) };
+    tokio::spawn(serve(Some(AdminListeners { all: listener, probes: None, tls: None }), node));
+    let (code, words) = ask(address, "GET /readyz", "").await;
+    assert!(code == 503 && words.contains("limits of queues"), "{code} {words}");
+    tried.send_replace(true);
+    assert_eq!(ask(address, "GET /readyz", "").await.0, 200);
+}
+
+#[tokio::test]
 async fn a_node_that_stands_still_is_neither_healthy_nor_ready() {
     let (address, heartbeat) = start_beating(healthy(), None).await;
     heartbeat.store(1, Ordering::Relaxed);

@@ -227,6 +227,7 @@ pub(super) fn state(cluster: ClusterHandle, workers: Vec<WorkerHandle>, token: O
         reload,
         probe: Arc::default(),
         absence_seconds_max: Arc::default(),
+        queues_tried: tokio::sync::watch::channel(true).1,
         quotas: tokio::sync::watch::channel(Default::default()).1,
         limits: Box::new(ClientLimits::default),
     }
