@@ -15,7 +15,7 @@ async fn health_and_readiness_are_told_apart_and_in_words() {
 #[tokio::test]
 async fn a_node_is_not_ready_before_it_has_offered_its_limits_of_queues() {
     let (channels, cluster) = api::channels();
-    channels.status.send_replace(healthy());
+    let _channels = channels.for_test(healthy());
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let address = listener.local_addr().unwrap();
     let (tried, queues_tried) = tokio::sync::watch::channel(false);
