@@ -263,6 +263,9 @@ impl ShardHost {
             ShardFrame::Unsubscribed { connection, epoch, filter } => {
                 io.to_worker(connection, ToWorker::Unsubscribed { connection, epoch, filter })
             }
+            ShardFrame::RoutesKnown { connection, epoch } => {
+                io.to_worker(connection, ToWorker::RoutesKnown { connection, epoch })
+            }
             ShardFrame::AskRights { connection, epoch } => {
                 io.to_worker(connection, ToWorker::AskRights { connection, epoch })
             }

@@ -408,6 +408,9 @@ pub const TRACE_NAMES_MAX: usize = 10;
 
 /// Milliseconds for which a client's PUBLISH packets with RETAIN wait for the retained messages of its earlier SUBSCRIBE.
 pub(crate) const RETAINED_BEFORE_PUBLISH_MS: u64 = 2_500;
+/// Milliseconds for which a repeated SUBSCRIBE looks for retained messages before it is stored like a new one. The search waits for a
+/// frozen node, and for shards that its SUBACK does not need.
+pub(crate) const REPETITION_MS: u64 = 300;
 /// Filters that the topic of such a PUBLISH is compared with. It waits for all earlier ones, whether they match or not.
 pub(crate) const RETAINED_FILTERS_COMPARED_MAX: usize = 64;
 /// Ticks until retained messages are read again for a session whose queue was full.

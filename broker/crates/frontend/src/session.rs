@@ -43,7 +43,7 @@ pub(crate) use postponed::Postponed;
 pub(crate) use reader::{Pages, Reader, ReaderSource};
 pub(crate) use receipts::{Receipts, Settled, Storing};
 pub(crate) use request::Opening;
-pub(crate) use retained_reads::{Page, RetainedRead, RetainedReads};
+pub(crate) use retained_reads::{Page, Repetition, RetainedRead, RetainedReads};
 pub(crate) use subscriptions::{Awaited, AwaitedKind, Change, Deferred, Interrupted, Request, Subscriptions};
 
 use crate::limits::EDGE_IN_FLIGHT_MAX;
@@ -86,6 +86,8 @@ pub(crate) struct ConnectParams {
     pub has_will_delay: bool,
     /// The client's first PUBLISH waits for earlier wills on the topic of its own (K7).
     pub awaits_wills: bool,
+    /// The shard's leader has said that all nodes know the session's subscriptions (K6).
+    pub has_known_routes: bool,
 }
 
 impl ConnectParams {

@@ -460,6 +460,8 @@ pub enum ToWorker {
         /// The worker ignores this if the connection holds another epoch.
         epoch: u64,
     },
+    /// Every member knows the routes of the subscriptions with which this epoch of a session began (K6). It may never come.
+    RoutesKnown { connection: ConnectionId, epoch: u64 },
     /// The answer to [`ToCluster::ReadRetained`].
     Retained {
         connection: ConnectionId,

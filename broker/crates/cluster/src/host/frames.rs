@@ -128,6 +128,8 @@ pub(super) enum ShardFrame {
     Unsubscribed { connection: ConnectionId, epoch: u64, filter: Arc<str> },
     /// `UnderWayKept`, with the number of retained messages that the sender has put into outboxes. From cluster version 9 on.
     UnderWayCounted { number: u64, count: u64 },
+    /// From a leader to the node of a connection: every member knows the routes of its session. From cluster version 9 on.
+    RoutesKnown { connection: ConnectionId, epoch: u64 },
 }
 
 /// A part of what a session has, as [`Outcome::Opened`] tells it.

@@ -306,7 +306,7 @@ impl Leader {
         let _span = tracing::debug_span!("shard", shard = shard.0, term).entered();
         let (mut replies, mut unsettled, mut enqueued) = (Replies::new(), Replies::new(), Replies::new());
         let (mut deliverable, mut relayable, mut has_unassigned) = (Vec::new(), BTreeSet::new(), false);
-        let (mut opened, mut large, mut unreported) = (None, Vec::new(), Vec::new());
+        let (mut opened, mut large, mut unreported, mut resumed) = (None, Vec::new(), Vec::new(), Vec::new());
         for effect in effects {
             match effect {
                 Effect::Reply {
@@ -332,6 +332,7 @@ impl Leader {
                 Effect::Opened(client_id) => {
                     if let Some(attached) = self.read(|state| state.attached(&client_id)) {
                         self.deliveries.opened(&attached);
+                        resumed.push(attached);
                     }
                     unreported.extend(self.read(|state| mqtt_shard::withholding::unreported(state, &client_id)));
                     opened = Some(client_id);
@@ -355,6 +356,7 @@ impl Leader {
         replies.into_iter().for_each(|(origin, replies)| self.reply(origin, replies));
         large.into_iter().for_each(|answer| self.send_large_answer(answer));
         unreported.iter().for_each(|attached| self.ask_rights(attached));
+        self.tell_routes_known(&resumed);
         deliverable.sort_unstable();
         deliverable.dedup();
         deliverable.iter().for_each(|client_id| self.deliver(client_id));

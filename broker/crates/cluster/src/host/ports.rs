@@ -166,6 +166,9 @@ pub(crate) trait RouteAnnouncer {
     /// Ready once all that was announced before is applied by every worker of every member that may accept publishes
     /// (K6). Never ready if this node ceases to lead the shard in that term.
     fn settled(&self, shard: ShardId, term: u64) -> LocalFuture<()>;
+
+    /// Whether [`RouteAnnouncer::settled`] has nothing to wait for.
+    fn is_settled(&self, shard: ShardId, term: u64) -> bool;
 }
 
 /// Queues messages for the workers; each worker gets one batch per turn.

@@ -178,6 +178,12 @@ impl RouteAnnouncer for ClusterNode {
         self.routes.borrow_mut().resign(shard, term);
     }
 
+    fn is_settled(&self, shard: ShardId, term: u64) -> bool {
+        self.counts_members_since().is_some()
+            && !self.are_routes_locked(shard)
+            && self.routes.borrow().is_known(RouteSource::Shard { shard, term })
+    }
+
     fn settled(&self, shard: ShardId, term: u64) -> LocalFuture<()> {
         let this = self.me.upgrade();
         Box::pin(async move {

@@ -66,6 +66,7 @@ pub(crate) fn opening(connect: &Connect<'_>, client_id: ClientId, limits: &Clien
         persistent: false,
         has_will_delay: connect.will.is_some_and(|will| will.properties.int(PropertyId::WillDelayInterval) > Some(0)),
         awaits_wills: false,
+        has_known_routes: false,
         version: connect.version,
         bridge: connect.bridge,
         is_edge: connect.bridge || connect.will.is_some_and(|will| is_bridge_state(connect.client_id, will.topic)),

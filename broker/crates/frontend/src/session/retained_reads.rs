@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
 
 use mqtt_model::identity::ConnectionId;
-use mqtt_model::message::{Message, SubscriptionOptions};
+use mqtt_model::message::{Message, Subscription, SubscriptionOptions};
 use mqtt_model::trie::levels::matches;
 use mqtt_shard::bus::ToCluster;
 use mqtt_shard::{NewerTopics, RetainedPosition};
@@ -39,6 +39,21 @@ pub(crate) struct RetainedReads {
     awaited: Option<u64>,
     /// The tick from which no PUBLISH waits; `None` if none has waited since the last SUBSCRIBE.
     awaited_until: Option<u32>,
+    /// The requests whose SUBACKs wait for these reads, instead of the other way round.
+    pub repetition: Option<Repetition>,
+}
+
+/// SUBSCRIBE packets that change no subscription. The shard need not hear of them if they find no retained message.
+#[derive(Debug)]
+pub(crate) struct Repetition {
+    /// The token of each, with its subscriptions.
+    pub requests: Vec<(u32, Vec<Subscription>)>,
+    /// Their reads, as they are repeated after SUBACK if there are messages.
+    pub reads: Vec<RetainedRead>,
+    /// The shard still waits for the end of earlier reads, which these may have replaced.
+    pub is_awaited_by_shard: bool,
+    /// The tick at which the requests are stored after all.
+    pub until: u32,
 }
 
 /// The answer to a request for retained messages.
@@ -183,6 +198,11 @@ impl RetainedReads {
     /// No PUBLISH waits for the reads so far.
     pub(crate) fn release_publishes(&mut self) {
         self.awaited_until = Some(0);
+    }
+
+    /// Whether a read has not ended.
+    pub(crate) fn is_reading(&self) -> bool {
+        !self.due.is_empty()
     }
 
     /// Whether there are no reads, and nothing waits for them.

@@ -75,6 +75,8 @@ pub(crate) struct Request {
     pub granted: Vec<Subscription>,
     /// Those whose retained messages are to be read.
     pub retained: Vec<(Arc<str>, SubscriptionOptions)>,
+    /// The session had one of them with other options, or not at all.
+    pub has_news: bool,
     /// How many filters the session did not have.
     pub unknown: usize,
     /// Whether subscriptions move between the worker and the shard.

@@ -14,6 +14,7 @@ fn session(persistent: bool, receive_maximum: u16) -> Session {
         clean_start: false,
         has_will_delay: false,
         awaits_wills: false,
+        has_known_routes: false,
         client_id: "c".into(),
         epoch: 1,
         version: Version::V5,

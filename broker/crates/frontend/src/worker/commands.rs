@@ -80,6 +80,10 @@ impl Core {
                 self.end_suspended(connection.into(), &filter)
             }
             ToWorker::AskRights { .. } | ToWorker::Unsubscribed { .. } => {}
+            ToWorker::RoutesKnown { connection, epoch } => {
+                let params = &mut self.connections.session(connection.into())?.params;
+                params.has_known_routes |= params.epoch == epoch;
+            }
             ToWorker::RightsReported { connection } => self.finish_report(connection.into()),
             ToWorker::Retained { connection, token, messages, next } => {
                 self.retained(connection.into(), token, messages, next)

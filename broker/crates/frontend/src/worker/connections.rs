@@ -141,6 +141,13 @@ impl Connections {
         }
     }
 
+    /// Like [`Connections::check_at`], unless the connection is checked between `now` and then anyway.
+    pub(crate) fn check_by(&mut self, key: ConnectionKey, now: u32, tick: u32) {
+        if self.get(key).is_some_and(|connection| !(now + 1..=tick).contains(&connection.due)) {
+            self.check_at(key, tick);
+        }
+    }
+
     /// Pauses a publisher whose messages cannot be passed on fast enough.
     #[cold]
     pub(crate) fn pause_publisher(&mut self, key: ConnectionKey, reason: Pause) {

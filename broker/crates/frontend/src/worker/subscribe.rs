@@ -4,6 +4,7 @@
 pub(super) mod answers;
 mod held_publish;
 mod postponed;
+mod repetition;
 pub(super) mod retained;
 
 use std::collections::HashSet;
@@ -101,6 +102,7 @@ impl Core {
                         request.retained.push((filter.clone(), options));
                     }
                     let subscription = Subscription { filter, options };
+                    request.has_news |= !self.is_repeated(key, &subscription);
                     self.add_subscription(key, &mut request, subscription.clone());
                     request.granted.push(subscription);
                 }
@@ -115,19 +117,29 @@ impl Core {
 
     /// All filters of a SUBSCRIBE were processed.
     fn subscribe_done(&mut self, key: ConnectionKey, request: Request) {
-        let Request { packet_id, codes, filters, granted, retained, change, .. } = request;
+        let Request { packet_id, codes, filters, granted, retained, has_news, change, .. } = request;
         let Some(session) = self.connections.session(key) else { return };
-        let storing = session.params.persistent && !granted.is_empty();
+        let mut storing = session.params.persistent && !granted.is_empty();
         let (connection, token) = (self.id_of(key), self.ids.token());
         let settling =
             if granted.is_empty() { None } else { self.cluster.settle(connection, token, &mut self.connections.turn) };
-        for (filter, options) in retained {
-            let reading =
-                RetainedRead { filter, options, place: RetainedPosition::default(), after: Some(token), asked: None };
-            self.queue_retained_read(key, reading);
+        let place = RetainedPosition::default;
+        let read =
+            |(filter, options)| RetainedRead { filter, options, place: place(), after: Some(token), asked: None };
+        let (reads, mut deferred) = (retained.into_iter().map(read), None);
+        let is_repetition = !has_news && self.may_repeat(key);
+        if is_repetition {
+            storing = self.repeat(key, (token, granted), reads.collect());
+        } else {
+            self.store_repetition(key);
+            reads.for_each(|reading| self.queue_retained_read(key, reading));
+            deferred = storing.then_some(Deferred::Subscribe(granted));
         }
-        let (kind, deferred) = (AwaitedKind::Suback, storing.then_some(Deferred::Subscribe(granted)));
+        let kind = AwaitedKind::Suback;
         self.await_answer(key, Awaited { token, packet_id, kind, settling, storing, change, deferred, codes, filters });
+        if is_repetition {
+            self.read_retained(key);
+        }
     }
 
     fn remove_filters(&mut self, key: ConnectionKey, mut request: Request, mut filters: UnsubscribeFilters<'_>) {
@@ -344,6 +356,7 @@ impl Core {
 
     /// Removes a subscription and returns its options; `None` if there was none.
     pub(crate) fn remove_subscription(&mut self, key: ConnectionKey, filter: &str) -> Option<SubscriptionOptions> {
+        self.store_repetition(key);
         let session = self.connections.session(key)?;
         let removed = session.remove_subscription(filter);
         let client_id = session.params.client_id.clone();

@@ -20,6 +20,7 @@ mod persistent;
 mod promises;
 mod readers;
 mod rebalance;
+mod repetitions;
 mod retained;
 mod sessions;
 mod sharing;

@@ -72,6 +72,7 @@ impl Core {
         let Some(waiting_due) = self.check_waiting(key) else { return };
         let other_due = login_due
             .min(waiting_due)
+            .min(self.check_repetition(key))
             .min(self.check_postponed(key))
             .min(self.check_held_publish(key).unwrap_or(u32::MAX));
         let Some(connection) = self.connections.get(key) else { return };

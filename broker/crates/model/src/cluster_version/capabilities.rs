@@ -68,6 +68,8 @@ capabilities! {
     has_lease_denials: V9..;
     /// Nodes count the retained messages that they send through outboxes, so most subscribers need not ask all shards for those.
     has_retained_counts: V9..;
+    /// A leader tells a resumed session that all nodes know its subscriptions, so a SUBSCRIBE that repeats them needs no entry.
+    has_known_routes: V9..;
 }
 
 impl ClusterVersion {

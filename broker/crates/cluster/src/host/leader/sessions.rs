@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Bound;
 
 use mqtt_model::identity::{ClientId, NodeId};
-use mqtt_shard::{Command, Outcome};
+use mqtt_shard::{Attached, Command, Outcome};
 
 use super::Leader;
 use super::deliveries::DeliveryAction;
@@ -77,6 +77,19 @@ impl Leader {
             DeliveryAction::ReadAhead(pieces) => self.io.deps.log.read_ahead(pieces),
             DeliveryAction::Expired(client_id, epoch, acks) => {
                 self.submit(Command::Acknowledge { client_id, epoch, acks })
+            }
+        }
+    }
+
+    /// Spares sessions that have just begun the entry of a SUBSCRIBE that repeats what they have. An earlier connection may have ended
+    /// before its SUBACK, so a stored subscription alone does not tell that all nodes know it (K6).
+    pub(super) fn tell_routes_known(&self, sessions: &[Attached]) {
+        if !sessions.is_empty()
+            && self.io.deps.directory.cluster_version().has_known_routes()
+            && self.io.deps.announcer.is_settled(self.shard, self.term)
+        {
+            for &Attached { holder, epoch, .. } in sessions {
+                self.io.send_to(holder.origin, ShardFrame::RoutesKnown { connection: holder.connection, epoch });
             }
         }
     }

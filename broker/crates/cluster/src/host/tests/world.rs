@@ -269,7 +269,7 @@ impl Inner {
             }
             ToWorker::AwaitRoom { token, .. } => *self.held.borrow_mut().entry(token).or_default() += 1,
             ToWorker::Retained { .. } => self.pages.set(self.pages.get() + 1),
-            ToWorker::RightsReported { .. } => {}
+            ToWorker::RightsReported { .. } | ToWorker::RoutesKnown { .. } => {}
             other => panic!("{other:?} is not expected here"),
         }
     }
@@ -791,6 +791,10 @@ impl RouteAnnouncer for Wire {
     fn change(&self, _shard: ShardId, _term: u64, _filter: Arc<str>, _wanted: bool) {}
 
     fn resign(&self, _shard: ShardId, _term: u64) {}
+
+    fn is_settled(&self, _shard: ShardId, _term: u64) -> bool {
+        true
+    }
 
     fn settled(&self, _shard: ShardId, _term: u64) -> LocalFuture<()> {
         Box::pin(std::future::ready(()))

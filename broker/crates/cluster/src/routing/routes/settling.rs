@@ -19,10 +19,20 @@ pub(super) struct Settlement<W> {
 impl<W> Routes<W> {
     /// Returns `waiter` as [`RouteOut::Settled`] once every member knows the filters that `source` has now.
     pub(crate) fn settle(&mut self, source: RouteSource, waiter: W) {
+        let settlement = self.settlement(waiter);
+        self.settlements.entry(source).or_default().push_back(settlement);
+    }
+
+    /// Whether every member knows the filters that `source` has now.
+    pub(crate) fn is_known(&self, source: RouteSource) -> bool {
+        self.is_settled(source, &self.settlement(()))
+    }
+
+    fn settlement<T>(&self, waiter: T) -> Settlement<T> {
         let workers = self.workers.iter().map(Applier::upcoming).collect();
         let sent = |node| self.links.get(node).map_or(u64::MAX, |peer| peer.outgoing.sent);
         let nodes = self.members.iter().map(|node| (*node, sent(node))).collect();
-        self.settlements.entry(source).or_default().push_back(Settlement { waiter, workers, nodes });
+        Settlement { waiter, workers, nodes }
     }
 
     /// Removes and returns the waiters for which `gives_up` is true.
@@ -67,7 +77,7 @@ impl<W> Routes<W> {
         self.settlements = settlements;
     }
 
-    fn is_settled(&self, source: RouteSource, settlement: &Settlement<W>) -> bool {
+    fn is_settled<T>(&self, source: RouteSource, settlement: &Settlement<T>) -> bool {
         let knows = |(node, number): (&NodeId, &u64)| {
             self.suspended.contains(node)
                 || self.links.get(node).is_some_and(|peer| {

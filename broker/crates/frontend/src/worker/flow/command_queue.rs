@@ -96,6 +96,7 @@ impl CommandQueue {
                 ToWorker::Routes { .. }
                 | ToWorker::Originate { .. }
                 | ToWorker::FindReceivers { .. }
+                | ToWorker::RoutesKnown { .. }
                 | ToWorker::AwaitWills { .. }
                 | ToWorker::WillsArrived { .. } => {}
                 _ => break,

@@ -43,7 +43,7 @@ impl Core {
     }
 
     /// The unanswered request with this token.
-    fn awaited(&mut self, key: ConnectionKey, token: u32) -> Option<&mut Awaited> {
+    pub(super) fn awaited(&mut self, key: ConnectionKey, token: u32) -> Option<&mut Awaited> {
         self.connections.session(key)?.awaited.iter_mut().find(|awaited| awaited.token == token)
     }
 
@@ -82,7 +82,7 @@ impl Core {
     }
 
     /// Sends the delayed changes to the session's shard, in order, as soon as they may be sent.
-    fn tell_deferred(&mut self, key: ConnectionKey) {
+    pub(super) fn tell_deferred(&mut self, key: ConnectionKey) {
         let connection = self.id_of(key);
         let Some(session) = self.connections.session(key) else { return };
         let downgrading = session.awaited.iter().position(|awaited| matches!(awaited.change, Change::Downgrading(_)));
@@ -169,7 +169,7 @@ impl Core {
     }
 
     /// Answers the requests that are complete, in the order in which they came.
-    fn answer_complete(&mut self, key: ConnectionKey) {
+    pub(super) fn answer_complete(&mut self, key: ConnectionKey) {
         let is_complete =
             |awaited: &Awaited| awaited.settling.is_none() && !awaited.storing && awaited.change == Change::None;
         while let Some(session) = self.connections.session(key)

@@ -35,9 +35,7 @@ impl Core {
             return false;
         };
         connection.pauses.set(Pause::Retained);
-        if !(now + 1..=until).contains(&connection.due) {
-            self.connections.check_at(key, until);
-        }
+        self.connections.check_by(key, now, until);
         self.read_retained(key);
         true
     }

@@ -12,14 +12,10 @@ impl Core {
     pub(super) fn postpone_live(&mut self, key: ConnectionKey, filter: &str) {
         let now = self.now();
         let until = now + ticks(RETAINED_FIRST_MS);
-        let Some(connection) = self.connections.get(key) else { return };
-        let is_checked_in_time = (now + 1..=until).contains(&connection.due);
         if let Some(postponed) = self.connections.postponed(key.slot) {
             postponed.begin(filter, until);
         }
-        if !is_checked_in_time {
-            self.connections.check_at(key, until);
-        }
+        self.connections.check_by(key, now, until);
     }
 
     /// Ends the wait if its time is over. Returns the tick at which to check again; `u32::MAX` for none.

@@ -74,6 +74,7 @@ impl Core {
         while let Some(page) = self.retained_reads(key).and_then(RetainedReads::take_read_ahead) {
             self.send_page(key, page);
         }
+        self.end_repetition(key);
         let connection = self.id_of(key);
         let Some(session) = self.connections.session(key) else { return };
         let idle = session.nothing_waits() && !session.is_held();
@@ -91,7 +92,10 @@ impl Core {
             session.retained_reads = None;
             return;
         }
-        if may_read && let Some(request) = retained_reads.next_request(connection, || self.ids.token()) {
+        // A repetition sends nothing, and the client may acknowledge nothing before its SUBACK.
+        if (may_read || retained_reads.repetition.is_some())
+            && let Some(request) = retained_reads.next_request(connection, || self.ids.token())
+        {
             self.tell(request);
         }
     }
@@ -104,6 +108,9 @@ impl Core {
         messages: Vec<Message>,
         next: Option<RetainedPosition>,
     ) {
+        if !messages.is_empty() || next.is_some() {
+            self.store_repetition(key);
+        }
         let Some(retained_reads) = self.retained_reads(key) else { return };
         if let Some(page) = retained_reads.ahead.answered(Page { token, messages, next }) {
             self.send_page(key, page);
@@ -157,7 +164,8 @@ impl Core {
             self.observers.log_withheld("retained message", message.author.as_deref(), &message);
         }
         // The shard tracks the position for a persistent session, and must learn that it has ended.
-        let storing = persistent && reading.options.qos > QoS::AtMostOnce;
+        let is_tracked = retained_reads.repetition.as_ref().is_none_or(|repetition| repetition.is_awaited_by_shard);
+        let storing = persistent && reading.options.qos > QoS::AtMostOnce && is_tracked;
         let mut waits = false;
         if storing {
             let page = Page { token, messages: queued, next };
