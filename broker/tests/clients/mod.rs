@@ -9,6 +9,7 @@ mod examples;
 mod own_client;
 mod rumqttc_round;
 mod waiting;
+mod waking;
 
 use std::io::{Read as _, Write as _};
 use std::net::{SocketAddr, TcpStream};

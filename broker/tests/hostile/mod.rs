@@ -5,7 +5,7 @@
 
 mod carriage;
 mod floods;
-mod scene;
+pub(crate) mod scene;
 mod shares;
 mod strangers;
 

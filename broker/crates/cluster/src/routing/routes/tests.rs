@@ -146,10 +146,11 @@ fn k6_a_waiter_is_settled_only_when_every_worker_of_every_member_has_applied() {
     cluster.on(1).worker_wants(0, "a".into(), true);
     cluster.on(1).settle(RouteSource::Node, "suback");
     cluster.run();
-    assert!(cluster.settled.is_empty());
+    assert!(cluster.settled.is_empty() && !cluster.on(1).is_known(RouteSource::Node));
     cluster.on(3).worker_applied(1, 1);
     cluster.run();
     assert_eq!(cluster.settled, ["suback"]);
+    assert!(cluster.on(1).is_known(RouteSource::Node));
 }
 
 #[test]
