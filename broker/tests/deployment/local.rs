@@ -54,6 +54,8 @@ fn a_second_run_leaves_the_files_of_a_running_cluster_alone() {
     let before = shell.read("mqtt-cluster/node-0.yaml");
     let second = format!("timeout 2 mqtt-broker local --nodes 1 --port {}", port + 1);
     shell.fails(&second, "waiting for the cluster that runs in mqtt-cluster to stop");
+    shell.fails(&format!("mqtt-broker local --nodes 1 --port {} --print", port + 1), "node-0 runs with other flags");
+    shell.run(&format!("mqtt-broker local --nodes 1 --port {port} --print"));
     assert_eq!(shell.read("mqtt-cluster/node-0.yaml"), before);
 }
 

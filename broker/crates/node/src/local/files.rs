@@ -10,7 +10,7 @@ use anyhow::{Context as _, Result, bail};
 use mqtt_runtime::bounded_file;
 use rcgen::KeyPair;
 
-use super::{ADMIN_PORT_OFFSET, NODES_MAX, PEER_PORT_OFFSET};
+use super::{ADMIN_PORT_OFFSET, NODES_MAX, PEER_PORT_OFFSET, lock};
 use crate::certificates::{self, AUTHORITY_DAYS, CERTIFICATE_MODE, KEY_MODE};
 use crate::cli::{LocalArguments, Run};
 use crate::config::Config;
@@ -46,6 +46,12 @@ pub(super) fn prepare(local: &LocalArguments) -> Result<(Vec<Node>, Vec<String>)
         let config = match present {
             Some(present) if present == text => wanted,
             Some(present) if is_edited(&present, index) => keep(&file, wanted, local, &mut notes)?,
+            Some(_) if lock::is_running(&local.data_dir.join(&name)) => {
+                bail!(
+                    "{name} runs with other flags in {}: stop it, or choose another --data-dir",
+                    local.data_dir.display()
+                )
+            }
             present => {
                 let before = present.and_then(|present| Config::check(&Run::default(), &present).ok());
                 notes.extend(before.iter().flat_map(|before| dropped_protection(&name, before, local)));

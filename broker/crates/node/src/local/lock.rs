@@ -8,6 +8,11 @@ use tokio::time::{Instant, sleep};
 
 use super::{END_POLL_INTERVAL, STOP_TIMEOUT, note};
 
+/// Whether a node runs on this data directory. One that was started by hand holds only the lock of its store.
+pub(super) fn is_running(data_dir: &Path) -> bool {
+    File::open(data_dir.join("lock")).is_ok_and(|file| matches!(file.try_lock_shared(), Err(TryLockError::WouldBlock)))
+}
+
 /// Locks the folder until the returned empty file and all its copies are closed. Waits for a run that may be stopping.
 pub(super) async fn acquire(folder: &Path) -> Result<File> {
     let shown = folder.display();
