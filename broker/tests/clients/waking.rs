@@ -1,8 +1,8 @@
-//! A device that wakes and subscribes as before.
+//! A device that wakes, subscribes and leaves.
 
 use mqtt_test_support::client::connected;
 use mqtt_test_support::cluster::Cluster;
-use mqtt_test_support::wire::{Connect, V3};
+use mqtt_test_support::wire::{Connect, DISCONNECT, V3, subscribe};
 
 use crate::hostile::scene::metric;
 
@@ -35,4 +35,24 @@ fn repeated_subscribes_take_no_entries_and_miss_no_message() {
     assert_eq!(device.subscribe("down/device", 1), 1);
     assert!(device.gets("open").retain());
     device.nothing();
+}
+
+#[test]
+#[ignore = "e2e/test processes"]
+fn a_device_that_subscribes_and_leaves_gets_the_retained_message_before_later_ones() {
+    let cluster = Cluster::start(3, "");
+    cluster.until_replicated();
+    let mut back_end = connected(cluster.addresses[2], &Connect::clean(V3, "back-end"));
+    back_end.publishes(3, "down/state", &[], "old");
+    // A node that is short of CPU does not wait for the read.
+    let mut number = 0;
+    cluster.brokers[0].until("the retained message comes first", || {
+        number += 1;
+        let connect = Connect::kept(V3, &format!("device-{number}"));
+        let mut device = connected(cluster.addresses[0], &connect);
+        device.send(&[&subscribe(V3, 1, &[], &[("down/#", 1)]), DISCONNECT].concat());
+        device.time_to_end();
+        back_end.publishes(2, "down/state", &[], "new");
+        connected(cluster.addresses[1], &connect).message().retain()
+    });
 }

@@ -33,7 +33,7 @@ pub(super) const CHANGED_MEANWHILE: Rule = Rule {
 
 pub(super) const HASTY_END: Rule = Rule {
     name: "hasty-end",
-    example: || vec![connects(0, kept(), &[subscribe("a", 1), Packet::Disconnect(0, None)])],
+    example: || vec![connects(0, kept(), &[subscribe("a", 0), Packet::Disconnect(0, None)])],
     effects: &[Explains(hasty_end), Avoids(unfinished_requests), Avoids(subscribing_to_own_will)],
 };
 

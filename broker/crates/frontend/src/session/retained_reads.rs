@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
 
 use mqtt_model::identity::ConnectionId;
-use mqtt_model::message::{Message, Subscription, SubscriptionOptions};
+use mqtt_model::message::{Message, QoS, Subscription, SubscriptionOptions};
 use mqtt_model::trie::levels::matches;
 use mqtt_shard::bus::ToCluster;
 use mqtt_shard::{NewerTopics, RetainedPosition};
@@ -35,9 +35,9 @@ pub(crate) struct RetainedReads {
     pub ahead: ReadAhead,
     /// Live messages that wait for the retained ones.
     pub postponed: Postponed,
-    /// The number of the read that the client's next PUBLISH waits for.
+    /// The number of the read that the client's next packet waits for.
     awaited: Option<u64>,
-    /// The tick from which no PUBLISH waits; `None` if none has waited since the last SUBSCRIBE.
+    /// The tick from which no packet waits; `None` if none has waited since the last SUBSCRIBE.
     awaited_until: Option<u32>,
     /// The requests whose SUBACKs wait for these reads, instead of the other way round.
     pub repetition: Option<Repetition>,
@@ -180,23 +180,33 @@ impl RetainedReads {
     /// Makes a PUBLISH wait if it would replace a retained message that is still to be read, for at most so many ticks. Returns the
     /// tick at which the wait ends.
     pub(crate) fn hold_publish(&mut self, topic: &str, now: u32, ticks: u32) -> Option<u32> {
-        if self.awaited_until.is_some_and(|until| until <= now) {
-            return None;
-        }
         let (_, (number, _)) = self.due.iter().rev().enumerate().find(|(compared, (_, reading))| {
             *compared == RETAINED_FILTERS_COMPARED_MAX || matches(reading.filter.as_bytes(), topic.as_bytes())
         })?;
-        self.awaited = Some(*number);
+        self.hold(*number, now, ticks)
+    }
+
+    /// The same for a DISCONNECT, which waits for the messages that a session keeps.
+    pub(crate) fn hold_disconnect(&mut self, now: u32, ticks: u32) -> Option<u32> {
+        let (number, _) = self.due.iter().rfind(|(_, reading)| reading.options.qos > QoS::AtMostOnce)?;
+        self.hold(*number, now, ticks)
+    }
+
+    fn hold(&mut self, number: u64, now: u32, ticks: u32) -> Option<u32> {
+        if self.awaited_until.is_some_and(|until| until <= now) {
+            return None;
+        }
+        self.awaited = Some(number);
         Some(*self.awaited_until.get_or_insert(now + ticks))
     }
 
-    /// The tick until which a PUBLISH waits; `None` if none does any longer.
-    pub(crate) fn holds_publish_until(&self, now: u32) -> Option<u32> {
+    /// The tick until which a packet waits; `None` if none does any longer.
+    pub(crate) fn holds_until(&self, now: u32) -> Option<u32> {
         self.awaited.filter(|number| self.due.contains_key(number)).and(self.awaited_until).filter(|until| *until > now)
     }
 
-    /// No PUBLISH waits for the reads so far.
-    pub(crate) fn release_publishes(&mut self) {
+    /// No packet waits for the reads so far.
+    pub(crate) fn release_packets(&mut self) {
         self.awaited_until = Some(0);
     }
 

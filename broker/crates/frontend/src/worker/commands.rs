@@ -81,8 +81,9 @@ impl Core {
             }
             ToWorker::AskRights { .. } | ToWorker::Unsubscribed { .. } => {}
             ToWorker::RoutesKnown { connection, epoch } => {
-                let params = &mut self.connections.session(connection.into())?.params;
-                params.has_known_routes |= params.epoch == epoch;
+                if self.holds(connection, epoch) {
+                    self.connections.session(connection.into())?.params.has_known_routes = true;
+                }
             }
             ToWorker::RightsReported { connection } => self.finish_report(connection.into()),
             ToWorker::Retained { connection, token, messages, next } => {

@@ -2,7 +2,7 @@
 //! messages that follow.
 
 pub(super) mod answers;
-mod held_publish;
+mod held_packets;
 mod postponed;
 mod repetition;
 pub(super) mod retained;

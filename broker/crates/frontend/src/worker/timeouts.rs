@@ -74,7 +74,7 @@ impl Core {
             .min(waiting_due)
             .min(self.check_repetition(key))
             .min(self.check_postponed(key))
-            .min(self.check_held_publish(key).unwrap_or(u32::MAX));
+            .min(self.check_held_packet(key).unwrap_or(u32::MAX));
         let Some(connection) = self.connections.get(key) else { return };
         let silence_ticks_max = match connection.state {
             // The client is not slow while its password waits to be checked.

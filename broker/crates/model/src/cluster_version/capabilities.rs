@@ -44,7 +44,7 @@ capabilities! {
     has_lossless_space: V9..;
     /// A connection that is taken over keeps its session until it has closed, so what it has sent until then counts.
     has_orderly_takeovers: V9..;
-    /// A resumed session gets the retained messages that it is owed, also of topics that have changed since it subscribed.
+    /// A SUBSCRIBE gets the retained messages also of topics that have changed since an earlier, unfinished one.
     has_fresh_retained_reads: V9..;
     /// A retained message can be stored on the condition that its topic has none, so an import replaces no newer one.
     has_conditional_retain: V9..;

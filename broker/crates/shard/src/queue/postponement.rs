@@ -37,6 +37,11 @@ impl Postponements {
         !self.deadlines.is_empty() && self.until_ms.get(client_id).is_some_and(Option::is_some)
     }
 
+    /// Whether the connection of a session waits or has waited.
+    pub(crate) fn has(&self, client_id: &str) -> bool {
+        self.until_ms.contains_key(client_id)
+    }
+
     pub(crate) fn next_due_ms(&self) -> Option<u64> {
         self.deadlines.first().map(|(at_ms, _)| *at_ms)
     }
@@ -85,7 +90,7 @@ impl SessionQueues {
 
     /// Ends the postponement of a session that has no retained messages outstanding.
     pub(crate) fn check_postponement(&mut self, session: &Session) {
-        if session.durable.retained_backlog.is_empty() && self.postponements.until_ms.contains_key(&session.client_id) {
+        if session.durable.retained_backlog.is_empty() && self.postponements.has(&session.client_id) {
             self.postponements.remove(&session.client_id);
             self.plan_refill(session);
         }

@@ -72,7 +72,7 @@ impl RetainedBacklog {
         }
     }
 
-    /// A new connection reads the retained messages only now, so none of them is older than a message in the queue.
+    /// A SUBSCRIBE asks for all retained messages anew, also for those that the session has got as live ones.
     pub(crate) fn forget_newer(&mut self) {
         self.newer = NewerTopics::NONE;
     }

@@ -105,11 +105,6 @@ impl Shard {
         if let Some(durable) = session.durable.if_any() {
             durable.left_at_ms = 0;
             durable.unpack_retained_backlog();
-            if let Some(owed) =
-                durable.retained_backlog.if_any().filter(|_| self.step.version.has_fresh_retained_reads())
-            {
-                owed.forget_newer();
-            }
             if let Some(at) = durable.expires_at_ms.take() {
                 self.expiries.remove(&(at, client_id.clone()));
             }

@@ -85,6 +85,10 @@ impl Shard {
             let shared = shared_filter(&subscription.filter).is_some();
             let queued = subscription.options.qos > QoS::AtMostOnce;
             if queued && !shared && subscription.options.wants_retained(known) {
+                // Until a live message meets the reads of this connection, none of them can be older than the queue.
+                if self.step.version.has_fresh_retained_reads() && !self.queues.postponements().has(client_id) {
+                    session.durable.retained_backlog.forget_newer();
+                }
                 session.durable.retained_backlog.begin(subscription.filter.clone());
             } else if !queued
                 && self.step.version.has_retained_backlog_end()

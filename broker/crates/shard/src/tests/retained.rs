@@ -204,6 +204,33 @@ fn from_version_9_a_change_during_an_absence_does_not_hide_the_retained_message_
 }
 
 #[test]
+fn a_message_that_was_retained_during_an_absence_is_not_owed_as_well() {
+    let mut given = Given::default();
+    upgrade_to(&mut given.shard, ClusterVersion::V9);
+    let (epoch, _) = given.open(NODE_A, durable("c", 1));
+    given.subscribe("c", epoch, "#", QoS::AtLeastOnce);
+    given.say(NODE_A, close("c", epoch, CloseCause::WithWill));
+    given.say(NODE_B, Command::Publish(retained("a", "newer").into()));
+    let (epoch, _) = given.open(NODE_A, durable("c", 2));
+    given.enqueue(epoch, vec![retained("a", "newer")], None);
+    assert_eq!(given.queue("c"), [(1, "newer".to_owned())]);
+}
+
+#[test]
+fn another_subscribe_does_not_let_an_older_page_follow_a_live_message() {
+    let mut given = Given::default();
+    upgrade_to(&mut given.shard, ClusterVersion::V9);
+    let (epoch, _) = given.open(NODE_A, durable("c", 1));
+    given.subscribe("c", epoch, "#", QoS::AtLeastOnce);
+    given.say(NODE_B, Command::Publish(retained("a", "newer").into()));
+    given.subscribe("c", epoch, "other", QoS::AtLeastOnce);
+    given.enqueue(epoch, vec![retained("a", "older")], None);
+    given.say(NODE_A, close("c", epoch, CloseCause::Normal));
+    given.open(NODE_A, durable("c", 2));
+    assert_eq!(given.queue("c"), [(1, "newer".to_owned())]);
+}
+
+#[test]
 fn from_version_5_a_subscription_that_falls_to_qos_0_is_no_longer_owed_retained_messages() {
     for (version, owed) in [(ClusterVersion::V4, 1), (ClusterVersion::V5, 0)] {
         let mut given = Given::default();

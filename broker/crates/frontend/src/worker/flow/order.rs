@@ -2,7 +2,7 @@
 //!
 //! A SUBSCRIBE or UNSUBSCRIBE is in force when it is answered, and most libraries do not wait for that. So a PUBLISH behind it waits,
 //! and with it the rest of the client's input. Other packets do not: a run of SUBSCRIBEs is processed together. A PUBLISH with
-//! RETAIN may then wait for the retained messages as well: `subscribe::held_publish`.
+//! RETAIN may then wait for the retained messages as well: `subscribe::held_packets`.
 //!
 //! A PUBLISH also waits for an earlier one that takes another way to the same subscribers: here until shards have stored that, and then
 //! for a [fence](super::fences). QoS 2 of a persistent session reaches all subscribers through its shard. Persistent subscribers get

@@ -82,9 +82,9 @@ impl Core {
             retained_reads.postponed.backlog_is_sent();
         }
         self.send_postponed(key);
-        let holds_publish = self.check_held_publish(key).is_some();
+        let holds_packet = self.check_held_packet(key).is_some();
         let Some(session) = self.connections.session(key) else { return };
-        let may_read = idle || (holds_publish && !session.may_send_waiting());
+        let may_read = idle || (holds_packet && !session.may_send_waiting());
         let Some(retained_reads) = &mut session.retained_reads else {
             return;
         };
@@ -130,6 +130,7 @@ impl Core {
             return;
         };
         let persistent = session.params.persistent;
+        let is_suspended = self.connections.get(key).is_some_and(|of| of.is_suspended(&reading.filter));
         let (mut queued, mut withheld) = (Vec::new(), None);
         for message in messages {
             if retained_reads.is_superseded(&message.topic) {
@@ -140,8 +141,10 @@ impl Core {
                 withheld = Some(message);
                 continue;
             }
-            // Here already, so that it takes no room in a queue.
-            if self.connections.get(key).is_some_and(|connection| !connection.may_read(&message.topic, false)) {
+            let is_queued = persistent && message.qos.min(reading.options.qos) > QoS::AtMostOnce;
+            // Here already, so that it takes no room in a queue. The shard sets aside what a suspended subscription is owed (K21).
+            let is_denied = self.connections.get(key).is_some_and(|of| !of.may_read(&message.topic, false));
+            if is_denied && !(is_queued && is_suspended) {
                 self.connections.counters.deliveries_denied += 1;
                 continue;
             }
@@ -149,7 +152,7 @@ impl Core {
                 continue;
             }
             let message = self.sendable(message);
-            if persistent && message.qos.min(reading.options.qos) > QoS::AtMostOnce {
+            if is_queued {
                 // A separate copy, whatever has reached the client before.
                 queued.push(Message::new(MessageFields { serial: 0, ..message.into_fields() }));
             } else {

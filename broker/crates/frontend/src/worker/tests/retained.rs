@@ -1,11 +1,16 @@
+use std::sync::Arc;
+use std::time::Duration;
+
 use mqtt_auth::limits::ClientLimits;
+use mqtt_auth::{Acl, Policy};
 use mqtt_model::identity::ShardId;
 use mqtt_model::message::{Message, MessageFields, QoS, SubscriptionOptions};
 use mqtt_model::protocol::{Packet, Properties, PropertiesBuilder, PropertyId, Publish, Version, decode};
 use mqtt_shard::bus::{Flow, ToCluster, ToWorker};
-use mqtt_shard::{Delivery, RetainedPosition};
+use mqtt_shard::{CloseCause, Delivery, RetainedPosition};
 
 use super::fixture::*;
+use crate::limits::{RETAINED_BEFORE_DISCONNECT_MS, TICK_MS};
 use crate::worker::AdminRequest;
 
 const Q0: QoS = QoS::AtMostOnce;
@@ -378,23 +383,74 @@ fn k13_large_pages_go_to_the_shards_one_at_a_time_and_seldom_if_they_are_refused
     });
 }
 
+/// Resumes a session that is owed the retained messages of `#` after `m`, and returns how many of them go to its queue.
+async fn resume_reading(node: &Node) -> usize {
+    let options = SubscriptionOptions { qos: Q1, ..Default::default() };
+    node.cluster.borrow_mut().next_opened = Some(mqtt_shard::Outcome::Opened {
+        epoch: 9,
+        session_present: true,
+        subscriptions: vec![mqtt_model::message::Subscription { filter: "#".into(), options }],
+        retained_backlog: vec![("#".into(), place("m").unwrap())],
+    });
+    let mut client = node.connect_persistent(0, Version::V5, "client").await;
+    node.until("it reads", |cluster| enqueued(cluster).is_some()).await;
+    assert!(client.is_silent().await);
+    enqueued(&node.cluster.borrow()).unwrap()
+}
+
+fn enqueued(cluster: &Cluster) -> Option<usize> {
+    cluster.told.iter().find_map(|what| match what {
+        ToCluster::Enqueue { messages, .. } => Some(messages.len()),
+        _ => None,
+    })
+}
+
 #[test]
 fn a_session_that_goes_on_goes_on_reading() {
     run_test(async {
         let node = Node::start(1);
-        let options = SubscriptionOptions { qos: Q1, ..Default::default() };
-        node.cluster.borrow_mut().next_opened = Some(mqtt_shard::Outcome::Opened {
-            epoch: 9,
-            session_present: true,
-            subscriptions: vec![mqtt_model::message::Subscription { filter: "#".into(), options }],
-            retained_backlog: vec![("#".into(), place("m").unwrap())],
-        });
-        let mut client = node.open(0).await;
-        client.connect_with(Version::V5, "client", false, &PropertiesBuilder::new()).await;
-        client.receive().await;
-        node.until("it reads", |cluster| matches!(cluster.told.last(), Some(ToCluster::Enqueue { .. }))).await;
+        resume_reading(&node).await;
         assert_eq!(questions(&node), [("#".to_owned(), place("m").unwrap())]);
     });
+}
+
+#[test]
+fn k21_what_a_suspended_subscription_is_owed_goes_to_its_shard_and_not_to_its_client() {
+    run_test(async {
+        let node = Node::start(1);
+        let acl = Some(Arc::new(Acl::parse("topic write #").unwrap()));
+        node.policy.send_replace(Arc::new(Policy { acl, ..Policy::default() }));
+        offer(&node, [(vec![retained("n", Q1), retained("o", Q0)], None)]);
+        assert_eq!(resume_reading(&node).await, 1);
+    });
+}
+
+#[test]
+fn k8_a_disconnect_waits_until_the_retained_messages_are_queued_or_a_takeover_comes_and_only_so_long() {
+    for (event, queued) in [("answer", Some(1)), ("takeover", None), ("nothing", None)] {
+        run_test(async {
+            let node = Node::start(1);
+            node.cluster.borrow_mut().holds_retained = true;
+            let mut client = connect_persistent(&node, "client").await;
+            client.subscribe("#", Q1, 1).await;
+            let begun = tokio::time::Instant::now();
+            client.send_bytes(&[0xe0, 0]).await;
+            drop(client);
+            // The paused clock moves only once the worker has nothing left to do.
+            tokio::time::sleep(Duration::from_millis(1)).await;
+            match event {
+                "answer" => answer_read(&node, vec![retained("a", Q1)]),
+                "takeover" => drop(connect_persistent(&node, "client").await),
+                _ => {}
+            }
+            let is_normal =
+                |what: &ToCluster| matches!(what, ToCluster::Close(close) if close.cause == CloseCause::Normal);
+            node.until("it ends without its will", |cluster| cluster.told.iter().any(is_normal)).await;
+            assert_eq!(enqueued(&node.cluster.borrow()), queued, "{event}");
+            let has_waited = begun.elapsed().as_millis() as u64 >= RETAINED_BEFORE_DISCONNECT_MS - TICK_MS;
+            assert_eq!(has_waited, event == "nothing", "{event}");
+        });
+    }
 }
 
 #[test]
