@@ -45,13 +45,14 @@ async fn ask(file: &Path, nodes: usize) -> Result<()> {
     let admin = admin.context("the configuration has no admin.listen")?;
     let token = AdminTokens::read(&admin)?.in_force().write.pop().as_deref().cloned();
     let client = Client::new(mqtt_ctl::reachable(admin.listen), token);
+    judge(&client.ask(&get_cluster()).await?, nodes)?;
     client.send(&Request::<()>::get("/readyz")).await?;
-    judge(&client.ask(&get_cluster()).await?, nodes)
+    Ok(())
 }
 
 /// Whether a cluster of so many nodes is ready, by one node's description of it.
 fn judge(cluster: &Cluster, nodes: usize) -> Result<()> {
-    ensure!(cluster.by_majority, "it has no contact with a majority");
+    ensure!(cluster.by_majority, "it has no contact with a majority; if the folder has had more nodes, raise --nodes");
     let leaderless = cluster.shards.without_leader;
     ensure!(leaderless == 0, "{leaderless} shards have no leader");
     // To kill a node is the first thing that people try.
