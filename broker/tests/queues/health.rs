@@ -210,7 +210,9 @@ fn a_store_that_fills_is_told_early_and_the_printed_command_lets_its_publishers_
     let ids = publishers.each_mut().map(|publisher| publisher.publish(1, "news", &"x".repeat(500_000)));
     let both_wait = |what: &str| what.contains("2 publishers wait for room in a store, since 20");
     broker.until("they wait", || finding("publishers_waiting").is_some_and(|finding| both_wait(&finding.what)));
-    let (code, refusal) = post();
+    // A smaller message can still find room.
+    let as_large = json!({ "topic": "news", "qos": 1, "payload": "x".repeat(500_000) }).to_string();
+    let (code, refusal) = broker.call("POST /api/v1/publish", &as_large);
     assert!(code == 429 && refusal["error"].as_str().unwrap().contains("store"), "{code} {refusal}");
     assert_eq!(health().status, HealthStatus::Critical);
     broker.until_ready();

@@ -6,7 +6,7 @@ use std::path::Path;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
 use std::thread::JoinHandle;
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use mqtt_runtime::pem;
 use mqtt_test_support::broker::free_address;
@@ -79,7 +79,17 @@ impl Server {
     }
 
     pub(super) fn run(&mut self) {
-        let (listener, shared) = (TcpListener::bind(self.address).unwrap(), self.shared.clone());
+        // A process that another test is just starting has a copy of the last listener.
+        let deadline = Instant::now() + Duration::from_secs(10);
+        let listener = loop {
+            match TcpListener::bind(self.address) {
+                Err(error) if error.kind() == io::ErrorKind::AddrInUse && Instant::now() < deadline => {
+                    std::thread::sleep(Duration::from_millis(10));
+                }
+                bound => break bound.unwrap(),
+            }
+        };
+        let shared = self.shared.clone();
         shared.is_up.store(true, Ordering::SeqCst);
         self.listener = Some(std::thread::spawn(move || {
             for stream in listener.incoming().flatten().take_while(|_| shared.is_up.load(Ordering::SeqCst)) {
