@@ -11,14 +11,22 @@ PART_SECONDS_MAX=${PART_SECONDS_MAX:-2700}
 REPORT_LINES_MAX=36
 
 scratch=$(mktemp -d)
-process_groups=() times=() failed=()
+process_groups=() idle_groups=() times=() failed=()
 
 end_process_groups() {
   local group
   for group in "${process_groups[@]}"; do kill -- "-$group" 2>/dev/null || true; done
   process_groups=()
 }
-trap 'end_process_groups; rm -rf "$scratch"' EXIT
+trap 'process_groups+=("${idle_groups[@]}"); end_process_groups; rm -rf "$scratch"' EXIT
+
+# while_idle COMMAND…: runs it in the background and without output, whenever the parts leave a core unused.
+while_idle() {
+  set -m
+  (chrt --idle --pid 0 "$BASHPID" && "$@") </dev/null &>/dev/null &
+  idle_groups+=($!)
+  set +m
+}
 
 # check_arguments ARGUMENT…: answers --list and --help, and refuses what is no part.
 check_arguments() {

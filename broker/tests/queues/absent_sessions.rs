@@ -84,7 +84,7 @@ fn k14_status_warns_before_many_short_queues_stop_their_publishers() {
 }
 
 #[test]
-#[ignore = "e2e/test processes"]
+#[ignore = "e2e/soak full-stores"]
 fn k14_a_worker_that_returns_to_a_full_store_gets_every_job() {
     let cluster = start(3, 4);
     let address = cluster.addresses[0];
@@ -121,7 +121,7 @@ fn k14_the_only_copy_of_a_retained_message_has_a_holder() {
 }
 
 #[test]
-#[ignore = "e2e/test processes"]
+#[ignore = "e2e/soak full-stores"]
 fn k7_wills_have_their_reserve_beside_many_small_holders() {
     const DEVICES: usize = 500;
     let cluster = start(1, 4);
@@ -167,7 +167,7 @@ fn k5_no_message_overtakes_a_refused_one() {
 }
 
 #[test]
-#[ignore = "e2e/test processes"]
+#[ignore = "e2e/soak full-stores"]
 fn k5_no_message_overtakes_one_that_waits() {
     let cluster = start(1, 4);
     let (address, broker) = (cluster.addresses[0], &cluster.brokers[0]);
@@ -195,7 +195,7 @@ fn k5_no_message_overtakes_one_that_waits() {
 }
 
 #[test]
-#[ignore = "e2e/test processes"]
+#[ignore = "e2e/soak full-stores"]
 fn k14_vanished_clients_keep_what_they_got_from_the_reserve_and_a_reader_gets_the_rest() {
     let cluster = start(1, 4);
     let address = cluster.addresses[0];

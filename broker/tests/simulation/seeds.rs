@@ -105,14 +105,15 @@ pub(crate) fn try_all(test: &'static str, count: u64, scenario: impl Fn(u64) + S
         std::env::var("SIMULATION_MINUTES").ok().map(|minutes| minutes.parse::<u64>().expect("SIMULATION_MINUTES"));
     let until = minutes.map(|minutes| Instant::now() + Duration::from_secs(60 * minutes));
     let range = match until {
-        Some(_) if std::env::var_os("SIMULATION_SEEDS").is_none() => rand::random::<u32>().into()..u64::MAX,
+        Some(_) if !alone && std::env::var_os("SIMULATION_SEEDS").is_none() => rand::random::<u32>().into()..u64::MAX,
         _ => seeds(count),
     };
     let begun = Instant::now();
     let trial = Trial { test, until, failed: Mutex::default() };
     let attempt = |seed| {
         if catch_unwind(|| scenario(seed)).is_err() {
-            eprintln!("seed {seed} failed, repeat it: SIMULATION_SEED={seed} ONLY={test} e2e/test simulation");
+            let tier = if minutes.is_some() { "e2e/soak" } else { "e2e/test" };
+            eprintln!("seed {seed} failed, repeat it: SIMULATION_SEED={seed} ONLY={test} {tier} simulation");
             trial.has_failed(seed);
         }
     };

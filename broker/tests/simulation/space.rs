@@ -225,7 +225,7 @@ fn run(seed: u64, shape: Shape, steps: &[Step]) {
 }
 
 #[test]
-#[ignore = "e2e/test simulation"]
+#[ignore = "e2e/soak simulation"]
 fn every_acknowledged_message_arrives() {
     try_all("space::every_acknowledged_message_arrives", 2, |seed| {
         let mut rng = StdRng::seed_from_u64(!seed);

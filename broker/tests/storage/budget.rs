@@ -339,7 +339,7 @@ mod twenty_times {
 }
 
 #[test]
-#[ignore = "e2e/test databases"]
+#[ignore = "e2e/soak full-stores"]
 fn live_data_waits_before_a_write_fails_and_can_be_taken_or_deleted() {
     let (volume, (_server, in_redis)) = (Volume::of(32 * MIB), redis(32 * MIB));
     for place in [volume.place(), in_redis] {
@@ -508,7 +508,7 @@ fn the_warning_names_the_largest_queue_well_before_publishers_wait() {
 }
 
 #[test]
-#[ignore = "e2e/test databases"]
+#[ignore = "e2e/soak full-stores"]
 fn one_message_for_each_absent_device_does_not_fill_the_store() {
     const STORE_BYTES: usize = 128 * MIB;
     let (broker, address) = start(&format!("data_dir: FOLDER/data\nstorage: {{ size_bytes: {STORE_BYTES} }}"));

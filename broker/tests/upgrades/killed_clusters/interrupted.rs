@@ -19,7 +19,7 @@ const NAMESPACE: &str = "mqtt_broker";
 const SHARD_IS_RAISED: &str = "became leader of the shard";
 
 #[test]
-#[ignore = "e2e/test upgrade"]
+#[ignore = "e2e/soak upgrades"]
 fn each_kept_cluster_opens_after_a_kill_at_each_stage_of_its_migration() {
     Recording::all().for_each(|recording| recording.opens_after_kills(None));
 }
