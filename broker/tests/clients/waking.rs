@@ -2,7 +2,7 @@
 
 use mqtt_test_support::client::connected;
 use mqtt_test_support::cluster::Cluster;
-use mqtt_test_support::wire::{Connect, DISCONNECT, V3, subscribe};
+use mqtt_test_support::wire::{Connect, DISCONNECT, V3};
 
 use crate::hostile::scene::metric;
 
@@ -44,15 +44,16 @@ fn a_device_that_subscribes_and_leaves_gets_the_retained_message_before_later_on
     cluster.until_replicated();
     let mut back_end = connected(cluster.addresses[2], &Connect::clean(V3, "back-end"));
     back_end.publishes(3, "down/state", &[], "old");
-    // A node that is short of CPU does not wait for the read.
-    let mut number = 0;
-    cluster.brokers[0].until("the retained message comes first", || {
-        number += 1;
+    let mut numbers = 0..;
+    let mut comes_first = |number: u32| {
         let connect = Connect::kept(V3, &format!("device-{number}"));
         let mut device = connected(cluster.addresses[0], &connect);
-        device.send(&[&subscribe(V3, 1, &[], &[("down/#", 1)]), DISCONNECT].concat());
+        assert_eq!(device.subscribe("down/#", 1), 1);
+        device.send(DISCONNECT);
         device.time_to_end();
         back_end.publishes(2, "down/state", &[], "new");
         connected(cluster.addresses[1], &connect).message().retain()
-    });
+    };
+    // A node that is short of CPU can give up the wait.
+    cluster.brokers[0].until("it comes first for ten devices", || numbers.by_ref().take(10).all(&mut comes_first));
 }

@@ -112,7 +112,7 @@ pub(crate) fn try_all(test: &'static str, count: u64, scenario: impl Fn(u64) + S
     let trial = Trial { test, until, failed: Mutex::default() };
     let attempt = |seed| {
         if catch_unwind(|| scenario(seed)).is_err() {
-            let tier = if minutes.is_some() { "e2e/soak" } else { "e2e/test" };
+            let tier = if minutes.is_some() || std::env::var_os(IS_PART).is_some() { "e2e/soak" } else { "e2e/test" };
             eprintln!("seed {seed} failed, repeat it: SIMULATION_SEED={seed} ONLY={test} {tier} simulation");
             trial.has_failed(seed);
         }

@@ -218,7 +218,7 @@ pub(crate) enum Pause {
     Denied,
     /// Too many SUBSCRIBE packets are unanswered, or a PUBLISH waits for one.
     Answers,
-    /// A PUBLISH with RETAIN or a DISCONNECT waits until an earlier SUBSCRIBE has read its retained messages.
+    /// A PUBLISH with RETAIN or the end of the connection waits until an earlier SUBSCRIBE has read its retained messages.
     Retained,
     /// A SUBSCRIBE or UNSUBSCRIBE waits for room in the window of requests.
     Admission,

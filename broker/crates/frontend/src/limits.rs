@@ -408,8 +408,8 @@ pub const TRACE_NAMES_MAX: usize = 10;
 
 /// Milliseconds for which a client's PUBLISH packets with RETAIN wait for the retained messages of its earlier SUBSCRIBE.
 pub(crate) const RETAINED_BEFORE_PUBLISH_MS: u64 = 2_500;
-/// The same for a DISCONNECT. It is short, because the will of a client is published if its node fails meanwhile.
-pub(crate) const RETAINED_BEFORE_DISCONNECT_MS: u64 = 300;
+/// The same for the end of its connection. It is short, because it delays a will, and a DISCONNECT is lost if the node fails meanwhile.
+pub(crate) const RETAINED_BEFORE_END_MS: u64 = 300;
 /// Milliseconds for which a repeated SUBSCRIBE looks for retained messages before it is stored like a new one. The search waits for a
 /// frozen node, and for shards that its SUBACK does not need.
 pub(crate) const REPETITION_MS: u64 = 300;

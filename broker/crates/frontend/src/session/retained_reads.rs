@@ -186,8 +186,8 @@ impl RetainedReads {
         self.hold(*number, now, ticks)
     }
 
-    /// The same for a DISCONNECT, which waits for the messages that a session keeps.
-    pub(crate) fn hold_disconnect(&mut self, now: u32, ticks: u32) -> Option<u32> {
+    /// The same for the end of the connection, which waits for the messages that a session keeps.
+    pub(crate) fn hold_end(&mut self, now: u32, ticks: u32) -> Option<u32> {
         let (number, _) = self.due.iter().rfind(|(_, reading)| reading.options.qos > QoS::AtMostOnce)?;
         self.hold(*number, now, ticks)
     }

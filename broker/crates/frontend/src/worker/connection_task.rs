@@ -14,7 +14,7 @@ use tokio::time::Instant;
 
 use super::flow::fences::level_bit;
 use super::flow::order::must_wait;
-use super::{Core, Worker, handshake_task, ticks};
+use super::{Core, Ending, Worker, handshake_task, ticks};
 use crate::connection::{Chunk, Connection, ConnectionKey, Pause, Renewal, State};
 use crate::limits::{
     AUTH_BYTES_MAX, EARLY_BYTES_MAX, LARGE_PACKET_BYTES_MIN, LARGE_PUBLISH_BYTES_MIN, PACKET_WORK, SCRATCH_BYTES,
@@ -215,6 +215,10 @@ impl Core {
                 self.count_large_input(key, packet.len());
                 poll_after_others(context);
                 Poll::Pending
+            }
+            Poll::Ready(Ok(Chunk::End) | Err(_)) if self.end_waits_for_retained(key, Ending::WithWill) => {
+                self.fail_oldest_lease(key.slot);
+                Poll::Ready(true)
             }
             Poll::Ready(Ok(Chunk::End) | Err(_)) => {
                 self.lost(key.slot);

@@ -66,6 +66,8 @@ pub(crate) struct Core {
     /// The session that the last command opened, until its subscriptions are routed.
     pub restoring: Option<Box<Restoring>>,
     pub takeovers: Takeovers,
+    /// How the clients have left whose connections still wait for retained messages.
+    pub held_endings: BTreeMap<ConnectionKey, Ending>,
     pub leaving: Leaving,
     pub passing_on: PassingOn,
     /// Sessions whose queue was too full for retained messages, by slot.
@@ -112,6 +114,7 @@ impl Core {
             openings: Openings::default(),
             restoring: None,
             takeovers: Takeovers::new(),
+            held_endings: BTreeMap::new(),
             leaving: Leaving::default(),
             passing_on: PassingOn::default(),
             retained_retries: BTreeMap::new(),

@@ -31,7 +31,6 @@ impl Core {
         if holds && why == Evicted::TakenOver && self.may_route() {
             let deadline = self.now() + ticks(TAKEOVER_READ_MS);
             self.takeovers.entry(key).or_insert(Takeover { client_id, epoch, deadline });
-            self.check_held_packet(key);
             return self.connections.get(key).into_iter().for_each(|connection| connection.wake());
         }
         let state = self.connections.get(key).map(|connection| &connection.state);

@@ -69,6 +69,12 @@ impl Core {
         let key = ConnectionKey { slot, generation: connection.generation };
         match std::mem::replace(&mut connection.state, State::Closing { shut: false }) {
             State::Open(session) => {
+                // A client that has left already is told nothing, and its DISCONNECT counts.
+                let (why, ending) = match (self.held_endings.remove(&key), ending) {
+                    (None, _) | (_, Ending::Evicted) => (why, ending),
+                    (Some(own @ Ending::Normal(_)), _) | (Some(own), Ending::WithWill) => (None, own),
+                    (Some(_), _) => (None, ending),
+                };
                 let (mut readable, mut unanswered) = (true, false);
                 if connection.pauses.has(Pause::Lease) {
                     // The DISCONNECT acknowledges nothing, so it may be sent without a lease.

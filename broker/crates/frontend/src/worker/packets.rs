@@ -69,7 +69,9 @@ impl Core {
             ReasonCode::SUCCESS => Ending::Normal(expiry),
             _ => Ending::DisconnectWithWill(expiry),
         };
-        self.close(key.slot, None, ending);
+        if !self.end_waits_for_retained(key, ending) {
+            self.close(key.slot, None, ending);
+        }
     }
 
     /// Appends a packet to a client's output.

@@ -47,7 +47,7 @@ fn is_storing_its_topic(session: &Session, input: &[u8]) -> bool {
     session.receipts.is_storing_topic(session.aliased_topic(&publish).as_deref().unwrap_or(publish.topic))
 }
 
-/// Whether packets have waited for earlier ones and are still to be processed. They must be, even if the client has closed its
+/// Whether packets, or the end, have waited for earlier ones and are still to be processed. They must be, even if the client has closed its
 /// socket without reading the answers.
 pub(crate) fn has_waiting_packets(connection: &Connection) -> bool {
     let mut pauses = connection.pauses;
@@ -58,7 +58,7 @@ pub(crate) fn has_waiting_packets(connection: &Connection) -> bool {
     pauses.lift(Pause::Retained);
     pauses.lift(Pause::Admission);
     pauses.lift(Pause::Source);
-    pauses.none() && connection.input.has_unprocessed()
+    pauses.none() && (connection.input.has_unprocessed() || connection.pauses.has(Pause::Retained))
 }
 
 impl Connections {

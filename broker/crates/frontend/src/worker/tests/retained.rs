@@ -10,7 +10,7 @@ use mqtt_shard::bus::{Flow, ToCluster, ToWorker};
 use mqtt_shard::{CloseCause, Delivery, RetainedPosition};
 
 use super::fixture::*;
-use crate::limits::{RETAINED_BEFORE_DISCONNECT_MS, TICK_MS};
+use crate::limits::{RETAINED_BEFORE_END_MS, TICK_MS};
 use crate::worker::AdminRequest;
 
 const Q0: QoS = QoS::AtMostOnce;
@@ -426,29 +426,36 @@ fn k21_what_a_suspended_subscription_is_owed_goes_to_its_shard_and_not_to_its_cl
 }
 
 #[test]
-fn k8_a_disconnect_waits_until_the_retained_messages_are_queued_or_a_takeover_comes_and_only_so_long() {
-    for (event, queued) in [("answer", Some(1)), ("takeover", None), ("nothing", None)] {
+fn k8_the_end_of_a_connection_waits_until_the_retained_messages_are_queued_and_only_so_long() {
+    let events = [("answer", Some(1)), ("takeover", Some(1)), ("stop", None), ("nothing", None)];
+    let causes = [CloseCause::Normal, CloseCause::WithWill];
+    for (cause, (event, queued)) in causes.into_iter().flat_map(|cause| events.map(|event| (cause, event))) {
         run_test(async {
             let node = Node::start(1);
             node.cluster.borrow_mut().holds_retained = true;
             let mut client = connect_persistent(&node, "client").await;
             client.subscribe("#", Q1, 1).await;
             let begun = tokio::time::Instant::now();
-            client.send_bytes(&[0xe0, 0]).await;
+            if cause == CloseCause::Normal {
+                client.send_bytes(&[0xe0, 0]).await;
+            }
             drop(client);
             // The paused clock moves only once the worker has nothing left to do.
             tokio::time::sleep(Duration::from_millis(1)).await;
             match event {
                 "answer" => answer_read(&node, vec![retained("a", Q1)]),
-                "takeover" => drop(connect_persistent(&node, "client").await),
+                "takeover" => {
+                    drop(connect_persistent(&node, "client").await);
+                    answer_read(&node, vec![retained("a", Q1)]);
+                }
+                "stop" => node.command(0, ToWorker::Drain { rate: 1_000, has_peers: false }),
                 _ => {}
             }
-            let is_normal =
-                |what: &ToCluster| matches!(what, ToCluster::Close(close) if close.cause == CloseCause::Normal);
-            node.until("it ends without its will", |cluster| cluster.told.iter().any(is_normal)).await;
-            assert_eq!(enqueued(&node.cluster.borrow()), queued, "{event}");
-            let has_waited = begun.elapsed().as_millis() as u64 >= RETAINED_BEFORE_DISCONNECT_MS - TICK_MS;
-            assert_eq!(has_waited, event == "nothing", "{event}");
+            let is_end = |what: &ToCluster| matches!(what, ToCluster::Close(close) if close.cause == cause);
+            node.until("it ends", |cluster| cluster.told.iter().any(is_end)).await;
+            assert_eq!(enqueued(&node.cluster.borrow()), queued, "{cause:?}, {event}");
+            let has_waited = begun.elapsed().as_millis() as u64 >= RETAINED_BEFORE_END_MS - TICK_MS;
+            assert_eq!(has_waited, event == "nothing", "{cause:?}, {event}");
         });
     }
 }
