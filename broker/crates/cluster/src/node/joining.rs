@@ -129,6 +129,7 @@ impl ClusterNode {
         self.routes.borrow_mut().doubt_shards();
         self.to_all_workers(|| ToWorker::Fenced);
         self.invalidate_users();
+        self.probes.borrow_mut().begin_incarnation();
         self.links.begin_incarnation(next);
         self.forwards.borrow_mut().begin_incarnation();
         self.host().begin_incarnation();

@@ -68,6 +68,11 @@ impl Probes {
         }
     }
 
+    /// This node closes all its links to begin a new incarnation, so none of them counts as broken.
+    pub(super) fn begin_incarnation(&mut self) {
+        self.links.clear();
+    }
+
     /// Whether the link has just closed although both ends run on. A peer that hears nothing does that, and cannot report it.
     fn has_broken(&self, me: NodeIncarnation, peer: NodeIncarnation) -> bool {
         self.breaks.get(&peer.node).is_some_and(|(at, ends)| at.elapsed() < BROKEN_FOR && *ends == [me, peer])
@@ -218,11 +223,26 @@ impl ClusterNode {
 
 #[cfg(test)]
 mod tests {
+    use mqtt_model::identity::Incarnation;
     use tokio::time::advance;
 
     use super::*;
 
     const PEER: NodeId = NodeId(2);
+
+    #[test]
+    fn a_link_that_closes_for_a_new_incarnation_has_not_broken() {
+        for is_new in [false, true] {
+            let [me, peer] = [NodeId(1), PEER].map(|node| NodeIncarnation { node, incarnation: Incarnation(2) });
+            let mut probes = Probes::default();
+            probes.links.entry(PEER).or_default().heard_since = Some(Instant::now());
+            if is_new {
+                probes.begin_incarnation();
+            }
+            probes.link_down(me, peer);
+            assert_eq!(probes.has_broken(me, peer), !is_new);
+        }
+    }
 
     #[tokio::test(start_paused = true)]
     async fn the_lag_of_either_end_is_not_taken_for_a_slow_link() {
