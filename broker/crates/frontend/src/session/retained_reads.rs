@@ -197,7 +197,8 @@ impl RetainedReads {
             return None;
         }
         self.awaited = Some(number);
-        Some(*self.awaited_until.get_or_insert(now + ticks))
+        self.awaited_until = Some(self.awaited_until.unwrap_or(u32::MAX).min(now + ticks));
+        self.awaited_until
     }
 
     /// The tick until which a packet waits; `None` if none does any longer.
@@ -276,6 +277,15 @@ mod tests {
         assert_eq!(next(&mut retained_reads, 7), [(7, "b".into())]);
         retained_reads.remove("b");
         assert!(retained_reads.is_empty());
+    }
+
+    #[test]
+    fn the_end_of_a_connection_does_not_inherit_the_longer_wait_of_a_publish() {
+        let mut retained_reads = RetainedReads::default();
+        let options = SubscriptionOptions { qos: QoS::AtLeastOnce, ..Default::default() };
+        retained_reads.push(RetainedRead { options, ..reading("a", None) });
+        assert_eq!(retained_reads.hold_publish("a", 1, 25), Some(26));
+        assert_eq!([2, 3, 5].map(|now| retained_reads.hold_end(now, 3)), [Some(5), Some(5), None]);
     }
 
     #[test]
