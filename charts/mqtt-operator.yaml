@@ -7901,7 +7901,7 @@ metadata:
     app.kubernetes.io/instance: mqtt-operator
     app.kubernetes.io/managed-by: kubectl
     app.kubernetes.io/name: mqtt-operator
-    app.kubernetes.io/version: 0.8.0
+    app.kubernetes.io/version: 0.9.0
 automountServiceAccountToken: false
 ---
 apiVersion: rbac.authorization.k8s.io/v1
@@ -7912,7 +7912,7 @@ metadata:
     app.kubernetes.io/instance: mqtt-operator
     app.kubernetes.io/managed-by: kubectl
     app.kubernetes.io/name: mqtt-operator
-    app.kubernetes.io/version: 0.8.0
+    app.kubernetes.io/version: 0.9.0
 rules:
   # The resources themselves: read, and followed.
   - apiGroups: ["mqttbroker.dev"]
@@ -8029,7 +8029,7 @@ metadata:
     app.kubernetes.io/instance: mqtt-operator
     app.kubernetes.io/managed-by: kubectl
     app.kubernetes.io/name: mqtt-operator
-    app.kubernetes.io/version: 0.8.0
+    app.kubernetes.io/version: 0.9.0
     rbac.authorization.k8s.io/aggregate-to-admin: "true"
     rbac.authorization.k8s.io/aggregate-to-edit: "true"
     rbac.authorization.k8s.io/aggregate-to-view: "true"
@@ -8053,7 +8053,7 @@ metadata:
     app.kubernetes.io/instance: mqtt-operator
     app.kubernetes.io/managed-by: kubectl
     app.kubernetes.io/name: mqtt-operator
-    app.kubernetes.io/version: 0.8.0
+    app.kubernetes.io/version: 0.9.0
     rbac.authorization.k8s.io/aggregate-to-admin: "true"
     rbac.authorization.k8s.io/aggregate-to-edit: "true"
 rules:
@@ -8079,7 +8079,7 @@ metadata:
     app.kubernetes.io/instance: mqtt-operator
     app.kubernetes.io/managed-by: kubectl
     app.kubernetes.io/name: mqtt-operator
-    app.kubernetes.io/version: 0.8.0
+    app.kubernetes.io/version: 0.9.0
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: ClusterRole
@@ -8099,7 +8099,7 @@ metadata:
     app.kubernetes.io/instance: mqtt-operator
     app.kubernetes.io/managed-by: kubectl
     app.kubernetes.io/name: mqtt-operator
-    app.kubernetes.io/version: 0.8.0
+    app.kubernetes.io/version: 0.9.0
 rules:
   # A name can't be demanded of what does not exist yet.
   - apiGroups: ["coordination.k8s.io"]
@@ -8119,7 +8119,7 @@ metadata:
     app.kubernetes.io/instance: mqtt-operator
     app.kubernetes.io/managed-by: kubectl
     app.kubernetes.io/name: mqtt-operator
-    app.kubernetes.io/version: 0.8.0
+    app.kubernetes.io/version: 0.9.0
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: Role
@@ -8138,7 +8138,7 @@ metadata:
     app.kubernetes.io/instance: mqtt-operator
     app.kubernetes.io/managed-by: kubectl
     app.kubernetes.io/name: mqtt-operator
-    app.kubernetes.io/version: 0.8.0
+    app.kubernetes.io/version: 0.9.0
 spec:
   replicas: 1
   selector:
@@ -8151,7 +8151,7 @@ spec:
         app.kubernetes.io/instance: mqtt-operator
         app.kubernetes.io/managed-by: kubectl
         app.kubernetes.io/name: mqtt-operator
-        app.kubernetes.io/version: 0.8.0
+        app.kubernetes.io/version: 0.9.0
     spec:
       serviceAccountName: mqtt-operator
       automountServiceAccountToken: true

@@ -2,9 +2,9 @@ apiVersion: v2
 name: mqtt-operator
 description: Runs replicated MQTT brokers from MqttBroker resources; an acknowledgement means stored on a majority
 type: application
-version: 0.8.0
+version: 0.9.0
 # The version of both images.
-appVersion: 0.8.0
+appVersion: 0.9.0
 kubeVersion: ">=1.30.0-0"
 # `home` and `sources` are missing because the project has no public address yet.
 keywords:
