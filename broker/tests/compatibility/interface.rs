@@ -1,5 +1,5 @@
-//! The recorded interface, `interface.txt`, may lose an entry only if `CHANGELOG.md` names it. `UPDATE_INTERFACE=1` adds new entries, and
-//! removes those.
+//! The recorded interface, `interface.txt`, may lose an entry only if this release's page in `docs/src/upgrading` lists it under "Removed
+//! names". `UPDATE_INTERFACE=1` adds new entries, and removes the listed ones.
 
 mod plugin;
 mod programs;
@@ -12,12 +12,12 @@ use std::path::PathBuf;
 use std::process::Command;
 
 use mqtt_test_support::interface::{
-    Interface, RECORD, assert_changelog_names, in_repository, is_of_bridge, read, unnamed,
+    Interface, RECORD, assert_listed_as_removed, in_repository, is_of_bridge, read, removed_names, unnamed,
 };
 use mqtt_test_support::releases::{Release, check_version};
 
 #[test]
-fn the_recorded_interface_loses_only_what_the_changelog_names() {
+fn the_recorded_interface_loses_only_what_is_listed_as_removed() {
     let mut interface = Interface::default();
     programs::add(&mut interface);
     plugin::add(&mut interface);
@@ -29,7 +29,7 @@ fn the_recorded_interface_loses_only_what_the_changelog_names() {
 /// The test above would not notice an entry that is removed from both the product and the record.
 #[test]
 #[ignore = "e2e/test upgrade"]
-fn the_record_has_every_entry_of_the_last_release_unless_the_changelog_names_it() {
+fn the_record_has_every_entry_of_the_last_release_unless_it_is_listed_as_removed() {
     let (release, record) = (Release::last(), read(RECORD));
     let history = std::env::var_os("MQTT_HISTORY").map_or_else(|| in_repository("."), PathBuf::from);
     let git = |arguments: [&str; 2]| Command::new("git").current_dir(&history).args(arguments).output().unwrap();
@@ -43,17 +43,31 @@ fn the_record_has_every_entry_of_the_last_release_unless_the_changelog_names_it(
     assert!(!released.is_empty(), "release {} has no {RECORD}", release.name);
     let recorded: BTreeSet<&str> = record.lines().collect();
     let gone: Vec<&str> = released.lines().filter(|line| !line.starts_with('#') && !recorded.contains(line)).collect();
-    assert_changelog_names(&gone);
+    assert_listed_as_removed(&gone);
 }
 
 #[test]
-fn the_changelog_names_an_entry_by_its_last_words_in_backticks() {
-    let changes = "| `spec.tls`, `ctl top --sort`, `mqtt_old`, `limits` or `seconds` | plain | `a.b: 1` |";
+fn the_list_names_an_entry_by_its_last_words_in_backticks() {
+    let list = "- `spec.tls`, `ctl top --sort`, `mqtt_old`, `limits` or `seconds`, plain, `a.b: 1`";
     let named =
         ["resource K v1 spec.tls", "resource K v1 spec.tls.name", "flag p ctl top --sort", "metric mqtt_old gauge"];
     let others =
         ["resource K v1 spec.tls2", "flag p ctl list --sort", "key limits.stall_seconds", "key plain", "key a.b"];
-    assert_eq!(unnamed(&[&named[..], &others].concat(), changes), others);
+    assert_eq!(unnamed(&[&named[..], &others].concat(), list), others);
+}
+
+#[test]
+fn the_list_names_a_counter_as_its_samples_do() {
+    let gone = ["metric mqtt_a counter", "metric mqtt_b_total counter", "metric mqtt_c gauge"];
+    assert_eq!(unnamed(&gone, "`mqtt_a_total`, `mqtt_b_total`, `mqtt_c_total`"), ["metric mqtt_c gauge"]);
+}
+
+#[test]
+fn a_name_elsewhere_on_the_page_excuses_no_removal() {
+    let gone = ["key before", "key listed", "key after"];
+    let page = "# Page\n\n`before`\n\n## Removed names\n\n- `listed`\n\n## Other\n\n`after`\n";
+    assert_eq!(unnamed(&gone, removed_names(page)), ["key before", "key after"]);
+    assert_eq!(unnamed(&gone, removed_names(&page.replace("Removed names", "Clients"))), gone);
 }
 
 #[test]

@@ -1,5 +1,5 @@
 //! Programs and configurations that were written against a release keep working: as they are, or with a setting that
-//! `CHANGELOG.md` names.
+//! a page in `docs/src/upgrading` names.
 
 mod admin;
 mod interface;

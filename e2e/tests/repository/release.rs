@@ -59,6 +59,22 @@ fn manual_and_changelog_have_each_release() -> Result<()> {
     Ok(())
 }
 
+#[test]
+fn each_release_after_the_first_has_an_upgrade_page_that_manual_and_changelog_link_to() -> Result<()> {
+    let versions = std::fs::read_to_string(root().join("docs/src/versions.md"))?;
+    let changelog = std::fs::read_to_string(root().join("CHANGELOG.md"))?;
+    let earlier = Release::upgradable().filter(|release| release.is_numbered()).map(|release| release.name);
+    for heading in earlier.chain([VERSION]) {
+        let page = format!("upgrading/{}.md", heading.split('.').take(2).collect::<Vec<_>>().join("."));
+        assert!(root().join("docs/src").join(&page).exists(), "docs/src/{page} is missing");
+        assert!(versions.contains(&format!("]({page})")), "versions.md has no link to {page}");
+        let section = changelog.split("\n## ").find(|section| section.lines().next() == Some(heading));
+        let is_linked = section.is_some_and(|section| section.contains(&format!("](docs/src/{page})")));
+        assert!(is_linked, "the section {heading} of CHANGELOG.md has no link to {page}");
+    }
+    Ok(())
+}
+
 #[tokio::test]
 #[ignore = "e2e/soak release"]
 async fn the_archive_serves_a_message_and_chart_and_images_have_the_version() -> Result<()> {

@@ -1,4 +1,5 @@
-//! The fields that this release has removed from the `spec` of an `MqttBroker`. Each also has a row under "Upgrading" in `CHANGELOG.md`.
+//! The fields that releases have removed from the `spec` of an `MqttBroker`. Each is also under "Removed names" on its release's page in
+//! `docs/src/upgrading`.
 //!
 //! The API server prunes a field that the definition lacks, also from a stored resource, and a listener would then lose its TLS without a
 //! word. So the definition keeps these fields and refuses to set them, and the operator leaves a resource alone while it has one.

@@ -9,6 +9,8 @@ use std::path::{Path, PathBuf};
 use crate::releases::Release;
 
 pub const RECORD: &str = "broker/tests/compatibility/interface.txt";
+/// The folder with a page of upgrade steps for each release.
+const UPGRADE_PAGES: &str = "docs/src/upgrading";
 
 /// What this tree offers.
 #[derive(Default)]
@@ -36,7 +38,7 @@ impl Interface {
         let mut new: Vec<&str> =
             self.entries.iter().map(String::as_str).filter(|entry| !recorded.contains(entry)).collect();
         let mut gone: Vec<&str> = recorded.iter().copied().filter(|entry| is_own(entry) && !self.has(entry)).collect();
-        assert_changelog_names(&gone);
+        assert_listed_as_removed(&gone);
         if std::env::var_os("UPDATE_INTERFACE").is_some() {
             let all: BTreeSet<&str> =
                 recorded.into_iter().filter(|entry| !gone.contains(entry)).chain(new.drain(..)).collect();
@@ -57,25 +59,39 @@ impl Interface {
     }
 }
 
-/// Fails unless the changelog since the last release names each of these entries, which are gone.
+/// Fails unless the upgrade page of a release after the last one lists each of these entries, which are gone.
 #[track_caller]
-pub fn assert_changelog_names(gone: &[&str]) {
-    let (changelog, last) = (read("CHANGELOG.md"), format!("\n## {}", Release::last().name));
-    let unnamed = unnamed(gone, changelog.split_once(&last).expect("the last release has a section").0);
+pub fn assert_listed_as_removed(gone: &[&str]) {
+    let files = std::fs::read_dir(in_repository(UPGRADE_PAGES)).unwrap();
+    let files = files.map(|file| file.unwrap().file_name().into_string().unwrap());
+    let is_unreleased = |file: &String| {
+        file.strip_suffix(".md").is_some_and(|number| Release::all().all(|release| release.name != number))
+    };
+    let pages: Vec<String> = files.filter(is_unreleased).map(|file| read(&format!("{UPGRADE_PAGES}/{file}"))).collect();
+    let unnamed = unnamed(gone, &pages.iter().map(|page| removed_names(page)).collect::<String>());
     assert!(
         unnamed.is_empty(),
-        "users rely on these entries of {RECORD}; restore them, or name each in backticks in the newest section of CHANGELOG.md:\n{}",
+        "users rely on these entries of {RECORD}; restore them, or name each in backticks under \"Removed names\" \
+         on this release's page in {UPGRADE_PAGES}:\n{}",
         unnamed.join("\n")
     );
 }
 
-/// The entries that `changes` does not name. Code in backticks names an entry that ends with its words, and all that was below that entry.
-pub fn unnamed<'e>(gone: &[&'e str], changes: &str) -> Vec<&'e str> {
-    let code: Vec<String> = changes.split('`').skip(1).step_by(2).map(|words| format!(" {words}")).collect();
-    let is_named = |entry: &&str| {
-        // The last word of a metric is its type.
-        let name = entry.rsplit_once(' ').filter(|_| entry.starts_with("metric ")).map_or(*entry, |(name, _)| name);
-        code.iter().any(|words| name.ends_with(words))
+/// The section "Removed names" of an upgrade page; empty if it has none. The steps elsewhere on the page also name what stays.
+pub fn removed_names(page: &str) -> &str {
+    let rest = page.split_once("\n## Removed names\n").map_or("", |(_, rest)| rest);
+    rest.split_once("\n## ").map_or(rest, |(section, _)| section)
+}
+
+/// The entries that `list` does not name. Code in backticks names an entry that ends with its words, and all that was below that entry.
+pub fn unnamed<'e>(gone: &[&'e str], list: &str) -> Vec<&'e str> {
+    let code: Vec<String> = list.split('`').skip(1).step_by(2).map(|words| format!(" {words}")).collect();
+    let is_in_code = |name: &str| code.iter().any(|words| name.ends_with(words));
+    let is_named = |entry: &&str| match entry.rsplit_once(' ').filter(|_| entry.starts_with("metric ")) {
+        // The last word of a metric is its type. Users know a counter by the name of its samples.
+        Some((name, "counter")) => is_in_code(name) || is_in_code(&format!("{name}_total")),
+        Some((name, _)) => is_in_code(name),
+        None => is_in_code(entry),
     };
     let named: Vec<&str> = gone.iter().copied().filter(is_named).collect();
     let covers = |above: &str, entry: &str| {

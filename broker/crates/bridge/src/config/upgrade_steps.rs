@@ -1,4 +1,5 @@
-//! What this release has changed in the configuration of the bridge. Each change also has a row under "Upgrading" in `CHANGELOG.md`.
+//! What releases have changed in the configuration of the bridge. Each removed key is also under "Removed names" on its release's page
+//! in `docs/src/upgrading`.
 
 use std::path::Path;
 

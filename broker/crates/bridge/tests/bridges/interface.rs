@@ -8,7 +8,7 @@ use crate::commands::run;
 use crate::scene::{Bridge, program, until};
 
 #[test]
-fn the_recorded_interface_loses_only_what_the_changelog_names() {
+fn the_recorded_interface_loses_only_what_is_listed_as_removed() {
     let mut interface = Interface::default();
     interface.add_help(&program(), "mqtt-bridge");
     for folder in ["broker/crates/bridge", "broker/crates/http"] {
