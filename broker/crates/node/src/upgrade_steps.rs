@@ -1,5 +1,5 @@
-//! What this release has changed in the configuration and on the command line of the broker. Each change also has a row under
-//! "Upgrading" in `CHANGELOG.md`.
+//! What releases have changed in the configuration of the broker. Each removed key is also under "Removed names" on its release's page
+//! in `docs/src/upgrading`.
 
 use clap::error::ContextKind;
 use mqtt_runtime::upgrade_steps::Changes;
