@@ -31,12 +31,14 @@ pub enum ClusterVersion {
     V8,
     /// Every link has protocol 11.
     V9,
+    /// Every link has protocol 12.
+    V10,
 }
 
 impl ClusterVersion {
     /// All versions, the oldest first.
-    pub const ALL: [ClusterVersion; 8] =
-        [Self::V2, Self::V3, Self::V4, Self::V5, Self::V6, Self::V7, Self::V8, Self::V9];
+    pub const ALL: [ClusterVersion; 9] =
+        [Self::V2, Self::V3, Self::V4, Self::V5, Self::V6, Self::V7, Self::V8, Self::V9, Self::V10];
     /// The oldest version whose data this release opens.
     pub const OLDEST: ClusterVersion = Self::ALL[0];
     /// The newest version that this release supports.
@@ -63,6 +65,7 @@ impl ClusterVersion {
             Self::V7 => 9,
             Self::V8 => 10,
             Self::V9 => 11,
+            Self::V10 => 12,
         }
     }
 

@@ -3,7 +3,7 @@
 //! Deliberately absent: the rows up to [`ClusterVersion::OLDEST_SERVING`]. They are private to the two state machines, in
 //! `shard/legacy/capabilities.rs` and `cluster/control/capabilities.rs`.
 
-use super::ClusterVersion::{self, V8, V9};
+use super::ClusterVersion::{self, V9};
 
 /// Makes a method of [`ClusterVersion`] of each row, which is true for the versions in the row's range. Other crates name a trait for them.
 #[macro_export]
@@ -74,7 +74,7 @@ capabilities! {
 
 impl ClusterVersion {
     /// The oldest version at which a cluster serves. Only the state machines know earlier ones, by which they apply stored logs.
-    pub const OLDEST_SERVING: ClusterVersion = V8;
+    pub const OLDEST_SERVING: ClusterVersion = V9;
 
     /// Whether data of this version has to be raised to [`ClusterVersion::OLDEST_SERVING`] before it is used.
     pub fn needs_migration(self) -> bool {
