@@ -31,7 +31,7 @@ pub(crate) struct Batch<'a> {
     pub is_followed: bool,
     /// The place of a message before which it ends. A batch that fails for a message sets it, if others come before that.
     pub end: Option<Id>,
-    /// When the broker has made the last page that it has looked at, if it says.
+    /// When the broker has made the last page that it has looked at.
     pub made_at_ms: Option<u64>,
     pub evidence: &'a Evidence,
     pages: &'a [Bytes],

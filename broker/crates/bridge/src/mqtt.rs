@@ -195,14 +195,15 @@ impl Target for Mqtt {
         }
         let mut mapped = Vec::new();
         let tickets = batch.map(|message| {
-            let Entry { place, origin, stored_at_ms, expires_at_ms, .. } = *message.entry;
-            let times = Entry { place, origin, stored_at_ms, expires_at_ms, ..Entry::default() };
+            let Entry { place, expires_at_ms, .. } = *message.entry;
+            let times = Entry { place, expires_at_ms, ..Entry::default() };
             mapped.push((self.outbound(message.entry)?, times));
             Ok(())
         })?;
         let outgoing = |(message, times): (Option<Message>, Entry<'_>)| {
-            let expires_at =
-                self.clocks.borrow_mut().entry(batch.partition).or_default().expiry(&times, batch.made_at_ms, arrived);
+            let mut clocks = self.clocks.borrow_mut();
+            let clock = clocks.entry(batch.partition).or_default();
+            let expires_at = batch.made_at_ms.and_then(|page_ms| clock.expiry(&times, page_ms, arrived));
             message.map(|message| Rc::new(Outgoing { expires_at, role: Role::OfQueue, ..message.into() }))
         };
         let messages = Vec::from_iter(mapped.into_iter().map(outgoing));

@@ -138,7 +138,7 @@ mod tests {
 
     /// With another key a bridge would find no position, and with another id it would not fence its predecessor.
     #[test]
-    fn key_and_transactional_id_are_those_of_releases_0_4_to_0_7() {
+    fn key_and_transactional_id_are_those_of_releases_0_4_to_0_8() {
         let names = Names::new("positions".to_owned(), "plant", "readings", "sql");
         assert_eq!([names.key(3), names.transactional_id(3)], ["plant/readings/sql/3", "bridge-plant-3"]);
         let keys = [names.of_bridge("other").key(3), "plant/readings/web/3".to_owned()];

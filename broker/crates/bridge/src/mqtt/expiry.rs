@@ -1,8 +1,7 @@
 //! When a message that the bridge holds expires. Pure.
 //!
 //! Its expiry is a time of the brokers' clocks, which may be far from this machine's: an edge without a battery may live in
-//! 1970. So the bridge only counts on that clock having passed the time of each page that it has got. A broker
-//! of 0.7 sends no such time, and that of the messages stands in for it.
+//! 1970. So the bridge only counts on that clock having passed the time of each page that it has got.
 
 use std::time::Duration;
 
@@ -29,16 +28,14 @@ pub(super) fn of_received(message: &Message) -> Option<Instant> {
 
 impl QueueClock {
     /// The time by which a message has surely expired. The bridge has had it since `arrived` or longer.
-    pub(super) fn expiry(&mut self, entry: &Entry<'_>, page_ms: Option<u64>, arrived: Instant) -> Option<Instant> {
-        let seen_ms = page_ms.unwrap_or(entry.stored_at_ms);
-        // Only a redriven message is older than its predecessor, unless the clocks were set back.
-        let is_set_back = |ms: u64| (page_ms.is_some() || entry.origin.is_none()) && seen_ms < ms;
+    pub(super) fn expiry(&mut self, entry: &Entry<'_>, page_ms: u64, arrived: Instant) -> Option<Instant> {
+        let is_set_back = |ms: u64| page_ms < ms;
         let known = self.reached.filter(|(ms, _)| self.history == entry.place.history && !is_set_back(*ms));
         let now_ms = known.map_or(0, |(ms, at)| ms + (arrived - at).as_millis() as u64);
-        if seen_ms > now_ms || known.is_none() {
-            (self.history, self.reached) = (entry.place.history, Some((seen_ms, arrived)));
+        if page_ms > now_ms || known.is_none() {
+            (self.history, self.reached) = (entry.place.history, Some((page_ms, arrived)));
         }
-        let left_ms = entry.expires_at_ms?.saturating_sub(now_ms.max(seen_ms));
+        let left_ms = entry.expires_at_ms?.saturating_sub(now_ms.max(page_ms));
         arrived.checked_add(Duration::from_millis(left_ms))
     }
 }
@@ -56,7 +53,7 @@ mod tests {
             let place = Id { history, ..Id::default() };
             let entry = Entry { place, stored_at_ms, expires_at_ms: Some(stored_at_ms + 60_000), ..Entry::default() };
             let arrived = start + Duration::from_secs(seconds);
-            (clock.expiry(&entry, None, arrived).unwrap() - arrived).as_secs()
+            (clock.expiry(&entry, stored_at_ms, arrived).unwrap() - arrived).as_secs()
         };
         assert_eq!(left(1, 1_000, 0), 60);
         assert_eq!(left(1, 11_000, 30), 40, "it has waited for 20 s");
@@ -70,7 +67,7 @@ mod tests {
         let (mut clock, start) = (QueueClock::default(), Instant::now());
         let entry = Entry { stored_at_ms: 1_000, expires_at_ms: Some(13_000), ..Entry::default() };
         for (page_ms, seconds) in [(9_000, 0), (9_500, 3)] {
-            let expires_at = clock.expiry(&entry, Some(page_ms), start + Duration::from_secs(seconds));
+            let expires_at = clock.expiry(&entry, page_ms, start + Duration::from_secs(seconds));
             assert_eq!(expires_at, Some(start + Duration::from_secs(4)));
         }
     }

@@ -105,7 +105,7 @@ impl Positions<'_> {
     }
 
     /// Takes over the row of another bridge name that has the history of the `first` page. It serves where the broker has not told whose
-    /// a position is: before cluster version 6, and with `onMissingPosition: replay`.
+    /// a position is, as with `onMissingPosition: replay`.
     pub(super) async fn adopt_by_history(&self, connection: &Connection, first: &Position) -> Result<(), Failure> {
         let (name, histories) = (self.name(), Columns::of(first).histories);
         let statement = format!(

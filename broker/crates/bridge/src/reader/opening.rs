@@ -51,7 +51,7 @@ impl<T: Target> Reader<T> {
         let (unused, used): (Vec<_>, Vec<_>) = found.partition(|earlier| earlier.position.histories.is_empty());
         for earlier in used {
             match self.subscribe(Start::IfProven(Some(&earlier.position))).await {
-                Ok(subscription) if subscription.is_strict => {
+                Ok(subscription) => {
                     target.adopt(self.index, &earlier).await?;
                     tracing::info!(
                         partition = self.index,
@@ -63,12 +63,12 @@ impl<T: Target> Reader<T> {
                 Err(error) if reason_code(&error).is_none_or(|code| code == ReasonCode::SESSION_TAKEN_OVER) => {
                     return Err(error.into());
                 }
-                _ => {}
+                Err(_) => {}
             }
         }
         let subscription = self.subscribe(Start::IfProven(None)).await?;
         // A position that was there may be on its way back.
-        if !subscription.is_strict || self.has_had_position {
+        if self.has_had_position {
             return Ok((None, subscription));
         }
         // Left behind, it would one day pass for the proof that the target has nothing.

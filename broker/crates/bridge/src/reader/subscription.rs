@@ -28,10 +28,8 @@ pub(crate) struct Subscription {
     /// The number of the queue's partitions.
     pub partitions: u16,
     pub rejections: Rejections,
-    /// The queue's topic filters. A broker of 0.7 names none.
+    /// The queue's topic filters.
     pub filters: Vec<String>,
-    /// Whether the broker has followed [`Start::IfProven`]. Otherwise it has begun where the group did.
-    pub is_strict: bool,
     connection: Connection,
     intake: Intake,
     pages: VecDeque<(Bytes, Receipt)>,
@@ -84,7 +82,7 @@ impl Subscription {
         Subscription::peek_with(config, index, PropertiesBuilder::new()).await
     }
 
-    /// The same, but it fails as [`Subscription::open`] would. Before cluster version 6 it only peeks.
+    /// The same, but it fails as [`Subscription::open`] would.
     pub(crate) async fn check(config: &Config, index: u16, start: Start<'_>) -> Result<Subscription> {
         let check = |value: &str| PropertiesBuilder::new().user(CHECK_PROPERTY, value);
         let properties = match start {
@@ -122,14 +120,13 @@ impl Subscription {
         let partitions =
             property(PARTITIONS_PROPERTY).and_then(|count| count.parse().ok()).filter(|count| *count > index);
         Ok(Subscription {
-            partitions: partitions.context("it has no pages; a bridge needs mqtt-broker with cluster version 5")?,
+            partitions: partitions.context("it has no pages; a bridge reads queues only from mqtt-broker")?,
             rejections: match (property(DEAD_LETTERS_PROPERTY), property(DISCARDS_PROPERTY)) {
                 (Some("true"), _) => Rejections::Kept,
                 (_, Some("true")) => Rejections::Discarded,
                 _ => Rejections::Lost,
             },
             filters: Properties::built(&answer).user_values(FILTER_PROPERTY).map(str::to_owned).collect(),
-            is_strict: property(STRICT_PROPERTY).is_some(),
             connection,
             intake,
             pages: VecDeque::new(),

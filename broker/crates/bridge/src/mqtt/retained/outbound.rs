@@ -3,7 +3,7 @@
 use std::collections::HashSet;
 use std::rc::Rc;
 
-use anyhow::{Result, anyhow, bail, ensure};
+use anyhow::{Result, anyhow, bail};
 use mqtt_client::Message;
 use mqtt_model::protocol::Properties;
 use mqtt_pages::Entry;
@@ -68,7 +68,6 @@ async fn resend(mqtt: &Mqtt, Bridge { config, health, .. }: &Bridge, is_new: boo
     let mut peek = Subscription::peek(config, 0).await?;
     let here = std::mem::take(&mut peek.filters);
     peek.disconnect().await;
-    ensure!(!here.is_empty(), "that needs a broker of 0.8 or later at this side");
     let there = Vec::from_iter(here.iter().map(|filter| mqtt.settings.outbound.route.filter(filter)));
     let (mut seen, mut bytes) = (HashSet::new(), RETAINED_BYTES_MAX);
     while bytes >= RETAINED_BYTES_MAX {
