@@ -1,5 +1,5 @@
-//! The client of the brokers' admin API: HTTP with a bearer token, over TLS except to pods of 0.7. The operations and their types
-//! are those of `mqtt_admin_api`; this module chooses whom to ask.
+//! The client of the brokers' admin API: HTTP with a bearer token, over TLS unless a pod is too old for that. The operations and
+//! their types are those of `mqtt_admin_api`; this module chooses whom to ask.
 //!
 //! Any broker can answer for the whole cluster, so a request goes to several at once, and the first useful answer
 //! counts: a suspended or disconnected broker delays nothing. Deliberately absent: retries, which are up to the next

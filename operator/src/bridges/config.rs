@@ -58,7 +58,7 @@ struct Mounts(Vec<SecretFile>);
 impl Config {
     pub(super) fn of(input: &Input<'_>) -> Self {
         let (Input { spec, side, names, queue, .. }, mut mounts) = (input, Mounts::default());
-        // The other removed fields are passed on: a program of 0.7 needs them, and a later one names the step in the status.
+        // The other removed fields are passed on: a bridge that keeps its old image needs them, and any other names the step.
         let mut content = json!(Handling { on_equal_refusals: None, ..spec.handling.clone() });
         content["name"] = json!(names.in_broker);
         content["broker"] = broker(input, &mut mounts);

@@ -26,9 +26,6 @@ use crate::{
     resources::{CA_KEY, MqttBridge, MqttBroker, MqttQueue, MqttUser, Side},
 };
 
-/// The first cluster version in which every group has dead letters.
-const DEFAULT_DEAD_LETTERS_VERSION: u32 = 9;
-
 /// A round with brokers that have answered.
 pub(super) struct Round<'a> {
     pub broker: &'a MqttBroker,
@@ -110,13 +107,12 @@ impl Round<'_> {
         let (Children { bridge, names, .. }, cache) = (children, &self.context.caches.mqtt_queues);
         let (name, for_dead) = (&names.queue, &names.dead_letter_queue());
         let queue = children.get(name, cache.beside(*bridge, name)).await?;
-        // A bridge keeps such a queue until somebody deletes it, since it may have messages and readers.
+        // Earlier operators made this queue. A bridge keeps it until somebody deletes it, since it may have messages and readers.
         let dead = cache.beside(*bridge, for_dead);
         let is_kept = |dead: &MqttQueue| {
             dead.metadata.deletion_timestamp.is_none() && dead.labels().get(BRIDGE_LABEL) == Some(&names.resource)
         };
-        let is_old = self.observed.known_cluster().is_ok_and(|one| one.cluster_version < DEFAULT_DEAD_LETTERS_VERSION);
-        let has_own = is_old || dead.as_ref().is_some_and(is_kept);
+        let has_own = dead.as_ref().is_some_and(is_kept);
         if has_own {
             let dead = children.get(for_dead, dead).await?;
             children.put(for_dead, dead, build::dead_letter_queue(&bridge.spec)).await?;
@@ -167,14 +163,14 @@ impl Round<'_> {
     async fn run(
         &self,
         children: &Children<'_>,
-        mut program: Program<'_>,
+        program: Program<'_>,
     ) -> Result<(Deployment, Option<Verdict>), Verdict> {
         let name = &children.names.child();
         let config_map = children.get::<ConfigMap>(name, None).await?;
         let deployment = children.get::<Deployment>(name, None).await?;
         let brokers = BrokersPod::find(self.observed, deployment.as_ref());
         let mut brokers = brokers.ok_or_else(|| Verdict::unasked("they have no StatefulSet"))?;
-        let wanted = (&mut brokers.image, &mut program.config);
+        let wanted = (&mut brokers.image, &program.config);
         let held = upgrade::reconcile(wanted, deployment.as_ref(), self.observed, children).await?;
         let desired = program.deployment(&brokers, children.bridge.namespace() == self.broker.namespace());
         let mut desired = desired.map_err(|message| Verdict::no("Invalid", message))?;

@@ -1,5 +1,5 @@
-//! A bridge has one pod, which ends before its successor starts. So one of release 0.7 keeps its image while the brokers' would not start
-//! with its configuration, and its status names the field to write.
+//! A bridge has one pod, which ends before its successor starts. So one whose image is too old keeps that while the brokers' would not
+//! start with its configuration, and its status names the field to write.
 
 use k8s_openapi::api::{apps::v1::Deployment, core::v1::Secret};
 use mqtt_settings::bridge::exposure::{is_remote, request_exposes_credential};
@@ -11,10 +11,7 @@ use super::{
     children::{Children, unreadable},
     config::Config,
 };
-use crate::{
-    broker::{image, observe::Observed},
-    kubernetes::verdict::Verdict,
-};
+use crate::{broker::observe::Observed, kubernetes::verdict::Verdict};
 
 const PLAIN_HTTP: &str = "to.http sends a password or a token in readable form: write https://, or on a network that you trust, \
     to.http.allowPlainHttp: true";
@@ -25,22 +22,17 @@ const TEXT_FIELDS: &str = "to.http.textFields has been removed: delete it, and t
 const KEEP_OMITTED: &str =
     "to.postgres.keepOmitted has been removed: delete it, since an update always keeps an omitted column";
 
-/// Makes `image`, which is that of the brokers, and `config` suit each other. Returns what to say of a bridge that keeps its own image.
+/// Replaces `image`, which is that of the brokers, if the bridge keeps its own. Returns what to say of such a bridge.
 pub(super) async fn reconcile(
-    (image, config): (&mut String, &mut Config),
+    (image, config): (&mut String, &Config),
     present: Option<&Deployment>,
     observed: &Observed,
     children: &Children<'_>,
 ) -> Result<Option<Verdict>, Verdict> {
-    let record = observed.record().unwrap_or_default();
-    let is_previous = |image: &str| image::is_previous_release(image, &record, observed);
-    if is_previous(image) {
-        // That release refuses the key, and does what it allows. So it can be written before the upgrade.
-        let http = config.content.pointer_mut("/to/http").and_then(Value::as_object_mut);
-        http.into_iter().for_each(|http| drop(http.remove("allowPlainHttp")));
+    let history = observed.record().unwrap_or_default().history;
+    let Some(own) = present.and_then(own_image).filter(|own| *own != image && history.is_too_old(own)) else {
         return Ok(None);
-    }
-    let Some(own) = present.and_then(own_image).filter(|own| is_previous(own)) else { return Ok(None) };
+    };
     let Some(step) = step(&config.content, &http_url(config, children).await?) else { return Ok(None) };
     let message = format!("the bridge runs, but keeps the image {own}, since {image} would not start: {step}");
     image.clone_from(own);

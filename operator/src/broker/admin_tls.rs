@@ -1,4 +1,5 @@
-//! Which pods serve the admin API with TLS: all but those of release 0.7.
+//! Which pods serve the admin API with TLS: all but those that were made for an image that is too old. Their cluster still needs its
+//! backups, its status, and a disruption budget that follows its health.
 //!
 //! A variable of the pod turns it on, which no edit changes while the pod lives. So the operator knows how to ask a broker before it
 //! connects, and nobody on the network can make it fall back to plain HTTP. Deliberately absent: the certificates (`peer_pki`).

@@ -1,15 +1,13 @@
 //! Which configuration file each pod reads, so that an outdated pod can restart with the one that fits its image, ports and mounts. Pure.
 //!
 //! At rest the ConfigMap has only `config.yaml`. A pod mounts the key `config-RESTART_HASH.yaml` over that file whenever there is such a
-//! key. Pods that an operator before 0.6 has made can't, so `config.yaml` stays theirs until they are gone.
+//! key.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use aws_lc_rs::digest::{SHA256, digest};
 use k8s_openapi::{
-    api::core::v1::{
-        ConfigMap, ConfigMapProjection, KeyToPath, Pod, PodSpec, ProjectedVolumeSource, Volume, VolumeProjection,
-    },
+    api::core::v1::{ConfigMap, ConfigMapProjection, KeyToPath, Pod, ProjectedVolumeSource, Volume, VolumeProjection},
     apimachinery::pkg::apis::meta::v1::ObjectMeta,
 };
 
@@ -39,24 +37,18 @@ pub(crate) fn volume(names: &Names, restart_hash: &str) -> Volume {
 pub(crate) fn all(wanted: String, plan: &Plan, observed: &Observed) -> BTreeMap<String, String> {
     let present = |key: String| Some((key.clone(), text(observed.config_map.as_deref()?, &key)?.clone()));
     let mut files: BTreeMap<_, _> = outdated_keys(plan, observed).into_iter().filter_map(present).collect();
-    let key = if files.contains_key(CONFIG_FILE) { key(&plan.restart_hash) } else { CONFIG_FILE.to_owned() };
-    files.insert(key, wanted);
+    files.insert(CONFIG_FILE.to_owned(), wanted);
     files
 }
 
 /// The keys that only outdated pods read. The StatefulSet counts as a pod, since it makes such pods until it has the new template. So
 /// does the template to which a roll may go back.
-pub(crate) fn outdated_keys(plan: &Plan, observed: &Observed) -> Vec<String> {
+pub(crate) fn outdated_keys(plan: &Plan, observed: &Observed) -> BTreeSet<String> {
     let template = observed.stateful_set.as_ref().and_then(|set| Some(&set.spec.as_ref()?.template));
     let fallback = plan.record.trial.as_ref().map(|trial| &trial.fallback);
-    let templates = template.into_iter().chain(fallback);
-    let templates = templates.filter_map(|template| Some((template.metadata.as_ref()?, template.spec.as_ref())));
-    let mut is_outdated = BTreeMap::new();
-    for (metadata, spec) in observed.pods.iter().map(|(_, pod)| (&pod.metadata, pod.spec.as_ref())).chain(templates) {
-        *is_outdated.entry(mounted_key(spec)).or_insert(true) &= restart_hash(metadata) != Some(&plan.restart_hash);
-    }
-    is_outdated.remove(key(&plan.restart_hash).as_str());
-    is_outdated.into_iter().filter(|(_, is_outdated)| *is_outdated).map(|(key, _)| key.to_owned()).collect()
+    let templates = template.into_iter().chain(fallback).filter_map(|template| template.metadata.as_ref());
+    let hashes = observed.pods.iter().map(|(_, pod)| &pod.metadata).chain(templates).filter_map(restart_hash);
+    hashes.filter(|hash| **hash != plan.restart_hash).map(|hash| key(hash)).collect()
 }
 
 /// The file for new pods with this restart hash.
@@ -66,17 +58,12 @@ pub(crate) fn of_template<'a>(map: &'a ConfigMap, restart_hash: &str) -> Option<
 
 /// The file that a pod finds.
 pub(crate) fn of_pod<'a>(map: &'a ConfigMap, pod: &Pod) -> Option<&'a String> {
-    text(map, mounted_key(pod.spec.as_ref()))
+    text(map, key_of_pod(pod).as_deref().unwrap_or(CONFIG_FILE))
 }
 
 /// The key that a pod prefers.
-pub(crate) fn mounted_key(pod: Option<&PodSpec>) -> &str {
-    let own = || {
-        let volume = pod?.volumes.as_ref()?.iter().find(|volume| volume.name == CONFIG_VOLUME)?;
-        let sources = volume.projected.as_ref()?.sources.as_ref()?;
-        sources.iter().find_map(|source| source.config_map.as_ref()?.items.as_ref()?.first())
-    };
-    own().map_or(CONFIG_FILE, |item| &item.key)
+pub(crate) fn key_of_pod(pod: &Pod) -> Option<String> {
+    restart_hash(&pod.metadata).map(|hash| key(hash))
 }
 
 /// By which brokers tell which file they have read.

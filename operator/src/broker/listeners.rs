@@ -147,13 +147,7 @@ impl Served {
         let name = &self.listener.name;
         let is_name_ambiguous = !self.former_names.is_empty()
             || pods.iter().any(|pod| pod.port_of(name).is_some_and(|port| port != self.pod_port));
-        // Release 0.5 moved ports, and may have left its roll unfinished.
-        let mut names = pods.iter().filter_map(|pod| pod.name_of(self.pod_port));
-        let is_number_ambiguous = names.any(|other| other != name && !self.former_names.contains(other));
-        match is_name_ambiguous && !is_number_ambiguous {
-            true => IntOrString::Int(self.pod_port),
-            false => IntOrString::String(name.clone()),
-        }
+        if is_name_ambiguous { IntOrString::Int(self.pod_port) } else { IntOrString::String(name.clone()) }
     }
 
     /// The DNS name of its Service.

@@ -1,7 +1,9 @@
-//! Recognizes a cluster that this operator does not run, because its cluster version is from before release 0.7. Pure.
+//! Recognizes a cluster that this operator does not run, because its cluster version is from before release 0.8. Pure.
 //!
 //! Its brokers may refuse today's files, and newer brokers do not join them. So nothing is made for it until it is stopped and has a new
-//! image, whose brokers raise the cluster version when they start. Deliberately absent: a roll to 0.7, which that release's operator does.
+//! image, whose brokers raise the cluster version when they start. Deliberately absent: a roll to 0.8, which that release's operator does.
+
+use std::collections::BTreeSet;
 
 use kube::ResourceExt;
 use mqtt_admin_api::cluster::CLUSTER_VERSION_MIN;
@@ -76,9 +78,9 @@ impl TooOld {
             );
         }
         format!(
-            "{lack}, so it is left as it is and only replicas: 0 is obeyed. Either roll to 0.7 and finalize: install the operator of \
-             0.7 for that, or run `kubectl mqtt finalize` if all brokers are of 0.7. Or take a backup and set replicas to 0, and when \
-             all pods have ended, {start}"
+            "{lack}, so it is left as it is and only replicas: 0 is obeyed. Either {}. Or take a backup and set replicas to 0, and when \
+             all pods have ended, {start}",
+            way_without_stop(version, observed)
         )
     }
 }
@@ -94,6 +96,23 @@ pub(crate) fn is_first_release(observed: &Observed) -> bool {
     let record = observed.cluster_record.as_ref().and_then(|secret| secret.data.as_ref()?.get(LEGACY_PODS));
     record.is_some_and(|pods| !pods.0.is_empty())
         || observed.stateful_set.as_ref().is_some_and(|set| !set.labels().contains_key(BROKER_LABEL))
+}
+
+/// How a cluster of this `version` gets one that this operator runs while it serves.
+fn way_without_stop(version: u32, observed: &Observed) -> &'static str {
+    if version + 1 < CLUSTER_VERSION_MIN {
+        return "roll the brokers to 0.7 and then to 0.8, each time with the operator of that release, finalize each upgrade, and \
+                upgrade the operator again";
+    }
+    // A broker tells only what it supports itself.
+    let is_supported = observed.known_cluster().is_ok_and(|cluster| cluster.cluster_version_max >= CLUSTER_VERSION_MIN);
+    let images: BTreeSet<_> =
+        observed.pods.iter().map(|(_, pod)| image::of_pod(pod, observed.stateful_set.as_deref())).collect();
+    if is_supported && images.len() == 1 {
+        "run `kubectl mqtt finalize`, since all brokers support a newer version"
+    } else {
+        "install the operator of 0.8, roll the brokers to 0.8 and finalize, and upgrade the operator again"
+    }
 }
 
 /// Early operators kept the cluster version only in the status. That of 0.2 told just the release of its brokers, which had version 2.

@@ -9,8 +9,8 @@ use rustls::{
     pki_types::{CertificateDer, pem::PemObject as _},
 };
 
-/// An image of 0.7 that the operator has not met answers a handshake in plain HTTP.
-const REMEDY: &str = "the broker must have a certificate of the Secret NAME-peer-tls, and an image of release 0.7 a tag that begins with 0.7";
+/// An image that is too old ignores the variable of its pod, and answers a handshake in plain HTTP.
+const REMEDY: &str = "the broker must be of release 0.8 or later, and have a certificate of the Secret NAME-peer-tls";
 
 /// The token, and who must prove what before it is sent.
 #[derive(Clone, Default)]

@@ -1,4 +1,4 @@
-//! Names the rule that the `MqttUser` of a worker lacks. Brokers of 0.7 let everybody join a group who may read its topics.
+//! Names the rule that the `MqttUser` of a worker lacks. The right to read the topics of a group does not let a client join it.
 
 use kube::ResourceExt;
 use mqtt_model::filters::covers;

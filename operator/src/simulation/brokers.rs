@@ -189,7 +189,7 @@ async fn cluster(State(brokers): State<Shared>, headers: HeaderMap) -> Response 
         "cluster_id": brokers.cluster.to_string(), "initialised": !brokers.is_empty(&name), "version": "1",
         "failover_ready": in_sync && members.len() > 2, "failover_reason": "catching up",
         "replication_factor": if members.len() < 3 { 1 } else { wanted }, "replication_factor_wanted": wanted,
-        "members": members, "connections": 0, "sessions": 0, "cluster_version": 8,
+        "members": members, "connections": 0, "sessions": 0, "cluster_version": 9,
         "shards": {"total": 16, "under_replicated": if in_sync { 0 } else { 4 }, "without_leader": 0},
     }))
     .into_response()

@@ -190,7 +190,8 @@ fn environment(input: &BuildInput<'_>) -> Vec<EnvVar> {
         variable("MQTT_BROKER_ZONE_FILE", format!("{}/{}", volumes::ZONE_DIR, volumes::ZONE_FILE)),
         variable("MQTT_BROKER_ADVERTISE", pod_address(input, "$(MQTT_BROKER_NODE_NAME)")),
     ];
-    if !image::is_previous_release(&input.plan.image, &input.plan.record, input.observed) {
+    // A cluster that was too old may be sent back to its image after the stop. That would ignore the variable, and could not be asked.
+    if !input.plan.record.history.is_too_old(&input.plan.image) {
         variables.push(admin_tls::variable());
     }
     variables.extend(resources::workers(input).map(|workers| variable("MQTT_BROKER_WORKERS", workers.to_string())));

@@ -11,7 +11,6 @@ use serde_json::Value;
 use crate::{
     broker::{build::BuildInput, config_files, names::BROKER_CONTAINER},
     broker_client::BrokerClient,
-    resources::move_into_sections,
 };
 
 /// The sections that can change without a new pod template.
@@ -28,7 +27,7 @@ pub(super) async fn update(map: &mut ConfigMap, input: &BuildInput<'_>, brokers:
     let parse = |text: Option<&String>| serde_yaml::from_str::<Sections>(text?).ok();
     for key in config_files::outdated_keys(plan, observed) {
         let mut pods = observed.pods.iter().map(|(_, pod)| pod).filter(|pod| {
-            config_files::mounted_key(pod.spec.as_ref()) == key && observed.nodes.contains_key(&pod.name_any())
+            config_files::key_of_pod(pod).as_ref() == Some(&key) && observed.nodes.contains_key(&pod.name_any())
         });
         let Some((pod, address)) = pods.find_map(|pod| Some((pod, observed.broker(&pod.name_any())?))) else {
             continue;
@@ -36,8 +35,6 @@ pub(super) async fn update(map: &mut ConfigMap, input: &BuildInput<'_>, brokers:
         let files =
             parse(config_files::of_pod(map, pod)).zip(parse(config_files::of_template(map, &plan.restart_hash)));
         let Some((mut file, wanted)) = files else { continue };
-        // The operator of 0.7 wrote these keys at the top, where they would contradict a changed section.
-        move_into_sections(&mut file);
         let takes_auth = observed.missing_secrets.is_empty() && can_take_auth(pod, &file, &wanted);
         for section in RELOADABLE {
             if file.get(section) == wanted.get(section) || section == "auth" && !takes_auth {

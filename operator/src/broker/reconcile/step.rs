@@ -168,7 +168,7 @@ async fn is_bootstrap_confirmed(
 }
 
 /// Has the brokers repeat a login, since a fleet that stays connected shows no outage. One that fails reports the fault from then on, and
-/// the gate decides again. All are asked, so that old and new pods know the same. A broker of 0.7 refuses the request.
+/// the gate decides again. All are asked, so that old and new pods know the same.
 async fn unnoticed_outage(observed: &Observed, access: &AdminAccess, context: &Context) -> Option<String> {
     let is_unaware = |node: &Node| node.faults.iter().all(|fault| fault.kind != SOURCE_UNAVAILABLE);
     let (client, request) = (context.brokers.patient(), probe_auth_sources());

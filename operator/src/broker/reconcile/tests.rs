@@ -173,7 +173,7 @@ fn cluster(members: i32) -> Value {
         .collect();
     json!({
         "cluster_id": "c1", "initialised": members > 0, "version": "0.1.0", "failover_ready": members > 2, "failover_reason": "",
-        "cluster_version": 8, "cluster_version_max": 8, "replication_factor": 3, "members": list, "connections": 1, "sessions": 1,
+        "cluster_version": 9, "cluster_version_max": 9, "replication_factor": 3, "members": list, "connections": 1, "sessions": 1,
         "shards": {"total": 16, "under_replicated": 0, "without_leader": 0},
     })
 }
@@ -210,8 +210,8 @@ fn admin_api(
     let finalize = {
         let cluster = cluster.clone();
         move || {
-            cluster.lock().unwrap()["cluster_version"] = json!(9);
-            async { Json(json!({"cluster_version": 9})) }
+            cluster.lock().unwrap()["cluster_version"] = json!(10);
+            async { Json(json!({"cluster_version": 10})) }
         }
     };
     let bootstrap = {

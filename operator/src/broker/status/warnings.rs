@@ -2,7 +2,7 @@
 
 use super::placement;
 use crate::{
-    broker::{admin_tls, observe::Observed, plan::Plan},
+    broker::{observe::Observed, plan::Plan},
     kubernetes::event::Event,
     resources::{MqttBroker, REPLICAS_MAX},
     settings::Settings,
@@ -33,15 +33,6 @@ pub(crate) fn warnings(broker: &MqttBroker, observed: &Observed, plan: &Plan, se
     }
     if let Some(note) = placement::majority(spec, observed) {
         warn("MajorityOnOneNode", &note);
-    }
-    let has_pod =
-        |has_tls| observed.pods.iter().any(|(_, pod)| pod.spec.as_ref().is_some_and(admin_tls::is_on) == has_tls);
-    if spec.monitoring.has_api_readers() && has_pod(true) && has_pod(false) {
-        warn(
-            "ReadersNeedTls",
-            "brokers of 0.8 answer monitoring.apiReaders only at https://: give KEDA the new status.backlogUrl of each MqttQueue, \
-             and ca.crt of the Secret NAME-peer-tls as in the chart's examples/keda-workers.yaml",
-        );
     }
     let is_closed = spec.network_policy.enabled && settings.namespace.is_some() && settings.metrics_from.is_empty();
     if observed.pod_monitor.is_some() && is_closed {

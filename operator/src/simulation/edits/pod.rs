@@ -18,7 +18,7 @@ use crate::{
 };
 
 /// The cluster version that every image supports. That of [`NEXT`] also supports the one after it.
-pub(super) const CLUSTER_VERSION: u32 = 8;
+pub(super) const CLUSTER_VERSION: u32 = 9;
 /// A repository that no node can reach.
 pub(super) const UNREACHABLE: &str = "unreachable/broker";
 /// For so long after its pod was made, a version that fails later works.

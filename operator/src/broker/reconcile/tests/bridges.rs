@@ -56,7 +56,6 @@ impl Stage {
     /// Brokers that have bridges, and a Secret `db` in both of their namespaces.
     pub(super) async fn for_bridges() -> Self {
         let stage = Self::with_catalog().await;
-        stage.set_cluster_version(9);
         // They don't say which users they have read, so they know all.
         *stage.reload.lock().unwrap() = json!({"failed": []});
         for namespace in ["ns", "team"] {
@@ -292,7 +291,7 @@ async fn a_new_image_reaches_a_bridge_when_all_brokers_have_it() {
     stage.rounds().await;
     assert_eq!(stage.template()["spec"]["containers"][0]["image"], "i");
     stage.start_brokers(3);
-    stage.set_cluster_version(9);
+    stage.set_cluster_version(10);
     stage.round().await;
     assert_eq!(stage.template()["spec"]["containers"][0]["image"], "new");
 }
@@ -573,11 +572,13 @@ async fn an_operator_that_cannot_list_bridges_deletes_no_status() {
 async fn a_bridge_from_before_default_dead_letters_keeps_its_dead_letter_queue_until_that_is_deleted() {
     let mut stage = Stage::for_bridges().await;
     let dead_letter_queue = |stage: &Stage| stage.declared("readings")["groups"][0]["dead_letter_queue"].take();
-    for version in [8, 9] {
-        stage.set_cluster_version(version);
-        stage.bridge("ns/readings", READINGS).await;
-        assert_eq!(dead_letter_queue(&stage), "readings-dead");
-    }
+    stage.queue("ns/readings-dead", "{deadLetters: true}");
+    stage.server.change(&path("ns/mqttqueues/readings-dead"), |queue| {
+        queue["metadata"]["labels"] = json!({"mqttbroker.dev/bridge": "readings"});
+    });
+    stage.rounds().await;
+    stage.bridge("ns/readings", READINGS).await;
+    assert_eq!(dead_letter_queue(&stage), "readings-dead");
     stage.delete("ns/readings-dead");
     stage.rounds().await;
     assert_eq!((dead_letter_queue(&stage), stage.declared("readings-dead")), (Value::Null, Value::Null));

@@ -77,7 +77,8 @@ async fn pods_reach_both_places_until_all_brokers_have_moved() {
     assert_eq!(variables(&stage), (vec!["STORAGE_URL".to_owned(), "STORAGE_NODES".to_owned()], 1));
     let config = stage.server.get(CONFIG).unwrap()["data"].clone();
     assert_eq!(config["in-database"], "", "none has moved");
-    assert!(!config["config.yaml"].as_str().unwrap().contains("schema"), "the old pods have no URL");
+    let (map, old_pod) = (&stage.context.caches.config_maps.state()[0], &stage.context.caches.pods.state()[0]);
+    assert!(!config_files::of_pod(map, old_pod).unwrap().contains("schema"), "the old pods have no URL");
     let of_new_pods = |stage: &Stage| {
         let template = stage.server.get(SET).unwrap()["spec"]["template"].take();
         let hash = template["metadata"]["annotations"][crate::broker::names::RESTART_HASH_ANNOTATION].as_str().unwrap();

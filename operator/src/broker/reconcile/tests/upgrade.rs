@@ -13,7 +13,7 @@ async fn rolled(upgrade: &str) -> Stage {
     let mut stage = Stage::new(&format!("{{image: i, replicas: 3, upgrade: {upgrade}}}")).await;
     stage.reconcile().await.unwrap();
     stage.start_brokers(3);
-    stage.cluster.lock().unwrap()["cluster_version_max"] = json!(9);
+    stage.cluster.lock().unwrap()["cluster_version_max"] = json!(10);
     stage
 }
 
@@ -27,7 +27,7 @@ async fn cluster_version(stage: &mut Stage) -> Option<i64> {
 
 #[tokio::test]
 async fn a_settled_roll_is_finalized_unless_the_user_does_that() {
-    for (upgrade, version) in [("{settleSeconds: 0}", 9), ("{}", 8), ("{settleSeconds: 0, finalize: Manual}", 8)] {
+    for (upgrade, version) in [("{settleSeconds: 0}", 10), ("{}", 9), ("{settleSeconds: 0, finalize: Manual}", 9)] {
         let mut stage = rolled(upgrade).await;
         assert_eq!(cluster_version(&mut stage).await, Some(version), "{upgrade}");
         assert_eq!(stage.reconcile().await.unwrap(), Action::requeue(REST_INTERVAL), "{upgrade}");
@@ -44,13 +44,13 @@ async fn a_roll_that_is_incomplete_or_unhealthy_is_not_finalized() {
             stage.cluster.lock().unwrap()["members"][2]["state"] = json!("unreachable")
         }),
         ("a volume is full", |stage| *stage.node.lock().unwrap() = storage("full")),
-        ("brokers of 0.7", |stage| *stage.cluster.lock().unwrap() = cluster(3)),
+        ("brokers of 0.8", |stage| *stage.cluster.lock().unwrap() = cluster(3)),
         ("the user goes back", |stage| Arc::make_mut(&mut stage.broker).spec.image = Some("previous".to_owned())),
     ];
     for (fault, cause) in faults {
         let mut stage = rolled("{settleSeconds: 0}").await;
         cause(&mut stage);
-        assert_eq!(cluster_version(&mut stage).await, Some(8), "{fault}");
+        assert_eq!(cluster_version(&mut stage).await, Some(9), "{fault}");
     }
 }
 
@@ -71,7 +71,7 @@ fn running() -> Draft {
 #[test]
 fn the_settling_time_begins_again_after_a_fault() {
     let mut draft = running();
-    draft.observed.cluster.as_mut().unwrap().cluster_version_max = 9;
+    draft.observed.cluster.as_mut().unwrap().cluster_version_max = 10;
     let settled = Plan { step: Step::None, waiting: None, ..draft.plan.clone() };
     let memory = Memory::default();
     for (second, ready, is_due) in [

@@ -174,7 +174,7 @@ async fn an_image_that_is_too_old_for_the_cluster_version_reaches_no_pod() {
     let template = set(&stage)["template"].take();
     change_pods(&stage, |pod| pod["metadata"]["annotations"] = template["metadata"]["annotations"].clone());
     for key in ["cluster_version", "cluster_version_max"] {
-        stage.cluster.lock().unwrap()[key] = json!(9);
+        stage.cluster.lock().unwrap()[key] = json!(10);
     }
     settle(&mut stage).await;
     stage.server.take_requests();

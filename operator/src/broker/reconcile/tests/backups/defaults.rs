@@ -29,6 +29,18 @@ async fn a_job_uses_tls_when_the_brokers_in_service_do() {
 }
 
 #[tokio::test]
+async fn a_cluster_that_is_too_old_is_backed_up() {
+    let mut stage = Stage::with_ready_brokers().await;
+    stage.cluster.lock().unwrap()["cluster_version"] = json!(8);
+    for _ in 0..2 {
+        stage.reconcile().await.unwrap();
+    }
+    assert_eq!(stage.condition("Degraded").1, "BrokersTooOld");
+    stage.add_backup(json!({"s3": {"bucket": "b"}}));
+    assert_eq!(stage.backup("once").await["phase"], "Running");
+}
+
+#[tokio::test]
 async fn no_backup_begins_without_a_key_or_the_word_that_it_has_none() {
     for encryption in [Value::Null, json!({"none": false})] {
         let stage = Stage::with_ready_brokers().await;

@@ -1,4 +1,4 @@
-//! The bridges and workers of the manual of 0.7, while their brokers are upgraded.
+//! Bridges and workers that earlier releases have left, while their brokers are too old and when they are upgraded.
 
 use super::*;
 use crate::broker::names::IMAGE_ANNOTATION;
@@ -8,8 +8,9 @@ const INFLUX: &str =
 const KAFKA: &str = "brokers: ['events:9094'], sasl: {user: a, passwordSecret: {name: db, key: uri}, mechanism:";
 
 impl Stage {
-    /// Gives all brokers this image.
-    async fn upgrade(&mut self, image: &str, cluster_version: i64) {
+    /// Gives all brokers this image, at a cluster version that the operator runs.
+    async fn upgrade(&mut self, image: &str) {
+        self.set_cluster_version(9);
         self.spec().image = Some(image.to_owned());
         self.round().await;
         let template = self.context.caches.stateful_sets.state()[0].spec.clone().unwrap().template;
@@ -20,16 +21,18 @@ impl Stage {
             Arc::make_mut(&mut pod).metadata.annotations.clone_from(&annotations);
             put(&mut self.writers.pods, &pod);
         }
-        self.set_cluster_version(cluster_version);
         self.rounds().await;
     }
 
-    /// With the bridge `readings` of 0.7, which runs.
+    /// With brokers and the bridge `readings` of 0.7, which runs. The operator makes them only for a version that it runs.
     async fn with_old_bridge(to: &str) -> Self {
         let mut stage = Self::for_bridges().await;
         stage.make("ns/secrets/url", "Secret", json!({"data": {"url": "aHR0cDovL2E6YkBzZXJ2ZXIv"}}));
-        stage.upgrade("broker:0.7.0", 8).await;
+        stage.upgrade("broker:0.7.0").await;
         stage.write_to(to).await;
+        stage.set_cluster_version(8);
+        stage.rounds().await;
+        assert_eq!(stage.condition("Degraded").1, "BrokersTooOld");
         stage
     }
 
@@ -43,6 +46,16 @@ impl Stage {
     fn image_of_bridge(&self) -> Value {
         self.template()["spec"]["containers"][0]["image"].take()
     }
+}
+
+#[tokio::test]
+async fn no_edit_reaches_the_bridge_of_a_cluster_that_is_too_old() {
+    let mut stage = Stage::with_old_bridge(&format!("http: {{{INFLUX}}}")).await;
+    let objects = |stage: &Stage| (stage.template(), stage.config("ns/readings"), stage.declared("readings"));
+    let before = objects(&stage);
+    stage.spec().image = Some("broker:0.9.0".to_owned());
+    stage.bridge("ns/readings", "{from: {filters: [other/#]}, to: {postgres: {urlSecret: {name: db}}}}").await;
+    assert_eq!(objects(&stage), before);
 }
 
 #[tokio::test]
@@ -60,7 +73,7 @@ async fn a_bridge_that_this_release_would_refuse_keeps_its_pod_until_the_field_i
     ] {
         let mut stage = Stage::with_old_bridge(&before).await;
         let pod = stage.template();
-        stage.upgrade("broker:0.8.0", 9).await;
+        stage.upgrade("broker:0.8.0").await;
         assert_eq!(stage.template(), pod, "{before}");
         stage.bridge_says("ns/readings", "False", "UpgradeHeld", field);
 
@@ -84,11 +97,10 @@ async fn the_other_bridges_follow_their_brokers() {
         &format!("http: {{{INFLUX}, allowPlainHttp: true}}"),
     ] {
         let mut stage = Stage::with_old_bridge(to).await;
-        let has_new_key = |stage: &Stage| stage.config("ns/readings").to_string().contains("allowPlainHttp");
-        assert!(!has_new_key(&stage), "the program of 0.7 would refuse it");
-        stage.upgrade("broker:0.8.0", 9).await;
+        let allows_plain_http = |stage: &Stage| stage.config("ns/readings").to_string().contains("allowPlainHttp");
+        stage.upgrade("broker:0.8.0").await;
         assert_eq!(
-            (stage.image_of_bridge(), has_new_key(&stage)),
+            (stage.image_of_bridge(), allows_plain_http(&stage)),
             (json!("broker:0.8.0"), to.contains("allowPlainHttp"))
         );
         tokio::time::resume();

@@ -1,4 +1,4 @@
-//! The resources of the manual of 0.7 under this operator, and the roll of their brokers to this release and back.
+//! The resources of the manual of 0.8 under this operator, and the roll of their brokers to this release.
 
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 
@@ -8,10 +8,10 @@ use super::{
 };
 use crate::{
     broker::{admin_tls, peer_pki, stored::Stored},
-    fixtures::merge,
+    fixtures::{Draft, merge},
 };
 
-const OLD: &str = "{image: 'registry:5000/broker', version: 0.7.0}";
+const OLD: &str = "{image: 'registry:5000/broker', version: 0.8.0}";
 const PEER_TLS: &str = "ns/secrets/mqtt-peer-tls";
 
 /// The brokers of "Going to production", "Devices", "Back ends" and "Scaling workers with KEDA".
@@ -29,7 +29,7 @@ const MANUAL: [&str; 4] = [
     "{monitoring: {apiReaders: [keda]}}",
 ];
 
-/// A spec of 0.7 with these parts, as its definition has stored it.
+/// A spec of 0.8 with these parts, and the `spread` that earlier definitions have stored.
 fn spec(parts: &[&str]) -> String {
     let mut spec = json!({"spread": {"nodes": "Preferred", "zones": "Preferred"}});
     [OLD].iter().chain(parts).for_each(|part| merge(&mut spec, &serde_yaml::from_str(part).unwrap()));
@@ -52,27 +52,53 @@ async fn roll(stage: &mut Stage, spec: &str) {
     settle(stage).await;
 }
 
-fn has_tls(stage: &Stage) -> bool {
+pub(super) fn has_tls(stage: &Stage) -> bool {
     admin_tls::is_on(&serde_json::from_value(set(stage)["template"]["spec"].take()).unwrap())
 }
 
 #[tokio::test]
-async fn the_resources_of_its_manual_work_as_they_are_and_get_tls_with_the_new_image() {
+async fn the_resources_of_its_manual_keep_their_pods_and_work_with_the_new_image() {
     for page in MANUAL {
         let mut stage = running_with(&spec(&[page])).await;
+        let context = Arc::get_mut(&mut stage.context).unwrap();
+        (context.memory, context.applied_versions) = Default::default();
+        context.settings.broker_image = "registry:5000/broker:0.9.0".to_owned();
         settle(&mut stage).await;
-        assert_eq!((stage.condition("Degraded").0.as_str(), has_tls(&stage)), ("False", false), "{page}");
+        assert_eq!((stage.condition("Degraded").0.as_str(), has_tls(&stage)), ("False", true), "{page}");
         assert_eq!(written(&stage), [""; 0], "{page}");
         let nodes = set(&stage)["template"]["spec"]["topologySpreadConstraints"][0].take();
         assert_eq!(nodes["whenUnsatisfiable"], "ScheduleAnyway", "{page}");
 
-        roll(&mut stage, &spec(&[page, "{version: 0.8.0}"])).await;
+        roll(&mut stage, &spec(&[page, "{version: 0.9.0}"])).await;
         assert_eq!((stage.condition("Degraded").0.as_str(), has_tls(&stage)), ("False", true), "{page}");
     }
 }
 
+/// A pod with another hash is replaced. This one is from the objects that the operator of 0.8 builds.
+#[test]
+fn its_pods_have_the_restart_hash_that_this_operator_wants() {
+    assert_eq!(Draft::of("{}").plan.restart_hash, "1236e65449488990");
+}
+
 #[tokio::test]
-async fn each_pod_is_asked_as_it_was_made_and_an_image_of_that_release_is_known_again() {
+async fn its_brokers_are_rolled_at_version_9_and_finalized_to_10() {
+    let cluster_version = |stage: &Stage| stage.broker.status.as_ref().unwrap().cluster_version;
+    let mut stage = running_with(&spec(&[])).await;
+    change(&mut stage, &spec(&["{version: 0.9.0}"])).await;
+    assert_eq!((stage.condition("Progressing").1.as_str(), cluster_version(&stage)), ("Rolling", Some(9)));
+
+    stage.cluster.lock().unwrap()["cluster_version_max"] = json!(10);
+    (0..3).for_each(|ordinal| make_pod(&stage, ordinal, true));
+    settle(&mut stage).await;
+    assert_eq!(cluster_version(&stage), Some(9), "the brokers can still go back");
+
+    Arc::get_mut(&mut stage.context).unwrap().now = || now() + SignedDuration::from_mins(6);
+    settle(&mut stage).await;
+    assert_eq!((stage.condition("Ready").0.as_str(), cluster_version(&stage)), ("True", Some(10)));
+}
+
+#[tokio::test]
+async fn each_pod_is_asked_as_it_was_made() {
     let mut stage = running_with(&spec(&[])).await;
     let with_tls = async |stage: &mut Stage| {
         for ordinal in 0..3 {
@@ -83,37 +109,9 @@ async fn each_pod_is_asked_as_it_was_made_and_an_image_of_that_release_is_known_
         let observed = observe(&stage.broker, &stage.context.caches, &stage.context.brokers).await;
         Vec::from_iter(observed.access().unwrap().certified.into_values())
     };
-    change(&mut stage, &spec(&["{version: next}"])).await;
+    change_pods(&stage, |pod| pod["spec"]["containers"][0]["env"] = json!([]));
     make_pod(&stage, 2, true);
     assert_eq!(with_tls(&mut stage).await, ["mqtt-2"]);
-
-    change(&mut stage, &spec(&[])).await;
-    assert!(!has_tls(&stage), "the brokers go back");
-
-    for (image, is_previous) in [
-        ("b:v0.7.1", true),
-        ("b:0.7-patched@sha256:07", true),
-        ("b:0.70.0", false),
-        ("0.7/b", false),
-        ("b:0.8.0", false),
-    ] {
-        let mut stage = Stage::new(&format!("{{image: '{image}'}}")).await;
-        stage.reconcile().await.unwrap();
-        assert_eq!(has_tls(&stage), !is_previous, "{image}");
-    }
-}
-
-#[tokio::test]
-async fn an_image_that_an_earlier_operator_has_run_needs_no_tag() {
-    let mut stage = with_whole_pods("{image: old}").await;
-    stage.server.change(SET, |set| set["spec"]["template"]["spec"]["containers"][0]["env"] = json!([]));
-    change_pods(&stage, |pod| pod["spec"]["containers"][0]["env"] = json!([]));
-    settle(&mut stage).await;
-    assert!(!has_tls(&stage));
-    for (image, is_new) in [("new", true), ("old", false)] {
-        roll(&mut stage, &format!("{{image: {image}}}")).await;
-        assert_eq!(has_tls(&stage), is_new, "{image}");
-    }
 }
 
 #[tokio::test]

@@ -30,53 +30,28 @@ fn mounted(stage: &Stage, ordinal: i32) -> Value {
 
 #[tokio::test]
 async fn old_pods_keep_a_file_that_they_can_run_and_still_get_reloadable_settings() {
-    for is_of_earlier_operator in [false, true] {
-        let mut stage = with_whole_pods("{image: i}").await;
-        if is_of_earlier_operator {
-            change_pods(&stage, |pod| {
-                pod["spec"]["volumes"][0] = json!({"name": "config", "configMap": {"name": "mqtt-config"}})
-            });
-        }
-        settle(&mut stage).await;
-        assert_eq!(written(&stage), [""; 0], "no pod is replaced");
-        let (mut old, at_rest) = (mounted(&stage, 0), stage.server.get(CONFIG).unwrap()["data"].take());
+    let mut stage = with_whole_pods("{image: i}").await;
+    settle(&mut stage).await;
+    assert_eq!(written(&stage), [""; 0], "no pod is replaced");
+    let (mut old, at_rest) = (mounted(&stage, 0), stage.server.get(CONFIG).unwrap()["data"].take());
 
-        change(&mut stage, &format!("{{{EDIT}}}")).await;
-        assert_eq!(mounted(&stage, 0), old);
+    change(&mut stage, &format!("{{{EDIT}}}")).await;
+    assert_eq!(mounted(&stage, 0), old);
 
-        // The old brokers refuse the section `log`.
-        let reloadable = "limits: {connectionsMax: 7}, log: {filter: no_such_key}, auth: {aclMode: Strict}";
-        change(&mut stage, &format!("{{{EDIT}, {reloadable}}}")).await;
-        make_pod(&stage, 2, false);
-        settle(&mut stage).await;
-        (old["limits"]["connections_max"], old["auth"]["acl_mode"]) = (json!(7), json!("strict"));
-        assert_eq!(mounted(&stage, 0), old);
-        let new = mounted(&stage, 2);
-        assert_eq!(json!([new["no_such_key"], new["listeners"][0]["allow_anonymous"]]), json!([1, true]));
+    // The old brokers refuse the section `log`.
+    let reloadable = "limits: {connectionsMax: 7}, log: {filter: no_such_key}, auth: {aclMode: Strict}";
+    change(&mut stage, &format!("{{{EDIT}, {reloadable}}}")).await;
+    make_pod(&stage, 2, false);
+    settle(&mut stage).await;
+    (old["limits"]["connections_max"], old["auth"]["acl_mode"]) = (json!(7), json!("strict"));
+    assert_eq!(mounted(&stage, 0), old);
+    let new = mounted(&stage, 2);
+    assert_eq!(json!([new["no_such_key"], new["listeners"][0]["allow_anonymous"]]), json!([1, true]));
 
-        change(&mut stage, "{image: i}").await;
-        make_pod(&stage, 2, true);
-        settle(&mut stage).await;
-        assert_eq!(stage.server.get(CONFIG).unwrap()["data"], at_rest);
-    }
-}
-
-#[tokio::test]
-async fn no_new_file_has_a_key_that_the_previous_operator_wrote_at_the_top() {
-    for image in ["i", "j"] {
-        let mut stage = with_whole_pods("{image: i, limits: {tcpKeepaliveSeconds: 5}}").await;
-        let mut old = mounted(&stage, 0);
-        old["tcp_keepalive_seconds"] =
-            old.as_object_mut().unwrap().remove("limits").unwrap()["tcp_keepalive_seconds"].take();
-        stage.server.change(CONFIG, |map| map["data"]["config.yaml"] = json!(serde_yaml::to_string(&old).unwrap()));
-
-        change(&mut stage, &format!("{{image: {image}, limits: {{tcpKeepaliveSeconds: 6}}}}")).await;
-        make_pod(&stage, 2, true);
-        for file in [0, 2].map(|ordinal| mounted(&stage, ordinal)) {
-            let places = json!([file["tcp_keepalive_seconds"], file["limits"]["tcp_keepalive_seconds"]]);
-            assert_eq!(places, json!([null, 6]), "{image}");
-        }
-    }
+    change(&mut stage, "{image: i}").await;
+    make_pod(&stage, 2, true);
+    settle(&mut stage).await;
+    assert_eq!(stage.server.get(CONFIG).unwrap()["data"], at_rest);
 }
 
 #[tokio::test]
