@@ -1,5 +1,5 @@
 //! The resources that the manual of the last release prints, through the upgrade of the operator and the brokers, while devices publish.
-//! Each either keeps working as it is, or keeps its pods while its status names the field to write.
+//! Each keeps working as it is.
 //!
 //! Only the version and the addresses of other servers are replaced. No Kafka runs, so its bridges get no messages and wait for their Secrets.
 
@@ -51,25 +51,15 @@ pub(crate) async fn production_and_its_bridges_are_upgraded(cluster: &Cluster) -
     site.fleet = Some(Fleet::start(backend, vec![sensors; DEVICES]).await?);
     targets.have_everything(&site, "first").await?;
     site.mark_pods().await?;
-    let reasons = bridge_reasons(&site).await?;
+    let (reasons, influx_pod) = (bridge_reasons(&site).await?, bridge_pod(&site, "influx").await?);
 
     upgrade_operator(cluster, cluster.image("mqtt-broker").1).await?;
     keeps_its_pods(&site).await?;
     back_up(&site, "of-old-brokers").await?;
     targets.have_everything(&site, "second").await.context("under the new operator")?;
-    let influx_pod = bridge_pod(&site, "influx").await?;
+    ensure!(bridge_pod(&site, "influx").await? == influx_pod, "the operator's upgrade has restarted the bridge influx");
     rolls(&site).await?;
-
-    // Its token travels unencrypted, which this release wants to be told.
-    wait::until("the bridge influx names the field to write", TRAFFIC_DEADLINE, async || {
-        let said = site.kubectl(["get", "mqttbridge/influx", "-o", "jsonpath={.status.conditions}"]).output().await?;
-        Ok(seen(said.contains("allowPlainHttp"), || said.clone()))
-    })
-    .await?;
     targets.have_everything(&site, "third").await.context("after the roll")?;
-    ensure!(bridge_pod(&site, "influx").await? == influx_pod, "the bridge influx has not kept its pod");
-    let patch = json!({ "spec": { "to": { "http": { "allowPlainHttp": true } } } }).to_string();
-    site.kubectl(["patch", "mqttbridge/influx", "--type=merge", "-p", &patch]).output().await?;
     wait::until("all bridges run this release, and are as well as before", ROLL_DEADLINE, async || {
         let (now, images) = (bridge_reasons(&site).await?, bridge_images(&site).await?);
         let are_new = images.split(' ').all(|image| image.ends_with(cluster.image("mqtt-broker").1));
@@ -77,7 +67,7 @@ pub(crate) async fn production_and_its_bridges_are_upgraded(cluster: &Cluster) -
     })
     .await?;
     site.fleet()?.is_served().await?;
-    targets.have_everything(&site, "fourth").await.context("after the field was written")?;
+    targets.have_everything(&site, "fourth").await.context("with the new bridges")?;
     back_up(&site, "of-new-brokers").await?;
     are_ready(&site, &["mqttuser/sensors", "mqttuser/backend", "mqttbackupschedule/nightly"]).await?;
     site.close().await

@@ -1,7 +1,7 @@
 //! The upgrade from the previous release under load: operator and brokers forward, both back, forward again, and finalized. And that
 //! from an older release, which needs a stop.
 //!
-//! `UPGRADE_FROM` names another older release than 0.6. `e2e/releases/images` builds the images of a release, with its name as their tag.
+//! `UPGRADE_FROM` names another older release than 0.7. `e2e/releases/images` builds the images of a release, with its name as their tag.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -80,7 +80,7 @@ pub(crate) async fn the_previous_release_is_upgraded(cluster: &Cluster) -> Resul
 }
 
 pub(crate) async fn an_older_release_is_stopped_and_migrated(cluster: &Cluster) -> Result<()> {
-    let release = Release::named(std::env::var("UPGRADE_FROM").as_deref().unwrap_or("0.6"));
+    let release = Release::named(std::env::var("UPGRADE_FROM").as_deref().unwrap_or("0.7"));
     let (repository, tag) = cluster.image("mqtt-broker");
     let installation = Installation::on(cluster);
     let broker = installation.resource();
@@ -101,7 +101,7 @@ pub(crate) async fn an_older_release_is_stopped_and_migrated(cluster: &Cluster) 
     broker.says("Progressing", "False", "Stopped", ROLL_DEADLINE).await?;
     broker.patch(&json!({ "replicas": 3 })).await?;
     broker.available(3, ROLL_DEADLINE).await?;
-    has_cluster_version(&broker, &json!(8)).await?;
+    has_cluster_version(&broker, &Release::last().cluster_version.into()).await?;
     ledger.more(200, TRAFFIC_DEADLINE).await.context("after the migration")?;
     if !release.has_long_queues() {
         wait::until("an Event says that the stored limits of queues are lifted", TRAFFIC_DEADLINE, async || {
