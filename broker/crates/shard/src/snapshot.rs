@@ -52,6 +52,7 @@ const fn format(version: ClusterVersion) -> u8 {
         ClusterVersion::V6 => 11,
         ClusterVersion::V7 => 12,
         ClusterVersion::V8 => 13,
-        ClusterVersion::V9 | ClusterVersion::V10 => 14,
+        ClusterVersion::V9 => 14,
+        ClusterVersion::V10 => 15,
     }
 }

@@ -38,5 +38,5 @@ fn golden_bytes_of_receipts() {
 fn golden_format_numbers_of_snapshots() {
     let format =
         |version| Shard { step: Step { version, ..Step::default() }, ..Shard::default() }.snapshot().to_bytes()[0];
-    assert_eq!(ClusterVersion::ALL.map(format), [6, 8, 9, 10, 11, 12, 13, 14]);
+    assert_eq!(ClusterVersion::ALL.map(format), [6, 8, 9, 10, 11, 12, 13, 14, 15]);
 }
