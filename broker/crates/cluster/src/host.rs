@@ -198,8 +198,9 @@ impl ShardHost {
             ShardFrame::PayerUsage { shard, report, holders, payers } => {
                 leaders.reported(from, shard, report.with_holders(HolderUsage { payers: Some(*payers), ..holders }))
             }
-            // Only a node of release 0.7 sends these, and none of them is needed.
-            ShardFrame::ReadSessions { .. }
+            // No node sends these. They stay so that the later variants keep their numbers.
+            ShardFrame::LeaseOut { .. }
+            | ShardFrame::ReadSessions { .. }
             | ShardFrame::Sessions { .. }
             | ShardFrame::QueueLevel { .. }
             | ShardFrame::Usage { .. }
@@ -269,10 +270,8 @@ impl ShardHost {
             ShardFrame::AskRights { connection, epoch } => {
                 io.to_worker(connection, ToWorker::AskRights { connection, epoch })
             }
-            ShardFrame::Relay { to, .. } | ShardFrame::LeaseOut { to, .. } | ShardFrame::LeasesOut { to, .. }
-                if to != io.me().incarnation => {}
+            ShardFrame::Relay { to, .. } | ShardFrame::LeasesOut { to, .. } if to != io.me().incarnation => {}
             ShardFrame::Relay { shard, number, message, .. } => self.receiver().relay(from, shard, number, message),
-            ShardFrame::LeaseOut { shard, number, message, .. } => self.receiver().lease(from, shard, number, message),
             ShardFrame::LeasesOut { shard, first, messages, .. } => {
                 let mut receiver = self.receiver();
                 (first..)
@@ -368,9 +367,7 @@ impl ShardHost {
                 let reply_to = ReplyTo::EndExchange { connection, packet_id };
                 request(shard_of(&client_id), Command::EndExchange { client_id, epoch, packet_id }, reply_to);
             }
-            ToCluster::Acknowledge { connection, client_id, epoch, mut acks } => {
-                let version = self.io.deps.directory.cluster_version();
-                acks.iter_mut().for_each(|ack| *ack = ack.at(version));
+            ToCluster::Acknowledge { connection, client_id, epoch, acks } => {
                 let received = acks.iter().any(|ack| ack.received().is_some());
                 let reply_to = if received { ReplyTo::Acknowledge(connection) } else { ReplyTo::Nobody };
                 request(shard_of(&client_id), Command::Acknowledge { client_id, epoch, acks }, reply_to);
@@ -574,6 +571,17 @@ impl ShardHost {
     /// Whether a node has announced that its store is full.
     pub(crate) fn is_store_full(&self, node: NodeId) -> bool {
         self.leaders.shared().stores.is_full(node)
+    }
+
+    /// Whether the store of a node can hold all of these shards; `None` while the size of one is unknown.
+    pub(crate) fn can_store_hold(&self, node: NodeId, shards: impl Iterator<Item = ShardId>) -> Option<bool> {
+        self.leaders.shared().stores.can_hold(self.io.me().node, node, shards)
+    }
+
+    /// Whether a copy of this node's replica of a shard, one of so many, takes next to nothing from the store of another node.
+    pub(crate) fn is_negligible_for(&self, node: NodeId, shard: ShardId, shards: u16) -> bool {
+        let live_bytes = self.replicas.group(shard).map(|group| group.with(|state| state.live_bytes()));
+        live_bytes.is_some_and(|bytes| self.leaders.shared().stores.is_negligible(node, bytes, shards))
     }
 
     /// What takes the space of this node's store; `None` without a plan.

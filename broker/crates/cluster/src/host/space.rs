@@ -71,6 +71,7 @@ enum StoreState {
 /// A leader's report on its shard.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Report {
+    /// With the learners that are copying a sole replica.
     pub voters: BTreeSet<NodeId>,
     pub usage: Usage,
     /// Measured only while a store is filling.
@@ -377,6 +378,22 @@ impl Stores {
 
     pub(super) fn is_full(&self, node: NodeId) -> bool {
         self.stores.get(&node).is_some_and(|store| store.capacity.state != StoreState::Open)
+    }
+
+    /// Whether the store of a node can hold all of these shards; `None` while a report is missing. A store that has not announced its
+    /// capacity is taken to be like that of `me`.
+    pub(super) fn can_hold(&self, me: NodeId, node: NodeId, shards: impl Iterator<Item = ShardId>) -> Option<bool> {
+        let Some(store) = self.stores.get(&node).or(self.stores.get(&me)) else { return Some(true) };
+        // Segments are copied whole, with their garbage.
+        let copied_bytes = |(_, Report { usage, .. }): &(NodeId, Report)| usage.live_bytes + usage.garbage_bytes;
+        let bytes: u64 = shards.map(|shard| self.reports.get(&shard).map(copied_bytes)).sum::<Option<_>>()?;
+        Some(bytes <= store.capacity.now_bytes)
+    }
+
+    /// Whether a shard of this size is so small that all shards like it would fit into the headroom that a full store keeps.
+    pub(super) fn is_negligible(&self, node: NodeId, live_bytes: u64, shards: u16) -> bool {
+        let kept_bytes = |store: &Store| store.capacity.now_bytes / KEPT_HEADROOM_PARTS;
+        live_bytes.saturating_mul(shards.into()) <= self.stores.get(&node).map_or(0, kept_bytes)
     }
 
     pub(super) fn outlook(&self, node: NodeId) -> Option<Outlook> {

@@ -11,6 +11,7 @@ use tokio::time::Instant;
 use crate::control::leases::Contact;
 use crate::node::ClusterNode;
 use crate::node::lag::{APPLIED_WITHIN, Commits};
+use crate::node::replicas::LACKS_ROOM;
 
 /// A replica that has caught up counts as such until it is so many entries or [`APPLIED_WITHIN`] behind, so that readiness does not
 /// follow each burst.
@@ -64,6 +65,7 @@ impl ClusterNode {
         match self.replicas.snapshot_progress() {
             _ if let Some(reason) = self.stall.borrow().reason() => format!("cannot store anything: {reason}"),
             progress if !progress.is_empty() => progress,
+            _ if behind > 0 && self.lacks_room_for_replicas(&control, &overview) => LACKS_ROOM.into(),
             _ if behind > 0 => format!("loads or replays {behind} shards"),
             _ if !self.knows_routes() || overview.members.is_empty() => "fetches the routes".into(),
             _ => String::new(),

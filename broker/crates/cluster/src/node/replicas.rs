@@ -10,6 +10,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use mqtt_model::identity::{GroupId, NodeId, ShardId};
 use mqtt_replication::{Arriving, ReplicationStatus};
+use mqtt_runtime::log_rate::LogRate;
 use mqtt_runtime::progress::Progress;
 use tokio::time::{Instant, sleep};
 
@@ -18,6 +19,7 @@ use crate::control::reconfiguration::{self, IN_SYNC_ENTRIES, Step, TargetMembers
 use crate::control::replica::Replica;
 use crate::control::rpc::{ControlRequest, ControlResponse};
 use crate::control::state::Control;
+use crate::control::status::Overview;
 use crate::limits::CATCH_UP_BYTES_PER_SECOND;
 use crate::links::frames::Frame;
 use crate::links::link::Lane;
@@ -39,6 +41,12 @@ const MOVED_FOR: Duration = Duration::from_secs(1);
 /// control leader, the next one tells them, and a third may be lost to a change of the control leader.
 const DRAIN_NOTICE: Duration = Duration::from_millis(3 * RENEWAL_MS);
 
+/// Interval of the warnings about copies that have no room.
+const ROOM_WARNING_INTERVAL: Duration = Duration::from_secs(60);
+
+/// What is said of a member whose replicas wait for room, after its name.
+pub(super) const LACKS_ROOM: &str = "has no room for its replicas; consume queued messages, or enlarge its store";
+
 /// The running replicas. It returns handles and never a borrow, since a replica calls back into the node.
 pub(super) struct Replicas {
     running: RefCell<BTreeMap<GroupId, Rc<dyn Replica>>>,
@@ -50,6 +58,7 @@ pub(super) struct Replicas {
     receiving: RefCell<(Progress, String)>,
     /// The rate of snapshots and entries for members that catch up.
     pace: Pace,
+    room_warnings: RefCell<LogRate>,
 }
 
 /// Keeps other tasks from starting, stopping or changing a group until it is dropped.
@@ -64,7 +73,8 @@ impl Drop for Busy {
 impl Replicas {
     pub(super) fn new() -> Replicas {
         let (running, busy, moved_since, receiving) = Default::default();
-        Replicas { running, busy, moved_since, receiving, pace: Pace::of(CATCH_UP_BYTES_PER_SECOND) }
+        let room_warnings = RefCell::new(LogRate::new(1, ROOM_WARNING_INTERVAL));
+        Replicas { running, busy, moved_since, receiving, pace: Pace::of(CATCH_UP_BYTES_PER_SECOND), room_warnings }
     }
 
     pub(super) fn get(&self, group: GroupId) -> Option<Rc<dyn Replica>> {
@@ -310,6 +320,7 @@ impl ClusterNode {
                         reconfiguration::successor(me, &status, &target.voters, may_lead)
                             .map_or(Step::None, Step::Transfer)
                     }
+                    Step::AddLearner(to) if self.must_wait_for_room(group, &status, to) => Step::None,
                     step => step,
                 }
             }
@@ -326,6 +337,35 @@ impl ClusterNode {
                 drop(busy);
             });
         }
+    }
+
+    /// Whether the sole replica of a shard may not be copied to a node yet. More copies need more room, and a store that they overran
+    /// could no longer write the snapshots by which it frees consumed messages. All leaders decide at once, so each asks whether
+    /// the store can hold every shard that is placed on it.
+    fn must_wait_for_room(&self, group: GroupId, status: &ReplicationStatus, to: NodeId) -> bool {
+        let (Some(shard), Some(control)) = (group.shard(), self.control()) else { return false };
+        let gains_copies = status.voters.len() == 1 && control.voters(shard).len() > 1;
+        if !gains_copies || self.host().is_negligible_for(to, shard, control.shards) {
+            return false;
+        }
+        let has_room = self.host().can_store_hold(to, control.placed_on(to));
+        if has_room == Some(false) && self.replicas.room_warnings.borrow_mut().admit(Instant::now()).is_some() {
+            let name = control.members.get(&to).map_or("a member", |member| &member.name);
+            tracing::warn!("shards keep a single copy, because {name} {LACKS_ROOM}");
+        }
+        has_room != Some(true)
+    }
+
+    /// Whether leaders hold back a replica that is placed on this node, because its store is too small.
+    pub(super) fn lacks_room_for_replicas(&self, control: &Control, overview: &Overview) -> bool {
+        let me = self.myself().node;
+        let is_held_back = |shard| {
+            overview
+                .shards
+                .get(&shard)
+                .is_some_and(|(_, report)| report.voters.len() == 1 && !report.has_replica_on(me))
+        };
+        control.placed_on(me).any(is_held_back) && self.host().can_store_hold(me, control.placed_on(me)) == Some(false)
     }
 }
 

@@ -5,6 +5,7 @@ mod survey;
 
 use std::time::Duration;
 
+use mqtt_replication::ReplicationStatus;
 use mqtt_shard::space::holders::{HolderUsage, Scope, holder_usage};
 use mqtt_shard::space::quota::{QuotaCommand, Quotas};
 use mqtt_shard::space::{SessionSizes, SpaceCommand};
@@ -253,7 +254,12 @@ impl Leader {
                 holders,
             }),
             None => {
-                let (voters, usage) = (self.group.replication_status().voters, self.read(|state| state.usage(now_ms)));
+                let ReplicationStatus { mut voters, learners, .. } = self.group.replication_status();
+                // Otherwise publishers could take the room that was found for the copy while it is being made.
+                if voters.len() == 1 {
+                    voters.extend(learners);
+                }
+                let usage = self.read(|state| state.usage(now_ms));
                 let snapshot_bytes = self.group.state_size().live_bytes;
                 let holders = HolderUsage { snapshot_bytes, ..holders };
                 ScopeReport::Store(Report { voters, usage, sessions, holders })

@@ -95,6 +95,25 @@ fn k14_no_order_and_no_limit_drops_an_unread_message() {
 }
 
 #[test]
+fn k14_a_store_can_hold_shards_only_if_all_are_known_and_fit_with_their_garbage() {
+    let mut stores = stores();
+    let can_hold = |stores: &Stores, node, shards| stores.can_hold(NODES[0], node, (0..shards).map(ShardId));
+    (0..2).for_each(|shard| stores.has(shard, sessions(&[LIMIT / 2])));
+    assert_eq!([3, 4].map(|shards| can_hold(&stores, NODES[1], shards)), [Some(true), None]);
+
+    let mut with_garbage = sessions(&[]);
+    with_garbage.usage.garbage_bytes = 1;
+    stores.has(2, with_garbage);
+    assert_eq!([NODES[1], NodeId(9)].map(|node| can_hold(&stores, node, 3)), [Some(false); 2]);
+    assert_eq!(can_hold(&Stores::default(), NODES[1], 3), Some(true), "without stores, nothing limits a copy");
+}
+
+#[test]
+fn k14_shards_are_negligible_if_all_of_them_fit_into_the_kept_headroom() {
+    assert_eq!([MIB, MIB + 1].map(|bytes| stores().is_negligible(NODES[1], bytes, 10)), [true, false]);
+}
+
+#[test]
 fn k14_expired_messages_go_first_and_then_history() {
     let mut stores = stores();
     let mut expiring = sessions(&[1]);
