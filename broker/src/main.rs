@@ -13,7 +13,7 @@ use mqtt_node::cli::{self, Cli, Command, Run};
 use mqtt_node::config::{Config, ConfigError};
 use mqtt_node::log_format::Lines;
 use mqtt_node::reload::{LOG_FILTER_DEFAULT, SetLogFilter};
-use mqtt_node::{certificates, local, log_target, node, upgrade_steps};
+use mqtt_node::{certificates, local, log_target, node};
 use mqtt_runtime::limits::MEMORY_POLL_INTERVAL;
 use mqtt_runtime::stop_signals::StopSignals;
 use mqtt_runtime::{steps, terminal};
@@ -66,8 +66,7 @@ fn main() -> ExitCode {
 
 fn parse_arguments() -> Cli {
     let mut command = Cli::command().version(version()).after_help(environment::HELP);
-    let matches = command.try_get_matches_from_mut(std::env::args_os());
-    let matches = matches.unwrap_or_else(|error| upgrade_steps::explain(error).exit());
+    let matches = command.get_matches_mut();
     Cli::from_arg_matches(&matches).unwrap_or_else(|error| error.format(&mut command).exit())
 }
 

@@ -159,22 +159,6 @@ fn a_repeated_import_keeps_newer_messages_unless_it_is_told_to_replace_them() {
 
 #[test]
 #[ignore = "e2e/test processes"]
-fn a_cluster_that_is_not_finalized_takes_only_an_import_that_replaces() {
-    let config = format!("listeners: [{{ url: \"mqtt://{}\" }}]", free_address());
-    let broker = Broker::start_at_version(tempfile::tempdir().unwrap(), &config, 8);
-    let old = Mosquitto::start(broker.folder.path(), "");
-    retain(old.address, &numbered(2, 0));
-    let source = format!("mqtt://{} --wait 1 --expect 2", old.address);
-    fails(&broker, &source, "ctl finalize");
-    assert!(has_none(&broker, "dev/%23"));
-    copies(&broker, &format!("{source} --replace"), 2);
-    broker.until("it is finalized", || broker.ctl(["finalize"]).output().unwrap().status.success());
-    broker.until_version(9);
-    copies(&broker, &source, 0);
-}
-
-#[test]
-#[ignore = "e2e/test processes"]
 fn an_older_broker_with_a_short_queue_gives_all_its_messages_with_their_qos() {
     let (broker, address) = start("");
     let old = Mosquitto::start(broker.folder.path(), "max_queued_messages 30");

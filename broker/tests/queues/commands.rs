@@ -113,22 +113,6 @@ fn a_declaration_without_receipts_gives_up_outcomes_only_with_discard() {
 
 #[test]
 #[ignore = "e2e/test processes"]
-fn an_upgraded_cluster_takes_receipts_once_it_is_finalized() {
-    let config = format!(
-        "data_dir: FOLDER/data\nreplication: {{ shards: 2 }}\nlisteners: [{{ url: \"mqtt://{}\" }}]",
-        free_address()
-    );
-    let broker = Broker::start_at_version(tempfile::tempdir().unwrap(), &config, 8);
-    ctl_fails(&broker, DECLARE, "mqtt-broker ctl finalize");
-    assert!(broker.ctl(["finalize"]).output().unwrap().status.success());
-    broker.until_version(9);
-    declare(&broker, "receipts", json!({ "receipts": { "of": ["cmd/#"] }, "keep": { "seconds": 60 } }));
-    send(&broker, "cmd/nobody", "1");
-    until_found(&broker, "id=1", &["1 no_session"]);
-}
-
-#[test]
-#[ignore = "e2e/test processes"]
 fn support_finds_each_outcome_also_after_a_restore() {
     let scene = Scene::start();
     scene.ctl(DECLARE);

@@ -50,24 +50,6 @@ fn a_rejected_job_is_a_dead_letter_that_survives_a_restore_and_is_redriven() {
 
 #[test]
 #[ignore = "e2e/test processes"]
-fn a_rejected_job_is_delivered_again_until_the_cluster_is_finalized() {
-    let address = free_address();
-    let config = format!("data_dir: FOLDER/data\nlisteners: [{{ url: \"mqtt://{address}\" }}]");
-    let broker = Broker::start_at_version(tempfile::tempdir().unwrap(), &config, 8);
-    declare_jobs(&broker);
-    publish(address, &["job"]);
-    let mut worker = member(address, &Connect::clean(V5, "worker"), "workers");
-    reject(&mut worker);
-    let again = worker.message();
-    ctl(&broker, "finalize");
-    until_figure(&broker, "jobs", "/declaration/groups/0/dead_letter_queue", "jobs:dead");
-    until_figure(&broker, "jobs", "/ready", true);
-    worker.send(&answer_with(PUBACK, again.id, 0x80));
-    until_figure(&broker, "jobs:dead", "/messages", 1);
-}
-
-#[test]
-#[ignore = "e2e/test processes"]
 fn a_reader_that_may_not_join_learns_the_rule_and_takes_no_job() {
     let folder = tempfile::tempdir().unwrap();
     let rules = folder.path().join("acl");

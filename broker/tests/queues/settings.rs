@@ -108,7 +108,7 @@ fn leave_session(address: SocketAddr) {
 #[test]
 #[ignore = "e2e/test processes"]
 fn an_edit_takes_effect_at_a_reload_and_a_deleted_key_returns_to_its_default() {
-    for version in [8, 9] {
+    for version in [9, 10] {
         let address = free_address();
         let broker = Broker::start_at_version(tempfile::tempdir().unwrap(), &alone(address, ""), version);
         leave_session(address);
@@ -125,7 +125,7 @@ fn an_edit_takes_effect_at_a_reload_and_a_deleted_key_returns_to_its_default() {
 #[test]
 #[ignore = "e2e/test processes"]
 fn an_edit_takes_effect_at_a_restart() {
-    for version in [8, 9] {
+    for version in [9, 10] {
         let address = free_address();
         let config = alone(address, "messages_max: 10");
         let broker = Broker::start_at_version(tempfile::tempdir().unwrap(), &config, version);
@@ -136,11 +136,7 @@ fn an_edit_takes_effect_at_a_restart() {
 
         // Only a record tells a lower limit in the file from a higher one that the admin API has set since.
         let broker = Broker::start(broker.kill(), &alone(address, "messages_max: 5, overflow: refuse"));
-        if version == 8 {
-            until_overridden(&broker, "messages_max");
-        } else {
-            broker.until("the edit is in force", || in_force(&broker) == json!(["refuse", 5]));
-        }
+        broker.until("the edit is in force", || in_force(&broker) == json!(["refuse", 5]));
     }
 }
 

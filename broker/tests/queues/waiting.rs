@@ -196,7 +196,7 @@ fn k14_the_limit_of_a_shard_is_a_full_store_in_memory_and_on_a_disk() {
 fn k14_a_cluster_that_is_not_finalized_drops_nothing_either() {
     let address = free_address();
     let config = single(address, &format!("data_dir: FOLDER/data\n{SMALL_STORE}"));
-    let broker = Broker::start_at_version(tempfile::tempdir().unwrap(), &config, 8);
+    let broker = Broker::start_at_version(tempfile::tempdir().unwrap(), &config, 9);
     a_session_outlasts(&broker, address);
     a_message_queue_outlasts(&broker, address, "drop_oldest");
 }

@@ -29,8 +29,6 @@ operations! {
     }
 
     /// The same as POST, but a topic that has a retained message keeps it.
-    ///
-    /// It is refused with 409 below cluster version 9.
     add_retained: PATCH "/retained" {
         body: RetainedBatch,
         answer: 200 AddedRetained,

@@ -52,7 +52,7 @@ pub struct Suspension {
     /// When the suspension began: milliseconds since 1970.
     pub since_ms: u64,
     /// When the grace period of its last narrowing is over. It then stops collecting, and keeps what it has.
-    pub ends_at_ms: Option<u64>,
+    pub ends_at_ms: u64,
     /// All messages in the queue of the session.
     pub queued_messages: u64,
     /// Those of them that are set aside until a right returns. The queue of an absent client may have more that it may not read.

@@ -33,7 +33,6 @@ const QUESTIONS: &[Reader] = &[
     read::<presence::Wanted>,
     read::<proofs::MemberQuestion>,
     read::<rebalance::MemberQuestion>,
-    read::<refusals::FirstPage>,
     read::<refusals::MemberQuestion>,
     read::<sessions::MemberQuestion>,
     read::<sessions::StoredSessionOf>,

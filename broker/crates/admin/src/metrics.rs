@@ -244,8 +244,6 @@ fn add_quotas(metrics: &mut Families, status: &Status) {
     let help =
         "How far a quota is used up, by quota; at 100, publishers of MQTT 5.0 are refused, and those of 3.1.1 wait";
     metrics.gauge("quota_fill_percent", help).set_by("quota", each(|quota| quota.percent));
-    let help = "Messages that queues have lost to their quota under releases before 0.8, by quota";
-    metrics.counter("quota_messages_dropped", help).set_by("quota", each(|quota| quota.dropped_messages));
     let help =
         "Messages that a quota has refused in the whole cluster, once for each queue or retained topic, by quota";
     metrics.counter("quota_messages_refused", help).set_by("quota", each(|quota| quota.refused_messages));

@@ -44,23 +44,6 @@ impl Question for MemberQuestion {
     }
 }
 
-/// How a member of release 0.7 asks for a first page.
-#[derive(Serialize, Deserialize)]
-pub(super) struct FirstPage {
-    client_id: Option<String>,
-    address: Option<IpAddr>,
-    limit: usize,
-}
-
-impl Question for FirstPage {
-    const NAME: &str = "refusals";
-
-    async fn answer(self, shared: &Arc<Shared>) -> Result<Part, Response> {
-        let FirstPage { client_id, address, limit } = self;
-        Ok(own(shared, &Wanted { client_id, address, ..Wanted::default() }, limit))
-    }
-}
-
 /// The place of a time in a list that begins with the newest.
 pub(super) fn newest_first(at_ms: u64) -> String {
     format!("{:020}", u64::MAX - at_ms)

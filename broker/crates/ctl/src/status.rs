@@ -262,12 +262,12 @@ mod tests {
 
     #[test]
     fn a_cluster_that_is_being_raised_is_not_told_to_finalize() {
-        for (version, words) in [(5, "rises to 8 by itself"), (8, "ctl finalize")] {
+        for (version, words) in [(8, "rises to 9 by itself"), (9, "ctl finalize")] {
             let mut status = status(false, HealthStatus::Unknown);
             status.cluster =
-                Cluster { initialised: true, cluster_version: version, cluster_version_max: 9, ..status.cluster };
+                Cluster { initialised: true, cluster_version: version, cluster_version_max: 10, ..status.cluster };
             let said = status.describe("");
-            assert!(said.contains(words) && said.contains("finalize") == (version == 8), "{said}");
+            assert!(said.contains(words) && said.contains("finalize") == (version == 9), "{said}");
         }
     }
 }

@@ -58,11 +58,10 @@ pub(super) fn describe(session: &Session) -> Option<String> {
 }
 
 fn end_in_words(one: &Suspension) -> String {
-    match one.ends_at_ms.map(|at_ms| at_ms.saturating_sub(now_ms()) / 1000) {
+    match one.ends_at_ms.saturating_sub(now_ms()) / 1000 {
         _ if one.stopped => "has stopped".to_owned(),
-        None => "goes on".to_owned(),
-        Some(0) if !one.connected => "stops at the next CONNECT, if still denied".to_owned(),
-        Some(seconds) => format!("stops in {}", duration(seconds)),
+        0 if !one.connected => "stops at the next CONNECT, if still denied".to_owned(),
+        seconds => format!("stops in {}", duration(seconds)),
     }
 }
 

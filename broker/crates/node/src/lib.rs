@@ -20,6 +20,6 @@ pub mod log_format;
 pub mod log_target;
 pub mod node;
 pub mod reload;
-pub mod upgrade_steps;
+mod upgrade_steps;
 
 mod allocator;

@@ -1,7 +1,6 @@
 //! What releases have changed in the configuration of the broker. Each removed key is also under "Removed names" on its release's page
 //! in `docs/src/upgrading`.
 
-use clap::error::ContextKind;
 use mqtt_runtime::upgrade_steps::Changes;
 
 use crate::config::flags::Run;
@@ -31,26 +30,3 @@ pub(crate) const CHANGES: Changes<Run> = Changes {
     ],
     rules: &[crate::config::password_is_protected],
 };
-
-/// Each removed word of `ctl`, between the words before it and its replacement.
-const REMOVED_WORDS: [(&str, &str, &str); 7] = [
-    ("user", "add", "create"),
-    ("top --sort", "received_per_second", "messages"),
-    ("top --sort", "messages_per_second", "messages"),
-    ("top --sort", "bytes_received_per_second", "bytes"),
-    ("top --sort", "bytes_per_second", "bytes"),
-    ("top --sort", "sent_per_second", "sent"),
-    ("top --sort", "bytes_sent_per_second", "bytes-sent"),
-];
-
-/// Names the replacement if the `error` about this process's arguments is due to a removed word.
-pub fn explain(error: clap::Error) -> clap::Error {
-    let refused = error.get(ContextKind::InvalidSubcommand).or(error.get(ContextKind::InvalidValue));
-    let refused = refused.map(ToString::to_string).unwrap_or_default();
-    let is_typed = |before: &str| std::env::args_os().any(|typed| typed.to_str() == before.split(' ').next());
-    let Some((before, _, new)) = REMOVED_WORDS.iter().find(|(before, old, _)| *old == refused && is_typed(before))
-    else {
-        return error;
-    };
-    clap::Error::raw(error.kind(), format!("`ctl {before} {refused}` has been removed; write `ctl {before} {new}`\n"))
-}

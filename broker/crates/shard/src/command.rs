@@ -354,17 +354,6 @@ impl Command {
         }
     }
 
-    /// The same, for a change.
-    pub fn as_open_mut(&mut self) -> Option<&mut Open> {
-        let presence = match self {
-            Command::Open(open) => return Some(open),
-            Command::Presence(command) => &mut **command,
-            Command::PresenceWithEvents(with) => &mut with.command,
-            _ => return None,
-        };
-        if let PresenceCommand::Open(open, _) = presence { Some(open) } else { None }
-    }
-
     /// The end of a connection that a command reports, with or without presence.
     pub fn as_close(&self) -> Option<&Close> {
         match self {
@@ -603,14 +592,6 @@ impl Ack {
         match self {
             Ack::Done(number) | Ack::Completed(number) | Ack::Skipped(number, _) => Some(*number),
             Ack::Received(_) | Ack::Lapsed(_) => None,
-        }
-    }
-
-    /// The form in which a cluster of this version takes it.
-    pub fn at(self, version: ClusterVersion) -> Ack {
-        match self {
-            Ack::Skipped(number, _) if !version.has_exact_expiry() => Ack::Done(number),
-            ack => ack,
         }
     }
 }

@@ -22,6 +22,7 @@ use mqtt_model::message::SubscriptionOptions;
 use mqtt_model::sparse::{EmptyValue, Sparse};
 
 use crate::command::{Holder, Open, Owner, Will};
+use crate::legacy::Capabilities;
 use crate::limits;
 use crate::outbox::OpenExchanges;
 use crate::queue::{Account, Losses, Queue};

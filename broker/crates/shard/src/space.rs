@@ -23,6 +23,7 @@ use self::quota::QuotaState;
 use self::reserve::ReserveState;
 pub use self::usage::{Histogram, LargeQueue, Outlook, PartitionUsage, QueueName, SessionSizes, Usage};
 use crate::command::Refusal;
+use crate::legacy::Capabilities;
 use crate::legacy::forgotten::Absences;
 use crate::limits;
 use crate::message_queue::QueueId;

@@ -24,15 +24,11 @@ struct Site {
 
 impl Site {
     fn start(auth: &str) -> Site {
-        Site::start_at(9, auth)
-    }
-
-    fn start_at(version: u8, auth: &str) -> Site {
         let (folder, address, key) = (tempfile::tempdir().unwrap(), free_address(), TokenKey::new("one"));
         ["ann", "bob"].iter().for_each(|user| passwd(&folder.path().join("users"), user, "right", &[]));
         std::fs::write(folder.path().join("acl"), "topic readwrite #\npattern readwrite #\n").unwrap();
         std::fs::write(folder.path().join("keys"), key_set(&[&key])).unwrap();
-        Site { broker: Broker::start_at_version(folder, &config(address, auth), version), address, key }
+        Site { broker: Broker::start(folder, &config(address, auth)), address, key }
     }
 
     fn restart(self, auth: &str) -> Site {
@@ -182,25 +178,6 @@ fn a_reload_that_ties_client_ids_to_users_ends_the_connections_with_other_ids() 
     site.broker.ask("POST /api/v1/reload");
     clients[0].ended(0x87);
     clients[1..].iter_mut().for_each(Client::nothing);
-}
-
-#[test]
-#[ignore = "e2e/test processes"]
-fn a_session_of_version_8_resumes_for_its_name_and_gets_its_source_then() {
-    let site = Site::start_at(8, &format!("{FILE}, stored_users: true, {ISSUERS}"));
-    let password = site.ctl("user create pump");
-    let [false_ann, false_pump] = ["ann", "pump"].map(|user| site.token("partners", user));
-    site.fill("lamp", ANN);
-    site.fill("pump", ("pump", &password));
-    site.refuses("pump", ("x", &false_pump));
-    site.ctl("finalize");
-    site.broker.until_version(9);
-
-    site.refuses("lamp", ("bob", "right"));
-    site.refuses("pump", ("x", &false_pump));
-    site.resumes("pump", ("pump", &password));
-    site.resumes("lamp", ANN).disconnect();
-    site.refuses("lamp", ("x", &false_ann));
 }
 
 #[test]

@@ -40,7 +40,7 @@
  *   waits_for: string | null, queue_class: string | null, suspended_subscriptions: number,
  *   suspension: Suspension | null }} Session
  * @typedef {{ client_id: string, user: string | null, filter: string, why: string, connected: boolean, since_ms: number,
- *   ends_at_ms: Figure, queued_messages: number, withheld_messages: number, stopped: boolean }} Suspension
+ *   ends_at_ms: number, queued_messages: number, withheld_messages: number, stopped: boolean }} Suspension
  * @typedef {{ client_id: string, node: string, nodes?: string[], at_ms: number, event: string, user: string,
  *   address: string | null, why: string, topic: string, times: number }} Refusal
  * @typedef {{ at_ms: number, node: string, why: string, reason_code: Figure, address: string | null }} Disconnect

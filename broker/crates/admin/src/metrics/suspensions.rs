@@ -17,9 +17,9 @@ pub(super) fn add(metrics: &mut Families, node: &AdminState, names_clients: bool
             false => ("some users".to_owned(), "`ctl suspensions` has their names and the rule".to_owned()),
         };
         let labels = [users, rule, (!group.first.has_stopped).to_string()];
-        if let Some(at_ms) = group.first.ends_at_ms.filter(|_| !group.first.has_stopped) {
+        if !group.first.has_stopped {
             let least = seconds_left.entry(labels.clone()).or_insert(u64::MAX);
-            *least = (at_ms.saturating_sub(cluster_ms) / 1000).min(*least);
+            *least = (group.first.ends_at_ms.saturating_sub(cluster_ms) / 1000).min(*least);
         }
         *counts.entry(labels).or_default() += group.subscriptions;
     }

@@ -57,8 +57,7 @@ pub(super) struct NodeFacts {
     pub sessions: u64,
     pub queued_messages: u64,
     pub retained_messages: u64,
-    /// `None` from release 0.7, which counts them among the others.
-    pub system_retained_messages: Option<u64>,
+    pub system_retained_messages: u64,
     pub reload_errors: Vec<String>,
     pub store: Store,
     pub fill_percent: u64,
@@ -176,7 +175,7 @@ impl NodeFacts {
             sessions: status.totals.persistent_sessions as u64,
             queued_messages: levels.queued_messages,
             retained_messages: status.totals.retained_items as u64,
-            system_retained_messages: Some(status.totals.system_retained_items as u64),
+            system_retained_messages: status.totals.system_retained_items as u64,
             reload_errors: memory
                 .reload_errors
                 .iter()

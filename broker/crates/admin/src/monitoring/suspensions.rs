@@ -63,10 +63,10 @@ pub(super) fn findings(facts: &Facts) -> impl Iterator<Item = Finding> {
     facts.nodes.values().flat_map(|node| &node.suspensions).for_each(|group| all.add(group.clone()));
     all.groups.into_iter().map(|group| {
         let SuspensionGroup { subscriptions, first, .. } = &group;
-        let end = match first.ends_at_ms.map(|at_ms| at_ms.saturating_sub(facts.cluster_ms) / 1000) {
+        let end = match first.ends_at_ms.saturating_sub(facts.cluster_ms) / 1000 {
             _ if first.has_stopped => HAS_STOPPED.to_owned(),
-            None | Some(0) => "goes on collecting until its rights are checked again.".to_owned(),
-            Some(seconds) => format!("stops collecting in {}.", duration(seconds)),
+            0 => "goes on collecting until its rights are checked again.".to_owned(),
+            seconds => format!("stops collecting in {}.", duration(seconds)),
         };
         let what = format!(
             "{} of {} {} suspended ({}). Session {} has {} in its queue. Its subscription {} {end} {KEPT}",
@@ -86,16 +86,12 @@ pub(super) fn findings(facts: &Facts) -> impl Iterator<Item = Finding> {
 /// The same about this node, without running figures.
 pub(super) fn faults(shared: &Shared) -> Vec<Fault> {
     let fault = |group: &SuspensionGroup| {
-        let end = group.first.ends_at_ms.filter(|_| !group.first.has_stopped).map_or(
-            format!("The first {HAS_STOPPED}"),
-            |at_ms| {
-                let at = Timestamp::from_millisecond(shared.node.clock.wall_at_ms(at_ms).cast_signed());
-                format!(
-                    "The first stops collecting at {}.",
-                    at.unwrap_or(Timestamp::MAX).strftime("%Y-%m-%d %H:%M UTC")
-                )
-            },
-        );
+        let end = if group.first.has_stopped {
+            format!("The first {HAS_STOPPED}")
+        } else {
+            let at = Timestamp::from_millisecond(shared.node.clock.wall_at_ms(group.first.ends_at_ms).cast_signed());
+            format!("The first stops collecting at {}.", at.unwrap_or(Timestamp::MAX).strftime("%Y-%m-%d %H:%M UTC"))
+        };
         let what = format!("Subscriptions of {} are suspended ({}). {end} {KEPT}", users_of(group), rule_of(group));
         Fault { kind: SUBSCRIPTIONS_SUSPENDED.to_owned(), severity: Warning, what, next_step: NEXT_STEP.to_owned() }
     };
@@ -117,6 +113,7 @@ mod tests {
     use super::*;
     use crate::monitoring::facts::NodeFacts;
 
+    /// Without an end, it has stopped collecting.
     fn suspended(number: u64, why: &str, ends_at_ms: Option<u64>) -> SuspensionGroup {
         SuspensionGroup::of(SuspendedSubscription {
             client_id: format!("c{number}").into(),
@@ -126,7 +123,7 @@ mod tests {
             is_partial: false,
             is_connected: true,
             since_ms: 0,
-            ends_at_ms,
+            ends_at_ms: ends_at_ms.unwrap_or(0),
             queued_messages: 7,
             withheld_messages: 7,
             has_stopped: ends_at_ms.is_none(),

@@ -90,11 +90,7 @@ fn totals(facts: &Facts, cluster: &ClusterFacts) -> Totals {
         sessions: has_all_shards.then(|| sum(|node| node.sessions)),
         queued_messages: has_all_shards.then(|| sum(|node| node.queued_messages)),
         retained_messages: has_all_shards.then(|| sum(|node| node.retained_messages)),
-        system_retained_messages: facts
-            .nodes
-            .values()
-            .map(|node| node.system_retained_messages.filter(|_| has_all_shards))
-            .sum(),
+        system_retained_messages: has_all_shards.then(|| sum(|node| node.system_retained_messages)),
         message_queue_backlog: own_first(facts).find_map(|node| node.message_queue_backlog),
     }
 }

@@ -32,14 +32,6 @@ async fn store(shared: &Shared, body: Bytes, replaces: bool) -> Result<usize, Re
     else {
         return Err(unavailable("this node is not ready; `GET /readyz` says why"));
     };
-    let version = shared.node.cluster.status.borrow().cluster_version;
-    if !replaces && !version.has_conditional_retain() {
-        let what = format!(
-            "a cluster of version {version} cannot keep newer retained messages; run `mqtt-broker ctl finalize` once all nodes have \
-             this release, or let them be replaced, with POST or `ctl import --replace`"
-        );
-        return Err(refuse(StatusCode::CONFLICT, &what));
-    }
     let messages = messages(&body, now_ms).map_err(|what| refuse(StatusCode::UNPROCESSABLE_ENTITY, &what))?;
     drop(body);
     let retain = |message: &Message| {

@@ -121,7 +121,7 @@ fn shown(shared: &Shared, one: SuspendedSubscription) -> Suspension {
         partial: one.is_partial,
         connected: one.is_connected,
         since_ms: clock.wall_at_ms(one.since_ms),
-        ends_at_ms: one.ends_at_ms.map(|at_ms| clock.wall_at_ms(at_ms)),
+        ends_at_ms: clock.wall_at_ms(one.ends_at_ms),
         queued_messages: one.queued_messages,
         withheld_messages: one.withheld_messages,
         stopped: one.has_stopped,

@@ -10,7 +10,7 @@ async fn the_cluster_is_described_as_the_operator_reads_it() {
     let json: serde_json::Value = serde_json::from_str(&body).unwrap();
     let expected = serde_json::json!({
         "cluster_id": "0000000000000abc", "initialised": true, "version": env!("CARGO_PKG_VERSION"),
-        "cluster_version": 8, "cluster_version_max": 9,
+        "cluster_version": 9, "cluster_version_max": 10,
         "by_majority": true, "failover_ready": false, "failover_reason": "one member",
         "survives": {"nodes": 0, "zones": null}, "replication_factor": 1,
         "replication_factor_wanted": 3, "replication_progress": "",

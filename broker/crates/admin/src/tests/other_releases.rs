@@ -57,8 +57,8 @@ async fn an_unknown_key_of_a_member_is_ignored_and_an_unreadable_answer_is_missi
     assert_eq!(get(address, "clients").await, json!({ "clients": [], "next": null, "missing": ["other"] }));
 }
 
-/// Questions as release 0.7 sends them, and whether this node has an item for them.
-const QUESTIONS: [(&str, bool); 21] = [
+/// Questions as release 0.8 sends them, and whether this node has an item for them.
+const QUESTIONS: [(&str, bool); 20] = [
     (r#""node""#, true),
     (r#"{"auth":"sources"}"#, false),
     (r#"{"ban_count":{"kind":"user","value":"ann"}}"#, true),
@@ -70,7 +70,6 @@ const QUESTIONS: [(&str, bool); 21] = [
     (r#"{"presence":{"state":null,"search":"","after":null,"limit":1}}"#, true),
     (r#"{"proofs":{"after":{"process":0,"number":0},"checksums":[],"follows":false}}"#, true),
     (r#"{"rebalance":"count"}"#, true),
-    (r#"{"refusals":{"client_id":null,"address":"192.0.2.7","limit":1}}"#, false),
     (r#"{"session":"a"}"#, true),
     (r#"{"sessions":{"absent":{"left_before_ms":1,"client_id":"*","counts_all":true}}}"#, true),
     (r#"{"shared_groups":{"after":"","limit":1}}"#, false),

@@ -56,7 +56,7 @@ fn answer_about_suspensions(request: SuspensionRequest) {
         is_partial: false,
         is_connected: true,
         since_ms: 1_000,
-        ends_at_ms: Some(9_000),
+        ends_at_ms: 9_000,
         queued_messages: 2,
         withheld_messages: 2,
         has_stopped: false,

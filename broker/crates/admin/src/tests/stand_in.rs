@@ -305,7 +305,7 @@ pub(super) fn healthy() -> Status {
     };
     Status {
         cluster: 0xabc,
-        cluster_version: mqtt_model::cluster_version::ClusterVersion::V8,
+        cluster_version: mqtt_model::cluster_version::ClusterVersion::V9,
         serving: true,
         factor: 1,
         factor_wanted: 3,

@@ -26,7 +26,7 @@ pub(crate) fn factor(control: &Control) -> usize {
 /// The replication factor for so many members. Four replicas survive no more than three. Two survive no stop, but the loss of a disk.
 pub(crate) fn factor_among(control: &Control, members: usize) -> usize {
     match factor_wanted(control).min(members.max(1)) {
-        2 if control.cluster_version.has_full_replication() => 2,
+        2 => 2,
         most => largest_odd(most),
     }
 }

@@ -5,13 +5,13 @@
 
 use std::collections::BTreeMap;
 
-use mqtt_model::cluster_version::ClusterVersion;
 use mqtt_model::encoding::encoded;
 use mqtt_model::identity::stable_hash;
 use mqtt_shard::limits::UNLIMITED;
 use mqtt_shard::{Overflow, QueueClass, QueuePolicy, policy_record};
 use serde::{Deserialize, Serialize};
 
+use crate::control::capabilities::Capabilities;
 use crate::control::state::{Control, ControlAnswer};
 
 /// A key of the section.
@@ -57,8 +57,8 @@ pub struct QueueFile {
     pub keys: WrittenKeys,
     /// The keys that the process has applied last, or else started with.
     pub earlier_keys: WrittenKeys,
-    /// The cluster version at which the process has applied them.
-    pub applied_at: Option<ClusterVersion>,
+    /// Whether the process has applied them.
+    pub has_applied: bool,
 }
 
 /// The command that sets the policy together with a node's record, so that no crash applies an edit twice or never.
@@ -98,11 +98,11 @@ impl QueueFile {
     pub(crate) fn policy_for(&self, control: &Control, node: &str, has_founded: bool) -> QueuePolicy {
         let (records, mut policy) = (&control.queue_files, control.queues.clone());
         let is_written = |name: &str| self.keys.0.contains_key(name);
-        if records.is_empty() && self.applied_at.is_none() {
+        if records.is_empty() && !self.has_applied {
             copy(&without_former_defaults(policy.clone()), &mut policy, |name| !is_written(name));
         }
         let is_known = records.contains_key(node) || records.values().any(|keys| *keys == self.keys);
-        if !is_known && !has_founded && self.applied_at.is_none() {
+        if !is_known && !has_founded && !self.has_applied {
             copy(&safer(&self.policy, &policy), &mut policy, is_written);
         }
         let edited = self.keys.edited_since(records.get(node).unwrap_or(&self.earlier_keys));

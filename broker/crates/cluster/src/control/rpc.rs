@@ -48,7 +48,7 @@ pub(crate) struct ProbeAnswer {
 pub(crate) enum ControlRequest {
     /// Become a member, or start a new incarnation of one.
     Join(Joiner),
-    /// Renew the lease. Only a node of release 0.7 sends this, until it knows the version of the cluster that it has joined.
+    /// Not sent. It keeps the numbers of the later variants.
     Renew(NodeIncarnation, Report),
     /// This incarnation ends now and serves no more clients.
     IncarnationEnded(NodeIncarnation),
@@ -171,7 +171,7 @@ pub(crate) enum ControlRequest {
     RouteLocks(RouteLockStep),
     /// To one node: it answers once it has applied this version of the control state.
     AwaitVersion(u64),
-    /// Apply the section `queues` of a node's file. Sent only from cluster version 9 on.
+    /// Apply the section `queues` of a node's file.
     EditQueues(Box<QueueEdit>),
 }
 

@@ -499,7 +499,7 @@ impl Control {
     }
 
     fn set_forming(&mut self, is_forming: bool) -> Result<bool, ControlAnswer> {
-        if !self.cluster_version.has_full_replication() || (is_forming && self.cluster != 0) {
+        if !self.cluster_version.has_forming() || (is_forming && self.cluster != 0) {
             return Err(ControlAnswer::Refused);
         }
         Ok(std::mem::replace(&mut self.is_forming, is_forming) != is_forming)

@@ -53,14 +53,14 @@ pub(super) enum ShardFrame {
     Sessions { shard: ShardId, read: u64, sessions: Vec<StoredSession> },
     /// To a node: asks it to answer when its pending commands that create retained messages of `scope` are stored.
     AskUnderWay { number: u64, scope: Scope },
-    /// Answers `AskUnderWay`.
+    /// Answers `AskUnderWay`. Only a node of release 0.8 sends it, until it knows the version of the cluster that it has joined.
     UnderWayKept { number: u64 },
     /// To a leader: asks it to answer when the messages in the shard's outboxes that are to be retained in `scope` have
     /// arrived.
     AskOutboxes { shard: ShardId, number: u64, scope: Scope },
     /// Answers `AskOutboxes`.
     OutboxesKept { shard: ShardId, number: u64 },
-    /// `LeasesOut` with one message. Only a node of release 0.7 sends it.
+    /// Not sent. It keeps the numbers of the later variants.
     LeaseOut { shard: ShardId, to: Incarnation, number: u64, message: Message },
     /// Answers `LeasesOut`: everything up to this number has arrived.
     Leased { shard: ShardId, to: Incarnation, number: u64 },
@@ -124,11 +124,11 @@ pub(super) enum ShardFrame {
     AwaitsSettlements { shard: ShardId },
     /// From a leader to the node of a connection: asks for a whole report of its rights.
     AskRights { connection: ConnectionId, epoch: u64 },
-    /// From a leader to the node of a connection: an administrator has removed this suspended subscription. From cluster version 9 on.
+    /// From a leader to the node of a connection: an administrator has removed this suspended subscription.
     Unsubscribed { connection: ConnectionId, epoch: u64, filter: Arc<str> },
-    /// `UnderWayKept`, with the number of retained messages that the sender has put into outboxes. From cluster version 9 on.
+    /// `UnderWayKept`, with the number of retained messages that the sender has put into outboxes.
     UnderWayCounted { number: u64, count: u64 },
-    /// From a leader to the node of a connection: every member knows the routes of its session. From cluster version 9 on.
+    /// From a leader to the node of a connection: every member knows the routes of its session.
     RoutesKnown { connection: ConnectionId, epoch: u64 },
 }
 

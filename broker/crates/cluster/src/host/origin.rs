@@ -133,11 +133,8 @@ impl Origin {
     }
 
     /// Submits a client's command to the shard of its session, if there is one and it takes the command.
-    pub(super) fn request(&mut self, shard: Option<ShardId>, mut command: Command, reply_to: ReplyTo) {
+    pub(super) fn request(&mut self, shard: Option<ShardId>, command: Command, reply_to: ReplyTo) {
         let Some(shard) = shard else { return self.refuse(reply_to, Refusal::Unavailable) };
-        if command.as_open_mut().is_some_and(|open| !open.adapt_to(self.io.deps.directory.cluster_version())) {
-            return self.refuse(reply_to, Refusal::NotOwner);
-        }
         match self.refusal_of(shard, &command) {
             Some(refusal) => self.refuse(reply_to, refusal),
             None => self.push(shard, command, reply_to),
@@ -278,10 +275,6 @@ impl Origin {
         let Some(open) = command.as_open() else { return };
         let (reply_to, client_id) = (ReplyTo::Open(open.connection), open.client_id.clone());
         let asking = open.owner.as_ref().and_then(Owner::user).or(open.user.as_deref());
-        // The CONNECT was sent before this node knew that the upgrade is finalized.
-        if asking == owner.user() && !open.owner.as_ref().is_some_and(Owner::has_sources) {
-            return self.refuse(reply_to, Refusal::Unavailable);
-        }
         let of_token = owner.user().and_then(|name| self.io.deps.directory.user_of_token(name, &client_id));
         let is_of_source = owner.source().is_none() || owner.source() == open.owner.as_ref().and_then(Owner::source);
         match of_token.filter(|user| is_of_source && asking == Some(&**user)) {
@@ -480,11 +473,10 @@ impl Origin {
         for Question { from, number, subject } in answered {
             match subject {
                 Subject::Arrivals => self.io.send_to(from, ShardFrame::Arrivals { number }),
-                Subject::Retained(_) if self.io.deps.directory.cluster_version().has_retained_counts() => {
+                Subject::Retained(_) => {
                     let count = self.streams.values().map(CommandStream::retained_by_outbox).sum();
                     self.io.send_to(from, ShardFrame::UnderWayCounted { number, count });
                 }
-                Subject::Retained(_) => self.io.send_to(from, ShardFrame::UnderWayKept { number }),
             }
         }
     }

@@ -197,7 +197,7 @@ async fn summarize(led: Vec<(ShardId, SessionReader)>, now_ms: u64, answer: ones
         // The queue of an absent client is not sorted.
         let has_effect =
             if one.is_connected { one.withheld_messages > 0 || !one.is_partial } else { one.queued_messages > 0 };
-        has_effect || one.ends_at_ms.is_none_or(|at_ms| at_ms > now_ms)
+        has_effect || one.ends_at_ms > now_ms
     };
     for (_, reader) in led {
         let step = |state: &Shard, after: Option<&str>| {

@@ -9,7 +9,7 @@ use tokio::time::Instant;
 use crate::links::frames::{Hello, PROTOCOL_MIN};
 
 /// How a cluster of a version that no longer serves gets to this release.
-pub(crate) const WAYS_FORWARD: &str = "either stop all nodes and start them with this release, or roll to release 0.7, run \
+pub(crate) const WAYS_FORWARD: &str = "either stop all nodes and start them with this release, or roll to release 0.8, run \
                                        `mqtt-broker ctl finalize`, and then roll to this release";
 
 /// A peer that has not been heard for so long is gone. It is several times the longest wait between two attempts to dial.

@@ -175,8 +175,8 @@ pub enum ClusterRequest {
         /// Receives the result.
         answer: oneshot::Sender<Result<QueuePolicy, QueueError>>,
     },
-    /// Applies the edits of this node's section `queues`, and answers with the cluster version at which it did.
-    ApplyQueueFile(Box<QueueFile>, oneshot::Sender<Result<ClusterVersion, QueueError>>),
+    /// Applies the edits of this node's section `queues`.
+    ApplyQueueFile(Box<QueueFile>, oneshot::Sender<Result<(), QueueError>>),
     /// A request about message queues.
     MessageQueues(QueueRequest),
     /// A request about bans.
@@ -283,7 +283,7 @@ pub enum ClusterRequest {
     Retain {
         /// The message.
         message: Message,
-        /// Otherwise a topic keeps the message that it has, for which the cluster version needs `has_conditional_retain`.
+        /// Otherwise a topic keeps the message that it has.
         replaces: bool,
         /// Receives whether it is stored; nothing if the shard does not answer.
         answer: oneshot::Sender<bool>,

@@ -192,8 +192,7 @@ impl ClusterNode {
         if control.with(|control| control.cluster == 0 && (restorer.is_some() || control.restore.is_some())) {
             self.apply(ControlCommand::Restore(RestoreStep::Expect(restorer))).await?;
         }
-        let is_forming =
-            version.has_full_replication() && factor != Some(1) && !matches!(self.nodes_awaited(), Ok(..=1));
+        let is_forming = factor != Some(1) && !matches!(self.nodes_awaited(), Ok(..=1));
         if control.with(|control| control.cluster == 0 && control.is_forming != is_forming) {
             self.apply(ControlCommand::SetForming(is_forming)).await?;
         }

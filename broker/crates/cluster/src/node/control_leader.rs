@@ -241,11 +241,7 @@ impl ClusterNode {
     }
 
     /// Answers a renewal. The error is that of [`ClusterNode::led_control`].
-    pub(super) async fn grant_lease(
-        &self,
-        to: NodeIncarnation,
-        report: Report,
-    ) -> Result<ControlResponse, Option<NodeId>> {
+    async fn grant_lease(&self, to: NodeIncarnation, report: Report) -> Result<ControlResponse, Option<NodeId>> {
         let (group, term) = self.led_control()?;
         // Only a leader that a majority still follows may grant anything.
         if !self.confirmation().await {

@@ -4,7 +4,6 @@ use std::rc::Rc;
 use std::sync::Arc;
 use std::time::Duration;
 
-use mqtt_model::cluster_version::ClusterVersion;
 use mqtt_model::encoding::encoded;
 use mqtt_model::identity::{ShardId, stable_hash};
 use mqtt_shard::QueuePolicy;
@@ -33,20 +32,20 @@ impl ClusterNode {
         }
     }
 
-    pub(super) async fn apply_queue_file(&self, file: &QueueFile) -> Result<ClusterVersion, QueueError> {
+    pub(super) async fn apply_queue_file(&self, file: &QueueFile) -> Result<(), QueueError> {
         let (node, has_founded) = (&self.config.name, self.bootstrap.borrow().has_founded());
         for _ in 0..EDIT_ATTEMPTS_MAX {
             let control = self.confirmed_control().await.map_err(|_| QueueError::Unavailable)?;
-            let (version, checked) = (control.cluster_version, control.version);
+            let checked = control.version;
             let queues = file.policy_for(&control, node, has_founded);
             let is_changed = queues != control.queues;
-            let request = if version.has_queue_files() && control.queue_files.get(node) != Some(&file.keys) {
+            let request = if control.queue_files.get(node) != Some(&file.keys) {
                 let edit = QueueEdit { checked, node: node.clone(), keys: file.keys.clone(), queues: queues.clone() };
                 ControlRequest::EditQueues(Box::new(edit))
             } else if is_changed {
                 ControlRequest::SetQueues(queues.clone())
             } else {
-                return Ok(version);
+                return Ok(());
             };
             match self.command(request).await {
                 Some(ControlAnswer::Done(done)) => drop(self.control_from(done).await),
@@ -56,7 +55,7 @@ impl ClusterNode {
             if is_changed {
                 tracing::info!(before = ?control.queues, now = ?queues, "changed the limits of queues");
             }
-            return Ok(version);
+            return Ok(());
         }
         Err(QueueError::Unavailable)
     }
@@ -117,9 +116,7 @@ impl ClusterNode {
     }
 
     pub(super) async fn declare(&self, declaration: Box<Declaration>) -> Result<Arc<DeclaredQueue>, QueueError> {
-        // A node of the previous release could not decode what only a later version has.
-        let version = self.control_from(0).await.ok_or(QueueError::Unavailable)?.cluster_version;
-        let declaration = Box::new(declaration.at_version(version).map_err(CatalogError::Invalid)?);
+        let declaration = Box::new(declaration.with_default_dead_letters());
         let request = ControlRequest::DeclareQueue {
             declaration: declaration.clone(),
             history: self.random_history(&declaration.name),

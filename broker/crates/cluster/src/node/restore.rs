@@ -1,8 +1,7 @@
 //! A node's answers to whoever restores a backup: settings go to the control group, and records to the shards.
 
-use mqtt_model::cluster_version::ClusterVersion;
 use mqtt_shard::QueuePolicy;
-use mqtt_shard::backup::{Failure, Record, RestoreAnswer, RestoreRequest};
+use mqtt_shard::backup::{Failure, RestoreAnswer, RestoreRequest};
 use mqtt_shard::ban::BanChange;
 use mqtt_shard::message_queue::Declaration;
 use tokio::sync::oneshot;
@@ -81,9 +80,6 @@ impl ClusterNode {
                 Err(Failure::Temporary("this node's store is full; enlarge it".to_owned()))
             }
             RestoreRequest::Store(shard, batch) => {
-                if batch.records.iter().any(Record::needs_whole_backups) {
-                    self.require_whole_backups().await?;
-                }
                 let (answer, answered) = oneshot::channel();
                 self.host().restore(shard, batch, answer);
                 let silent = || Failure::Temporary(format!("shard {} does not answer", shard.0));
@@ -97,19 +93,6 @@ impl ClusterNode {
                 Ok(RestoreAnswer::Restored(restore.and_then(|restore| restore.backup)))
             }
         }
-    }
-
-    /// Refuses records that a node of an older release could not read.
-    async fn require_whole_backups(&self) -> Result<(), Failure> {
-        let version = self.confirmed_control().await?.cluster_version;
-        if version.has_whole_backups() {
-            return Ok(());
-        }
-        let needed = ClusterVersion::first_with(ClusterVersion::has_whole_backups);
-        Err(Failure::Final(format!(
-            "its wills, open exchanges, owners or deleted users need cluster version {needed}, and this cluster has {version}; \
-             once all nodes have this release, run `mqtt-broker ctl finalize`, and restore the same backup again"
-        )))
     }
 
     async fn restore_settings(

@@ -101,9 +101,7 @@ impl ClusterNode {
             ControlRequest::ConfirmRemoval { group, origin } => {
                 return self.confirm_removal(group, origin, false).await;
             }
-            ControlRequest::Renew(origin, report) => {
-                return self.grant_lease(origin, report).await.unwrap_or_else(ControlResponse::NotLeader);
-            }
+            ControlRequest::Renew(..) => return ControlResponse::Control(ControlAnswer::Refused),
             ControlRequest::RenewWithLinks { origin, report, links, known_overview } => {
                 let granted = self.grant_lease_with_standings(origin, report, links, known_overview).await;
                 return granted.unwrap_or_else(ControlResponse::NotLeader);

@@ -1,6 +1,6 @@
 //! The cluster version: when it rises, and whom it keeps out. `tests/upgrades` runs older releases themselves.
 
-use mqtt_model::cluster_version::ClusterVersion::{V2, V7, V8};
+use mqtt_model::cluster_version::ClusterVersion::{V2, V8, V9};
 
 use super::*;
 use crate::links::frames::Hello;
@@ -51,7 +51,7 @@ fn a_new_cluster_has_the_newest_version() {
 #[test]
 fn the_version_rises_only_when_asked_and_while_every_member_is_there() {
     simulate(async |mut cluster| {
-        cluster.initial_version = V8;
+        cluster.initial_version = V9;
         cluster.start(&["a", "b", "c"]).await;
         cluster.until_whole().await;
         let away = cluster.kill("c").await;
@@ -60,11 +60,11 @@ fn the_version_rises_only_when_asked_and_while_every_member_is_there() {
         cluster.restart(&away).await;
         cluster.until("c serves", |cluster| cluster.node("c").serves()).await;
         cluster.until_whole().await;
-        assert!(cluster.has_version(V8) && cluster.links_to(V8, V2).await && !cluster.links_to(V7, V2).await);
+        assert!(cluster.has_version(V9) && cluster.links_to(V9, V2).await && !cluster.links_to(V8, V2).await);
 
         assert_eq!(cluster.node("b").finalize().await, Ok(ClusterVersion::NEWEST));
         cluster.until("all know the version", |cluster| cluster.has_version(ClusterVersion::NEWEST)).await;
-        assert!(!cluster.links_to(V8, V8).await);
+        assert!(!cluster.links_to(V9, V9).await);
     });
 }
 
@@ -78,7 +78,7 @@ fn a_node_that_starts_without_a_majority_knows_the_version_from_its_volume() {
         cluster.kill("c").await;
         cluster.restart(&first).await;
         cluster.until("it knows the version", |cluster| cluster.has_version(ClusterVersion::NEWEST)).await;
-        assert!(!cluster.links_to(V8, V8).await);
+        assert!(!cluster.links_to(V9, V9).await);
     });
 }
 
@@ -88,9 +88,9 @@ fn a_node_without_data_links_to_the_previous_release_only_if_that_has_a_version_
         cluster.bootstrap_starts = 0;
         cluster.boot("a", 1, 1, Rc::new(MemoryDisk::default())).await;
         cluster.until("it waits", |cluster| cluster.node("a").status().not_ready.contains("has not joined")).await;
-        assert!(!cluster.links_to(V8, V7).await);
-        let is_named = |cluster: &Cluster| cluster.node("a").status().not_ready.contains("roll to release 0.7");
+        assert!(!cluster.links_to(V9, V8).await);
+        let is_named = |cluster: &Cluster| cluster.node("a").status().not_ready.contains("roll to release 0.8");
         cluster.until("it names the ways forward", is_named).await;
-        assert!(cluster.links_to(V8, V8).await);
+        assert!(cluster.links_to(V9, V9).await);
     });
 }

@@ -1,4 +1,4 @@
-//! Passes the section `queues` on to the cluster: at the start, after an edit, and when the cluster version rises. What fails is tried
+//! Passes the section `queues` on to the cluster: at the start, and after an edit. What fails is tried
 //! again for as long as the node serves. Deliberately absent: which keys then change (`mqtt_cluster::control::queue_file`).
 
 use std::time::Duration;
@@ -7,7 +7,6 @@ use anyhow::{Context as _, Result};
 use mqtt_cluster::control::queue_file::{QueueFile, WrittenKeys};
 use mqtt_cluster::control::status::Status;
 use mqtt_cluster::node::api::{ClusterHandle, ClusterRequest};
-use mqtt_model::cluster_version::ClusterVersion;
 use tokio::sync::{oneshot, watch};
 use tokio::time::{Instant, sleep_until, timeout};
 
@@ -22,7 +21,7 @@ pub struct QueueReloader {
     cluster: ClusterHandle,
     /// The keys that it has applied last, or else started with.
     keys: WrittenKeys,
-    applied_at: Option<ClusterVersion>,
+    has_applied: bool,
     /// A reload has failed, and the cluster may have its edit or not.
     has_open_edit: bool,
     retry_at: Instant,
@@ -33,14 +32,14 @@ impl QueueReloader {
     /// `has_tried` is set once the file of the start was offered to the cluster.
     pub(crate) fn new(cluster: ClusterHandle, config: &Config, has_tried: watch::Sender<bool>) -> QueueReloader {
         let (keys, retry_at) = (config.queue_keys.clone(), Instant::now());
-        QueueReloader { cluster, keys, applied_at: None, has_open_edit: false, retry_at, has_tried }
+        QueueReloader { cluster, keys, has_applied: false, has_open_edit: false, retry_at, has_tried }
     }
 
     /// Waits until [`QueueReloader::catch_up`] has work, and may succeed.
     pub(super) async fn due(&mut self) {
         sleep_until(self.retry_at).await;
-        let (has_open_edit, applied_at) = (self.has_open_edit, self.applied_at);
-        let is_due = |status: &Status| status.serving && (has_open_edit || applied_at < Some(status.cluster_version));
+        let has_work = self.has_open_edit || !self.has_applied;
+        let is_due = |status: &Status| status.serving && has_work;
         if self.cluster.status.wait_for(is_due).await.is_err() {
             std::future::pending::<()>().await;
         }
@@ -67,17 +66,18 @@ impl QueueReloader {
             }
             report.reloaded.extend(edited.iter().map(|key| format!("queues.{key}")));
         }
-        if self.applied_at.is_some() {
+        if self.has_applied {
             report.ignored.extend(self.overridden(config).await);
         }
     }
 
     async fn apply(&mut self, config: &Config) -> Result<()> {
         let (policy, keys) = (config.queues.clone(), config.queue_keys.clone());
-        let file = QueueFile { policy, keys, earlier_keys: self.keys.clone(), applied_at: self.applied_at };
+        let file = QueueFile { policy, keys, earlier_keys: self.keys.clone(), has_applied: self.has_applied };
         let applied = self.ask(|answer| ClusterRequest::ApplyQueueFile(Box::new(file), answer)).await;
         self.retry_at = Instant::now() + LOOK;
-        self.applied_at = Some(applied??);
+        applied??;
+        self.has_applied = true;
         (self.keys, self.has_open_edit) = (config.queue_keys.clone(), false);
         Ok(())
     }

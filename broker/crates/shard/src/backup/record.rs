@@ -252,8 +252,8 @@ impl fmt::Debug for StoredRecord {
 }
 
 impl Record {
-    /// Whether only a cluster with [whole backups](mqtt_model::cluster_version::ClusterVersion::has_whole_backups) takes it.
-    pub fn needs_whole_backups(&self) -> bool {
+    /// Whether a shard refuses it in a log from before cluster version 9.
+    pub(crate) fn needs_whole_backups(&self) -> bool {
         match self {
             Record::Session(session) => session.owner.as_ref().is_some_and(Owner::has_sources),
             Record::User(row) => row.state == State::Deleted,

@@ -1,6 +1,6 @@
-//! What the cluster versions up to 8 have added to a shard. Only a replica that applies an old log asks; other crates assume all of it.
+//! What the cluster versions up to 9 have added to a shard. Only a replica that applies an old log asks; other crates assume all of it.
 
-use mqtt_model::cluster_version::ClusterVersion::{V3, V4, V5, V6, V7, V8};
+use mqtt_model::cluster_version::ClusterVersion::{V3, V4, V5, V6, V7, V8, V9};
 
 mqtt_model::capabilities! {
     pub(crate) trait Capabilities;
@@ -92,4 +92,29 @@ mqtt_model::capabilities! {
 
     /// A stored subscription that its client may no longer read is suspended, not removed: `docs/internals/suspensions.md`.
     has_suspended_subscriptions: V8..;
+
+    /// Backups have the wills, and the open QoS 2 exchanges of publishers: `docs/internals/backups.md`.
+    has_whole_backups: V9..;
+    /// A shard drops nothing for lack of space. It stores a message in all its queues or in none, and names the holder that has no room.
+    has_lossless_space: V9..;
+    /// A connection that is taken over keeps its session until it has closed, so what it has sent until then counts.
+    has_orderly_takeovers: V9..;
+    /// A SUBSCRIBE gets the retained messages also of topics that have changed since an earlier, unfinished one.
+    has_fresh_retained_reads: V9..;
+    /// A retained message can be stored on the condition that its topic has none, so an import replaces no newer one.
+    has_conditional_retain: V9..;
+    /// A queued message that its client may not read is set aside, and no clock ends a suspension: `docs/internals/suspensions.md`.
+    has_set_aside_messages: V9..;
+    /// A queued message expires on time unless a connection has reported it as sent, and the log says why one was not delivered.
+    has_exact_expiry: V9..;
+    /// A group remembers the messages that were redriven to it, so that they count in no other group's backlog.
+    has_redrive_marks: V9..;
+    /// A group of a message queue that names no dead-letter queue has a default one, unless it declares `discard_rejected`.
+    has_default_dead_letters: V9..;
+    /// The owner of a session has a source, and a CONNECT that names no owner takes no user's session.
+    has_owner_sources: V9..;
+    /// A shard remembers the names of its last deleted users, so that an import skips them.
+    has_deleted_names: V9..;
+    /// A message queue can collect the receipts of commands, and a drop tells whether its message was sent: `docs/internals/receipts.md`.
+    has_receipts: V9..;
 }

@@ -11,6 +11,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::backlog::run::Run;
 use crate::command::Effect;
+use crate::legacy::Capabilities;
 use crate::limits::{self, HEARTBEAT_DELAY_MS_MAX, HEARTBEAT_MS_MIN, HEARTBEATS_UNTIL_FORGOTTEN, OUTAGES_MAX};
 use crate::queue::Cause;
 use crate::queue::Lane;

@@ -59,13 +59,6 @@ pub(crate) fn suspension(
     is_narrowed(&suspension.before, &restriction.reads, budget).then_some(suspension)
 }
 
-/// Whether a [`Stop`] at this number is news to the shard, and drops nothing. It lets other members get the session's shared messages.
-pub(crate) fn is_harmless(session: &Session, restricted: &Restricted, number: u64) -> bool {
-    let mut judged = session.durable.queue.numbered(number).take(batch_of(session.durable.subscriptions.len()));
-    restricted.stopped_at != Some(number)
-        && judged.all(|(_, queued)| verdict(session, restricted, queued) != Verdict::Unreadable)
-}
-
 /// Drops the unreadable messages from the number of a stop on that need not wait.
 pub(crate) fn stop_delivery(shard: &mut Shard, stop: Stop) -> Outcome {
     let Some((session, restricted)) = shard.restrictions.stopped(&stop, &shard.sessions) else { return Outcome::Stale };

@@ -11,6 +11,7 @@ use mqtt_model::protocol::parse_filter;
 use serde::{Deserialize, Serialize};
 
 pub use self::receipts::ReceiptsDeclaration;
+use crate::legacy::Capabilities;
 use crate::limits;
 use crate::queue_policy::{Overflow, PolicyError};
 
@@ -138,33 +139,28 @@ impl Declaration {
         (self.source().is_some(), !self.dead_letters)
     }
 
-    /// The declaration as a cluster of this version stores it.
+    /// The declaration as the catalog stores it: each group that keeps its rejected messages names a queue for them.
+    pub fn with_default_dead_letters(mut self) -> Declaration {
+        let default = self.default_dead_letters().name;
+        for group in self.groups.iter_mut().filter(|group| !group.discard_rejected) {
+            group.dead_letter_queue.get_or_insert_with(|| default.clone());
+        }
+        self
+    }
+
+    /// The declaration as a control log of this version stores it.
     ///
     /// # Errors
-    /// If it needs a later version.
-    pub fn at_version(mut self, version: ClusterVersion) -> Result<Declaration, PolicyError> {
-        let default = self.default_dead_letters().name;
+    /// If it needs a later version. A log also has the declarations that were refused, and a replica has to refuse them again.
+    pub fn at_version(self, version: ClusterVersion) -> Result<Declaration, PolicyError> {
         if version.has_default_dead_letters() {
-            for group in self.groups.iter_mut().filter(|group| !group.discard_rejected) {
-                group.dead_letter_queue.get_or_insert_with(|| default.clone());
-            }
-            return Ok(self);
+            return Ok(self.with_default_dead_letters());
         }
+        let default = self.default_dead_letters().name;
         let is_new =
             |group: &GroupDeclaration| group.discard_rejected || group.dead_letter_queue.as_ref() == Some(&default);
-        let remedy = |what: &str, capability: fn(ClusterVersion) -> bool| {
-            format!(
-                "{what} need cluster version {}, and this cluster has {version}; \
-                 once all nodes have this release, run `mqtt-broker ctl finalize`",
-                ClusterVersion::first_with(capability)
-            )
-        };
-        if let Some(receipts) = &self.receipts {
-            wrong("receipts", receipts.of.join(", "), remedy("receipts", ClusterVersion::has_receipts))?;
-        }
-        if self.source().is_some() || self.groups.iter().any(is_new) {
-            let what = "default dead letters and discard_rejected";
-            wrong("name", &self.name, remedy(what, ClusterVersion::has_default_dead_letters))?;
+        if self.receipts.is_some() || self.source().is_some() || self.groups.iter().any(is_new) {
+            wrong("name", &self.name, format!("cluster version {version} has no such queue"))?;
         }
         Ok(self)
     }

@@ -5,6 +5,7 @@ use mqtt_model::cluster_version::ClusterVersion;
 use super::address::PartitionAddress;
 use super::group::Group;
 use super::partition::Partition;
+use crate::legacy::Capabilities;
 use crate::queue::stored::Stored;
 
 impl Partition {

@@ -24,8 +24,7 @@ pub enum Query {
         /// Most messages.
         count: u32,
     },
-    /// Asks for a status in which `waiting` and `in_flight` of each group count only one message. A leader of release 0.4 answers
-    /// [`QueryAnswer::NotFound`].
+    /// Asks for a status in which `waiting` and `in_flight` of each group count only one message.
     MessageStatus {
         /// The offset of the message.
         offset: u64,

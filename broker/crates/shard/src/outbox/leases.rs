@@ -16,6 +16,7 @@ use mqtt_model::message::{EncodedMessage, Message};
 use serde::{Deserialize, Serialize};
 
 use crate::command::{Destination, Effect, Outcome, Refusal};
+use crate::legacy::Capabilities;
 use crate::limits;
 use crate::outbox::{OnBehalfOf, OutboxEntry, Requester};
 use crate::queue::stored::Stored;

@@ -3,6 +3,7 @@
 use crate::backlog::run::Item;
 use crate::backlog::{Backlog, Part};
 use crate::command::Ack;
+use crate::legacy::Capabilities;
 use crate::queue::overflow::droppable_from;
 use crate::queue::{Account, Cause, Lane, Queue, QueueTotals, Queued, SessionQueues, Tally};
 use crate::session::Session;

@@ -10,6 +10,7 @@ use mqtt_model::trie::levels::matches;
 
 use super::{CommandAddress, CommandKind, Event, ID_PROPERTY, Receipt, Search, Ticket};
 use crate::command::{Outcome, Refusal};
+use crate::legacy::Capabilities;
 use crate::limits;
 use crate::publish::Publisher;
 use crate::queue::stored::Stored;

@@ -8,6 +8,7 @@ use serde::{Deserialize, Serialize};
 
 use super::RestrictedSubscription;
 use super::withholding::{is_collecting, restricted_session};
+use crate::legacy::Capabilities;
 use crate::state_machine::Shard;
 
 /// A stored subscription whose client may read less of it than before.
@@ -27,15 +28,13 @@ pub struct SuspendedSubscription {
     pub is_connected: bool,
     /// When the suspension began, by the shard's clock.
     pub since_ms: u64,
-    /// When the grace period of its last narrowing is over; `None` only from a node of release 0.7.
-    pub ends_at_ms: Option<u64>,
+    /// When the grace period of its last narrowing is over.
+    pub ends_at_ms: u64,
     /// All messages in the queue of the session.
     pub queued_messages: u64,
     /// Those of them that are set aside.
-    #[serde(default)]
     pub withheld_messages: u64,
     /// It collects no further messages of the topics that it has lost.
-    #[serde(default)]
     pub has_stopped: bool,
 }
 
@@ -68,7 +67,7 @@ pub fn suspended_subscriptions_of(shard: &Shard, client_id: &str, now_ms: u64) -
             is_partial: !subscription.restriction.reads.is_empty(),
             is_connected: session.holder.is_some(),
             since_ms,
-            ends_at_ms: Some(last_ms.saturating_add(restricted.grace_ms)),
+            ends_at_ms: last_ms.saturating_add(restricted.grace_ms),
             queued_messages: queued.items as u64,
             withheld_messages: withheld.items as u64,
             has_stopped: shard.step.version.has_set_aside_messages()

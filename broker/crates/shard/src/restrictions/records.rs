@@ -9,6 +9,7 @@ use mqtt_model::shared_subscription::shared_filter;
 use super::reports::whole;
 use super::{Restricted, RestrictedSubscription, Restrictions};
 use crate::backup::{Record, RestrictionRecord};
+use crate::legacy::Capabilities;
 use crate::session::Sessions;
 use crate::snapshot::Reader;
 use crate::snapshot::cow_map::PartDraft;

@@ -11,6 +11,7 @@ use mqtt_model::shared_subscription::shared_filter;
 use super::comparison::{Budget, is_narrowed};
 use super::{Basis, RestrictedSubscription, Restrictions, RightsChange, RightsReport, Suspension};
 use crate::legacy;
+use crate::legacy::Capabilities;
 use crate::limits;
 use crate::session::Sessions;
 use crate::session::subscriptions::filter_work;

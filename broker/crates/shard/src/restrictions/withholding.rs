@@ -14,7 +14,7 @@ use mqtt_model::shared_subscription::{Member, shared_filter};
 use serde::{Deserialize, Serialize};
 
 use super::{Restricted, Restrictions, RightsCommand, Suspension};
-use crate::legacy::withholding::is_harmless;
+use crate::legacy::Capabilities;
 use crate::limits;
 use crate::queue::Queued;
 use crate::session::{Attached, Session, SessionPlace, Sessions};
@@ -212,18 +212,11 @@ pub fn readable_run(shard: &Shard, client_id: &str, from: u64, count: usize, now
 }
 
 /// The command for a delivery that [`readable_run`] has stopped at this number. `None` until the client's connection has reported its
-/// rights, and while a shard of cluster version 8 would drop a message for it.
+/// rights.
 pub fn stop_at(shard: &Shard, client_id: &str, number: u64) -> Option<Stop> {
     let (session, restricted) = restricted_session(shard, client_id)?;
-    let is_wanted = shard.step.version.has_set_aside_messages() || is_harmless(session, restricted, number);
     let (client_id, epoch, revision) = (session.client_id.clone(), session.epoch, restricted.revision);
-    (restricted.is_current(session) && is_wanted).then_some(Stop {
-        client_id,
-        epoch,
-        revision,
-        number,
-        blocking_below: 0,
-    })
+    restricted.is_current(session).then_some(Stop { client_id, epoch, revision, number, blocking_below: 0 })
 }
 
 /// The connection of a session, if the shard waits for a whole report of its rights.

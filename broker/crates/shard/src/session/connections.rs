@@ -21,7 +21,7 @@ pub(crate) const NEVER: u32 = u32::MAX;
 
 impl Shard {
     pub(crate) fn open(&mut self, requester: Requester, open: Open, arrival: Option<Arrival>) -> Option<Outcome> {
-        // The sender of a claim knows that the upgrade is finalized, which the leader may learn a moment later.
+        // In an old log, a claim can precede the entry that sets its version: the sender knew of that version before the leader.
         if !self.step.version.has_owner_sources() && open.owner.as_ref().is_some_and(Owner::has_sources) {
             self.set_version(ClusterVersion::first_with(ClusterVersion::has_owner_sources));
         }

@@ -4,7 +4,6 @@
 
 use std::sync::Arc;
 
-use mqtt_model::cluster_version::ClusterVersion;
 use mqtt_model::identity::source;
 use serde::{Deserialize, Serialize};
 
@@ -87,18 +86,5 @@ impl Open {
             }
             owner => owner.clone(),
         }
-    }
-
-    /// Gives it the form in which a cluster of this version takes it. False if there is none: that version would give the client the
-    /// sessions of its name, which it does not claim.
-    pub fn adapt_to(&mut self, version: ClusterVersion) -> bool {
-        let Some(claim) = self.owner.as_ref().filter(|claim| !version.has_owner_sources() && claim.has_sources())
-        else {
-            return true;
-        };
-        let by_name = Owner::new("", claim.user().unwrap_or_default());
-        let is_claimed = claim.covers(&by_name);
-        self.owner = self.user.is_none().then_some(by_name);
-        is_claimed
     }
 }

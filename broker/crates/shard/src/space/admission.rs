@@ -7,6 +7,7 @@ use mqtt_model::message::Message;
 
 use super::reserve::Claim;
 use super::{Limits, NoRoom, Shortage};
+use crate::legacy::Capabilities;
 use crate::queue_policy::Overflow;
 use crate::state_machine::Shard;
 

@@ -1,6 +1,7 @@
 //! Whether a partition of a message queue gets a new message while its shard, its store or its quota is short of space.
 
 use super::reserve::Claim;
+use crate::legacy::Capabilities;
 use crate::limits;
 use crate::message_queue::PartitionId;
 use crate::queue::stored::Stored;

@@ -1,5 +1,5 @@
-//! The part of a report that cluster version 7 has added. Leaders of this release fill in only the loans. They must send the rest
-//! empty, or nodes of release 0.7 would fall back to the rule of version 6.
+//! The part of a report that cluster version 7 has added. Leaders fill in only the loans. The other fields stay empty, and keep
+//! the bytes of the frame as they are.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -15,7 +15,7 @@ pub struct PayerUsage {
     forgotten: BTreeMap<u64, u64>,
     forgotten_sizes: Histogram,
     longest_absent: Vec<(u64, ClientId)>,
-    /// The overdue loans, by a time that only release 0.6 has read.
+    /// The overdue loans, by a time that nobody reads.
     borrowers: BTreeMap<u64, u64>,
     users: Vec<(Arc<str>, UserSessions)>,
 }

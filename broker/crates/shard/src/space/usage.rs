@@ -67,7 +67,7 @@ pub struct PartitionUsage {
 /// The sizes of the session queues of a shard that have messages.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SessionSizes {
-    /// Those whose policy is to drop their oldest messages, in a quota and in the reports of release 0.7. They count like the others.
+    /// Those whose policy is to drop their oldest messages, in a quota. They count like the others.
     pub droppable: Histogram,
     /// The others.
     pub protected: Histogram,

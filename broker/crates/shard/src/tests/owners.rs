@@ -51,9 +51,8 @@ fn a_namesake_of_another_source_neither_takes_nor_cleans_nor_disconnects() {
 fn a_session_of_version_8_resumes_for_its_name_and_gets_its_source_then() {
     // Some devices have the end of a C string in their certificate.
     for name in ["ann", "ann\0"] {
-        let (mut given, mut open) = (at_version_8(), of(CERTIFICATES, name, 1));
-        assert!(open.adapt_to(V8));
-        given.open(NODE_A, open);
+        let mut given = at_version_8();
+        given.open(NODE_A, Open { owner: Some(Owner::new("", name)), ..durable("c", 1) });
         assert_eq!((given.owner(), given.shard.step.version), (Some(Owner::of(Some(&name.into()))), V8));
         assert_eq!(given.connect(NODE_A, of(CERTIFICATES, "bob", 2)), Some(Outcome::Refused(Refusal::NotOwner)));
         assert!(given.open(NODE_A, of(CERTIFICATES, name, 3)).1);
@@ -62,16 +61,11 @@ fn a_session_of_version_8_resumes_for_its_name_and_gets_its_source_then() {
 }
 
 #[test]
-fn version_8_gets_the_connect_of_release_0_7_and_keeps_its_rule() {
-    let mut unowned = Open { user: Some("bob".into()), ..of("tokens", "bob", 2) };
-    assert!(unowned.adapt_to(V8));
-    assert_eq!(unowned, Open { user: Some("bob".into()), ..durable("c", 2) });
+fn version_8_gives_any_session_to_a_connect_that_names_no_owner() {
+    let unowned = Open { user: Some("bob".into()), ..durable("c", 2) };
     let mut given = at_version_8();
     given.open(NODE_A, Open { owner: Some(Owner::new("", "ann")), ..durable("c", 1) });
     assert!(given.open(NODE_A, unowned).1);
-
-    let mut namesake = Open { owner: Some(Owner::new("tokens", "ann")), ..durable("c", 3) };
-    assert!(namesake.adapt_to(V9) && !namesake.adapt_to(V8));
 }
 
 #[test]

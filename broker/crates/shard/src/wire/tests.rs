@@ -2,7 +2,7 @@
 
 use std::fmt::Debug;
 
-use mqtt_model::cluster_version::ClusterVersion::{self, V4, V5, V6, V7, V8, V9};
+use mqtt_model::cluster_version::ClusterVersion::{self, V4, V5, V6, V7, V8, V9, V10};
 use mqtt_model::encoding::encoded;
 use mqtt_model::message::{Message, MessageFields, SubscriptionOptions};
 use mqtt_model::read_rules::{ReadRules, RuleList};
@@ -43,7 +43,7 @@ fn golden_bytes_of_unnumbered_commands() {
 
 #[test]
 fn a_version_after_5_and_unnumbered_commands_follow_an_entry() {
-    let cases: [(_, _, &[u8], &[u8]); 7] = [
+    let cases: [(_, _, &[u8], &[u8]); 9] = [
         (V4, V8, &[6], &[6, 1, 1, 7]),
         (V5, V6, &[4], &[4, 1, 1, 7]),
         (V6, V5, &[], &[4, 1, 1, 7]),
@@ -51,6 +51,8 @@ fn a_version_after_5_and_unnumbered_commands_follow_an_entry() {
         (V6, V7, &[5], &[5, 1, 1, 7]),
         (V7, V8, &[6], &[6, 1, 1, 7]),
         (V8, V9, &[7], &[7, 1, 1, 7]),
+        (V4, V9, &[7], &[7, 1, 1, 7]),
+        (V9, V10, &[8], &[8, 1, 1, 7]),
     ];
     for (of_shard, of_cluster, alone, with_command) in cases {
         for (commands, tail) in [(vec![], alone), (vec![Command::DropOfflineStates { bytes: 7 }], with_command)] {

@@ -44,7 +44,6 @@ export function sessionExpiry({ expires_at_ms, session_expiry_seconds: seconds }
 /** @param {Suspension} suspension */
 function suspensionEnd({ ends_at_ms, connected, stopped }) {
   if (stopped) return "has stopped";
-  if (!ends_at_ms) return "goes on";
   return ["stops ", ends_at_ms <= Date.now() && !connected ? "at the next CONNECT, if still denied" : until(ends_at_ms)];
 }
 

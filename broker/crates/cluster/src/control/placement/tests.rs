@@ -1,6 +1,5 @@
 //! Placements of typical clusters.
 
-use mqtt_model::cluster_version::ClusterVersion::{V8, V9};
 use mqtt_model::identity::{Incarnation, NodeIncarnation};
 
 use super::*;
@@ -78,6 +77,7 @@ fn leaders(control: &Control) -> Vec<usize> {
 fn a_shard_whose_only_future_member_died_stays_with_one_that_has_it() {
     let mut control = cluster(3, 4, None);
     settle(&mut control);
+    control.factor = Some(1);
     leave(&mut control, 3);
     settle(&mut control);
     let of_second = |control: &Control| control.placed_on(NodeId(2)).collect::<Vec<_>>();
@@ -99,24 +99,24 @@ fn a_shard_whose_only_future_member_died_stays_with_one_that_has_it() {
 #[test]
 fn the_automatic_factor_is_the_number_of_members_up_to_three() {
     for (members, expected) in [(1, 1), (2, 2), (3, 3), (4, 3), (5, 3), (7, 3)] {
-        let control = Control { cluster_version: V9, ..cluster(members, 16, None) };
+        let control = cluster(members, 16, None);
         assert_eq!(factor(&control), expected, "{members} members");
     }
 }
 
 #[test]
-fn k1_two_members_keep_two_copies_from_version_9_on_unless_one_is_set() {
-    for (cluster_version, set, copies) in [(V9, None, 2), (V9, Some(3), 2), (V9, Some(1), 1), (V8, None, 1)] {
-        let mut control = Control { cluster_version, ..cluster(2, 16, set) };
+fn k1_two_members_keep_two_copies_unless_one_is_set() {
+    for (set, copies) in [(None, 2), (Some(3), 2), (Some(1), 1)] {
+        let mut control = cluster(2, 16, set);
         settle(&mut control);
-        assert_eq!(replicas(&control), [8 * copies; 2], "version {cluster_version}, {set:?} set");
+        assert_eq!(replicas(&control), [8 * copies; 2], "{set:?} set");
         assert_eq!(control_voters(&control, &[NodeId(1)]).len(), copies);
     }
 }
 
 #[test]
 fn a_set_factor_is_kept_as_far_as_there_are_members() {
-    for (members, set, expected) in [(1, 3, 1), (2, 3, 1), (3, 3, 3), (4, 5, 3), (5, 5, 5), (5, 1, 1)] {
+    for (members, set, expected) in [(1, 3, 1), (2, 3, 2), (3, 3, 3), (4, 5, 3), (5, 5, 5), (5, 1, 1)] {
         let control = cluster(members, 16, Some(set));
         assert_eq!(factor(&control), expected, "{members} members, {set} set");
     }
@@ -171,7 +171,7 @@ fn the_control_group_has_an_odd_number_of_voters_and_keeps_them() {
         voters.into_iter().map(|node| node.0).collect::<Vec<_>>()
     };
     assert_eq!(voters(&cluster(1, 4, None), &[1]), [1]);
-    assert_eq!(voters(&cluster(2, 4, None), &[1]), [1]);
+    assert_eq!(voters(&cluster(2, 4, Some(1)), &[1]), [1]);
     assert_eq!(voters(&cluster(3, 4, None), &[1]), [1, 2, 3]);
     assert_eq!(voters(&cluster(4, 4, None), &[2, 3, 4]), [2, 3, 4]);
     assert_eq!(voters(&cluster(7, 4, None), &[3, 4, 5, 6, 7]), [3, 4, 5, 6, 7]);

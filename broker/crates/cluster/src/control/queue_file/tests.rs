@@ -11,7 +11,7 @@ fn policy(overflow: Overflow, messages_max: u64) -> QueuePolicy {
 /// The file of a process that has just started.
 fn started(policy: QueuePolicy, written: &[&str]) -> QueueFile {
     let keys = WrittenKeys::new(&policy, |name| written.contains(&name));
-    QueueFile { policy, earlier_keys: keys.clone(), keys, applied_at: None }
+    QueueFile { policy, earlier_keys: keys.clone(), keys, has_applied: false }
 }
 
 fn cluster(queues: QueuePolicy, records: &[(&str, &QueueFile)]) -> Control {
@@ -79,7 +79,7 @@ fn former_defaults_are_lifted_once_and_only_if_nobody_has_chosen_them() {
     assert_eq!(wanted(&empty, &QueuePolicy { messages_max: 7, ..former.clone() }), policy(Overflow::DropOldest, 7));
     assert_eq!(wanted(&started(chosen.clone(), &["messages_max"]), &former), chosen);
     assert_eq!(wanted(&empty, &chosen), chosen);
-    assert_eq!(wanted(&QueueFile { applied_at: Some(V8), ..empty.clone() }, &former), former);
+    assert_eq!(wanted(&QueueFile { has_applied: true, ..empty.clone() }, &former), former);
     assert_eq!(empty.policy_for(&cluster(former.clone(), &[("b", &empty)]), "a", false), former);
 }
 

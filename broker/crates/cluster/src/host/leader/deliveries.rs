@@ -201,7 +201,7 @@ impl Deliveries {
             return vec![DeliveryAction::Expired(
                 client_id.clone(),
                 cursor.epoch,
-                stubs.into_iter().map(|number| cursor.passed(number, shard)).collect(),
+                stubs.into_iter().map(|number| cursor.passed(number)).collect(),
             )];
         }
         let room = cursor.receive_maximum.saturating_sub(cursor.unacknowledged.len());
@@ -235,8 +235,8 @@ impl Deliveries {
 
 impl Cursor {
     /// What the log is to say of an expired message or a stub that is not sent.
-    fn passed(&self, number: u64, shard: &Shard) -> Ack {
-        Ack::Skipped(number, if number < self.own_from { Skip::Doubtful } else { Skip::Expired }).at(shard.version())
+    fn passed(&self, number: u64) -> Ack {
+        Ack::Skipped(number, if number < self.own_from { Skip::Doubtful } else { Skip::Expired })
     }
 
     /// Messages from `next` on that are not in memory, each once.
@@ -264,7 +264,7 @@ fn pass_expired(
         let ack = match delivery.message.view().expires_at_ms {
             // The stub of a dropped message: at most its PUBREL is sent.
             Some(0) if delivery.dup && delivery.received => return true,
-            Some(0) => cursor.passed(delivery.seq, shard),
+            Some(0) => cursor.passed(delivery.seq),
             at_ms if delivery.received || at_ms.is_none_or(|at_ms| at_ms > now_ms) => return true,
             // A delivery that has begun is brought to its end ([MQTT-4.4.0-1], [MQTT-4.3.3-7]), unless it is that of a command.
             _ if delivery.seq <= surely_sent_to && !shard.is_command(client_id, delivery.seq) => return true,
@@ -273,7 +273,7 @@ fn pass_expired(
                 delivery.received = true;
                 Ack::Lapsed(delivery.seq)
             }
-            _ => cursor.passed(delivery.seq, shard),
+            _ => cursor.passed(delivery.seq),
         };
         acks.push(ack);
         ack.ended().is_none()
@@ -505,7 +505,8 @@ mod tests {
         deliveries.opened(&given.attached());
         let actions = deliveries.next(&given.shard, &given.client_id, 100);
         assert!(matches!(&actions[0], DeliveryAction::Deliver(_, 1, sent) if sent.len() == 1 && sent[0].seq == 2));
-        assert_eq!(actions[1], DeliveryAction::Expired(given.client_id.clone(), 1, vec![Ack::Done(1)]));
+        let acks = vec![Ack::Skipped(1, Skip::Expired)];
+        assert_eq!(actions[1], DeliveryAction::Expired(given.client_id.clone(), 1, acks));
     }
 
     #[test]

@@ -84,10 +84,7 @@ impl Leader {
     /// Spares sessions that have just begun the entry of a SUBSCRIBE that repeats what they have. An earlier connection may have ended
     /// before its SUBACK, so a stored subscription alone does not tell that all nodes know it (K6).
     pub(super) fn tell_routes_known(&self, sessions: &[Attached]) {
-        if !sessions.is_empty()
-            && self.io.deps.directory.cluster_version().has_known_routes()
-            && self.io.deps.announcer.is_settled(self.shard, self.term)
-        {
+        if !sessions.is_empty() && self.io.deps.announcer.is_settled(self.shard, self.term) {
             for &Attached { holder, epoch, .. } in sessions {
                 self.io.send_to(holder.origin, ShardFrame::RoutesKnown { connection: holder.connection, epoch });
             }

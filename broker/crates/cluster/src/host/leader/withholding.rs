@@ -20,7 +20,7 @@ use crate::limits::{ASK_RIGHTS_TICKS_MAX, REVIEWED_SUSPENSIONS_MAX, STOPS_IN_FLI
 pub(super) struct Withholding {
     /// The sessions whose connections were asked for their rights, with the ticks since then.
     asked: BTreeMap<ClientId, u32>,
-    /// Those that have connected before this term, or before the upgrade, have been asked.
+    /// Those that have connected before this term have been asked.
     has_asked_all: bool,
     /// The session after which the review of suspensions goes on.
     reviewed: Option<ClientId>,
@@ -28,8 +28,6 @@ pub(super) struct Withholding {
     stopping: BTreeSet<ClientId>,
     /// The sessions whose stop waits for one of those.
     waiting_stops: BTreeSet<ClientId>,
-    /// The sessions whose stop waits for cluster version 9.
-    held_up: BTreeSet<ClientId>,
     /// The fill of the store that was proposed in this tick.
     proposed_half_full: Option<bool>,
 }
@@ -42,15 +40,11 @@ impl Leader {
 
     /// The delivery to a session cannot go on from this number before the shard has sorted its queue.
     pub(super) fn stopped(&mut self, client_id: &ClientId, number: u64) {
-        let Withholding { stopping, waiting_stops, held_up, .. } = &mut self.withholding;
+        let Withholding { stopping, waiting_stops, .. } = &mut self.withholding;
         if stopping.contains(client_id) {
             return;
         }
-        let (stop, version) = self.group.with(|state| (stop_at(state, client_id, number), state.version()));
-        if !version.has_set_aside_messages() {
-            held_up.insert(client_id.clone());
-        }
-        let Some(stop) = stop else { return };
+        let Some(stop) = self.group.with(|state| stop_at(state, client_id, number)) else { return };
         if stopping.len() >= STOPS_IN_FLIGHT_MAX {
             waiting_stops.insert(client_id.clone());
             return;
@@ -105,9 +99,6 @@ impl Leader {
         if !mem::replace(&mut self.withholding.has_asked_all, true) {
             self.ask_all_rights();
         }
-        if self.read(|state| state.version().has_set_aside_messages()) {
-            self.withholding.waiting_stops.append(&mut self.withholding.held_up);
-        }
         self.withholding.proposed_half_full = None;
         self.propose_fill();
         self.repeat_questions();
@@ -140,12 +131,8 @@ impl Leader {
         let (after, now_ms) = (self.withholding.reviewed.take(), self.io.deps.clock.cluster_ms());
         let batch = self.read(|state| review_suspensions(state, after.as_deref(), REVIEWED_SUSPENSIONS_MAX, now_ms));
         self.withholding.reviewed = batch.get(REVIEWED_SUSPENSIONS_MAX - 1).map(|(client_id, _)| client_id.clone());
-        for (client_id, review) in batch {
-            review.into_iter().for_each(|review| self.submit(review.into()));
-            // The message that holds it up may have expired.
-            if self.withholding.held_up.remove(&client_id) {
-                self.deliver(&client_id);
-            }
+        for review in batch.into_iter().flat_map(|(_, review)| review) {
+            self.submit(review.into());
         }
     }
 }

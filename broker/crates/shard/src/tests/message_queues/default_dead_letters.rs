@@ -45,7 +45,7 @@ fn k15_a_rejected_message_waits_for_the_version_that_has_default_dead_letters() 
 #[test]
 fn only_a_group_that_declares_it_discards() {
     let declared = jobs(&[GroupDeclaration { discard_rejected: true, ..group("a") }]);
-    assert!(declared.clone().at_version(V8).unwrap_err().to_string().contains("finalize"));
+    assert!(declared.clone().at_version(V8).is_err());
     let mut queues = Queues::of(&[]);
     queues.finalize();
     queues.declare(declared.at_version(V9).unwrap());

@@ -68,12 +68,12 @@ fn the_grace_period_ends_only_what_a_connected_client_has_reported() {
 }
 
 #[test]
-fn k21_a_leader_orders_no_drop_and_the_upgrade_lets_the_readable_messages_pass() {
+fn k21_raising_the_version_drops_nothing_and_lets_the_readable_messages_pass() {
     for grace_ms in [0, GRACE_MS] {
         let mut reader = Reader::at(ClusterVersion::V8, &["a/#"]);
         reader.publish("a/2 a/1 a/2");
         reader.report_with(grace_ms, &[("a/#", "+a/1")]);
-        assert_eq!((reader.receive(), reader.queue()), (String::new(), "a/2 a/1 a/2".into()));
+        assert_eq!(reader.queue(), "a/2 a/1 a/2");
         reader.replicas.upgrade();
         assert_eq!(reader.receive(), "a/1");
         reader.report(&[]);
