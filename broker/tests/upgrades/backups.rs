@@ -1,11 +1,10 @@
-//! The backups that this build takes: whole once the cluster is finalized, and until then readable by the previous release.
+//! The backups that this build takes: whole, and readable by the previous release until the cluster is finalized.
 
 use std::net::SocketAddr;
 use std::path::Path;
 
 use mqtt_test_support::broker::{Broker, program};
-use mqtt_test_support::releases::Release;
-use mqtt_test_support::wire::V5;
+use mqtt_test_support::releases::{CLUSTER_VERSION, Release};
 use tempfile::tempdir;
 
 use crate::upgrades::nodes::{Alone, FILES};
@@ -26,11 +25,11 @@ fn k16_a_restored_broker_has_the_wills_and_the_open_exchanges() {
 #[test]
 fn a_backup_is_whole_although_nothing_was_written_since_the_cluster_was_finalized() {
     let alone = Alone::new(FILES);
-    let broker = Broker::start_at_version(tempdir().unwrap(), &alone.config, 8);
+    let broker = Broker::start_at_version(tempdir().unwrap(), &alone.config, Release::last().cluster_version);
     state::store(&broker, alone.address);
     let _connected = state::connect_with_a_will(alone.address);
     assert!(broker.ctl(["finalize"]).output().unwrap().status.success());
-    broker.until_version(9);
+    broker.until_version(CLUSTER_VERSION);
 
     let (_restored, address) = restore(&broker, &program());
     state::check(address);
@@ -39,28 +38,25 @@ fn a_backup_is_whole_although_nothing_was_written_since_the_cluster_was_finalize
 
 #[test]
 #[ignore = "e2e/test processes"]
-fn a_cluster_that_is_too_old_for_a_backup_takes_it_once_it_is_finalized() {
+fn a_cluster_that_is_not_finalized_takes_the_backup_of_one_that_is() {
     let (old, new) = (Alone::new(FILES), Alone::new(&format!("{FILES}\nawaits_restore: true")));
     let source = old.start(&program(), tempdir().unwrap());
     state::store(&source, old.address);
     let _connected = state::connect_with_a_will(old.address);
     assert!(source.ctl(["backup"]).arg(source.path("backup")).output().unwrap().status.success());
 
-    let broker = Broker::spawn_at_version(&program(), tempdir().unwrap(), &new.config, 8);
+    let broker = Broker::spawn_at_version(&program(), tempdir().unwrap(), &new.config, Release::last().cluster_version);
     broker.until("it awaits a restore", || broker.ask("GET /readyz").contains("restore"));
-    let restore = || broker.ctl(["backup", "restore"]).arg(source.path("backup")).output().unwrap();
-    let refusal = String::from_utf8(restore().stderr).unwrap();
-    assert!(refusal.contains("run `mqtt-broker ctl finalize`"), "{refusal}");
-    for output in [broker.ctl(["finalize"]).output().unwrap(), restore()] {
-        assert!(output.status.success(), "{output:?}");
-    }
+    let output = broker.ctl(["backup", "restore"]).arg(source.path("backup")).output().unwrap();
+    assert!(output.status.success(), "{output:?}");
     broker.until_ready();
+    broker.until_version(Release::last().cluster_version);
     state::check(new.address);
     state::check_will_of_connected(new.address);
 }
 
 #[test]
-#[ignore = "e2e/soak upgrades"]
+#[ignore = "e2e/test upgrade"]
 fn the_previous_release_restores_the_backup_of_a_cluster_that_is_not_finalized() {
     let Some(previous) = releases::broker(Release::last().name) else { return };
     let alone = Alone::new(FILES);
@@ -69,7 +65,8 @@ fn the_previous_release_restores_the_backup_of_a_cluster_that_is_not_finalized()
     let _connected = state::connect_with_a_will(alone.address);
 
     let (_restored, address) = restore(&broker, &previous);
-    state::check_messages(address, &mut state::connect(address, &state::session(V5, "sender"), true));
+    state::check(address);
+    state::check_will_of_connected(address);
 }
 
 /// A new broker of this program that has restored a backup of `broker`.

@@ -3,11 +3,11 @@
 use mqtt_admin_api::settings::get_queue_limits;
 use mqtt_shard::limits::UNLIMITED;
 use mqtt_test_support::broker::{Broker, program};
-use mqtt_test_support::releases::{CLUSTER_VERSION, Release};
+use mqtt_test_support::releases::Release;
 use serde_json::json;
 use tempfile::tempdir;
 
-use crate::upgrades::nodes::{Alone, FILES, json, log, ready};
+use crate::upgrades::nodes::{Alone, FILES, json, log};
 use crate::upgrades::{releases, state};
 
 const FORMER: [u64; 3] = [100_000, 64 << 20, 256 << 20];
@@ -24,16 +24,12 @@ fn the_kept_data_of_an_old_cluster_loses_the_defaults_that_its_file_lacks() {
 
 #[test]
 #[ignore = "e2e/test upgrade"]
-fn former_defaults_are_lifted_before_the_cluster_is_finalized_and_not_after_they_were_chosen() {
+fn former_defaults_stay_if_they_were_chosen() {
     let alone = Alone::new(FILES);
-    let broker = ready(Broker::spawn_at_version(&program(), tempdir().unwrap(), &alone.config, 8));
-    state::store(&broker, alone.address);
-    set_former_limits(&broker);
-    let broker = alone.start(&program(), broker.kill());
+    let broker = alone.start(&program(), releases::unpack(releases::SECOND));
     until_limits(&broker, [UNLIMITED; 3]);
 
     set_former_limits(&broker);
-    finalize(&broker);
     // An edit shows when the broker has dealt with its file, before and after the restart.
     let text = std::fs::read_to_string(broker.path("broker.yaml")).unwrap();
     std::fs::write(broker.path("broker.yaml"), text + "queues: { overflow: refuse }").unwrap();
@@ -72,10 +68,4 @@ fn set_former_limits(broker: &Broker) {
         json!({"messages_max": FORMER[0], "bytes_max": FORMER[1], "per_shard": {"queue_bytes_max": FORMER[2]}});
     assert_eq!(broker.call("PUT /api/v1/queues", &policy.to_string()).0, 200);
     until_limits(broker, FORMER);
-}
-
-fn finalize(broker: &Broker) {
-    broker.until("it is finalized", || {
-        json(broker, "POST /api/v1/cluster/finalize")["cluster_version"] == CLUSTER_VERSION
-    });
 }

@@ -29,7 +29,7 @@ const QUEUE: &str = "/api/v1/message-queues/jobs";
 const CALM: Duration = Duration::from_secs(3);
 
 #[test]
-#[ignore = "e2e/soak upgrades"]
+#[ignore = "e2e/test upgrade"]
 fn a_full_cluster_is_upgraded_without_a_loss_and_then_drops_nothing() {
     if let Some(previous) = releases::broker(Release::last().name) {
         is_upgraded(Release::last(), &previous);
@@ -67,8 +67,11 @@ fn is_upgraded(release: Release, previous: &Path) {
     let sent = STORE_MESSAGES / if release.has_space_rule() { 8 } else { 4 };
     forgotten.publish(address, 0..sent);
     let offered = 0..STORE_MESSAGES * 3 / 4;
-    let jobs =
-        if previous == program() { cluster.offer_jobs(offered.clone()) } else { cluster.publish_jobs(offered.clone()) };
+    let jobs = if release.has_lossless_space() {
+        cluster.offer_jobs(offered.clone())
+    } else {
+        cluster.publish_jobs(offered.clone())
+    };
     cluster.calm_lengths();
     devices.iter_mut().for_each(|device| device.publish(address, 0..COMMANDS));
     let before = cluster.calm_lengths();
@@ -179,7 +182,7 @@ impl Cluster {
         numbers.filter(|number| self.brokers[1].offer(&format!("jobs/{number}"), &job(*number), false)).collect()
     }
 
-    /// The same for the program of a release, which refuses a publisher where this build makes it wait.
+    /// The same for a release before 0.8, which refuses a publisher where this build makes it wait.
     fn publish_jobs(&self, numbers: Range<usize>) -> BTreeSet<usize> {
         let (mut client, _) = connected(self.nodes.clients[1], &Connect::clean(V5, "shop"));
         let is_accepted = |number: &usize| {

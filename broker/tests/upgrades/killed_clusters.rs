@@ -3,6 +3,7 @@
 //! The last node of each was killed early, so it lags. Later, one node has logged a message while the others were stopped, so its log
 //! has an uncommitted tail. An archive has a folder `data/NUMBER` for each node. [`recording`] makes them.
 
+mod full_pair;
 mod interrupted;
 mod mistaken_roll;
 mod recording;
@@ -57,10 +58,10 @@ enum Kind {
     ThreeNodes,
     /// Each shard is on three of them.
     FiveNodes,
-    /// A session has outgrown the stores, and a log has an order to drop its oldest messages.
+    /// A session has filled the stores. Before cluster version 9, a log has an order to drop its oldest messages.
     Full,
-    /// This earlier release has founded it, and the upgrade is not finalized.
-    RolledFrom(Release),
+    /// It has the cluster version of this earlier release, as after a roll that is not finalized.
+    AtVersionOf(Release),
 }
 
 #[test]
@@ -97,7 +98,9 @@ impl Recording {
             ("0.6", Kind::FiveNodes),
             ("0.6", Kind::Full),
             ("0.7", Kind::Full),
-            ("0.7", Kind::RolledFrom(Release::named("0.6"))),
+            ("0.7", Kind::AtVersionOf(Release::named("0.6"))),
+            ("0.8", Kind::Full),
+            ("0.8", Kind::AtVersionOf(Release::named("0.7"))),
         ];
         let special = special.map(|(name, kind)| Recording { release: Release::named(name), kind });
         Release::upgradable().map(|release| Recording { release, kind: Kind::ThreeNodes }).chain(special)
@@ -109,18 +112,27 @@ impl Recording {
             Kind::ThreeNodes => "cluster".to_owned(),
             Kind::FiveNodes => "five-nodes".to_owned(),
             Kind::Full => "full".to_owned(),
-            Kind::RolledFrom(founder) => format!("at-version-{}", founder.cluster_version),
+            Kind::AtVersionOf(founder) => format!("at-version-{}", founder.cluster_version),
         };
         format!("{}-{kind}", self.release.name)
     }
 
     /// The release whose cluster version it has.
     fn founder(self) -> Release {
-        if let Kind::RolledFrom(founder) = self.kind { founder } else { self.release }
+        if let Kind::AtVersionOf(founder) = self.kind { founder } else { self.release }
     }
 
     fn nodes(self) -> usize {
         if self.kind == Kind::FiveNodes { 5 } else { 3 }
+    }
+
+    /// Whether it has what [`reopening::store_named`] stores. A full store of an earlier version might have dropped some of that.
+    fn has_named_state(self) -> bool {
+        self.kind != Kind::Full || self.founder().has_lossless_space()
+    }
+
+    fn has_long_queues(self) -> bool {
+        self.kind != Kind::Full && self.founder().has_long_queues()
     }
 
     fn needs_migration(self) -> bool {
@@ -149,20 +161,10 @@ impl Recording {
         (0..).zip(folders).map(|(number, folder)| self.spawn(nodes, number, program, folder)).collect()
     }
 
-    /// Moves the data directory of each node out of the archive, into a folder for its broker.
-    fn take_folders(self, archive: &TempDir) -> Vec<TempDir> {
-        let take = |number| {
-            let folder = tempdir().unwrap();
-            std::fs::rename(directory(archive, number), folder.path().join("data")).unwrap();
-            folder
-        };
-        (0..self.nodes()).map(take).collect()
-    }
-
     fn opens(self) {
         println!("opening {}", self.name());
         let (archive, nodes) = (releases::unpack(&self.name()), Nodes::new(self.nodes()));
-        self.check(&archive, &nodes, &self.spawn_all(&nodes, &program(), self.take_folders(&archive)));
+        self.check(&archive, &nodes, &self.spawn_all(&nodes, &program(), take_folders(&archive, self.nodes())));
     }
 
     /// The brokers have the oldest version that serves, or a later one of the recording, and everything that was acknowledged.
@@ -174,11 +176,12 @@ impl Recording {
         if self.kind == Kind::Full {
             let kept = std::fs::read_to_string(archive.path().join(BACKLOG_KEPT)).unwrap();
             let (first, end) = kept.split_once("..").unwrap();
-            check_backlog(address, first.parse().unwrap()..end.parse().unwrap());
-        } else {
-            if founder.has_long_queues() {
-                long_queues::check(broker, address);
-            }
+            check_backlog(address, BACKLOG, first.parse().unwrap()..end.parse().unwrap());
+        }
+        if self.has_long_queues() {
+            long_queues::check(broker, address);
+        }
+        if self.has_named_state() {
             reopening::check_named(founder, broker, address, "log", Origin::Store);
         }
         state::check(address);
@@ -208,8 +211,19 @@ impl Recording {
         assert_eq!(with_tail.count(), 1, "{name}: the nodes that have logged the last message");
 
         let has_order = others.iter().any(has_order_to_drop);
-        assert_eq!(has_order, self.kind == Kind::Full, "{name}: whether a log has an order to drop");
+        let has_dropped = self.kind == Kind::Full && !self.founder().has_lossless_space();
+        assert_eq!(has_order, has_dropped, "{name}: whether a log has an order to drop");
     }
+}
+
+/// Moves the data directory of each node out of the archive, into a folder for its broker.
+fn take_folders(archive: &TempDir, nodes: usize) -> Vec<TempDir> {
+    let take = |number| {
+        let folder = tempdir().unwrap();
+        std::fs::rename(directory(archive, number), folder.path().join("data")).unwrap();
+        folder
+    };
+    (0..nodes).map(take).collect()
 }
 
 /// The data directory of a node in an unpacked archive.
@@ -249,8 +263,8 @@ fn check_numbers(address: SocketAddr) {
 }
 
 /// The session has what the release has kept, and nothing that it has dropped.
-fn check_backlog(address: SocketAddr, kept: Range<usize>) {
-    let mut client = connect(address, &session(V5, BACKLOG), true);
+fn check_backlog(address: SocketAddr, client_id: &str, kept: Range<usize>) {
+    let mut client = connect(address, &session(V5, client_id), true);
     for number in kept {
         let message = client.message();
         let start = message.payload[..8].escape_ascii();

@@ -11,13 +11,14 @@
 //! - [`shard_snapshots`]: the same commands give the same bytes.
 //! - [`refusals`]: data and peers that this build cannot read.
 //!
-//! `e2e/test upgrade` begins with the last release, and `e2e/soak upgrades` with the older ones. `UPGRADE_SEED` seeds the load (1).
+//! `e2e/test upgrade` runs the program of the last release, and `e2e/soak upgrades` also the older ones. `UPGRADE_SEED` seeds the load (1).
 //! `UPGRADE_ROLLBACKS` is how often the cluster goes back before it is finalized (1), and `UPGRADE_MESSAGES` how many messages are
 //! acknowledged between two restarts (30). With `UPGRADE_SNAPSHOT=1`, the previous release also makes a snapshot of its own.
 //! The other files in `golden` are checked by unit tests.
 
 mod backups;
 mod client_events;
+mod default_dead_letters;
 mod first_release;
 mod former_limits;
 mod full_cluster;
@@ -27,6 +28,7 @@ mod long_queues;
 mod nodes;
 mod presence_and_pages;
 mod read_rules;
+mod receipts;
 mod recording;
 mod refusals;
 mod rejections_and_terms;

@@ -10,12 +10,12 @@ use mqtt_test_support::wire::V5;
 
 use crate::upgrades::nodes::{Alone, FILES};
 use crate::upgrades::{
-    client_events, logs, long_queues, presence_and_pages, read_rules, rejections_and_terms, releases, state,
-    stored_users, suspensions,
+    client_events, default_dead_letters, logs, long_queues, presence_and_pages, read_rules, receipts,
+    rejections_and_terms, releases, state, stored_users, suspensions,
 };
 
 #[test]
-#[ignore = "e2e/soak upgrades"]
+#[ignore = "e2e/test upgrade"]
 fn the_previous_release_is_killed_and_its_files_open() {
     is_killed_and_reopened(Release::last(), FILES);
 }
@@ -116,7 +116,12 @@ fn the_kept_backup_of_each_release_is_restored() {
         let (settings, backup) = (settings(release), releases::kept(release.name, "zst"));
         let alone = Alone::new(&format!("{FILES}\n{settings}\nrestore_from: {}", backup.display()));
         let broker = alone.start(&program(), tempfile::tempdir().unwrap());
-        state::check_messages(alone.address, &mut state::connect(alone.address, &state::session(V5, "sender"), true));
+        if release.has_whole_backups() {
+            state::check(alone.address);
+        } else {
+            let mut sender = state::connect(alone.address, &state::session(V5, "sender"), true);
+            state::check_messages(alone.address, &mut sender);
+        }
         long_queues::check(&broker, alone.address);
         for name in ["snapshot", "log"] {
             check_named(release, &broker, alone.address, name, Origin::Backup);
@@ -145,6 +150,11 @@ pub(crate) fn store_named(release: Release, broker: &Broker, address: SocketAddr
     }
     if release.has_suspended_subscriptions() {
         suspensions::store(broker, address, name);
+    }
+    if release.has_receipts() {
+        suspensions::store_set_aside(broker, address, name);
+        receipts::store(broker, address, name);
+        default_dead_letters::store(broker, address, name);
     }
     release.has_presence().then(|| presence_and_pages::store(broker, address, name))
 }
@@ -182,6 +192,11 @@ pub(crate) fn check_named(release: Release, broker: &Broker, address: SocketAddr
     }
     if release.has_suspended_subscriptions() {
         suspensions::check(broker, address, name);
+    }
+    if release.has_receipts() {
+        suspensions::check_set_aside(broker, address, name);
+        receipts::check(broker, address, name);
+        default_dead_letters::check(broker, address, name);
     }
 }
 

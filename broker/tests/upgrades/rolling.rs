@@ -18,7 +18,10 @@ use tokio::net::TcpStream;
 use tokio::sync::watch;
 
 use crate::upgrades::nodes::{Alone, FILES, Nodes, files, log, ready};
-use crate::upgrades::{long_queues, read_rules, rejections_and_terms, releases, state, stored_users, suspensions};
+use crate::upgrades::{
+    default_dead_letters, long_queues, read_rules, receipts, rejections_and_terms, releases, state, stored_users,
+    suspensions,
+};
 
 const NODES: usize = 3;
 const SHAPE: Shape = Shape { publishers: 2, persistent: 4, passing: 0, contended: 0, pace: Duration::from_millis(20) };
@@ -27,12 +30,24 @@ const QUEUE_LIMIT: usize = 100;
 const DECLARE: &str = "PUT /api/v1/message-queues/jobs";
 const DECLARATION: &str = r#"{"filters": ["jobs/#"]}"#;
 
+type Step = fn(&Broker, SocketAddr, &str);
+/// What the previous release stores under a name, and what takes it after the upgrade.
+const STORES: [(Step, Step); 7] = [
+    (read_rules::store, read_rules::check),
+    (rejections_and_terms::store, rejections_and_terms::check),
+    (stored_users::store, stored_users::check),
+    (suspensions::store, suspensions::check),
+    (suspensions::store_set_aside, suspensions::check_set_aside),
+    (receipts::store, receipts::check),
+    (default_dead_letters::store, default_dead_letters::check),
+];
+
 fn number(variable: &str, default: usize) -> usize {
     std::env::var(variable).map_or(default, |text| text.parse().expect(variable))
 }
 
 #[test]
-#[ignore = "e2e/soak upgrades"]
+#[ignore = "e2e/test upgrade"]
 fn a_cluster_is_upgraded_rolled_back_and_finalized_under_load_and_loses_nothing() {
     let (release, seed) = (Release::last(), number("UPGRADE_SEED", 1) as u64);
     println!("from release {}, with UPGRADE_SEED={seed}", release.name);
@@ -44,10 +59,7 @@ fn a_cluster_is_upgraded_rolled_back_and_finalized_under_load_and_loses_nothing(
     let clients = cluster.nodes.clients.clone();
     state::store(&cluster.brokers[0], clients[0]);
     long_queues::store(&cluster.brokers[0], clients[0]);
-    read_rules::store(&cluster.brokers[0], clients[0], "log");
-    rejections_and_terms::store(&cluster.brokers[0], clients[0], "log");
-    stored_users::store(&cluster.brokers[0], clients[0], "log");
-    suspensions::store(&cluster.brokers[0], clients[0], "log");
+    STORES.iter().for_each(|(store, _)| store(&cluster.brokers[0], clients[0], "log"));
     let mut long = Numbered::subscribe(clients[0], "long", 32 << 10);
     long.publish(clients[1], 0..QUEUE_LIMIT + 10);
 
@@ -68,10 +80,7 @@ fn a_cluster_is_upgraded_rolled_back_and_finalized_under_load_and_loses_nothing(
     assert!(violations.is_empty(), "{} violations: {:?}", violations.len(), &violations[..violations.len().min(20)]);
     state::check(clients[1]);
     long_queues::check(&cluster.brokers[1], clients[1]);
-    read_rules::check(&cluster.brokers[1], clients[1], "log");
-    rejections_and_terms::check(&cluster.brokers[1], clients[1], "log");
-    stored_users::check(&cluster.brokers[1], clients[1], "log");
-    suspensions::check(&cluster.brokers[1], clients[1], "log");
+    STORES.iter().for_each(|(_, check)| check(&cluster.brokers[1], clients[1], "log"));
     cluster.outgrows_its_limits(long);
 }
 
@@ -218,7 +227,7 @@ fn a_new_cluster_has_the_newest_version() {
 
 /// The only replica of a shard moves from this build to the release, and on to this build.
 #[test]
-#[ignore = "e2e/soak upgrades"]
+#[ignore = "e2e/test upgrade"]
 fn snapshots_travel_in_both_directions() {
     const ONE_REPLICA: &str = "replication: { shards: 1, factor: 1 }";
     let release = Release::last();

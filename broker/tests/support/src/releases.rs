@@ -86,6 +86,21 @@ impl Release {
     pub fn has_suspended_subscriptions(self) -> bool {
         self.cluster_version >= 8
     }
+
+    /// Whether a full store makes publishers wait, and drops nothing.
+    pub fn has_lossless_space(self) -> bool {
+        self.cluster_version >= 9
+    }
+
+    /// Whether its backups have wills and open QoS 2 exchanges.
+    pub fn has_whole_backups(self) -> bool {
+        self.cluster_version >= 9
+    }
+
+    /// Receipts came together with default dead-letter queues, and with messages that are set aside.
+    pub fn has_receipts(self) -> bool {
+        self.cluster_version >= 9
+    }
 }
 
 /// Checks that `--version` of a program that Cargo has built with the running test gives its name, this release and the commit.

@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 
 const FOLDER: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../../operator/tests/api_server/resources");
 
-/// The kept resources of a release, in the namespace `new`, after the steps that the changelog asks of their owner.
+/// The kept resources of a release, in the namespace `new`, after the upgrade steps that their owner has to take.
 pub fn of_release(release: &str) -> Vec<Value> {
     let text = fs::read_to_string(format!("{FOLDER}/{release}.yaml"));
     let text = text.unwrap_or_else(|error| panic!("{error}: run e2e/releases/record {release}"));

@@ -10,7 +10,7 @@ use mqtt_test_support::broker::{Broker, PATIENCE};
 use mqtt_test_support::servers::{Postgres, Redis, Server};
 use tempfile::TempDir;
 
-use super::{RAISED, Recording};
+use super::{RAISED, Recording, take_folders};
 use crate::upgrades::nodes::{Nodes, json, log};
 use crate::upgrades::releases;
 
@@ -49,7 +49,7 @@ impl Recording {
     fn opens_after_kills(self, database: Option<(&str, &Place)>) {
         println!("interrupting the migration of {}", self.name());
         let (archive, nodes) = (releases::unpack(&self.name()), Nodes::new(self.nodes()));
-        let mut folders = self.take_folders(&archive);
+        let mut folders = take_folders(&archive, self.nodes());
         if let Some((_, place)) = database {
             (0..).zip(&folders).for_each(|(number, folder)| move_to(place, number, &folder.path().join("data")));
         }

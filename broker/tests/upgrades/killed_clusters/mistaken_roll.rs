@@ -8,19 +8,20 @@ use mqtt_test_support::releases::Release;
 use mqtt_test_support::wire::{Connect, V5};
 use tempfile::tempdir;
 
-use super::{Kind, Recording, until_whole};
+use super::{Kind, Recording, take_folders, until_whole};
 use crate::upgrades::nodes::{Nodes, json, log};
 use crate::upgrades::state::{QOS_1, RETAIN, connect};
 use crate::upgrades::{logs, releases};
 
-const WAYS: [&str; 2] = ["stop all nodes and start them with this release", "roll to release 0.7"];
+const WAYS: [&str; 2] = ["stop all nodes and start them with this release", "roll to release 0.8"];
 const MEANWHILE: &str = "meanwhile";
 
 /// The last release has a link protocol in common with this build, whatever its cluster version.
 #[test]
-#[ignore = "e2e/soak upgrades"]
+#[ignore = "e2e/test upgrade"]
 fn a_roll_from_the_last_release_at_an_older_version_stops_and_is_taken_back() {
-    Recording::all().find(|recording| matches!(recording.kind, Kind::RolledFrom(_))).unwrap().is_rolled_by_mistake(1);
+    let mut of_last = Recording::all().filter(|recording| recording.release == Release::last());
+    of_last.find(|recording| recording.needs_migration()).unwrap().is_rolled_by_mistake(1);
 }
 
 #[test]
@@ -45,7 +46,7 @@ impl Recording {
             return;
         };
         let (archive, nodes) = (releases::unpack(&self.name()), Nodes::new(self.nodes() + 1));
-        let mut brokers = self.spawn_all(&nodes, &old, self.take_folders(&archive));
+        let mut brokers = self.spawn_all(&nodes, &old, take_folders(&archive, self.nodes()));
         until_whole(&brokers);
         let kept = self.nodes() - count;
 

@@ -2,6 +2,7 @@
 
 use std::net::SocketAddr;
 use std::ops::Range;
+use std::time::{Duration, Instant};
 
 use mqtt_test_support::broker::Broker;
 use mqtt_test_support::client::Client;
@@ -11,7 +12,7 @@ use tempfile::{TempDir, tempdir};
 
 use super::{
     BACKLOG, BACKLOG_KEPT, EARLY, FULL_STORE_BYTES, Kind, LATE, LISTENERS, NUMBERS, Recording, UNCOMMITTED, directory,
-    until_whole,
+    full_pair, until_whole,
 };
 use crate::upgrades::nodes::{Nodes, json};
 use crate::upgrades::state::{self, QOS_1, connect, session};
@@ -20,6 +21,8 @@ use crate::upgrades::{long_queues, recording, releases, reopening};
 /// The data has the addresses of the members, and every test that opens it dials them. No other test listens on this host.
 const PEER_HOST: [u8; 4] = [127, 0, 78, 1];
 const FIRST_PEER_PORT: u16 = 7800;
+/// A store that has refused all messages for so long is full, and not just waiting for a compaction.
+const FULL_FOR: Duration = Duration::from_secs(5);
 
 /// Whether the logs get what they are recorded for depends on timing. If the check fails, delete that archive and run this again.
 #[test]
@@ -35,35 +38,36 @@ fn record_killed_clusters() {
             std::fs::write(hashes, cluster.hashes_of_states()).unwrap();
         }
     }
+    full_pair::record_if_missing(recording::release());
 }
 
 impl Recording {
     /// Returns the content of its archive.
     fn record(self) -> TempDir {
-        let peers = (FIRST_PEER_PORT..).take(self.nodes()).map(|port| SocketAddr::from((PEER_HOST, port)));
-        let (nodes, archive) = (Nodes::with_peers(peers.collect()), tempdir().unwrap());
+        let (nodes, archive) = (recorded_nodes(self.nodes()), tempdir().unwrap());
         std::fs::create_dir(archive.path().join("data")).unwrap();
         let (mut brokers, address) = (self.start(&nodes), nodes.clients[0]);
         state::store(&brokers[0], address);
         LISTENERS.into_iter().for_each(|client_id| subscribe(address, client_id, NUMBERS));
         publish(address, EARLY);
-        if self.founder() != self.release {
-            self.roll(&nodes, &mut brokers);
-        }
 
         let lagging = kill_the_last(&mut brokers);
-        let mut online = None;
-        if self.kind != Kind::Full {
-            if self.founder().has_long_queues() {
-                long_queues::store(&brokers[0], address);
-            }
-            online = reopening::store_named(self.founder(), &brokers[0], address, "log");
+        if self.has_long_queues() {
+            long_queues::store(&brokers[0], address);
         }
+        let online =
+            self.has_named_state().then(|| reopening::store_named(self.founder(), &brokers[0], address, "log"));
         publish(address, LATE);
 
         let leader = busiest_leader(&brokers);
         let mut publisher = connect(nodes.clients[leader], &Connect::clean(V5, "counter"), false);
-        let backlog = (self.kind == Kind::Full).then(|| fill(&brokers[0], address));
+        let backlog = match self.kind {
+            Kind::Full if self.founder().has_lossless_space() => {
+                Some(0..fill_without_a_loss(&brokers[0], address, &[BACKLOG])[0])
+            }
+            Kind::Full => Some(fill(&brokers[0], address)),
+            _ => None,
+        };
         leave_an_uncommitted_tail(&brokers, leader, &mut publisher);
         if let Some(Range { start, end }) = backlog {
             std::fs::write(archive.path().join(BACKLOG_KEPT), format!("{start}..{end}")).unwrap();
@@ -76,10 +80,12 @@ impl Recording {
     }
 
     fn start(self, nodes: &Nodes) -> Vec<Broker> {
-        let program = releases::broker(self.founder().name).unwrap();
-        let spawn = |number| self.spawn(nodes, number, &program, tempdir().unwrap());
+        let (program, version) = (releases::broker(self.release.name).unwrap(), self.founder().cluster_version);
+        let spawn =
+            |number| Broker::spawn_at_version(&program, tempdir().unwrap(), &self.config(nodes, number, None), version);
         let brokers = Vec::from_iter((0..self.nodes()).map(spawn));
         until_whole(&brokers);
+        brokers[0].until_version(version);
         brokers[0].until("the replicas are spread", || {
             let replicas = Vec::from_iter(members(&brokers[0]).iter().map(|member| member["replicas"].as_u64()));
             let is_settled = json(&brokers[0], "GET /api/v1/cluster")["replication_progress"].as_str() <= Some("");
@@ -87,15 +93,10 @@ impl Recording {
         });
         brokers
     }
+}
 
-    fn roll(self, nodes: &Nodes, brokers: &mut Vec<Broker>) {
-        let program = releases::broker(self.release.name).unwrap();
-        for number in 0..self.nodes() {
-            let (_, folder) = brokers.remove(number).terminate();
-            brokers.insert(number, self.spawn(nodes, number, &program, folder));
-            until_whole(brokers);
-        }
-    }
+pub(super) fn recorded_nodes(count: usize) -> Nodes {
+    Nodes::with_peers((FIRST_PEER_PORT..).take(count).map(|port| SocketAddr::from((PEER_HOST, port))).collect())
 }
 
 fn members(broker: &Broker) -> Vec<Value> {
@@ -146,6 +147,21 @@ fn fill(broker: &Broker, address: SocketAddr) -> Range<usize> {
         sent += 1;
     }
     dropped()..sent
+}
+
+/// Publishes to these sessions in turn until none has had room for a while, and returns how many messages each has.
+pub(super) fn fill_without_a_loss(broker: &Broker, address: SocketAddr, client_ids: &[&str]) -> Vec<usize> {
+    client_ids.iter().for_each(|client_id| subscribe(address, client_id, client_id));
+    let (mut counts, mut stored_at) = (vec![0; client_ids.len()], Instant::now());
+    broker.until("no session has room", || {
+        for (client_id, count) in client_ids.iter().zip(&mut counts) {
+            if broker.offer(client_id, &long_queues::payload(*count), false) {
+                (*count, stored_at) = (*count + 1, Instant::now());
+            }
+        }
+        stored_at.elapsed() > FULL_FOR
+    });
+    counts
 }
 
 /// The number of the node that leads most shards.
