@@ -37,6 +37,24 @@ fn the_line_to_try_works_and_its_message_outlasts_ctrl_c_and_a_kill() {
 
 #[test]
 #[ignore = "e2e/test processes"]
+fn the_terminal_has_the_console_once_it_is_ready_and_of_the_logs_only_warnings_with_their_node() {
+    let (mut shell, port) = (Shell::new(), free_local_port());
+    shell.start(&format!("mqtt-broker local --port {port}"));
+    shell.until("grep -q '^try: ' log");
+    let log = shell.read("log");
+    assert!(log.find("console: ") > log.find("ready: ") && !log.contains(" INFO "), "{log}");
+    for node in 0..3 {
+        let own = shell.read(&format!("mqtt-cluster/node-{node}.log"));
+        assert!(own.contains(" INFO ") && log.contains(&format!("mqtt-cluster/node-{node}.log\n")), "{own}\n{log}");
+    }
+
+    shell.run("echo 'no: such key' >> mqtt-cluster/node-1.yaml");
+    shell.run(r"kill -HUP $(sed -n 's/^node-1 .*process \([0-9]*\)).*/\1/p' log)");
+    shell.until("grep -E '^node-1: .* (WARN|ERROR) .*unknown field' log");
+}
+
+#[test]
+#[ignore = "e2e/test processes"]
 fn a_port_that_is_taken_is_named_before_any_node_starts() {
     let (shell, port) = (Shell::new(), free_local_port());
     let _taken = TcpListener::bind(loopback(port + 1)).unwrap();

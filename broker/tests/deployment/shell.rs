@@ -33,7 +33,7 @@ impl Shell {
         let programs = broker.parent().unwrap();
         let mut command = Command::new("bash");
         command.args(["-euc", script]).current_dir(self.folder.path()).stdin(Stdio::null());
-        // An optimised broker has no bridge beside it.
+        // The program in `BROKER` may have no bridge beside it.
         let others = Path::new(env!("CARGO_BIN_EXE_mqtt-broker")).parent().unwrap();
         command.env("PATH", format!("{}:{}:{}", programs.display(), others.display(), std::env::var("PATH").unwrap()));
         command.env("MQTT_PASSWORD", "secret").env("MQTT_ADMIN_TOKEN", "token").env("MQTT_BROKER_WORKERS", "1");

@@ -16,6 +16,9 @@ pub(crate) use mqtt_storage::limits::QUEUE_MEMORY_BYTES_MAX;
 /// Threads that check passwords; each needs about 20 MiB during a check.
 pub const CHECK_THREADS_MAX: usize = 4;
 
+/// Bytes of the log file of a node of `mqtt-broker local`. One full file is kept beside it.
+pub const LOCAL_LOG_BYTES_MAX: u64 = 16 << 20;
+
 pub use mqtt_auth::limits::TOKEN_KEYS_BYTES_MAX;
 
 /// How long a server may take to send the keys of an issuer.

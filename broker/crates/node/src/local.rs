@@ -5,31 +5,29 @@
 
 mod files;
 mod lock;
+mod node_log;
 mod ports;
+mod process;
 mod readiness;
 
-use std::fs::{self, File};
+use std::fs;
 use std::io::Write as _;
 use std::net::{Ipv4Addr, SocketAddr};
-use std::os::unix::process::CommandExt as _;
 use std::path::{Path, PathBuf};
-use std::process::{Child, Command, ExitStatus};
+use std::process::ExitStatus;
 use std::time::Duration;
 
 use anyhow::{Context as _, Result, bail, ensure};
 use mqtt_runtime::stop_signals::StopSignals;
 
 use self::files::Node;
+use self::process::Process;
 use crate::cli::LocalArguments;
 use crate::reload::read_passwords;
 
 /// The variable that all nodes but the first get, so that a cluster warns only once of an unoptimised build.
 pub const NO_BUILD_WARNING: &str = "MQTT_NO_BUILD_WARNING";
 
-/// How long to wait for the nodes to end after SIGTERM, before SIGKILL.
-const STOP_TIMEOUT: Duration = Duration::from_secs(20);
-/// How often to look whether they have.
-const END_POLL_INTERVAL: Duration = Duration::from_millis(20);
 /// Distance of a node's admin port from its MQTT port.
 const ADMIN_PORT_OFFSET: u16 = 1000;
 /// Distance of a node's peer port from its MQTT port.
@@ -62,21 +60,21 @@ pub async fn run(local: &LocalArguments, program: &Path, mut stop: StopSignals) 
     notes.iter().for_each(|words| note(words));
     nodes.iter().try_for_each(ports::check_free)?;
     if nodes.iter().all(|node| node.config.admin.is_some()) {
-        // The log of the start has scrolled past the first address of the console by then.
         let advice = console(&nodes).into_iter().chain(trial(&nodes)).collect();
         tokio::spawn(readiness::announce(nodes.iter().map(|node| node.file.clone()).collect(), advice));
     } else {
         note("cannot tell when the cluster is ready: the admin address of a node is missing");
+        console(&nodes).iter().for_each(|words| say(words));
     }
     let mut running = Vec::new();
     for node in &nodes {
-        let child =
-            start(program, node, &lock, running.is_empty()).with_context(|| format!("starting {}", node.name))?;
+        let process = Process::start(program, node, &lock, running.is_empty());
+        let process = process.with_context(|| format!("starting {}", node.name))?;
         let urls: Vec<&str> = node.config.listeners.iter().map(|listen| listen.url.as_str()).collect();
-        say(&format!("{} serves {} (process {})", node.name, urls.join(" and "), child.id()));
-        running.push((node, child));
+        let (name, urls, id, log) = (&node.name, urls.join(" and "), process.id(), node.log_file());
+        say(&format!("{name} serves {urls} (process {id}), and logs to {}", log.display()));
+        running.push((node, process));
     }
-    console(&nodes).iter().for_each(|words| say(words));
     let mut check = tokio::time::interval(Duration::from_millis(250));
     while !running.is_empty() {
         tokio::select! {
@@ -84,9 +82,9 @@ pub async fn run(local: &LocalArguments, program: &Path, mut stop: StopSignals) 
             _ = check.tick() => {}
         }
         let mut alive = Vec::new();
-        for (node, mut child) in running {
-            match child.try_wait()? {
-                None => alive.push((node, child)),
+        for (node, mut process) in running {
+            match process.status()? {
+                None => alive.push((node, process)),
                 Some(status) => report_end(program, node, status),
             }
         }
@@ -95,7 +93,7 @@ pub async fn run(local: &LocalArguments, program: &Path, mut stop: StopSignals) 
     if running.is_empty() {
         bail!("no node is left");
     }
-    end(running.into_iter().map(|(_, child)| child).collect()).await
+    process::stop_all(running.into_iter().map(|(_, process)| process).collect()).await
 }
 
 /// Checks the flags and writes the files; returns the nodes, and notes for the user.
@@ -159,39 +157,9 @@ fn note(line: &str) {
     let _ = writeln!(std::io::stderr(), "{line}");
 }
 
-fn start(program: &Path, node: &Node, lock: &File, is_first: bool) -> Result<Child> {
-    let mut command = Command::new(program);
-    // With the lock as its standard input, a node holds it too: the nodes of a run that was killed outlive it for a moment.
-    command.arg("--config").arg(&node.file).stdin(lock.try_clone()?);
-    if !is_first {
-        command.env(NO_BUILD_WARNING, "1");
-    }
-    // A separate process group: Ctrl-C then reaches only this process, which ends the nodes itself.
-    command.process_group(0);
-    mqtt_platform::end_with_parent(&mut command);
-    Ok(command.spawn()?)
-}
-
 fn report_end(program: &Path, node: &Node, status: ExitStatus) {
     let (name, program, file) = (&node.name, program.display(), node.file.display());
     say(&format!("{name} ended ({status}); to start it again: {program} --config {file}"));
-}
-
-async fn end(mut children: Vec<Child>) -> Result<()> {
-    for child in &children {
-        // SAFETY: `kill` takes no pointer. The child has not been waited for, so its process id is still its own.
-        unsafe { libc::kill(child.id() as libc::pid_t, libc::SIGTERM) };
-    }
-    let deadline = tokio::time::Instant::now() + STOP_TIMEOUT;
-    for child in &mut children {
-        while child.try_wait()?.is_none() {
-            if tokio::time::Instant::now() > deadline {
-                child.kill()?;
-            }
-            tokio::time::sleep(END_POLL_INTERVAL).await;
-        }
-    }
-    Ok(())
 }
 
 #[cfg(test)]

@@ -10,7 +10,7 @@ use anyhow::{Context as _, Result, bail};
 use mqtt_runtime::bounded_file;
 use rcgen::KeyPair;
 
-use super::{ADMIN_PORT_OFFSET, NODES_MAX, PEER_PORT_OFFSET, lock};
+use super::{ADMIN_PORT_OFFSET, PEER_PORT_OFFSET, lock};
 use crate::certificates::{self, AUTHORITY_DAYS, CERTIFICATE_MODE, KEY_MODE};
 use crate::cli::{LocalArguments, Run};
 use crate::config::Config;
@@ -29,6 +29,13 @@ pub(super) struct Node {
     pub config: Config,
 }
 
+impl Node {
+    /// Where `mqtt-broker local` writes the node's log.
+    pub(super) fn log_file(&self) -> PathBuf {
+        self.file.with_extension("log")
+    }
+}
+
 /// Writes what is missing or outdated; returns the nodes, and notes for the user. `local.data_dir` exists and is absolute.
 pub(super) fn prepare(local: &LocalArguments) -> Result<(Vec<Node>, Vec<String>)> {
     let (mut nodes, mut notes, mut outdated) = (Vec::new(), Vec::new(), Vec::new());
@@ -45,7 +52,7 @@ pub(super) fn prepare(local: &LocalArguments) -> Result<(Vec<Node>, Vec<String>)
         };
         let config = match present {
             Some(present) if present == text => wanted,
-            Some(present) if is_edited(&present, index) => keep(&file, wanted, local, &mut notes)?,
+            Some(present) if is_edited(&present) => keep(&file, wanted, local, &mut notes)?,
             Some(_) if lock::is_running(&local.data_dir.join(&name)) => {
                 bail!(
                     "{name} runs with other flags in {}: stop it, or choose another --data-dir",
@@ -173,20 +180,8 @@ fn with_checksum(settings: &str) -> String {
     format!("{HEADER}# Once you edit this file, it is never overwritten. Checksum: {checksum:08x}\n{settings}")
 }
 
-fn is_edited(text: &str, index: u16) -> bool {
-    let settings = text.splitn(3, '\n').nth(2).unwrap_or_default();
-    text != with_checksum(settings) && as_written_without_checksum(text, index).is_none_or(|written| written != text)
-}
-
-/// Release 0.2 wrote no checksum. This is what it wrote for the flags that can be read from the text.
-fn as_written_without_checksum(text: &str, index: u16) -> Option<String> {
-    let cluster = Config::check(&Run::default(), text).ok()?.cluster?;
-    let nodes = u16::try_from(cluster.peers.len()).ok().filter(|nodes| *nodes <= NODES_MAX)?;
-    let port = cluster.listen.rsplit_once(':')?.1.parse::<u16>().ok()?.checked_sub(PEER_PORT_OFFSET + index)?;
-    port.checked_add(PEER_PORT_OFFSET + nodes)?;
-    let data_dir = cluster.bootstrap_marker?.parent()?.to_owned();
-    let local = LocalArguments { nodes, data_dir, port, ..LocalArguments::default() };
-    Some(format!("{HEADER}{}", settings(&local, index)))
+fn is_edited(text: &str) -> bool {
+    text != with_checksum(text.splitn(3, '\n').nth(2).unwrap_or_default())
 }
 
 /// A path as a YAML double-quoted scalar.

@@ -6,7 +6,8 @@ use std::path::Path;
 use anyhow::{Context as _, Result, ensure};
 use tokio::time::{Instant, sleep};
 
-use super::{END_POLL_INTERVAL, STOP_TIMEOUT, note};
+use super::note;
+use super::process::{END_POLL_INTERVAL, STOP_TIMEOUT};
 
 /// Whether a node runs on this data directory. One that was started by hand holds only the lock of its store.
 pub(super) fn is_running(data_dir: &Path) -> bool {

@@ -1,24 +1,5 @@
 use super::*;
 
-/// `node-1.yaml` as release 0.2 wrote it for `--nodes 2 --port 4000`.
-const WITHOUT_CHECKSUM: &str = r#"# Written by `mqtt-broker local`.
-node: { name: node-1 }
-data_dir: "/elsewhere/node-1"
-listeners:
-  - url: mqtt://127.0.0.1:4001
-admin: { listen: "127.0.0.1:5001" }
-cluster:
-  listen: "127.0.0.1:6001"
-  advertise: "127.0.0.1:6001"
-  peers: ["127.0.0.1:6000", "127.0.0.1:6001"]
-  bootstrap: node-0
-  bootstrap_marker: "/elsewhere/never-initialised"
-  tls:
-    ca_file: "/elsewhere/pki/ca.crt"
-    cert_file: "/elsewhere/pki/node.crt"
-    key_file: "/elsewhere/pki/node.key"
-"#;
-
 fn cluster(folder: &Path, nodes: u16, port: u16) -> LocalArguments {
     LocalArguments { nodes, data_dir: folder.into(), port, ..LocalArguments::default() }
 }
@@ -78,7 +59,7 @@ fn users_need_rules_and_rules_with_the_client_id_need_their_flag() {
 #[test]
 fn a_file_that_nobody_edited_follows_the_flags() {
     let folder = tempfile::tempdir().unwrap();
-    fs::write(folder.path().join("node-1.yaml"), WITHOUT_CHECKSUM).unwrap();
+    prepare(&cluster(folder.path(), 2, 4000)).unwrap();
     let (nodes, notes) = prepare(&with_users(folder.path())).unwrap();
     assert_eq!(notes, [""; 0]);
     assert!(fs::read_to_string(&nodes[1].file).unwrap().contains("password_file"));
@@ -93,21 +74,20 @@ fn an_edited_file_is_never_overwritten() {
     let folder = tempfile::tempdir().unwrap();
     let local = cluster(folder.path(), 2, 4000);
     let file = prepare(&local).unwrap().0.remove(1).file;
-    for written in [fs::read_to_string(&file).unwrap().as_str(), WITHOUT_CHECKSUM] {
-        for edited in [
-            format!("{written}auth: {{ password_file: /users }}\n"),
-            format!("{written}# a comment\n"),
-            format!("# a comment\n{written}"),
-            format!("{written}no: such key\n"),
-            written.replace(":4001", ":4444"),
-            written.replace("/node-1\"", "/other\""),
-            String::new(),
-        ] {
-            fs::write(&file, &edited).unwrap();
-            let (_, notes) = prepare(&local).unwrap();
-            assert_eq!(fs::read_to_string(&file).unwrap(), edited);
-            assert!(notes.len() == 1 && notes[0].contains("node-1.yaml") && notes[0].contains("edited"), "{notes:?}");
-        }
+    let written = fs::read_to_string(&file).unwrap();
+    for edited in [
+        format!("{written}auth: {{ password_file: /users }}\n"),
+        format!("{written}# a comment\n"),
+        format!("# a comment\n{written}"),
+        format!("{written}no: such key\n"),
+        written.replace(":4001", ":4444"),
+        written.replace("/node-1\"", "/other\""),
+        String::new(),
+    ] {
+        fs::write(&file, &edited).unwrap();
+        let (_, notes) = prepare(&local).unwrap();
+        assert_eq!(fs::read_to_string(&file).unwrap(), edited);
+        assert!(notes.len() == 1 && notes[0].contains("node-1.yaml") && notes[0].contains("edited"), "{notes:?}");
     }
 }
 
