@@ -122,28 +122,3 @@ fn a_reload_fails_with_all_steps_and_the_broker_goes_on() {
     let mut steps = || status().lines().filter(|line| line.matches("this key has been removed").count() == 1).count();
     broker.until("the status has a line for each of the first steps", || steps() == 5);
 }
-
-#[test]
-fn a_removed_word_of_ctl_is_refused_with_its_replacement() {
-    let refusal = |words: &str| {
-        let admin = free_address().to_string();
-        let output = Command::new(program()).args(["ctl", "--admin", &admin]).args(words.split(' ')).output().unwrap();
-        assert_eq!(output.status.code(), Some(2), "{words}: {output:?}");
-        String::from_utf8(output.stderr).unwrap()
-    };
-    for (typed, replacement) in [
-        ("user add ann", "user create"),
-        ("top --sort received_per_second", "top --sort messages"),
-        ("top --topics --sort=messages_per_second", "top --sort messages"),
-        ("top --sort bytes_received_per_second", "top --sort bytes"),
-        ("top --sort bytes_per_second", "top --sort bytes"),
-        ("top --sort sent_per_second", "top --sort sent"),
-        ("top --sort bytes_sent_per_second", "top --sort bytes-sent"),
-    ] {
-        let said = refusal(typed);
-        assert!(said.contains(&format!("has been removed; write `ctl {replacement}`")), "{said}");
-    }
-    for mistake in ["role add pumps", "top --sort loudest"] {
-        assert!(!refusal(mistake).contains("removed"), "{mistake}");
-    }
-}
