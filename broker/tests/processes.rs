@@ -1,7 +1,6 @@
-//! The suites that start `mqtt-broker` processes, linked as one program.
+//! The suites that start `mqtt-broker` processes, linked as one program, which `cargo test` leaves out.
 //!
-//! `cargo test` runs the few that take three brokers through a kill, a queue and a restore, and those of recorded formats. Each of
-//! the others is ignored with the command that runs it, against an optimised broker.
+//! `e2e/test programs` runs the few tests that need no other software. Each of the others is ignored with the command that runs it.
 
 #![allow(clippy::unwrap_used, reason = "a test fails by panicking")]
 #![allow(clippy::disallowed_methods, reason = "these processes live in real time")]
@@ -15,7 +14,6 @@ mod deployment;
 mod differential;
 mod faults;
 mod hostile;
-mod ledger;
 mod openapi;
 mod order;
 mod queues;

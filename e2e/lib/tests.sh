@@ -9,18 +9,29 @@ export CARGO_TERM_COLOR=never
 export RUSTFLAGS='--cfg tokio_unstable'
 # Without a package, every command compiles the dependencies with the same features, and so only once.
 CARGO_TEST=(cargo test --locked --no-fail-fast)
-OPTIMISED=(--profile simulation --package mqtt-broker)
+# Also the programs that `cargo test` does not compile, because they have `test = false`.
+ALL_PROGRAMS=(--lib --bin mqtt-bridge --bin mqtt-bench --test '*')
 
 # ignored_tests: a line "NAME COMMAND" for each ignored test. libtest prints a reason only when it is asked to run the test, and
 # libtest-mimic puts it in parentheses.
-ignored_tests() {
-  local names list=$scratch/ignored
+ignored_tests() (
+  list=$scratch/ignored
+  exec 9>"$list.lock"
+  flock 9
   if [ ! -e "$list" ]; then
-    "${CARGO_TEST[@]}" --quiet -- --list --ignored | sed -n 's/: test$//p' >"$list.names" || return
+    "${CARGO_TEST[@]}" "${ALL_PROGRAMS[@]}" --quiet -- --list --ignored | sed -n 's/: test$//p' >"$list.names" || return
     mapfile -t names <"$list.names"
-    "${CARGO_TEST[@]}" -- --exact "${names[@]}" 2>/dev/null | sed -En 's/ignored \((.*)\)$/ignored, \1/; s/^test (\S+) .*\.\.\. ignored,?/\1/p' >"$list"
+    "${CARGO_TEST[@]}" "${ALL_PROGRAMS[@]}" -- --exact "${names[@]}" 2>/dev/null |
+      sed -En 's/ignored \((.*)\)$/ignored, \1/; s/^test (\S+) .*\.\.\. ignored,?/\1/p' >"$list"
   fi
   cat "$list"
+)
+
+# run_plain_tests [CARGO_ARGUMENT…] -- [LIBTEST_ARGUMENT…]: the tests that are not ignored, as far as ONLY selects them.
+run_plain_tests() {
+  local filters
+  IFS=, read -ra filters <<<"${ONLY:-}"
+  "${CARGO_TEST[@]}" "$@" "${filters[@]}"
 }
 
 # run_tests [CARGO_ARGUMENT…] -- [LIBTEST_ARGUMENT…]: the tests that name the running part, as far as ONLY selects them.
@@ -34,6 +45,7 @@ run_tests() {
     [ -z "${of:-}${named:-}" ] || [ -z "$only" ] || return 0
     fail "no test of '$TIER $part' matches '$only'" "'cargo test' lists each ignored test with its part"
   fi
+  [ "$1" != -- ] || set -- "${ALL_PROGRAMS[@]}" "$@"
   # A test says in its output what it has skipped.
   [[ $TIER != e2e/soak || " $* " == *" --show-output "* ]] || set -- "$@" --show-output
   "${CARGO_TEST[@]}" "$@" --ignored --exact "${names[@]}" 2>&1 | without_empty_programs | with_skips
@@ -45,12 +57,6 @@ with_skips() { sed -uE 's/^test (\S+) +\.\.\. ignored,?/SKIPPED: \1,/'; }
 # Most test programs have no test of a part.
 without_empty_programs() { sed -uE '/^ +Running |^running 0 tests|^test result: ok\. 0 passed|^successes:$|^$/d'; }
 
-# The broker of the process suites: optimised, with assertions. It is a by-product of compiling the simulation.
-use_optimised_broker() {
-  "${CARGO_TEST[@]}" "${OPTIMISED[@]}" --test simulation --no-run
-  export BROKER=${BROKER:-$(target_directory)/simulation/mqtt-broker}
-}
-
 # check_tiers: every ignored test names a part, and every file with a test is compiled into a test program.
 check_tiers() {
   local strays tier
@@ -61,7 +67,7 @@ check_tiers() {
   [ -z "$strays" ] || fail "these tests belong to no tier: $strays" 'name the part that runs each, as in #[ignore = "e2e/soak floods"]'
 
   # Beside each program, the compiler lists its source files.
-  "${CARGO_TEST[@]}" --quiet --no-run --message-format json | sed -n 's/.*"test":true},.*"executable":"\([^"]*\/out\/[^"]*\)".*/\1.d/p' |
+  "${CARGO_TEST[@]}" "${ALL_PROGRAMS[@]}" --quiet --no-run --message-format json | sed -n 's/.*"test":true},.*"executable":"\([^"]*\/out\/[^"]*\)".*/\1.d/p' |
     xargs -d '\n' sed -n 's/\.rs:$/.rs/p' | xargs -d '\n' realpath --relative-to . | sort -u >"$scratch/compiled"
   strays=$(grep -rlE --include '*.rs' '^\s*#\[(tokio::)?test\b' broker operator bench e2e | sort | comm -23 - "$scratch/compiled")
   [ -z "$strays" ] || fail "no test program has the tests of these files: $strays" "declare each as a module"

@@ -18,8 +18,7 @@ const MESSAGES: usize = 4096;
 const GROWTH_MAX: f64 = 1.03;
 
 const RECORD: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/instructions/record.txt");
-const RENEW: &str =
-    "UPDATE_INSTRUCTIONS=1 cargo test --profile simulation -p mqtt-broker --test instructions -- --ignored";
+const RENEW: &str = "UPDATE_INSTRUCTIONS=1 ONLY=no_part_costs e2e/soak instructions";
 
 #[test]
 #[ignore = "e2e/soak instructions"]

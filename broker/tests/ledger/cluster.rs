@@ -19,7 +19,7 @@ use mqtt_test_support::process::Process;
 use serde::de::DeserializeOwned;
 use tokio::net::TcpStream;
 
-use crate::ledger::client::{Dial, Wire};
+use crate::client::{Dial, Wire};
 
 /// How long a node may take until it is ready.
 pub(crate) const READY_TIMEOUT: Duration = Duration::from_secs(30);

@@ -9,11 +9,11 @@ use rand::rngs::StdRng;
 use rand::{Rng, SeedableRng};
 use tokio::time::sleep;
 
-use crate::ledger::cluster::{self, Node};
-use crate::ledger::history::History;
-use crate::ledger::load::{Load, Shape};
-use crate::ledger::retained::Keepers;
-use crate::ledger::{KEEPERS, NODES, SETTLE_TIMEOUT, ready};
+use crate::cluster::{self, Node};
+use crate::history::History;
+use crate::load::{Load, Shape};
+use crate::retained::Keepers;
+use crate::{KEEPERS, NODES, SETTLE_TIMEOUT, ready};
 
 /// The largest file of the log.
 fn segment(node: &Node) -> Result<(PathBuf, Vec<u8>)> {

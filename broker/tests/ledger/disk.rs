@@ -14,8 +14,8 @@ use mqtt_model::message::QoS;
 use mqtt_model::protocol::{ReasonCode, Version};
 use tokio::time::{Instant, sleep, timeout};
 
-use crate::ledger::client::{Dial, Event, Identity, Receiver, Sender, connect};
-use crate::ledger::cluster::{self, Node, READY_TIMEOUT};
+use crate::client::{Dial, Event, Identity, Receiver, Sender, connect};
+use crate::cluster::{self, Node, READY_TIMEOUT};
 
 const STORED: &str = "disk/stored";
 const PASSING: &str = "disk/passing";

@@ -11,9 +11,9 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 use tokio::time::{sleep, timeout};
 
-use crate::ledger::client::{Event, Identity, connect};
-use crate::ledger::cluster::{self, Node, READY_TIMEOUT};
-use crate::ledger::resume::starved;
+use crate::client::{Event, Identity, connect};
+use crate::cluster::{self, Node, READY_TIMEOUT};
+use crate::resume::starved;
 
 /// What K3 allows.
 fn refused_max() -> Duration {
@@ -54,8 +54,8 @@ async fn until_refused(node: SocketAddr, version: Version, code: u8) -> Result<(
 /// What a client hears that publishes again and again: the reason, or nothing when it is disconnected without a word. No
 /// publish may be acknowledged.
 async fn until_publish_refused(
-    mut sender: crate::ledger::client::Sender,
-    mut receiver: crate::ledger::client::Receiver,
+    mut sender: crate::client::Sender,
+    mut receiver: crate::client::Receiver,
 ) -> Result<Option<ReasonCode>> {
     for packet_id in 1.. {
         if sender.publish(QoS::AtLeastOnce, false, packet_id, TOPIC, b"x").await.is_err() {

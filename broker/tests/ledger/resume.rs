@@ -12,8 +12,8 @@ use mqtt_test_support::timing::bound;
 use tokio::task::JoinHandle;
 use tokio::time::sleep;
 
-use crate::ledger::client::{ANSWER_TIMEOUT, Dial, Identity, Receiver, Sender, connect};
-use crate::ledger::cluster::Node;
+use crate::client::{ANSWER_TIMEOUT, Dial, Identity, Receiver, Sender, connect};
+use crate::cluster::Node;
 
 /// What K2 allows.
 pub(crate) fn resumed_max() -> Duration {

@@ -9,8 +9,8 @@ use mqtt_test_support::ledger::pauses::{Fleet, PAUSE};
 use mqtt_test_support::timing::bound;
 use tokio::time::timeout;
 
-use crate::ledger::client::{self, Event, Identity, connect};
-use crate::ledger::cluster::{self, Node, READY_TIMEOUT};
+use crate::client::{self, Event, Identity, connect};
+use crate::cluster::{self, Node, READY_TIMEOUT};
 
 /// The limit of K3.
 fn answered_max() -> Duration {

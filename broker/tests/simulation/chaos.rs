@@ -128,7 +128,7 @@ pub(crate) fn run(seed: u64) -> (History, Vec<String>) {
 #[test]
 #[ignore = "e2e/test simulation"]
 fn brokers_keep_the_contract_under_faults_of_every_kind() {
-    try_all("chaos::brokers_keep_the_contract_under_faults_of_every_kind", 8, |seed| {
+    try_all("chaos::brokers_keep_the_contract_under_faults_of_every_kind", 20, |seed| {
         assert_kept_among(&run(seed).0, ACKNOWLEDGED_MIN);
     });
 }

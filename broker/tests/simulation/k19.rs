@@ -197,5 +197,5 @@ pub(crate) fn devices_under_faults(seed: u64) {
 #[test]
 #[ignore = "e2e/test simulation"]
 fn presence_is_true_under_faults_of_every_kind() {
-    try_all("k19::presence_is_true_under_faults_of_every_kind", 3, devices_under_faults);
+    try_all("k19::presence_is_true_under_faults_of_every_kind", 6, devices_under_faults);
 }

@@ -203,5 +203,5 @@ pub(crate) fn users_under_faults(seed: u64) {
 #[test]
 #[ignore = "e2e/test simulation"]
 fn creations_and_revocations_hold_under_faults_of_every_kind() {
-    try_all("k20::creations_and_revocations_hold_under_faults_of_every_kind", 3, users_under_faults);
+    try_all("k20::creations_and_revocations_hold_under_faults_of_every_kind", 6, users_under_faults);
 }

@@ -225,9 +225,9 @@ fn run(seed: u64, shape: Shape, steps: &[Step]) {
 }
 
 #[test]
-#[ignore = "e2e/soak simulation"]
+#[ignore = "e2e/test simulation"]
 fn every_acknowledged_message_arrives() {
-    try_all("space::every_acknowledged_message_arrives", 2, |seed| {
+    try_all("space::every_acknowledged_message_arrives", 3, |seed| {
         let mut rng = StdRng::seed_from_u64(!seed);
         let shape = Shape { nodes: if rng.random_ratio(1, 3) { 5 } else { 3 }, ..Shape::of(seed) };
         run(seed, shape, &[draw_history(&mut rng, shape), draw_shortage(&mut rng, shape)].concat());

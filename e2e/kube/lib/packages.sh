@@ -32,10 +32,12 @@ install_packages() {
   command -v apt-get >/dev/null || fail "these packages are missing: ${missing[*]}" "this machine has no apt-get: install what holds them by hand"
   mkdir -p "$CACHE"
   {
+    # Parts that run side by side take turns.
+    flock 8
     # Debian would start a server that takes anybody on all addresses. The tests start their own, on loopback.
     if [[ " ${missing[*]} " == *" influxdb "* && -d /run/systemd/system ]]; then systemctl mask influxdb.service; fi
     apt-get update && DEBIAN_FRONTEND=noninteractive apt-get install -y --no-install-recommends "${missing[@]}"
-  } >"$CACHE/apt.log" 2>&1 || {
+  } 8>"$CACHE/apt.lock" >>"$CACHE/apt.log" 2>&1 || {
     tail -n 15 "$CACHE/apt.log" >&2
     fail "the installation of ${missing[*]}" "read $CACHE/apt.log; install them by hand and try again"
   }

@@ -167,6 +167,8 @@ fn sources(folder: PathBuf, endings: &[&str], out: &mut Vec<PathBuf>) {
     }
 }
 
+const PAGE_OF_VARIABLES: &str = "docs/internals/tests.md";
+
 #[test]
 fn every_variable_of_the_tests_is_explained() {
     let prefixes = ["SIMULATION_", "LEDGER_", "FUZZ_", "MQTT_E2E", "UPDATE_", "MQTT_BROKER_BREAK_"];
@@ -190,18 +192,17 @@ fn every_variable_of_the_tests_is_explained() {
         variables.extend(words.into_iter().filter(is_name).filter(is_variable).map(str::to_owned));
     }
     assert!(variables.len() > 12, "only {variables:?} were found");
-    let contributing = fs::read_to_string(root().join("CONTRIBUTING.md")).unwrap();
-    let missing: Vec<&String> =
-        variables.iter().filter(|variable| !contributing.contains(&format!("`{variable}`"))).collect();
-    assert!(missing.is_empty(), "CONTRIBUTING.md does not explain {missing:?}");
+    let page = fs::read_to_string(root().join(PAGE_OF_VARIABLES)).unwrap();
+    let missing: Vec<&String> = variables.iter().filter(|variable| !page.contains(&format!("`{variable}`"))).collect();
+    assert!(missing.is_empty(), "{PAGE_OF_VARIABLES} does not explain {missing:?}");
 }
 
 #[test]
 fn the_settings_of_the_scripts_overwrite_no_variable_of_the_tests() {
-    let [contributing, settings] =
-        ["CONTRIBUTING.md", "e2e/kube/lib/settings.sh"].map(|file| fs::read_to_string(root().join(file)).unwrap());
+    let [page, settings] =
+        [PAGE_OF_VARIABLES, "e2e/kube/lib/settings.sh"].map(|file| fs::read_to_string(root().join(file)).unwrap());
     let assigned = settings.lines().filter_map(|line| Some(line.split_once('=')?.0));
-    let overwritten: Vec<&str> = assigned.filter(|name| contributing.contains(&format!("`{name}`"))).collect();
+    let overwritten: Vec<&str> = assigned.filter(|name| page.contains(&format!("`{name}`"))).collect();
     assert!(overwritten.is_empty(), "settings.sh assigns {overwritten:?}: give its own variables other names");
 }
 

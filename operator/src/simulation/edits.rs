@@ -54,6 +54,7 @@ const STEPS_TO_REST: u32 = 120;
 const STEPS_TO_STOP: u32 = 16;
 
 #[test]
+#[ignore = "e2e/test simulation"]
 fn each_field_can_be_edited_and_reverted() {
     let mut start = Run::new(0, 3, Some("one"));
     start.come_to_rest(false);
@@ -70,8 +71,9 @@ fn each_field_can_be_edited_and_reverted() {
 }
 
 #[test]
+#[ignore = "e2e/test simulation"]
 fn a_mistaken_edit_is_harmless_and_a_revert_undoes_it() {
-    for seed in seeds(0..10) {
+    for seed in seeds(0..32) {
         let _repeatable = Repeatable { test: "a_mistaken_edit_is_harmless", seed };
         let (members, version) = ([1, 3, 3, 3, 5][seed as usize % 5], (seed % 2 == 0).then_some("one"));
         let mut run = Run::new(seed, members, version);

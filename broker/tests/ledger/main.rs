@@ -4,6 +4,9 @@
 //! `LEDGER_SEED` repeats the choices of a run (which node, when), `LEDGER_KILLS` sets the number of kills, and
 //! `BROKER` names the program. The tests that plant bugs need a build with debug assertions.
 
+#![allow(clippy::unwrap_used, reason = "a test fails by panicking")]
+#![allow(clippy::disallowed_methods, reason = "these processes live in real time")]
+
 mod cluster;
 mod damage;
 mod disk;
@@ -162,7 +165,6 @@ impl Leaderless {
 
 /// Regression test for emqx/emqx#2032: QoS 2 messages are lost while a node is down.
 #[test]
-#[ignore = "e2e/test ledger"]
 fn kills_under_load_break_no_line_of_the_contract() {
     let (seed, kills) = (seed(), kills());
     let history = run(async {
