@@ -531,5 +531,5 @@ kind: MqttBackup
 metadata: { name: readable }
 spec:
   brokerRef: { name: mqtt }
-  destination: { volumeClaim: { claimName: backups } }
+  destination: { volume: { claimName: backups } }
   encryption: { none: true }
