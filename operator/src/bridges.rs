@@ -16,7 +16,6 @@ mod rights;
 mod round;
 mod state;
 mod tell;
-mod upgrade;
 
 use std::{collections::BTreeSet, sync::Arc, time::Duration};
 

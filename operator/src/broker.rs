@@ -21,7 +21,6 @@ pub(crate) mod status;
 
 // Facts about a cluster that several steps use.
 pub(crate) mod access;
-pub(crate) mod admin_tls;
 pub(crate) mod auth_needs;
 pub(crate) mod cluster_record;
 pub(crate) mod config_files;

@@ -1,4 +1,4 @@
-//! The client of the brokers' admin API: HTTP with a bearer token, over TLS unless a pod is too old for that. The operations and
+//! The client of the brokers' admin API: HTTP with a bearer token, over TLS. The operations and
 //! their types are those of `mqtt_admin_api`; this module chooses whom to ask.
 //!
 //! Any broker can answer for the whole cluster, so a request goes to several at once, and the first useful answer
@@ -259,8 +259,8 @@ impl BrokerClient {
 
     fn client(&self, broker: IpAddr, access: &AdminAccess) -> Result<Client> {
         let client = Client::new(SocketAddr::new(broker, self.port), Some(access.token.clone()));
-        let tls = access.dial_tls(broker).map_err(|error| BrokerError::Http(client.address, error.into()))?;
-        let dial = self.dial.clone().or(tls).unwrap_or(client.dial);
+        let dial = self.dial.clone().map_or_else(|| access.dial_tls(broker), Ok);
+        let dial = dial.map_err(|error| BrokerError::Http(client.address, error.into()))?;
         Ok(Client { timeout: self.timeout, answer_bytes_max: ANSWER_BYTES_MAX, dial, ..client })
     }
 }

@@ -33,7 +33,6 @@ use self::{
 use crate::{
     bridges::{self, is_of_bridge},
     broker::{
-        admin_tls,
         names::{ADMIN_PORT, Names},
         observe::Observed,
         status::Outcome,
@@ -100,7 +99,7 @@ pub(crate) async fn reconcile(
     workers::advise(&mut states, &host.names, context);
     let wait = if states.iter().any(|state| state.verdict.passes) { WAITING_INTERVAL } else { INTERVAL };
     let hanging = states.iter().find_map(hanging_deletion);
-    tell(states, admin_url(broker, &host.names, observed, context).as_deref(), context).await;
+    tell(states, admin_url(broker, &host.names, context).as_deref(), context).await;
     context.queue_schedule.note(uid, &inputs, wait, findings);
 
     let report = condition(broker, context).map(|condition| condition.message);
@@ -256,13 +255,7 @@ fn is_deleted(queue: &MqttQueue) -> bool {
     queue.metadata.deletion_timestamp.is_some()
 }
 
-fn admin_url(broker: &MqttBroker, names: &Names, observed: &Observed, context: &Context) -> Option<String> {
-    let has_tls = observed.pods.iter().any(|(_, pod)| pod.spec.as_ref().is_some_and(admin_tls::is_on));
-    let scheme = if has_tls { "https" } else { "http" };
+fn admin_url(broker: &MqttBroker, names: &Names, context: &Context) -> Option<String> {
     let (service, namespace, domain) = (names.admin_service(), &names.namespace, &context.settings.cluster_domain);
-    broker
-        .spec
-        .monitoring
-        .has_api_readers()
-        .then(|| format!("{scheme}://{service}.{namespace}.svc.{domain}:{ADMIN_PORT}"))
+    broker.spec.monitoring.has_api_readers().then(|| format!("https://{service}.{namespace}.svc.{domain}:{ADMIN_PORT}"))
 }

@@ -85,16 +85,12 @@ fn a_local_file_is_sent_or_the_error_says_what_to_do() {
 
 #[test]
 #[ignore = "e2e/test processes"]
-fn the_job_of_a_backup_uses_tls_unless_the_brokers_have_none() {
-    for (fault, flags) in [
-        ("", "--admin=https://mqtt-peers:8080 --admin-ca-file=/etc/kubectl-mqtt/brokers.crt --token-file"),
-        ("old-brokers", "--admin=mqtt-peers:8080 --token-file"),
-    ] {
-        let machine = Machine::new();
-        let run = machine.run(fault, "backup claim/backups/one").unwrap();
-        assert!(run.contains(flags), "{run}");
-        assert_eq!(machine.created("Job").to_string().contains("mqtt-peer-tls"), fault.is_empty());
-    }
+fn the_job_of_a_backup_uses_tls() {
+    let machine = Machine::new();
+    let run = machine.run("", "backup claim/backups/one").unwrap();
+    let flags = "--admin=https://mqtt-peers:8080 --admin-ca-file=/etc/kubectl-mqtt/brokers.crt --token-file";
+    assert!(run.contains(flags), "{run}");
+    assert!(machine.created("Job").to_string().contains("mqtt-peer-tls"));
 }
 
 #[test]

@@ -10,7 +10,7 @@ use serde_json::json;
 use super::pod::{BROKER_LABEL, CONTAINER};
 use crate::{
     broker::{
-        admin_tls, image,
+        image,
         names::{BROKER_CONTAINER, Names, broker_of},
     },
     controller::Context,
@@ -20,8 +20,7 @@ use crate::{
 /// On a Job: the [`hash`] of the brokers' pod that it was made from.
 pub(super) const ANNOTATION: &str = "mqttbroker.dev/brokers-pod";
 
-/// The brokers' template, with the image that is in service, and the variable that says how it is reached: a wrong image stops the
-/// roll, but no backup.
+/// The brokers' template, with the image that is in service: a wrong image stops the roll, but no backup.
 pub(super) fn find(broker: &Names, context: &Context) -> Option<PodSpec> {
     let set = context.caches.stateful_sets.get(&ObjectRef::new(&broker.stateful_set()).within(&broker.namespace))?;
     let mut spec = set.spec.as_ref()?.template.spec.clone()?;
@@ -34,7 +33,6 @@ pub(super) fn find(broker: &Names, context: &Context) -> Option<PodSpec> {
     if let Some(serving) = image::pod_in_service(pods.iter().map(|pod| &**pod).filter(is_own), (context.now)()) {
         let container = spec.containers.iter_mut().find(|one| one.name == BROKER_CONTAINER)?;
         container.image = Some(image::of_pod(serving, Some(&*set))?.clone());
-        container.env = serving.spec.as_ref().is_some_and(admin_tls::is_on).then(|| vec![admin_tls::variable()]);
     }
     Some(spec)
 }

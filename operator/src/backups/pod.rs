@@ -7,10 +7,7 @@ use k8s_openapi::api::core::v1::{Container, PodSpec};
 use serde_json::{Value, json};
 
 use crate::{
-    broker::{
-        admin_tls,
-        names::{ADMIN_PORT, Names},
-    },
+    broker::names::{ADMIN_PORT, Names},
     resources::{
         BackupStorage, CA_KEY, IDENTITY_KEY, JobSettings, PodTemplate, S3Storage, SecretKey, TOKEN_KEY,
         literal_variable,
@@ -93,8 +90,7 @@ pub(super) fn labels(broker: &Names) -> BTreeMap<&'static str, &str> {
 /// The template of a Job, from the brokers' `pod` and their `container` in it.
 pub(super) fn template(task: Task<'_>, pod: &PodSpec, container: &Container, cluster_domain: &str) -> Value {
     let s3 = task.storage.s3.as_ref();
-    let has_tls = admin_tls::is_on(pod);
-    let (volumes, mounts): (Vec<Value>, Vec<Value>) = volumes(task, has_tls).into_iter().unzip();
+    let (volumes, mounts): (Vec<Value>, Vec<Value>) = volumes(task).into_iter().unzip();
     let affinity = pod.affinity.as_ref().and_then(|affinity| affinity.node_affinity.as_ref());
     let mut labels = labels(task.broker);
     // A mesh's sidecar would keep the Job from ending.
@@ -118,7 +114,7 @@ pub(super) fn template(task: Task<'_>, pod: &PodSpec, container: &Container, clu
                 "name": CONTAINER,
                 "image": container.image,
                 "imagePullPolicy": container.image_pull_policy,
-                "args": arguments(task, has_tls, cluster_domain),
+                "args": arguments(task, cluster_domain),
                 "env": variables(task),
                 "envFrom": task.job.map(|job| &job.env_from),
                 "volumeMounts": mounts,
@@ -138,12 +134,12 @@ fn resources(task: Task<'_>, container: &Container) -> Value {
     written.over(if task.verb.needs_brokers() { &REQUESTS } else { &SMALL_REQUESTS }, &limits)
 }
 
-fn arguments(task: Task<'_>, has_tls: bool, cluster_domain: &str) -> Vec<String> {
+fn arguments(task: Task<'_>, cluster_domain: &str) -> Vec<String> {
     let Task { verb, broker, storage, file, .. } = task;
     let place = if storage.s3.is_some() { location(storage, file) } else { format!("{VOLUME_DIR}/{file}") };
     // The headless Service also leads to brokers that are not ready, as during a restore. For a backup, `ctl` chooses a ready one.
     let address = format!("{}.{}.svc.{cluster_domain}:{ADMIN_PORT}", broker.peers_service(), broker.namespace);
-    let admin = format!("--admin={}{address}", if has_tls { "https://" } else { "" });
+    let admin = format!("--admin=https://{address}");
     let token = format!("--token-file={ADMIN_DIR}/{TOKEN_KEY}");
     let words: &[&str] = match verb {
         Verb::Backup => &["ctl", &admin, &token, "backup", &place, "--verify"],
@@ -154,7 +150,7 @@ fn arguments(task: Task<'_>, has_tls: bool, cluster_domain: &str) -> Vec<String>
     // An image without encryption refuses these flags. Variables it would ignore, and write plain text.
     let mut keys: Vec<String> = task.recipients.iter().map(|key| format!("--recipient={key}")).collect();
     keys.extend(task.identity.map(|_| format!("--identity={IDENTITY_DIR}/{IDENTITY_KEY}")));
-    keys.extend((has_tls && verb.needs_brokers()).then(|| format!("--admin-ca-file={PEER_TLS_DIR}/{CA_KEY}")));
+    keys.extend(verb.needs_brokers().then(|| format!("--admin-ca-file={PEER_TLS_DIR}/{CA_KEY}")));
     let words = words.iter().copied().chain(keys.iter().map(String::as_str));
     words.chain(["--summary", "/dev/termination-log"]).map(literal).collect()
 }
@@ -182,7 +178,7 @@ fn literal(text: &str) -> String {
 }
 
 /// Each volume with its mount.
-fn volumes(Task { verb, broker, storage, identity, .. }: Task<'_>, has_tls: bool) -> Vec<(Value, Value)> {
+fn volumes(Task { verb, broker, storage, identity, .. }: Task<'_>) -> Vec<(Value, Value)> {
     let secret = |volume: &str, (secret, key): (&str, &str), folder: &str, file: &str| {
         let source = json!({ "secretName": secret, "defaultMode": 0o440, "items": [{ "key": key, "path": file }] });
         (json!({ "name": volume, "secret": source }), json!({ "name": volume, "mountPath": folder, "readOnly": true }))
@@ -190,7 +186,7 @@ fn volumes(Task { verb, broker, storage, identity, .. }: Task<'_>, has_tls: bool
     let mut volumes = vec![(json!({ "name": "tmp", "emptyDir": {} }), json!({ "name": "tmp", "mountPath": "/tmp" }))];
     if verb.needs_brokers() {
         volumes.push(secret("admin", (&broker.admin_token_secret(), TOKEN_KEY), ADMIN_DIR, TOKEN_KEY));
-        volumes.extend(has_tls.then(|| secret("peer-tls", (&broker.peer_tls_secret(), CA_KEY), PEER_TLS_DIR, CA_KEY)));
+        volumes.push(secret("peer-tls", (&broker.peer_tls_secret(), CA_KEY), PEER_TLS_DIR, CA_KEY));
     }
     if let Some(identity) = identity {
         volumes.push(secret("identity", identity.or(IDENTITY_KEY), IDENTITY_DIR, IDENTITY_KEY));

@@ -62,7 +62,7 @@ impl BrokersPod {
 }
 
 /// The image that a bridge has.
-pub(super) fn own_image(deployment: &Deployment) -> Option<&String> {
+fn own_image(deployment: &Deployment) -> Option<&String> {
     let containers = &deployment.spec.as_ref()?.template.spec.as_ref()?.containers;
     containers.iter().find(|container| container.name == BRIDGE_CONTAINER)?.image.as_ref()
 }

@@ -16,7 +16,7 @@ use super::{
     config::{self, Config, SecretFile},
     connection::{self, Connection, Login},
     names::{BRIDGE_LABEL, BridgeNames},
-    state, upgrade,
+    state,
 };
 use crate::{
     broker::{listeners::Listeners, names::Names, observe::Observed},
@@ -70,12 +70,12 @@ impl Round<'_> {
             metrics_address: settings.listen_on.at(METRICS_PORT),
         });
         check_secrets(children, &config.secret_files).await?;
-        let (deployment, held) = self.run(children, Program { spec, names, config, broker_ca }).await?;
+        let deployment = self.run(children, Program { spec, names, config, broker_ca }).await?;
 
         match state::of_program(&deployment, report, side.is_inbound()) {
             Some(running @ Verdict { holds: Some(true), .. }) => {
                 queue.as_ref().map_or(Ok(()), state::of_queue)?;
-                Ok(held.or_else(|| queue.as_ref().and_then(state::of_narrowed)).unwrap_or(running))
+                Ok(queue.as_ref().and_then(state::of_narrowed).unwrap_or(running))
             }
             Some(verdict) => Ok(verdict),
             None => {
@@ -159,24 +159,18 @@ impl Round<'_> {
         Ok(authority.filter(|pem| !pem.is_empty()))
     }
 
-    /// Writes the configuration and the Deployment. Also returns why that keeps an earlier image, if it does.
-    async fn run(
-        &self,
-        children: &Children<'_>,
-        program: Program<'_>,
-    ) -> Result<(Deployment, Option<Verdict>), Verdict> {
+    /// Writes the configuration and the Deployment.
+    async fn run(&self, children: &Children<'_>, program: Program<'_>) -> Result<Deployment, Verdict> {
         let name = &children.names.child();
         let config_map = children.get::<ConfigMap>(name, None).await?;
         let deployment = children.get::<Deployment>(name, None).await?;
         let brokers = BrokersPod::find(self.observed, deployment.as_ref());
-        let mut brokers = brokers.ok_or_else(|| Verdict::unasked("they have no StatefulSet"))?;
-        let wanted = (&mut brokers.image, &program.config);
-        let held = upgrade::reconcile(wanted, deployment.as_ref(), self.observed, children).await?;
+        let brokers = brokers.ok_or_else(|| Verdict::unasked("they have no StatefulSet"))?;
         let desired = program.deployment(&brokers, children.bridge.namespace() == self.broker.namespace());
         let mut desired = desired.map_err(|message| Verdict::no("Invalid", message))?;
         children.inherited.add_to_json(&mut desired["spec"]["template"]);
         children.put(name, config_map, program.config_map()).await?;
-        Ok((children.put(name, deployment, desired).await?, held))
+        children.put(name, deployment, desired).await
     }
 }
 

@@ -1,7 +1,6 @@
 //! What all brokers of a cluster have been ready with, so that a revert finds its way back. It is a part of the cluster's record.
 //! Deliberately absent: any decision (see `plan::version` and `plan::unready`).
 
-use mqtt_admin_api::cluster::CLUSTER_VERSION_MIN;
 use serde::{Deserialize, Serialize};
 
 /// Templates that are remembered.
@@ -46,11 +45,6 @@ impl History {
     /// The newest cluster version that an image supports, if the brokers have had it.
     pub(crate) fn cluster_version_max(&self, image: &str) -> Option<u32> {
         self.images.iter().find(|known| known.name == image).map(|known| known.cluster_version_max)
-    }
-
-    /// Whether the brokers have had an image, and it supports no cluster version that this operator runs.
-    pub(crate) fn is_too_old(&self, image: &str) -> bool {
-        self.cluster_version_max(image).is_some_and(|max| max < CLUSTER_VERSION_MIN)
     }
 
     /// The latest image that supports the cluster version.

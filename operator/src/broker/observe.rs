@@ -32,7 +32,6 @@ use mqtt_admin_api::settings::Report;
 use crate::{
     backups::advice::Newest,
     broker::{
-        admin_tls,
         cluster_record::ClusterRecord,
         names::{BROKER_LABEL, Names, USER_FILES_MAX, broker_of},
         peer_pki::{Kept, admin_token, authorities, certified_names, not_after},
@@ -192,11 +191,10 @@ impl Observed {
 
     /// The same with a token that may have yet to be stored.
     pub(crate) fn access_with(&self, token: &str) -> AdminAccess {
-        let with_tls = self.pods.iter().filter(|(_, pod)| pod.spec.as_ref().is_some_and(admin_tls::is_on));
         AdminAccess::new(
             token,
             self.peer_tls.iter().chain(&self.peer_ca).filter_map(authorities).collect(),
-            with_tls.filter_map(|(_, pod)| Some((address(pod)?, pod.name_any()))).collect(),
+            self.pods.iter().filter_map(|(_, pod)| Some((address(pod)?, pod.name_any()))).collect(),
         )
     }
 

@@ -2,6 +2,7 @@
 
 use std::{collections::BTreeMap, net::IpAddr, sync::OnceLock};
 
+use anyhow::Context as _;
 use mqtt_admin_api::{Dial, dial_tls};
 use rustls::{
     ClientConfig, RootCertStore,
@@ -9,7 +10,7 @@ use rustls::{
     pki_types::{CertificateDer, pem::PemObject as _},
 };
 
-/// An image that is too old ignores the variable of its pod, and answers a handshake in plain HTTP.
+/// A broker that is too old answers a handshake in plain HTTP.
 const REMEDY: &str = "the broker must be of release 0.8 or later, and have a certificate of the Secret NAME-peer-tls";
 
 /// The token, and who must prove what before it is sent.
@@ -18,9 +19,9 @@ pub struct AdminAccess {
     pub(crate) token: String,
     /// The authorities of the cluster, PEM.
     authorities: String,
-    /// The brokers that have TLS, each with a name in its certificate. Whatever they answer, they are never asked without.
-    pub(crate) certified: BTreeMap<IpAddr, String>,
-    /// Made for the first request with TLS.
+    /// The address of each broker, with a name in its certificate.
+    certified: BTreeMap<IpAddr, String>,
+    /// Made for the first request.
     tls: OnceLock<ClientConfig>,
 }
 
@@ -29,10 +30,10 @@ impl AdminAccess {
         Self { token: token.to_owned(), authorities, certified, tls: OnceLock::new() }
     }
 
-    /// How to connect to a broker, if it has TLS.
-    pub(super) fn dial_tls(&self, broker: IpAddr) -> anyhow::Result<Option<Dial>> {
-        let Some(name) = self.certified.get(&broker) else { return Ok(None) };
-        Ok(Some(dial_tls(self.tls()?.clone(), name.clone().try_into()?, REMEDY)))
+    /// How to connect to a broker.
+    pub(super) fn dial_tls(&self, broker: IpAddr) -> anyhow::Result<Dial> {
+        let name = self.certified.get(&broker).context("no pod of the cluster has this address")?;
+        Ok(dial_tls(self.tls()?.clone(), name.clone().try_into()?, REMEDY))
     }
 
     fn tls(&self) -> anyhow::Result<&ClientConfig> {
@@ -73,7 +74,7 @@ mod tests {
         Credentials::complete(kept, &valid("{}").names, &["cluster.local".to_owned()].into(), Timestamp::now()).unwrap()
     }
 
-    /// Whether `mqtt-0`, which is to have TLS, gets the token if the server at its address has the certificate of this pod, or none.
+    /// Whether `mqtt-0` gets the token if the server at its address has the certificate of this pod, or none.
     async fn gets_token(trusted: &Credentials, server: Option<(&Credentials, &str)>) -> bool {
         let acceptor = server.map(|(credentials, pod)| {
             let certificate = CertificateDer::from_pem_slice(credentials.peers.by_pod[pod].as_bytes()).unwrap();

@@ -22,7 +22,7 @@ use super::{
 };
 use crate::{
     broker::{
-        admin_tls, image,
+        image,
         names::{
             ADMIN_PORT, BROKER_CONTAINER, CLAIM_CLASS_ANNOTATION, CLAIM_SIZE_ANNOTATION, IMAGE_ANNOTATION,
             OPERATOR_ANNOTATION, PEER_PORT, PROBE_PORT, RESTART_HASH_ANNOTATION, RESTORE_ANNOTATION,
@@ -189,11 +189,8 @@ fn environment(input: &BuildInput<'_>) -> Vec<EnvVar> {
         from_pod("MQTT_BROKER_ZONE", &format!("metadata.labels['{ZONE_LABEL}']")),
         variable("MQTT_BROKER_ZONE_FILE", format!("{}/{}", volumes::ZONE_DIR, volumes::ZONE_FILE)),
         variable("MQTT_BROKER_ADVERTISE", pod_address(input, "$(MQTT_BROKER_NODE_NAME)")),
+        variable("MQTT_BROKER_ADMIN_CLUSTER_TLS", "true".to_owned()),
     ];
-    // A cluster that was too old may be sent back to its image after the stop. That would ignore the variable, and could not be asked.
-    if !input.plan.record.history.is_too_old(&input.plan.image) {
-        variables.push(admin_tls::variable());
-    }
     variables.extend(resources::workers(input).map(|workers| variable("MQTT_BROKER_WORKERS", workers.to_string())));
     // The URL has a password, which does not belong into the configuration file.
     if let Some((database, _)) = input.broker.spec.database() {

@@ -4,7 +4,7 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 use std::time::Duration;
 
-use anyhow::{Context as _, Result};
+use anyhow::{Context as _, Result, ensure};
 use bytes::Bytes;
 use futures_util::FutureExt as _;
 use mqtt_client::{Connection, Error, Event, Options, QoS, ReasonCode, Receipt, RefusedFilter};
@@ -126,7 +126,7 @@ impl Subscription {
                 (_, Some("true")) => Rejections::Discarded,
                 _ => Rejections::Lost,
             },
-            filters: Properties::built(&answer).user_values(FILTER_PROPERTY).map(str::to_owned).collect(),
+            filters: filters_of(Properties::built(&answer))?,
             connection,
             intake,
             pages: VecDeque::new(),
@@ -206,5 +206,24 @@ async fn suback(connection: &mut Connection) -> Result<Bytes, Error> {
         if let Event::Subscribed { granted, properties, .. } = connection.next().await? {
             return Ok(granted.map(|_| properties)?);
         }
+    }
+}
+
+/// The topic filters in a SUBACK. A broker that names none also lacks what the bridge needs for positions and for expiry.
+fn filters_of(suback: Properties<'_>) -> Result<Vec<String>> {
+    let filters = Vec::from_iter(suback.user_values(FILTER_PROPERTY).map(str::to_owned));
+    ensure!(!filters.is_empty(), "it is older than release 0.8; upgrade the brokers before their bridges");
+    Ok(filters)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_broker_that_names_no_filters_is_refused_as_too_old() {
+        let old = || PropertiesBuilder::new().user(PARTITIONS_PROPERTY, "4");
+        assert!(filters_of(old().properties()).unwrap_err().to_string().contains("upgrade the brokers"));
+        assert_eq!(filters_of(old().user(FILTER_PROPERTY, "plant/#").properties()).unwrap(), ["plant/#"]);
     }
 }

@@ -137,8 +137,9 @@ async fn a_backup_is_taken_once_whatever_is_deleted_or_applied_again() {
     let running = stage.backup("once").await;
     let location = running["location"].as_str().unwrap();
     assert!(location.starts_with("s3://b/p/once-"), "{location}");
-    let reach = "--admin=mqtt-peers.ns.svc.cluster.local:8080 --token-file=/etc/mqtt-broker/admin/token";
-    assert_eq!(stage.command(), format!("ctl {reach} backup {location} --verify --summary /dev/termination-log"));
+    let reach = "--admin=https://mqtt-peers.ns.svc.cluster.local:8080 --token-file=/etc/mqtt-broker/admin/token";
+    let flags = "--verify --admin-ca-file=/etc/mqtt-broker/peer-tls/ca.crt --summary /dev/termination-log";
+    assert_eq!(stage.command(), format!("ctl {reach} backup {location} {flags}"));
 
     stage.end_jobs("Complete", GOOD);
     let done = stage.backup("once").await;
@@ -314,7 +315,11 @@ async fn a_new_cluster_is_restored_once_and_the_field_can_go_without_a_restart()
     *stage.cluster.lock().unwrap() = cluster(3);
     stage.node.lock().unwrap()["restoring"] = json!(true);
     stage.reconcile().await.unwrap();
-    assert!(stage.command().contains("token backup restore s3://b/p/one.backup --summary"), "{}", stage.command());
+    assert!(
+        stage.command().contains("token backup restore s3://b/p/one.backup --admin-ca-file"),
+        "{}",
+        stage.command()
+    );
     assert_eq!(stage.condition("Progressing"), ("True".into(), "RestoringBackup".into()));
     assert_eq!(stage.condition("Degraded").0, "False");
 

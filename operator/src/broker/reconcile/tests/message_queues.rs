@@ -193,7 +193,7 @@ async fn figures_are_written_when_they_change_and_are_unknown_when_they_are() {
     assert_eq!(status["columns"], json!({"backlog": "5", "members": "2"}));
     assert_eq!(status["groups"], json!([{"name": "workers", "backlog": 5, "members": 2}]));
     assert_eq!((&status["backlog"], &status["oldestMessageTime"]), (&json!(5), &json!("2026-03-01T11:59:00Z")));
-    let url = "http://mqtt-admin.ns.svc.cluster.local:8080/api/v1/message-queues/jobs/backlog";
+    let url = "https://mqtt-admin.ns.svc.cluster.local:8080/api/v1/message-queues/jobs/backlog";
 
     stage.catalog.lock().unwrap().backlog = None;
     stage.round().await;

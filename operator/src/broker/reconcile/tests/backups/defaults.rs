@@ -1,31 +1,18 @@
 //! A backup travels with TLS, and needs a key or the word that it has none.
 
 use super::*;
-use crate::broker::admin_tls;
 
 const AT_ONCE: &str = "nightly-20260301-030000";
 
 #[tokio::test]
-async fn a_job_uses_tls_when_the_brokers_in_service_do() {
-    // Whether the oldest pod and the others have TLS.
-    for (oldest, others) in [(true, true), (false, true), (true, false)] {
-        let mut stage = Stage::with_ready_brokers().await;
-        for (ordinal, has_tls) in [(0, oldest), (1, others), (2, others)] {
-            let mut pod = json!(*pod(ordinal, true, ""));
-            pod["metadata"]["creationTimestamp"] = json!(format!("2026-03-01T11:00:0{ordinal}Z"));
-            pod["spec"]["containers"][0]["env"] = json!(has_tls.then(|| [admin_tls::variable()]));
-            put(&mut stage.writers.pods, &Arc::new(serde_json::from_value(pod).unwrap()));
-        }
-        stage.add_backup(json!({"s3": {"bucket": "b"}}));
-        stage.backup("once").await;
-        let (command, job) = (stage.command(), stage.all(JOBS)[0].to_string());
-        let signs = [
-            command.contains("--admin=https://mqtt-peers.ns.svc.cluster.local:8080 "),
-            command.contains("--admin-ca-file=/etc/mqtt-broker/peer-tls/ca.crt"),
-            job.contains("mqtt-peer-tls"),
-        ];
-        assert_eq!(signs, [oldest; 3], "{job}");
-    }
+async fn a_job_uses_tls() {
+    let stage = Stage::with_ready_brokers().await;
+    stage.add_backup(json!({"s3": {"bucket": "b"}}));
+    stage.backup("once").await;
+    let (command, job) = (stage.command(), stage.all(JOBS)[0].to_string());
+    assert!(command.contains("--admin=https://mqtt-peers.ns.svc.cluster.local:8080 "), "{job}");
+    assert!(command.contains("--admin-ca-file=/etc/mqtt-broker/peer-tls/ca.crt"), "{job}");
+    assert!(job.contains("mqtt-peer-tls"), "{job}");
 }
 
 #[tokio::test]

@@ -179,7 +179,7 @@ async fn encryption_is_asked_for_with_flags() {
     stage.backup("once").await;
     let flags = "--verify --recipient=age1a --recipient=age1b --identity=/etc/mqtt-broker/age/identity";
     assert!(stage.command().contains(flags), "{}", stage.command());
-    assert_eq!(stage.pod_of_job()["volumes"][2]["secret"]["secretName"], "x");
+    assert_eq!(stage.pod_of_job()["volumes"][3]["secret"]["secretName"], "x");
 
     let stage = Stage::with_backup_that_has("encryption", json!({})).await;
     assert!(said(&stage.backup("once").await).contains("names no key") && stage.all(JOBS).is_empty());

@@ -59,33 +59,7 @@ async fn no_edit_reaches_the_bridge_of_a_cluster_that_is_too_old() {
 }
 
 #[tokio::test]
-async fn a_bridge_that_this_release_would_refuse_keeps_its_pod_until_the_field_is_written() {
-    for (before, field, after) in [
-        (format!("http: {{{INFLUX}}}"), "allowPlainHttp: true", format!("http: {{{INFLUX}, allowPlainHttp: true}}")),
-        ("http: {urlSecret: {name: url}}".to_owned(), "allowPlainHttp: true", "http: {url: 'https://a'}".to_owned()),
-        (format!("kafka: {{{KAFKA} PLAIN}}}}"), "tls: true", format!("kafka: {{{KAFKA} PLAIN}}, tls: false}}")),
-        ("http: {url: 'http://a', textFields: [b]}".to_owned(), "textFields", "http: {url: 'http://a'}".to_owned()),
-        (
-            "postgres: {urlSecret: {name: db}, keepOmitted: true}".to_owned(),
-            "keepOmitted",
-            "postgres: {urlSecret: {name: db}}".to_owned(),
-        ),
-    ] {
-        let mut stage = Stage::with_old_bridge(&before).await;
-        let pod = stage.template();
-        stage.upgrade("broker:0.8.0").await;
-        assert_eq!(stage.template(), pod, "{before}");
-        stage.bridge_says("ns/readings", "False", "UpgradeHeld", field);
-
-        stage.write_to(&after).await;
-        assert_eq!(stage.image_of_bridge(), "broker:0.8.0", "{after}");
-        stage.bridge_says("ns/readings", "True", "Running", "");
-        tokio::time::resume();
-    }
-}
-
-#[tokio::test]
-async fn the_other_bridges_follow_their_brokers() {
+async fn bridges_follow_their_brokers() {
     for to in [
         "postgres: {urlSecret: {name: db}, table: readings}",
         "mqtt: {url: 'mqtts://central:8883', user: site-7, passwordSecret: {name: db, key: uri}}",

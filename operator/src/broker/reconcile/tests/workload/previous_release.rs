@@ -7,7 +7,7 @@ use super::{
     *,
 };
 use crate::{
-    broker::{admin_tls, peer_pki, stored::Stored},
+    broker::{peer_pki, stored::Stored},
     fixtures::{Draft, merge},
 };
 
@@ -53,7 +53,7 @@ async fn roll(stage: &mut Stage, spec: &str) {
 }
 
 pub(super) fn has_tls(stage: &Stage) -> bool {
-    admin_tls::is_on(&serde_json::from_value(set(stage)["template"]["spec"].take()).unwrap())
+    set(stage)["template"]["spec"]["containers"][0]["env"].to_string().contains("MQTT_BROKER_ADMIN_CLUSTER_TLS")
 }
 
 #[tokio::test]
@@ -95,23 +95,6 @@ async fn its_brokers_are_rolled_at_version_9_and_finalized_to_10() {
     Arc::get_mut(&mut stage.context).unwrap().now = || now() + SignedDuration::from_mins(6);
     settle(&mut stage).await;
     assert_eq!((stage.condition("Ready").0.as_str(), cluster_version(&stage)), ("True", Some(10)));
-}
-
-#[tokio::test]
-async fn each_pod_is_asked_as_it_was_made() {
-    let mut stage = running_with(&spec(&[])).await;
-    let with_tls = async |stage: &mut Stage| {
-        for ordinal in 0..3 {
-            let path = format!("{PODS}/mqtt-{ordinal}");
-            stage.server.change(&path, |pod| pod["status"]["podIP"] = json!(format!("127.0.0.1{ordinal}")));
-        }
-        stage.writers.sync_pods(&stage.server);
-        let observed = observe(&stage.broker, &stage.context.caches, &stage.context.brokers).await;
-        Vec::from_iter(observed.access().unwrap().certified.into_values())
-    };
-    change_pods(&stage, |pod| pod["spec"]["containers"][0]["env"] = json!([]));
-    make_pod(&stage, 2, true);
-    assert_eq!(with_tls(&mut stage).await, ["mqtt-2"]);
 }
 
 #[tokio::test]

@@ -127,12 +127,12 @@ async fn a_stop_keeps_the_volumes_and_the_record_also_of_brokers_of_0_8() {
 }
 
 #[tokio::test]
-async fn brokers_that_are_sent_back_to_an_image_without_tls_can_be_asked_and_are_left_alone_again() {
+async fn brokers_that_are_sent_back_to_their_image_are_left_alone_again() {
     let mut stage = old("{image: old}", 8).await;
     change(&mut stage, "{image: wrong, replicas: 0}").await;
     end_pods(&mut stage).await;
     change(&mut stage, "{image: old, replicas: 3}").await;
-    assert_eq!((replicas_and_image(&stage), has_tls(&stage)), (json!([3, "old"]), false));
+    assert_eq!(replicas_and_image(&stage), json!([3, "old"]));
 
     start_pods(&mut stage, true).await;
     stage.server.take_requests();
