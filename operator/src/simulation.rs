@@ -31,7 +31,7 @@ impl Drop for Repeatable {
     fn drop(&mut self) {
         if std::thread::panicking() {
             let Self { test, seed } = self;
-            eprintln!("seed {seed} failed, repeat it: SIMULATION_SEED={seed} ONLY={test} e2e/test simulation");
+            eprintln!("seed {seed} failed, repeat it: SIMULATION_SEED={seed} ONLY={test} e2e/test reconciles");
         }
     }
 }

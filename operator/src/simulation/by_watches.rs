@@ -58,7 +58,7 @@ const CHILDREN: [&str; 15] = [
 ];
 
 #[test]
-#[ignore = "e2e/test simulation"]
+#[ignore = "e2e/test reconciles"]
 fn it_comes_to_rest_whatever_becomes_of_its_watches() {
     for seed in seeds(0..2) {
         let _repeatable = Repeatable { test: "it_comes_to_rest_whatever", seed };
@@ -67,7 +67,7 @@ fn it_comes_to_rest_whatever_becomes_of_its_watches() {
 }
 
 #[test]
-#[ignore = "e2e/test simulation"]
+#[ignore = "e2e/test reconciles"]
 fn the_same_seed_has_the_same_course() {
     let (first, second) = (course(0), course(0));
     let differ = first.iter().zip(&second).position(|(first, second)| first != second);
@@ -77,7 +77,7 @@ fn the_same_seed_has_the_same_course() {
 
 /// Nor does one whose reconcile waits for the caches at the same time, as with this seed.
 #[test]
-#[ignore = "e2e/test simulation"]
+#[ignore = "e2e/test reconciles"]
 fn a_resource_that_cannot_be_read_stops_no_other() {
     for seed in seeds(2..3) {
         let _repeatable = Repeatable { test: "a_resource_that_cannot_be_read_stops_no_other", seed };

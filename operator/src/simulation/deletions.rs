@@ -70,7 +70,7 @@ impl Resource {
 }
 
 #[test]
-#[ignore = "e2e/test simulation"]
+#[ignore = "e2e/test reconciles"]
 fn deleting_in_any_order_ends() {
     for seed in seeds(0..2) {
         let _repeatable = Repeatable { test: "deleting_in_any_order_ends", seed };

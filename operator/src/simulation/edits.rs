@@ -54,7 +54,7 @@ const STEPS_TO_REST: u32 = 120;
 const STEPS_TO_STOP: u32 = 16;
 
 #[test]
-#[ignore = "e2e/test simulation"]
+#[ignore = "e2e/test reconciles"]
 fn each_field_can_be_edited_and_reverted() {
     let mut start = Run::new(0, 3, Some("one"));
     start.come_to_rest(false);
@@ -71,7 +71,7 @@ fn each_field_can_be_edited_and_reverted() {
 }
 
 #[test]
-#[ignore = "e2e/test simulation"]
+#[ignore = "e2e/test reconciles"]
 fn a_mistaken_edit_is_harmless_and_a_revert_undoes_it() {
     for seed in seeds(0..32) {
         let _repeatable = Repeatable { test: "a_mistaken_edit_is_harmless", seed };

@@ -32,7 +32,7 @@ use crate::{
 const STEPS_TO_REST: u32 = 400;
 
 #[tokio::test]
-#[ignore = "e2e/test simulation"]
+#[ignore = "e2e/test reconciles"]
 async fn it_is_safe_while_everything_fails_and_comes_to_rest_afterwards() {
     for seed in seeds(0..4) {
         let _repeatable = Repeatable { test: "it_is_safe_while_everything_fails", seed };
@@ -55,7 +55,7 @@ async fn it_is_safe_while_everything_fails_and_comes_to_rest_afterwards() {
 
 /// The seed also chooses how far the move has come.
 #[tokio::test]
-#[ignore = "e2e/test simulation"]
+#[ignore = "e2e/test reconciles"]
 async fn a_scale_out_does_not_stop_the_move_to_volumes() {
     for seed in seeds(0..4) {
         let _repeatable = Repeatable { test: "a_scale_out_does_not_stop_the_move_to_volumes", seed };
@@ -72,7 +72,7 @@ async fn a_scale_out_does_not_stop_the_move_to_volumes() {
 }
 
 #[tokio::test]
-#[ignore = "e2e/test simulation"]
+#[ignore = "e2e/test reconciles"]
 async fn a_stopped_cluster_resumes_from_claims_that_the_cache_lacks() {
     let mut operator = Operator::new(0);
     operator.world.edit("replicas", json!(5));

@@ -39,7 +39,7 @@ const SITUATIONS: [fn(&mut Run); 11] = [
 ];
 
 #[test]
-#[ignore = "e2e/test simulation"]
+#[ignore = "e2e/test reconciles"]
 fn ready_can_be_trusted_and_a_rollback_makes_nothing_worse() {
     for seed in seeds(0..2 * SITUATIONS.len() as u64) {
         let _repeatable = Repeatable { test: "ready_can_be_trusted", seed };
@@ -50,7 +50,7 @@ fn ready_can_be_trusted_and_a_rollback_makes_nothing_worse() {
 
 /// After a roll or a failure, one pod may have all devices. It is the one that is next by its ordinal.
 #[test]
-#[ignore = "e2e/test simulation"]
+#[ignore = "e2e/test reconciles"]
 fn an_outage_meets_an_uneven_fleet() {
     for seed in seeds(0..2) {
         let _repeatable = Repeatable { test: "an_outage_meets_an_uneven_fleet", seed };
