@@ -28,3 +28,4 @@ jobs:
         with:
           persist-credentials: false
       - run: cargo test --locked --no-fail-fast
+      - run: cargo quick --no-fail-fast
