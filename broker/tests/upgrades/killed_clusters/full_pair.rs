@@ -35,6 +35,10 @@ fn a_full_cluster_of_two_nodes_opens_whole_and_gets_its_second_copies_when_it_ha
     folders = start(&nodes, &program(), folders).into_iter().map(Broker::kill).collect();
     let brokers = start(&nodes, &program(), folders);
     brokers.iter().for_each(|broker| broker.until_version(RAISED));
+    brokers[0].until("its health names the lack of room, and the remedy", || {
+        let findings = json(&brokers[0], "GET /api/v1/health").to_string();
+        findings.contains("some shards have a single copy") && findings.contains("enlarge the store of")
+    });
     for (number, (client_id, count)) in SESSIONS.into_iter().zip(acknowledged).enumerate() {
         for broker in &brokers {
             assert!(data_bytes(broker.folder.path()) <= FULL_STORE_BYTES as u64, "a store has outgrown its size");

@@ -9,6 +9,7 @@ use std::collections::BTreeSet;
 
 use mqtt_admin_api::monitoring::Severity::{Critical, Warning};
 use mqtt_admin_api::monitoring::{Finding, Health, HealthStatus, NodeHealth, NodeState, Totals};
+use mqtt_cluster::control::status::LACKS_ROOM;
 
 use super::consumers::subject;
 use super::facts::{ClusterFacts, Facts, MemberFacts, NodeFacts, Store};
@@ -214,6 +215,14 @@ fn of_member(cluster: &ClusterFacts, member: &MemberFacts, state: NodeState, not
             "node_draining",
             format!("{name} drains and takes no clients.{others}"),
             format!("Stop {name} for its maintenance, or restart it to have it serve again."),
+        ),
+        NodeState::CatchingUp if member.catching_up == LACKS_ROOM => (
+            "node_catching_up",
+            format!("{name} has no room for its replicas, so some shards have a single copy."),
+            format!(
+                "Consume queued messages, or enlarge the store of {name} and restart it. With two or three nodes, each store needs room \
+                 for the data of all."
+            ),
         ),
         NodeState::CatchingUp => (
             "node_catching_up",

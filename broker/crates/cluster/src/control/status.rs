@@ -19,6 +19,9 @@ use crate::control::state::{Control, MemberState};
 use crate::control::survival::{Survives, Voters, survives, why_keep};
 use crate::control::time::TimeReport;
 
+/// What is said of a member whose replicas wait for room, after its name.
+pub const LACKS_ROOM: &str = "has no room for its replicas; consume queued messages, or enlarge its store";
+
 /// A log that lacks no more entries, nor bytes, is as good as complete, for people.
 const LATE_ENTRIES: u64 = 1_000;
 const LATE_BYTES: u64 = 4_000_000;

@@ -31,6 +31,8 @@ const CROWDED_BYTES: u64 = 128 << 20;
 const CHANGE_PARTS: u64 = 128;
 /// One part in so many of the limit stays as headroom when anything but growth has used that up.
 const KEPT_HEADROOM_PARTS: u64 = 64;
+/// Stores whose limits differ by one part in so many count as equally large, since each limit varies with the size of its snapshots.
+const SAME_SIZE_PARTS: u64 = 32;
 /// The messages in flight from a node, and those that no report has yet, each take at most one part in so many of a limit.
 const UNREPORTED_PARTS: u64 = 64;
 /// The size that the unsealed messages of sessions and of message queues reach in a snapshot.
@@ -384,10 +386,16 @@ impl Stores {
     /// capacity is taken to be like that of `me`.
     pub(super) fn can_hold(&self, me: NodeId, node: NodeId, shards: impl Iterator<Item = ShardId>) -> Option<bool> {
         let Some(store) = self.stores.get(&node).or(self.stores.get(&me)) else { return Some(true) };
+        let reports: Vec<&Report> = shards.map(|shard| Some(&self.reports.get(&shard)?.1)).collect::<Option<_>>()?;
+        let limit = store.capacity.now_bytes;
         // Segments are copied whole, with their garbage.
-        let copied_bytes = |(_, Report { usage, .. }): &(NodeId, Report)| usage.live_bytes + usage.garbage_bytes;
-        let bytes: u64 = shards.map(|shard| self.reports.get(&shard).map(copied_bytes)).sum::<Option<_>>()?;
-        Some(bytes <= store.capacity.now_bytes)
+        let bytes: u64 = reports.iter().map(|report| report.usage.live_bytes + report.usage.garbage_bytes).sum();
+        // A full store is beyond its limit by its reserves, and shows that another of its size can hold the same.
+        let shows_room = |(holder, other): (&NodeId, &Store)| {
+            other.capacity.now_bytes <= limit + limit / SAME_SIZE_PARTS
+                && reports.iter().all(|report| report.voters.contains(holder))
+        };
+        Some(bytes <= limit || self.stores.iter().any(shows_room))
     }
 
     /// Whether a shard of this size is so small that all shards like it would fit into the headroom that a full store keeps.

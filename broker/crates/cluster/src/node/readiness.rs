@@ -9,9 +9,9 @@ use mqtt_model::identity::{GroupId, NodeId, ShardId};
 use tokio::time::Instant;
 
 use crate::control::leases::Contact;
+use crate::control::status::LACKS_ROOM;
 use crate::node::ClusterNode;
 use crate::node::lag::{APPLIED_WITHIN, Commits};
-use crate::node::replicas::LACKS_ROOM;
 
 /// A replica that has caught up counts as such until it is so many entries or [`APPLIED_WITHIN`] behind, so that readiness does not
 /// follow each burst.

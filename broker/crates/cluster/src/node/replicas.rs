@@ -19,7 +19,7 @@ use crate::control::reconfiguration::{self, IN_SYNC_ENTRIES, Step, TargetMembers
 use crate::control::replica::Replica;
 use crate::control::rpc::{ControlRequest, ControlResponse};
 use crate::control::state::Control;
-use crate::control::status::Overview;
+use crate::control::status::{LACKS_ROOM, Overview};
 use crate::limits::CATCH_UP_BYTES_PER_SECOND;
 use crate::links::frames::Frame;
 use crate::links::link::Lane;
@@ -43,9 +43,6 @@ const DRAIN_NOTICE: Duration = Duration::from_millis(3 * RENEWAL_MS);
 
 /// Interval of the warnings about copies that have no room.
 const ROOM_WARNING_INTERVAL: Duration = Duration::from_secs(60);
-
-/// What is said of a member whose replicas wait for room, after its name.
-pub(super) const LACKS_ROOM: &str = "has no room for its replicas; consume queued messages, or enlarge its store";
 
 /// The running replicas. It returns handles and never a borrow, since a replica calls back into the node.
 pub(super) struct Replicas {

@@ -23,18 +23,27 @@ impl NodeLog {
 
     /// Copies a node's output until it ends. `show` gets the lines that need attention, and those that the file has not taken.
     pub(super) fn copy(mut self, output: impl BufRead, mut show: impl FnMut(&str)) {
+        let mut has_failed = false;
         for line in output.split(b'\n').map_while(Result::ok) {
             let line = String::from_utf8_lossy(&line);
-            if self.append(&line).is_err() || !is_routine(&line) {
+            let written = self.append(&line);
+            if let (Err(error), false) = (&written, has_failed) {
+                show(&format!("cannot write {}, so the whole log is shown here: {error}", self.path.display()));
+            }
+            has_failed = written.is_err();
+            if has_failed || !is_routine(&line) {
                 show(&line);
             }
         }
     }
 
     fn append(&mut self, line: &str) -> io::Result<()> {
-        if self.file.metadata()?.len() >= LOCAL_LOG_BYTES_MAX {
-            // Somebody may have deleted it.
-            let _ = fs::rename(&self.path, self.path.with_added_extension("old"));
+        let size = fs::metadata(&self.path).map(|file| file.len()).ok();
+        if size >= Some(LOCAL_LOG_BYTES_MAX) {
+            fs::rename(&self.path, self.path.with_added_extension("old"))?;
+        }
+        // Somebody may have deleted it.
+        if size.is_none_or(|size| size >= LOCAL_LOG_BYTES_MAX) {
             *self = NodeLog::open(&self.path)?;
         }
         self.file.write_all(format!("{line}\n").as_bytes())
@@ -93,9 +102,21 @@ mod tests {
     }
 
     #[test]
+    fn a_deleted_file_is_made_again() {
+        let folder = tempfile::tempdir().unwrap();
+        let path = folder.path().join("node-0.log");
+        let log = NodeLog::open(&path).unwrap();
+        fs::remove_file(&path).unwrap();
+        log.copy(&b"next\n"[..], |_| ());
+        assert_eq!(fs::read_to_string(&path).unwrap(), "next\n");
+    }
+
+    #[test]
     #[cfg(target_os = "linux")]
     fn a_line_that_the_file_does_not_take_is_shown() {
         let line = "2027-01-10T10:00:00.000000Z  INFO node: routine";
-        assert_eq!(shown(Path::new("/dev/full"), line), [line]);
+        let shown = shown(Path::new("/dev/full"), &format!("{line}\n{line}"));
+        assert!(shown[0].starts_with("cannot write /dev/full"), "{shown:?}");
+        assert_eq!(shown[1..], [line; 2]);
     }
 }

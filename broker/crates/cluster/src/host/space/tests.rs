@@ -64,6 +64,10 @@ fn sessions(sizes: &[u64]) -> Report {
     Report { voters: NODES.into(), usage, sessions: Some(sessions), holders }
 }
 
+fn only_on(node: NodeId, size: u64) -> Report {
+    Report { voters: [node].into(), ..sessions(&[size]) }
+}
+
 fn message_queue(unread: u64, history: u64) -> Report {
     let [unread_bytes, history_bytes, live_bytes] = [unread, history, unread + history].map(|size| size * MIB);
     let partition = PartitionUsage {
@@ -98,7 +102,7 @@ fn k14_no_order_and_no_limit_drops_an_unread_message() {
 fn k14_a_store_can_hold_shards_only_if_all_are_known_and_fit_with_their_garbage() {
     let mut stores = stores();
     let can_hold = |stores: &Stores, node, shards| stores.can_hold(NODES[0], node, (0..shards).map(ShardId));
-    (0..2).for_each(|shard| stores.has(shard, sessions(&[LIMIT / 2])));
+    (0..2).for_each(|shard| stores.has(shard, only_on(NODES[usize::from(shard)], LIMIT / 2)));
     assert_eq!([3, 4].map(|shards| can_hold(&stores, NODES[1], shards)), [Some(true), None]);
 
     let mut with_garbage = sessions(&[]);
@@ -106,6 +110,18 @@ fn k14_a_store_can_hold_shards_only_if_all_are_known_and_fit_with_their_garbage(
     stores.has(2, with_garbage);
     assert_eq!([NODES[1], NodeId(9)].map(|node| can_hold(&stores, node, 3)), [Some(false); 2]);
     assert_eq!(can_hold(&Stores::default(), NODES[1], 3), Some(true), "without stores, nothing limits a copy");
+}
+
+#[test]
+fn k14_a_store_can_hold_what_a_full_one_of_its_size_holds() {
+    let mut stores = stores();
+    (0..3).for_each(|shard| stores.has(shard, only_on(NODES[0], LIMIT / 3 + 20)));
+    stores.leave(NODES[1], LIMIT - 5);
+    stores.leave(NODES[2], LIMIT * 7 / 8);
+    for asker in NODES {
+        let can_hold = |node| stores.can_hold(asker, node, (0..3).map(ShardId));
+        assert_eq!([NODES[1], NODES[2]].map(can_hold), [Some(true), Some(false)]);
+    }
 }
 
 #[test]
