@@ -31,7 +31,8 @@ impl Shell {
     fn command(&self, script: &str) -> Command {
         let broker = std::path::absolute(program()).unwrap();
         let programs = broker.parent().unwrap();
-        let mut command = Command::new("bash");
+        // To search a changed `PATH` for a program, Rust would fork this large process.
+        let mut command = Command::new("/bin/bash");
         command.args(["-euc", script]).current_dir(self.folder.path()).stdin(Stdio::null());
         // The program in `BROKER` may have no bridge beside it.
         let others = Path::new(env!("CARGO_BIN_EXE_mqtt-broker")).parent().unwrap();

@@ -238,7 +238,10 @@ impl Postgres {
 
 /// The answer to a statement; `None` if it fails.
 pub fn psql(url: &str, statement: &str) -> Option<String> {
-    let asked = Command::new("psql").args(["-XAtq", "-v", "ON_ERROR_STOP=1", "-d", url, "-c", statement]).output();
+    // The `psql` in `PATH` is a script in Perl, which takes longer than the statement.
+    let asked = Command::new(programs().join("psql"))
+        .args(["-XAtq", "-v", "ON_ERROR_STOP=1", "-d", url, "-c", statement])
+        .output();
     let asked = asked.expect("psql");
     asked.status.success().then(|| String::from_utf8_lossy(&asked.stdout).trim().to_owned())
 }
